@@ -18,7 +18,7 @@ use vesta_client::{Client, Config, Event, Security, account, stanza};
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
 const PASSWORD: &str = "the benchmark's password";
-const BATCH: u64 = 100_000;
+const MESSAGES_PER_BATCH: u64 = 100_000;
 
 /// The client configuration, without stream management to match the Smack benchmark. `SSL_CERT_FILE` names the certificate.
 fn config(number: u64, port: u16) -> Result<Config> {
@@ -29,12 +29,12 @@ fn config(number: u64, port: u16) -> Result<Config> {
 
 fn count_message(received: &mut u64) {
     *received += 1;
-    if received.is_multiple_of(BATCH) {
+    if received.is_multiple_of(MESSAGES_PER_BATCH) {
         println!("batch");
     }
 }
 
-async fn receive(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Result<()> {
+async fn receive_messages(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Result<()> {
     for number in 1..=count {
         let (client, mut events) = Client::connect(config(number, port)?).await?;
         tasks.spawn(async move {
@@ -86,7 +86,7 @@ async fn connect(number: u64, port: u16, tasks: &mut JoinSet<()>) -> Result<Clie
     Ok(client)
 }
 
-async fn send(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Result<()> {
+async fn send_messages(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Result<()> {
     let (client, to, body) =
         (connect(0, port, tasks).await?, Jid::parse("user1@localhost/benchmark")?, "x".repeat(100));
     for number in 1..=count {
@@ -101,7 +101,7 @@ async fn send(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Result<()> {
     Ok(())
 }
 
-async fn transfer(port: u16, bytes: u64, tasks: &mut JoinSet<()>) -> Result<()> {
+async fn transfer_file(port: u16, bytes: u64, tasks: &mut JoinSet<()>) -> Result<()> {
     let (sender, receiver, mut options) =
         (connect(0, port, tasks).await?, connect(1, port, tasks).await?, Options::default());
     options.direct_address = Some(Ipv4Addr::LOCALHOST.into());
@@ -129,9 +129,9 @@ async fn main() -> Result<()> {
             }
             return Ok(());
         }
-        "send" => return send(port, count, &mut tasks).await,
-        "file" => return Box::pin(transfer(port, count, &mut tasks)).await,
-        "vesta-client" => receive(port, count, &mut tasks).await?,
+        "send" => return send_messages(port, count, &mut tasks).await,
+        "file" => return Box::pin(transfer_file(port, count, &mut tasks)).await,
+        "vesta-client" => receive_messages(port, count, &mut tasks).await?,
         #[cfg(feature = "tokio-xmpp")]
         "tokio-xmpp" => receive_with_tokio_xmpp(port, count, &mut tasks).await?,
         _ => return Err(format!("there is no role {role}").into()),

@@ -8,7 +8,7 @@
 use std::path::Path;
 
 use vesta_xmpp::Secret;
-use vesta_xmpp::sasl::scram::Salted;
+use vesta_xmpp::sasl::scram::SaltedPassword;
 use vesta_xmpp::sasl::{Hash, decode_base64, encode_base64};
 
 use crate::error::Error;
@@ -21,13 +21,13 @@ pub struct Account {
     /// The password: ASCII, so that it needs no preparation.
     pub password: String,
     /// The salted password, once the server has sent a salt.
-    pub salted: Option<Salted>,
+    pub salted_password: Option<SaltedPassword>,
 }
 
 impl Account {
     /// Formats the account's line, without a newline. Returns `None` if it has no keys because it has never logged in with SCRAM.
     pub fn to_line(&self) -> Option<String> {
-        let Account { name, password, salted: Some(salted) } = self else { return None };
+        let Account { name, password, salted_password: Some(salted) } = self else { return None };
         let (salt, key) = (encode_base64(&salted.salt), encode_base64(salted.password.expose()));
         let (hash, iterations) = (hash_name(salted.hash), salted.iterations);
         Some(format!("{name}\t{password}\t{hash}\t{salt}\t{iterations}\t{key}"))
@@ -38,7 +38,7 @@ impl Account {
 ///
 /// # Errors
 /// The file can't be read, or a line is malformed.
-pub fn read_all(path: &Path) -> Result<Vec<Account>, Error> {
+pub fn read_accounts(path: &Path) -> Result<Vec<Account>, Error> {
     let text = std::fs::read_to_string(path).map_err(Error::file(path))?;
     let malformed = |line| Error::Usage(format!("{}: line {line} is not a valid account", path.display()));
     text.lines().enumerate().map(|(at, line)| parse_account_line(line).ok_or_else(|| malformed(at + 1))).collect()
@@ -56,13 +56,13 @@ pub fn write_lines(path: &Path, lines: &[String]) -> Result<(), Error> {
 fn parse_account_line(line: &str) -> Option<Account> {
     let fields: Vec<&str> = line.split('\t').collect();
     let [name, password, hash, salt, iterations, key] = fields[..] else { return None };
-    let salted = Salted {
+    let salted = SaltedPassword {
         hash: [Hash::Sha1, Hash::Sha256, Hash::Sha512].into_iter().find(|it| hash_name(*it) == hash)?,
         salt: decode_base64(salt).ok()?,
         iterations: iterations.parse().ok()?,
         password: Secret::new(decode_base64(key).ok()?),
     };
-    Some(Account { name: name.into(), password: password.into(), salted: Some(salted) })
+    Some(Account { name: name.into(), password: password.into(), salted_password: Some(salted) })
 }
 
 fn hash_name(hash: Hash) -> &'static str {
@@ -79,8 +79,8 @@ mod tests {
 
     #[test]
     fn account_line_round_trips() {
-        let salted = Salted::derive(Hash::Sha256, &"secret".into(), b"salt".to_vec(), 1);
-        let account = Account { name: "load1".into(), password: "secret".into(), salted: Some(salted) };
+        let salted = SaltedPassword::derive(Hash::Sha256, &"secret".into(), b"salt".to_vec(), 1);
+        let account = Account { name: "load1".into(), password: "secret".into(), salted_password: Some(salted) };
         let line = account.to_line().expect("the account has SCRAM keys");
         assert_eq!(format!("{:?}", parse_account_line(&line).expect("well-formed")), format!("{account:?}"));
         assert!(parse_account_line("load1\tsecret").is_none());

@@ -9,11 +9,11 @@ use std::path::PathBuf;
 use clap::Args;
 
 use crate::error::Error;
-use crate::runs::{Group, MedianAndRange, Run, Series, figure, group_runs, read_all};
+use crate::runs::{MedianAndRange, Run, RunGroup, Series, figure, group_runs, read_runs};
 
 /// Arguments of the `compare` command.
 #[derive(Debug, Args)]
-pub struct Compare {
+pub struct CompareCommand {
     /// Baseline results, with one run per line of JSON.
     #[arg(value_name = "BEFORE.jsonl")]
     before: PathBuf,
@@ -22,13 +22,13 @@ pub struct Compare {
     after: PathBuf,
 }
 
-impl Compare {
+impl CompareCommand {
     /// Prints the comparison in human-readable form.
     ///
     /// # Errors
     /// A file cannot be read or has no runs.
     pub fn run(&self) -> Result<(), Error> {
-        let [before, after] = [&self.before, &self.after].map(|path| read_all(std::slice::from_ref(path)));
+        let [before, after] = [&self.before, &self.after].map(|path| read_runs(std::slice::from_ref(path)));
         let text = compare(&before?, &after?);
         std::io::stdout().write_all(text.as_bytes()).map_err(Error::system("the standard output"))
     }
@@ -42,7 +42,7 @@ fn compare(before: &[Run], after: &[Run]) -> String {
     let mut unmatched = Vec::new();
     for (group, series) in all_series(&before) {
         match find_series(&after, group, |label| labels.is_match(series.label, label)) {
-            Some(other) => write_pair(&mut out, group, series, other),
+            Some(other) => write_series_comparison(&mut out, group, series, other),
             None => unmatched.push(format!("only before: {}", series_title(group, series))),
         }
     }
@@ -80,24 +80,24 @@ impl LabelMatching {
     }
 }
 
-fn all_series<'a>(groups: &'a [Group<'a>]) -> impl Iterator<Item = (&'a Group<'a>, &'a Series<'a>)> {
+fn all_series<'a>(groups: &'a [RunGroup<'a>]) -> impl Iterator<Item = (&'a RunGroup<'a>, &'a Series<'a>)> {
     groups.iter().flat_map(|group| group.series.iter().map(move |series| (group, series)))
 }
 
 fn find_series<'a>(
-    groups: &'a [Group],
-    reference: &Group,
+    groups: &'a [RunGroup],
+    reference: &RunGroup,
     label_matches: impl Fn(&str) -> bool,
 ) -> Option<&'a Series<'a>> {
     let group = groups.iter().find(|it| it.scenario == reference.scenario && it.parameters == reference.parameters)?;
     group.series.iter().find(|series| label_matches(series.label))
 }
 
-fn series_title(group: &Group, series: &Series) -> String {
+fn series_title(group: &RunGroup, series: &Series) -> String {
     format!("{}, {}", series.label, group.title())
 }
 
-fn write_pair(out: &mut String, group: &Group, before: &Series, after: &Series) {
+fn write_series_comparison(out: &mut String, group: &RunGroup, before: &Series, after: &Series) {
     let label = match before.label == after.label {
         true => before.label.to_owned(),
         false => format!("{} → {}", before.label, after.label),

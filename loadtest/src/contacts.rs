@@ -17,11 +17,11 @@ use vesta_xmpp::{BareJid, Envelope, FullJid, IqType, PresenceType, StanzaType};
 
 use crate::account::Account;
 use crate::error::Error;
-use crate::for_each::for_each;
+use crate::for_each::for_each_concurrently;
 use crate::login::log_in;
 use crate::progress::Progress;
 use crate::target::Target;
-use crate::workers::Share;
+use crate::workers::WorkShare;
 
 /// The timeout for each read from the server while rosters are built.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
@@ -49,14 +49,14 @@ pub struct ContactGroups {
     accounts: Vec<Account>,
     mechanism: Mechanism,
     /// The number of users in a group: one user and their contacts.
-    size: usize,
-    at_once: usize,
+    group_size: usize,
+    concurrency: usize,
 }
 
 /// A logged-in user.
 pub struct User {
     /// The account's index, from 0.
-    pub number: usize,
+    pub index: usize,
     /// The session's full JID.
     pub jid: FullJid,
     /// The session's XMPP stream.
@@ -79,29 +79,29 @@ impl ContactGroups {
         if contacts == 0 || accounts.len() <= contacts {
             return Err(Error::Usage(format!("{contacts} contacts each need at least {} accounts", contacts + 1)));
         }
-        Ok(Self { target, accounts, mechanism, size: contacts + 1, at_once })
+        Ok(Self { target, accounts, mechanism, group_size: contacts + 1, concurrency: at_once })
     }
 
     /// How many contacts each user has.
-    pub fn contacts(&self) -> usize {
-        self.size - 1
+    pub fn contacts_per_user(&self) -> usize {
+        self.group_size - 1
     }
 
     /// The users in the groups assigned to one process.
-    pub fn users(&self, share: Share) -> Range<usize> {
-        let groups = share.range(self.accounts.len() / self.size);
-        groups.start * self.size..groups.end * self.size
+    pub fn users_in_share(&self, share: WorkShare) -> Range<usize> {
+        let groups = share.item_range(self.accounts.len() / self.group_size);
+        groups.start * self.group_size..groups.end * self.group_size
     }
 
     /// All users in this user's contact group.
     pub fn group_of(&self, user: usize) -> Range<usize> {
-        let first = user - self.position(user);
-        first..first + self.size
+        let first = user - self.position_in_group(user);
+        first..first + self.group_size
     }
 
     /// The user's position in the group, from 0.
-    pub fn position(&self, user: usize) -> usize {
-        user % self.size
+    pub fn position_in_group(&self, user: usize) -> usize {
+        user % self.group_size
     }
 
     /// The address of a user's account.
@@ -117,9 +117,9 @@ impl ContactGroups {
     ///
     /// # Errors
     /// As [`log_in`].
-    pub async fn log_in(&self, number: usize, resource: &str) -> Result<User, Error> {
-        let (stream, jid) = log_in(&self.target, &self.accounts[number], self.mechanism, resource).await?;
-        Ok(User { number, jid, stream })
+    pub async fn log_in(&self, index: usize, resource: &str) -> Result<User, Error> {
+        let (stream, jid) = log_in(&self.target, &self.accounts[index], self.mechanism, resource).await?;
+        Ok(User { index, jid, stream })
     }
 
     /// Logs the users in, makes them available, and creates any missing subscriptions.
@@ -133,7 +133,8 @@ impl ContactGroups {
         progress: &Progress,
     ) -> Result<Vec<User>, Error> {
         progress.begin_stage("logging in", users.len() as u64);
-        let logged_in = for_each(users, self.at_once, progress, |user| self.log_in(user, resource)).await?;
+        let logged_in =
+            for_each_concurrently(users, self.concurrency, progress, |user| self.log_in(user, resource)).await?;
         progress.begin_stage("making rosters", logged_in.len() as u64);
         // Run all users concurrently, because they wait for each other.
         let concurrency = logged_in.len();
@@ -141,11 +142,11 @@ impl ContactGroups {
             self.subscribe_to_contacts(&mut user).await?;
             Ok(user)
         };
-        for_each(logged_in, concurrency, progress, subscribe).await
+        for_each_concurrently(logged_in, concurrency, progress, subscribe).await
     }
 
     async fn subscribe_to_contacts(&self, user: &mut User) -> Result<(), Error> {
-        let others = self.group_of(user.number).filter(|other| *other != user.number);
+        let others = self.group_of(user.index).filter(|other| *other != user.index);
         let contacts = others.map(|other| self.jid(other)).collect::<Result<HashSet<_>, _>>()?;
         let roster = fetch_roster(&mut user.stream).await?;
         if roster.items.iter().any(|item| !contacts.contains(&item.jid.to_bare())) {
@@ -158,7 +159,7 @@ impl ContactGroups {
         missing.retain(|contact| !has_subscription(contact, &[Subscription::Both]));
         let mut out = b"<presence/>".to_vec();
         for contact in missing.iter().filter(|contact| !has_subscription(contact, &[Subscription::To])) {
-            presence(PresenceType::Subscribe, contact.clone()).write(&mut out, None);
+            presence_stanza(PresenceType::Subscribe, contact.clone()).write(&mut out, None);
         }
         user.stream.send_raw(&out).await?;
         await_subscriptions(&mut user.stream, &user.jid, missing).await
@@ -185,7 +186,7 @@ async fn await_subscriptions(stream: &mut Stream, jid: &FullJid, mut missing: Ha
                 is_available |= from.as_str() == jid.as_str();
             }
             (StanzaType::Presence(PresenceType::Subscribe), Some(from)) => {
-                stream.send(&presence(PresenceType::Subscribed, from.to_bare())).await?;
+                stream.send(&presence_stanza(PresenceType::Subscribed, from.to_bare())).await?;
             }
             (StanzaType::Iq(IqType::Set), _) => {
                 for item in parse_roster(&stanza).items.iter().filter(|item| item.subscription == Subscription::Both) {
@@ -228,6 +229,6 @@ fn parse_roster(stanza: &Envelope) -> Roster {
     payload.and_then(|payload| Roster::parse(&payload).ok()).unwrap_or_default()
 }
 
-fn presence(kind: PresenceType, to: BareJid) -> Envelope {
+fn presence_stanza(kind: PresenceType, to: BareJid) -> Envelope {
     Envelope::new(StanzaType::Presence(kind)).with_to(to)
 }

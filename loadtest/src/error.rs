@@ -55,7 +55,7 @@ impl Error {
     }
 
     /// The error for a task that panicked or was cancelled.
-    pub fn task(error: tokio::task::JoinError) -> Self {
+    pub fn from_join_error(error: tokio::task::JoinError) -> Self {
         Error::System { operation: "a task", reason: error.into() }
     }
 

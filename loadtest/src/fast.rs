@@ -1,7 +1,7 @@
 //! SASL2 with a FAST token (XEP-0388, XEP-0484), for a session that resumes in one round trip.
 
 use vesta_client::Stream;
-use vesta_xmpp::management::{Command, Failed, Notice};
+use vesta_xmpp::management::{Command, Failed, ServerElement};
 use vesta_xmpp::sasl::fast::{HashedToken, Token, client_proof};
 use vesta_xmpp::sasl::{ChannelBindingType, encode_base64};
 use vesta_xmpp::scan::Item;
@@ -62,9 +62,9 @@ pub async fn resume(
         authenticate_element(MECHANISM.name(), &[account.name.as_bytes(), b"\0", proof.expose()].concat(), device);
     let request = request.with_child(Element::new(ns::FAST, "fast")).with_child(resume.to_element());
     stream.send_raw(&[login::stream_header(target).as_bytes(), &request.to_bytes(ns::CLIENT)].concat()).await?;
-    match wait_for_success(&mut stream).await?.children().find_map(|child| Notice::read(child).ok().flatten()) {
-        Some(Notice::Resumed { handled }) => Ok((stream, Ok(handled))),
-        Some(Notice::Failed(failed)) => Ok((stream, Err(failed))),
+    match wait_for_success(&mut stream).await?.children().find_map(|child| ServerElement::read(child).ok().flatten()) {
+        Some(ServerElement::Resumed { handled }) => Ok((stream, Ok(handled))),
+        Some(ServerElement::Failed(failed)) => Ok((stream, Err(failed))),
         other => Err(Error::Unexpected { expected: "a resumed stream", got: format!("{other:?}") }),
     }
 }

@@ -9,7 +9,7 @@ use crate::progress::Progress;
 
 /// Runs one future per item, at most `concurrency` at a time, and counts the completed ones. The results are unordered. The first error
 /// aborts the rest.
-pub async fn for_each<I, T, F>(
+pub async fn for_each_concurrently<I, T, F>(
     items: I,
     concurrency: usize,
     progress: &Progress,
@@ -20,5 +20,5 @@ where
     F: Future<Output = Result<T, Error>>,
 {
     let running = stream::iter(items.into_iter().map(operation)).buffer_unordered(concurrency.max(1));
-    running.inspect_ok(|_| progress.add(1)).try_collect().await
+    running.inspect_ok(|_| progress.add_completed(1)).try_collect().await
 }

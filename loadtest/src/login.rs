@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 use vesta_client::Stream;
-use vesta_xmpp::payload::bind::{Bound, Request};
-use vesta_xmpp::sasl::scram::{self, Salted};
+use vesta_xmpp::payload::bind::{BindResult, Request};
+use vesta_xmpp::sasl::scram::{self, SaltedPassword};
 use vesta_xmpp::sasl::{Hash, Mechanism, decode_base64, encode_base64};
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::{Element, Envelope, FullJid, IqType, StanzaType, ns};
@@ -91,7 +91,7 @@ pub async fn authenticate(
     stream: &mut Stream,
     account: &Account,
     mechanism: Mechanism,
-) -> Result<Option<Salted>, Error> {
+) -> Result<Option<SaltedPassword>, Error> {
     match mechanism {
         Mechanism::Plain => authenticate_plain(stream, account).await.map(|()| None),
         Mechanism::Scram { hash, .. } => authenticate_scram(stream, account, hash).await.map(Some),
@@ -125,7 +125,7 @@ async fn authenticate_plain(stream: &mut Stream, account: &Account) -> Result<()
 }
 
 /// Authenticates with SCRAM (RFC 5802 §5), without channel binding.
-async fn authenticate_scram(stream: &mut Stream, account: &Account, hash: Hash) -> Result<Salted, Error> {
+async fn authenticate_scram(stream: &mut Stream, account: &Account, hash: Hash) -> Result<SaltedPassword, Error> {
     let client_first = format!("n={},r={}", account.name, next_nonce());
     send_auth(stream, Mechanism::Scram { hash, plus: false }.name(), &format!("n,,{client_first}")).await?;
     let challenge = read_sasl_element(stream, "challenge").await?;
@@ -150,9 +150,9 @@ async fn authenticate_scram(stream: &mut Stream, account: &Account, hash: Hash) 
 
 /// The account's SCRAM keys. They are derived only if the account has none, because deriving them during a measurement adds load on the
 /// generator.
-fn scram_keys(account: &Account, hash: Hash, salt: Vec<u8>, iterations: u32) -> Result<Salted, Error> {
-    match &account.salted {
-        None => Ok(Salted::derive(hash, &account.password.as_str().into(), salt, iterations)),
+fn scram_keys(account: &Account, hash: Hash, salt: Vec<u8>, iterations: u32) -> Result<SaltedPassword, Error> {
+    match &account.salted_password {
+        None => Ok(SaltedPassword::derive(hash, &account.password.as_str().into(), salt, iterations)),
         Some(known) if known.is_for(hash, &salt, iterations) => Ok(known.clone()),
         Some(_) => Err(Error::Usage(format!(
             "the keys of {} are for another server or mechanism: recreate the accounts file",
@@ -194,6 +194,6 @@ async fn bind(stream: &mut Stream, resource: &str) -> Result<FullJid, Error> {
         return Err(Error::unexpected("a bound resource", &item));
     }
     let payload = answer.payload_element().ok().flatten();
-    let bound = payload.and_then(|payload| Bound::parse(&payload).ok());
+    let bound = payload.and_then(|payload| BindResult::parse(&payload).ok());
     bound.map(|bound| bound.jid).ok_or_else(|| Error::unexpected("a bound resource", &item))
 }

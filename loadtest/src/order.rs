@@ -10,9 +10,9 @@ pub struct SequenceTracker {
     /// Lower numbers that have not been received.
     missing: BTreeSet<u64>,
     /// The number of messages that arrived after a later one.
-    pub reordered: u64,
+    pub reordered_count: u64,
     /// The number of duplicates.
-    pub duplicates: u64,
+    pub duplicate_count: u64,
 }
 
 impl SequenceTracker {
@@ -25,14 +25,14 @@ impl SequenceTracker {
         }
         let is_new = self.missing.remove(&number);
         match is_new {
-            true => self.reordered += 1,
-            false => self.duplicates += 1,
+            true => self.reordered_count += 1,
+            false => self.duplicate_count += 1,
         }
         is_new
     }
 
     /// How many of the first `sent` messages have not arrived.
-    pub fn lost(&self, sent: u64) -> u64 {
+    pub fn lost_count(&self, sent: u64) -> u64 {
         self.missing.len() as u64 + sent.saturating_sub(self.next_expected)
     }
 }
@@ -52,12 +52,12 @@ mod tests {
     #[test]
     fn in_order_delivery_counts_no_errors() {
         assert_eq!(tracker_with(&[0, 1, 2]), SequenceTracker { next_expected: 3, ..SequenceTracker::default() });
-        assert_eq!(tracker_with(&[0, 1, 2]).lost(3), 0);
+        assert_eq!(tracker_with(&[0, 1, 2]).lost_count(3), 0);
     }
 
     #[test]
     fn losses_duplicates_and_reordering_are_counted_separately() {
         let order = tracker_with(&[0, 2, 1, 1, 5]);
-        assert_eq!((order.reordered, order.duplicates, order.lost(7)), (1, 1, 3));
+        assert_eq!((order.reordered_count, order.duplicate_count, order.lost_count(7)), (1, 1, 3));
     }
 }

@@ -47,7 +47,7 @@ pub struct Pair {
     writer: ProbeWriter,
     pacing: Pacing,
     /// Notified when the schedule's clock advances or the run ends.
-    wake: Arc<Notify>,
+    wakeup: Arc<Notify>,
     recorder: Arc<Recorder>,
     sent_count: u64,
     /// The number of messages that bounced with an error.
@@ -62,7 +62,7 @@ pub struct Pair {
 struct SenderAcks {
     counter: AckCounter,
     /// The scheduled send times of the unacked messages.
-    sent_us: VecDeque<u64>,
+    send_times_us: VecDeque<u64>,
 }
 
 /// The receiving end of a pair.
@@ -73,9 +73,9 @@ struct ReceivingEnd {
     /// The number of distinct messages received.
     received_count: u64,
     /// The scheduled send times of the messages in the last chunk read.
-    sent_us: Vec<u64>,
+    send_times_us: Vec<u64>,
     /// Set if the receiver uses stream management.
-    counter: Option<AckCounter>,
+    ack_counter: Option<AckCounter>,
     recorder: Arc<Recorder>,
     progress: Arc<Progress>,
 }
@@ -100,27 +100,38 @@ impl Pair {
         shared: &SharedState,
     ) -> Self {
         let SharedState { recorder, progress } = shared.clone();
-        let (reader, sequence_tracker) = (ProbeReader::messages(), SequenceTracker::default());
-        let (received_count, sent_us, counter) = (0, Vec::new(), None);
+        let (reader, sequence_tracker) = (ProbeReader::for_messages(), SequenceTracker::default());
+        let (received_count, send_times_us, ack_counter) = (0, Vec::new(), None);
         let incoming = ReceivingEnd {
             stream: receiver,
             reader,
             sequence_tracker,
             received_count,
-            sent_us,
-            counter,
+            send_times_us,
+            ack_counter,
             recorder: recorder.clone(),
             progress,
         };
-        let (sent_count, bounced_count, bounce_reader, acks) = (0, 0, ProbeReader::messages(), None);
-        Self { sender, incoming, writer, pacing, wake, recorder, sent_count, bounced_count, bounce_reader, acks }
+        let (sent_count, bounced_count, bounce_reader, acks) = (0, 0, ProbeReader::for_messages(), None);
+        Self {
+            sender,
+            incoming,
+            writer,
+            pacing,
+            wakeup: wake,
+            recorder,
+            sent_count,
+            bounced_count,
+            bounce_reader,
+            acks,
+        }
     }
 
     /// Makes the pair use acks (XEP-0198). Both streams must have stream management enabled and must not have received any stanza yet.
     /// The sender requests acks and measures their latency, and the receiver answers ack requests.
     pub fn with_acks(mut self) -> Self {
         self.acks = Some(SenderAcks::default());
-        self.incoming.counter = Some(AckCounter::default());
+        self.incoming.ack_counter = Some(AckCounter::default());
         self
     }
 
@@ -131,7 +142,7 @@ impl Pair {
     pub async fn run(mut self) -> Result<Tally, Error> {
         loop {
             self.answer_ack_requests().await?;
-            let has_backlog = self.send_due().await?;
+            let has_backlog = self.send_due_messages().await?;
             let ended_us = self.recorder.ended_us();
             let is_idle = !has_backlog && self.in_flight() == 0 && self.unacked_count() == 0;
             let is_done = |ended_us| is_idle || self.is_drain_timed_out(ended_us);
@@ -153,7 +164,7 @@ impl Pair {
     }
 
     fn unacked_count(&self) -> u64 {
-        self.acks.as_ref().map_or(0, |it| it.sent_us.len() as u64)
+        self.acks.as_ref().map_or(0, |it| it.send_times_us.len() as u64)
     }
 
     fn is_drain_timed_out(&self, ended_us: u64) -> bool {
@@ -172,7 +183,7 @@ impl Pair {
     }
 
     /// Sends some or all of the due messages. Returns whether more are due.
-    async fn send_due(&mut self) -> Result<bool, Error> {
+    async fn send_due_messages(&mut self) -> Result<bool, Error> {
         let (now_us, due) = (self.recorder.now_us(), self.due_count());
         let batch = match self.pacing {
             Pacing::Window(_) => self.sent_count..due,
@@ -182,14 +193,14 @@ impl Pair {
             return Ok(false);
         }
         let mut out = Vec::new();
-        for number in batch.clone() {
+        for sequence_number in batch.clone() {
             let sent_us = match self.pacing {
                 Pacing::Window(_) => now_us,
-                Pacing::Schedule(schedule) => schedule.scheduled_us(number),
+                Pacing::Schedule(schedule) => schedule.scheduled_us(sequence_number),
             };
-            self.writer.write(&mut out, Probe { number, sent_us });
+            self.writer.write(&mut out, Probe { sequence_number, sent_us });
             if let Some(acks) = &mut self.acks {
-                acks.sent_us.push_back(sent_us);
+                acks.send_times_us.push_back(sent_us);
             }
         }
         if self.acks.is_some() {
@@ -219,7 +230,7 @@ impl Pair {
             biased;
             result = self.incoming.receive() => return result,
             bytes = self.sender.read_raw() => bytes?,
-            () = self.wake.notified() => return Ok(()),
+            () = self.wakeup.notified() => return Ok(()),
             () = yield_now(), if has_backlog => return Ok(()),
         };
         if bytes.is_empty() {
@@ -234,7 +245,7 @@ impl Pair {
 
     /// Answers the server's pending ack requests.
     async fn answer_ack_requests(&mut self) -> Result<(), Error> {
-        if let Some(answer) = self.incoming.counter.as_mut().and_then(AckCounter::take_pending_ack) {
+        if let Some(answer) = self.incoming.ack_counter.as_mut().and_then(AckCounter::take_pending_ack) {
             self.incoming.stream.send_raw(&answer).await?;
         }
         if let Some(answer) = self.acks.as_mut().and_then(|it| it.counter.take_pending_ack()) {
@@ -244,12 +255,12 @@ impl Pair {
     }
 
     fn tally(&self) -> Tally {
-        let SequenceTracker { reordered, duplicates, .. } = self.incoming.sequence_tracker;
-        let lost = self.incoming.sequence_tracker.lost(self.sent_count).saturating_sub(self.bounced_count);
+        let SequenceTracker { reordered_count, duplicate_count, .. } = self.incoming.sequence_tracker;
+        let lost = self.incoming.sequence_tracker.lost_count(self.sent_count).saturating_sub(self.bounced_count);
         let mut tally = Tally::default();
         tally.add("lost", lost);
-        tally.add("doubled", duplicates);
-        tally.add("overtaken", reordered);
+        tally.add("doubled", duplicate_count);
+        tally.add("overtaken", reordered_count);
         tally.add("refused", self.bounced_count);
         tally.add("unsent", self.due_count().saturating_sub(self.sent_count));
         tally.add("unacknowledged", self.unacked_count());
@@ -260,11 +271,11 @@ impl Pair {
 impl SenderAcks {
     fn record_acks(&mut self, bytes: &[u8], recorder: &Recorder) -> Result<(), Error> {
         let newly_acked = self.counter.scan(bytes) as usize;
-        if newly_acked > self.sent_us.len() {
-            let got = format!("an ack for {newly_acked} more, with {} in flight", self.sent_us.len());
+        if newly_acked > self.send_times_us.len() {
+            let got = format!("an ack for {newly_acked} more, with {} in flight", self.send_times_us.len());
             return Err(Error::Unexpected { expected: "an ack that covers only sent messages", got });
         }
-        recorder.record_named(ACK_LATENCY_NAME, recorder.now_us(), self.sent_us.drain(..newly_acked));
+        recorder.record_named(ACK_LATENCY_NAME, recorder.now_us(), self.send_times_us.drain(..newly_acked));
         Ok(())
     }
 }
@@ -276,19 +287,19 @@ impl ReceivingEnd {
         if bytes.is_empty() {
             return Err(vesta_client::Error::Closed.into());
         }
-        let Self { reader, sequence_tracker, sent_us, counter, .. } = self;
-        if let Some(counter) = counter {
-            counter.scan(&bytes);
+        let Self { reader, sequence_tracker, send_times_us, ack_counter, .. } = self;
+        if let Some(ack_counter) = ack_counter {
+            ack_counter.scan(&bytes);
         }
-        sent_us.clear();
+        send_times_us.clear();
         reader.scan(&bytes, |probe| {
-            if sequence_tracker.record(probe.number) {
-                sent_us.push(probe.sent_us);
+            if sequence_tracker.record(probe.sequence_number) {
+                send_times_us.push(probe.sent_us);
             }
         });
-        self.received_count += self.sent_us.len() as u64;
-        self.recorder.record(self.recorder.now_us(), self.sent_us.iter().copied());
-        self.progress.add(self.sent_us.len() as u64);
+        self.received_count += self.send_times_us.len() as u64;
+        self.recorder.record(self.recorder.now_us(), self.send_times_us.iter().copied());
+        self.progress.add_completed(self.send_times_us.len() as u64);
         Ok(())
     }
 }
@@ -298,18 +309,18 @@ mod tests {
     use super::*;
 
     fn acks_pending(times_us: &[u64]) -> SenderAcks {
-        SenderAcks { sent_us: times_us.iter().copied().collect(), ..SenderAcks::default() }
+        SenderAcks { send_times_us: times_us.iter().copied().collect(), ..SenderAcks::default() }
     }
 
     #[test]
     fn cumulative_ack_records_a_latency_for_each_message() {
         let (mut acks, recorder) = (acks_pending(&[0, 0, 0]), Recorder::default());
-        recorder.begin();
+        recorder.start_measurement();
         let begun_us = recorder.now_us();
-        acks.sent_us.iter_mut().for_each(|sent_us| *sent_us = begun_us);
+        acks.send_times_us.iter_mut().for_each(|sent_us| *sent_us = begun_us);
         acks.record_acks(b"<a xmlns='urn:xmpp:sm:3' h='2'/>", &recorder).expect("two of three");
         acks.record_acks(b"<a xmlns='urn:xmpp:sm:3' h='2'/>", &recorder).expect("nothing new");
-        assert_eq!(acks.sent_us.len(), 1);
+        assert_eq!(acks.send_times_us.len(), 1);
         assert_eq!(recorder.take_tally().named[ACK_LATENCY_NAME].count(), 2);
     }
 

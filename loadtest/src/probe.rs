@@ -18,7 +18,7 @@ const DIGITS_PER_NUMBER: usize = 16;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Probe {
     /// The sequence number among its sender's probes, from 0.
-    pub number: u64,
+    pub sequence_number: u64,
     /// The actual or scheduled send time, in microseconds of the sender's clock.
     pub sent_us: u64,
 }
@@ -32,28 +32,28 @@ fn build_marker(element: &str) -> Vec<u8> {
 /// Writes probes of one kind.
 #[derive(Debug)]
 pub struct ProbeWriter {
-    before_id: Vec<u8>,
+    prefix: Vec<u8>,
     marker: Vec<u8>,
     suffix: Vec<u8>,
 }
 
 impl ProbeWriter {
     /// A writer of chat messages to one recipient, each padded to at least `bytes` bytes on the wire.
-    pub fn messages(to: &str, bytes: usize) -> Self {
-        Self::messages_of_type("chat", to, bytes)
+    pub fn for_chat_messages(to: &str, bytes: usize) -> Self {
+        Self::for_message_type("chat", to, bytes)
     }
 
     /// Like `messages`, but groupchat messages to a room.
-    pub fn to_room(room: &str, bytes: usize) -> Self {
-        Self::messages_of_type("groupchat", room, bytes)
+    pub fn for_room_messages(room: &str, bytes: usize) -> Self {
+        Self::for_message_type("groupchat", room, bytes)
     }
 
     /// Like `messages`, but requests that publish an item to a pubsub node.
-    pub fn to_node(service: &str, node: &str, bytes: usize) -> Self {
+    pub fn for_pubsub_items(service: &str, node: &str, bytes: usize) -> Self {
         let open = format!(
             "<pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='{node}'><item><probe xmlns='urn:vesta:loadtest'>"
         );
-        Self::padded(
+        Self::with_padding(
             format!("<iq to='{service}' type='set' id='"),
             open,
             "</body></probe></item></publish></pubsub></iq>",
@@ -61,22 +61,22 @@ impl ProbeWriter {
         )
     }
 
-    fn messages_of_type(kind: &str, to: &str, bytes: usize) -> Self {
-        Self::padded(format!("<message to='{to}' type='{kind}' id='"), String::new(), "</body></message>", bytes)
+    fn for_message_type(kind: &str, to: &str, bytes: usize) -> Self {
+        Self::with_padding(format!("<message to='{to}' type='{kind}' id='"), String::new(), "</body></message>", bytes)
     }
 
-    fn padded(before_id: String, open: String, end: &str, bytes: usize) -> Self {
+    fn with_padding(before_id: String, open: String, end: &str, bytes: usize) -> Self {
         let marker = [open.as_bytes(), &BODY_MARKER].concat();
         let unpadded_len =
             before_id.len() + DIGITS_PER_NUMBER + b"'>".len() + marker.len() + ENCODED_PROBE_BYTES + end.len();
         let suffix = [&vec![b'.'; bytes.saturating_sub(unpadded_len)][..], end.as_bytes()].concat();
-        Self { before_id: before_id.into_bytes(), marker, suffix }
+        Self { prefix: before_id.into_bytes(), marker, suffix }
     }
 
     /// A writer of presence stanzas that are broadcast to all contacts.
-    pub fn presences() -> Self {
+    pub fn for_presence() -> Self {
         Self {
-            before_id: b"<presence id='".to_vec(),
+            prefix: b"<presence id='".to_vec(),
             marker: STATUS_MARKER.clone(),
             suffix: b"</status></presence>".to_vec(),
         }
@@ -84,8 +84,8 @@ impl ProbeWriter {
 
     /// Appends one probe stanza to `out`.
     pub fn write(&self, out: &mut Vec<u8>, probe: Probe) {
-        let Probe { number, sent_us } = probe;
-        out.extend_from_slice(&self.before_id);
+        let Probe { sequence_number: number, sent_us } = probe;
+        out.extend_from_slice(&self.prefix);
         write!(out, "{number:0DIGITS_PER_NUMBER$}'>").expect("memory can be written to");
         out.extend_from_slice(&self.marker);
         write!(out, "{number:0DIGITS_PER_NUMBER$}:{sent_us:0DIGITS_PER_NUMBER$}:").expect("memory can be written to");
@@ -104,12 +104,12 @@ pub struct ProbeReader {
 
 impl ProbeReader {
     /// A reader for message probes.
-    pub fn messages() -> Self {
+    pub fn for_messages() -> Self {
         Self::with_marker(&BODY_MARKER)
     }
 
     /// A reader for presence probes.
-    pub fn presences() -> Self {
+    pub fn for_presence() -> Self {
         Self::with_marker(&STATUS_MARKER)
     }
 
@@ -151,7 +151,7 @@ impl ProbeReader {
 fn parse_probe(numbers: &[u8]) -> Option<Probe> {
     let number = |digits: &[u8]| std::str::from_utf8(digits).ok()?.parse().ok();
     Some(Probe {
-        number: number(&numbers[..DIGITS_PER_NUMBER])?,
+        sequence_number: number(&numbers[..DIGITS_PER_NUMBER])?,
         sent_us: number(&numbers[DIGITS_PER_NUMBER + 1..ENCODED_PROBE_BYTES - 1])?,
     })
 }
@@ -161,7 +161,8 @@ mod tests {
     use super::*;
 
     fn write_probes(writer: &ProbeWriter, count: u64) -> (Vec<Probe>, Vec<u8>) {
-        let probes: Vec<_> = (0..count).map(|number| Probe { number, sent_us: 1_000_000 + number }).collect();
+        let probes: Vec<_> =
+            (0..count).map(|sequence_number| Probe { sequence_number, sent_us: 1_000_000 + sequence_number }).collect();
         let mut out = Vec::new();
         for probe in &probes {
             writer.write(&mut out, *probe);
@@ -181,20 +182,20 @@ mod tests {
 
     #[test]
     fn messages_have_the_requested_size() {
-        assert_eq!(write_probes(&ProbeWriter::messages("juliet@localhost/load", 300), 3).1.len(), 900);
+        assert_eq!(write_probes(&ProbeWriter::for_chat_messages("juliet@localhost/load", 300), 3).1.len(), 900);
     }
 
     #[test]
     fn probes_are_found_at_any_chunk_size() {
-        let (probes, bytes) = write_probes(&ProbeWriter::messages("juliet@localhost/load", 300), 4);
-        assert_found_at_any_chunk_size(ProbeReader::messages, &probes, &bytes);
-        let (probes, bytes) = write_probes(&ProbeWriter::presences(), 4);
-        assert_found_at_any_chunk_size(ProbeReader::presences, &probes, &bytes);
+        let (probes, bytes) = write_probes(&ProbeWriter::for_chat_messages("juliet@localhost/load", 300), 4);
+        assert_found_at_any_chunk_size(ProbeReader::for_messages, &probes, &bytes);
+        let (probes, bytes) = write_probes(&ProbeWriter::for_presence(), 4);
+        assert_found_at_any_chunk_size(ProbeReader::for_presence, &probes, &bytes);
     }
 
     #[test]
     fn message_reader_ignores_presence_probes() {
-        let (_, bytes) = write_probes(&ProbeWriter::presences(), 4);
-        ProbeReader::messages().scan(&bytes, |probe| panic!("{probe:?}"));
+        let (_, bytes) = write_probes(&ProbeWriter::for_presence(), 4);
+        ProbeReader::for_messages().scan(&bytes, |probe| panic!("{probe:?}"));
     }
 }

@@ -15,7 +15,7 @@ const TICKS_PER_SECOND: f64 = 100.0;
 
 /// The processes whose resource usage is measured.
 #[derive(Clone, Debug, Default, Args)]
-pub struct Processes {
+pub struct MonitoredProcesses {
     /// A process of the server (or of its database), by its id; its child processes count too. May be given several times: the
     /// figures are sums.
     #[arg(long = "pid", value_name = "PID")]
@@ -27,45 +27,45 @@ pub struct Processes {
 
 /// The total resource usage of the processes since they started.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Usage {
+pub struct ResourceUsage {
     /// Seconds of CPU in user mode.
-    pub user_s: f64,
+    pub user_cpu_seconds: f64,
     /// Seconds of CPU in the kernel.
-    pub system_s: f64,
+    pub system_cpu_seconds: f64,
     /// Context switches.
     pub context_switches: u64,
     /// SQL statements, or 0 without `--metrics`.
-    pub statements: u64,
+    pub sql_statement_count: u64,
 }
 
-impl Usage {
+impl ResourceUsage {
     /// Seconds of CPU.
-    pub fn cpu_s(&self) -> f64 {
-        self.user_s + self.system_s
+    pub fn cpu_seconds(&self) -> f64 {
+        self.user_cpu_seconds + self.system_cpu_seconds
     }
 
     /// The usage since `earlier`.
     #[must_use]
-    pub fn since(&self, earlier: &Usage) -> Usage {
-        Usage {
-            user_s: self.user_s - earlier.user_s,
-            system_s: self.system_s - earlier.system_s,
+    pub fn since(&self, earlier: &ResourceUsage) -> ResourceUsage {
+        ResourceUsage {
+            user_cpu_seconds: self.user_cpu_seconds - earlier.user_cpu_seconds,
+            system_cpu_seconds: self.system_cpu_seconds - earlier.system_cpu_seconds,
             context_switches: self.context_switches.saturating_sub(earlier.context_switches),
-            statements: self.statements.saturating_sub(earlier.statements),
+            sql_statement_count: self.sql_statement_count.saturating_sub(earlier.sql_statement_count),
         }
     }
 }
 
-impl AddAssign for Usage {
-    fn add_assign(&mut self, other: Usage) {
-        self.user_s += other.user_s;
-        self.system_s += other.system_s;
+impl AddAssign for ResourceUsage {
+    fn add_assign(&mut self, other: ResourceUsage) {
+        self.user_cpu_seconds += other.user_cpu_seconds;
+        self.system_cpu_seconds += other.system_cpu_seconds;
         self.context_switches += other.context_switches;
-        self.statements += other.statements;
+        self.sql_statement_count += other.sql_statement_count;
     }
 }
 
-impl Processes {
+impl MonitoredProcesses {
     /// This process and its descendants.
     pub fn current() -> Self {
         Self { pids: vec![std::process::id()], ..Self::default() }
@@ -80,14 +80,15 @@ impl Processes {
     ///
     /// # Errors
     /// A listed process has exited or cannot be inspected.
-    pub fn usage(&self) -> Result<Usage, Error> {
-        let mut sum = Usage::default();
+    pub fn usage(&self) -> Result<ResourceUsage, Error> {
+        let mut sum = ResourceUsage::default();
         for address in &self.metrics {
-            sum.statements += crate::statements::count(*address).map_err(Error::system("the server's metrics"))?;
+            sum.sql_statement_count +=
+                crate::statements::fetch_statement_count(*address).map_err(Error::system("the server's metrics"))?;
         }
         for pid in self.process_tree() {
             // A descendant may exit during the scan. Its usage then counts toward its parent's.
-            match usage(pid) {
+            match read_process_usage(pid) {
                 Err(error) if self.pids.contains(&pid) => return Err(error),
                 usage => sum += usage.unwrap_or_default(),
             }
@@ -98,7 +99,7 @@ impl Processes {
     /// The processes' memory in bytes: private memory plus their share of shared memory (PSS).
     ///
     /// # Errors
-    /// As [`Processes::usage`].
+    /// As [`MonitoredProcesses::usage`].
     pub fn memory_bytes(&self) -> Result<u64, Error> {
         let mut sum = 0;
         for pid in self.process_tree() {
@@ -129,17 +130,17 @@ fn child_pids(pid: u32) -> Vec<u32> {
     texts.flat_map(|text| text.split_whitespace().filter_map(|pid| pid.parse().ok()).collect::<Vec<_>>()).collect()
 }
 
-fn usage(pid: u32) -> Result<Usage, Error> {
+fn read_process_usage(pid: u32) -> Result<ResourceUsage, Error> {
     let stat = read_proc_file(&format!("/proc/{pid}/stat"))?;
     // The name in parentheses may contain spaces. `state` is the first field after it. `utime`, `stime`, `cutime` and `cstime` (the last
     // two for exited children) are the 12th to 15th.
     let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
     let seconds = |at: usize| fields.get(at).and_then(|field| field.parse().ok()).unwrap_or(0.0) / TICKS_PER_SECOND;
-    Ok(Usage {
-        user_s: seconds(11) + seconds(13),
-        system_s: seconds(12) + seconds(14),
+    Ok(ResourceUsage {
+        user_cpu_seconds: seconds(11) + seconds(13),
+        system_cpu_seconds: seconds(12) + seconds(14),
         context_switches: context_switches(pid)?,
-        statements: 0,
+        sql_statement_count: 0,
     })
 }
 
@@ -174,17 +175,17 @@ mod tests {
 
     #[test]
     fn usage_is_read_for_a_live_process_and_fails_for_a_missing_one() {
-        assert!(Processes::current().memory_bytes().expect("/proc is readable") > 100 * 1024);
-        assert!(Processes::current().usage().expect("/proc is readable").context_switches > 0);
-        assert!(Processes { pids: vec![u32::MAX], ..Processes::default() }.usage().is_err());
+        assert!(MonitoredProcesses::current().memory_bytes().expect("/proc is readable") > 100 * 1024);
+        assert!(MonitoredProcesses::current().usage().expect("/proc is readable").context_switches > 0);
+        assert!(MonitoredProcesses { pids: vec![u32::MAX], ..MonitoredProcesses::default() }.usage().is_err());
     }
 
     #[test]
     fn process_tree_includes_each_child_once() {
         let mut child = std::process::Command::new("sleep").arg("60").spawn().expect("sleep is installed");
-        let own = Processes::current();
+        let own = MonitoredProcesses::current();
         assert!(own.process_tree().contains(&child.id()));
-        let both = Processes { pids: vec![std::process::id(), child.id()], ..Processes::default() };
+        let both = MonitoredProcesses { pids: vec![std::process::id(), child.id()], ..MonitoredProcesses::default() };
         assert_eq!(both.process_tree(), own.process_tree());
         child.kill().expect("the child is running");
         child.wait().expect("the child has exited");

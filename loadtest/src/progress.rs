@@ -17,8 +17,8 @@ pub const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub struct Progress {
     stage: Mutex<String>,
-    total: AtomicU64,
-    done: AtomicU64,
+    total_count: AtomicU64,
+    completed_count: AtomicU64,
     finished: Notify,
 }
 
@@ -38,22 +38,22 @@ impl Progress {
     /// Starts a new stage with `total` items.
     pub fn begin_stage(&self, stage: &str, total: u64) {
         stage.clone_into(&mut self.stage.lock().unwrap_or_else(PoisonError::into_inner));
-        self.done.store(0, Ordering::Relaxed);
-        self.total.store(total, Ordering::Relaxed);
+        self.completed_count.store(0, Ordering::Relaxed);
+        self.total_count.store(total, Ordering::Relaxed);
     }
 
     /// Adds `count` completed items.
-    pub fn add(&self, count: u64) {
-        let done = self.done.fetch_add(count, Ordering::Relaxed) + count;
-        let total = self.total.load(Ordering::Relaxed);
+    pub fn add_completed(&self, count: u64) {
+        let done = self.completed_count.fetch_add(count, Ordering::Relaxed) + count;
+        let total = self.total_count.load(Ordering::Relaxed);
         if done >= total && done - count < total {
             self.finished.notify_one();
         }
     }
 
     /// Waits until all items are complete. Supports only one waiter.
-    pub async fn finished(&self) {
-        while self.done.load(Ordering::Relaxed) < self.total.load(Ordering::Relaxed) {
+    pub async fn wait_until_finished(&self) {
+        while self.completed_count.load(Ordering::Relaxed) < self.total_count.load(Ordering::Relaxed) {
             self.finished.notified().await;
         }
     }
@@ -62,8 +62,8 @@ impl Progress {
     pub fn snapshot(&self) -> Snapshot {
         Snapshot {
             stage: self.stage.lock().unwrap_or_else(PoisonError::into_inner).clone(),
-            done: self.done.load(Ordering::Relaxed),
-            total: self.total.load(Ordering::Relaxed),
+            done: self.completed_count.load(Ordering::Relaxed),
+            total: self.total_count.load(Ordering::Relaxed),
         }
     }
 
@@ -88,7 +88,7 @@ impl Snapshot {
     }
 
     /// Formats the status line, such as `logging in: 1200 of 19500 (512/s), 7 s`.
-    fn text(&self, per_second: f64, elapsed: Duration) -> String {
+    fn status_text(&self, per_second: f64, elapsed: Duration) -> String {
         let seconds = elapsed.as_secs();
         match self {
             Self { stage, done: 0, total: 0 } => format!("{stage}, {seconds} s"),
@@ -126,7 +126,7 @@ impl StatusLine {
         let newly_done = if is_same_stage { snapshot.done - last.done } else { 0 };
         let per_second = newly_done as f64 / (now - *before).as_secs_f64().max(0.001);
         if self.is_shown && !snapshot.stage.is_empty() {
-            let text = snapshot.text(per_second, now - self.started_at);
+            let text = snapshot.status_text(per_second, now - self.started_at);
             // The line is only informational, so write errors are ignored.
             let _ = write!(std::io::stderr(), "\r\x1b[K{text}");
         }
@@ -150,10 +150,10 @@ mod tests {
     async fn stage_finishes_when_all_items_are_complete() {
         let progress = Progress::default();
         progress.begin_stage("nothing", 0);
-        progress.finished().await;
+        progress.wait_until_finished().await;
         progress.begin_stage("logging in", 3);
-        progress.add(2);
-        let (mut finished, one) = (std::pin::pin!(progress.finished()), async { progress.add(1) });
+        progress.add_completed(2);
+        let (mut finished, one) = (std::pin::pin!(progress.wait_until_finished()), async { progress.add_completed(1) });
         tokio::select! {
             biased;
             () = &mut finished => panic!("finished with one item left"),
@@ -167,9 +167,9 @@ mod tests {
     fn progress_line_shows_stage_counts_rate_and_time() {
         let one = Snapshot { stage: "logging in".into(), done: 500, total: 1000 };
         let both = Snapshot::sum(&[one.clone(), Snapshot { done: 20, ..one }]);
-        assert_eq!(both.text(51.4, Duration::from_millis(7900)), "logging in: 520 of 2000 (51/s), 7 s");
+        assert_eq!(both.status_text(51.4, Duration::from_millis(7900)), "logging in: 520 of 2000 (51/s), 7 s");
         let idle = Snapshot { stage: "holding".into(), ..Snapshot::default() };
-        assert_eq!(idle.text(0.0, Duration::ZERO), "holding, 0 s");
-        assert_eq!(Snapshot { done: 7, ..idle }.text(7.0, Duration::ZERO), "holding: 7 (7/s), 0 s");
+        assert_eq!(idle.status_text(0.0, Duration::ZERO), "holding, 0 s");
+        assert_eq!(Snapshot { done: 7, ..idle }.status_text(7.0, Duration::ZERO), "holding: 7 (7/s), 0 s");
     }
 }

@@ -15,18 +15,18 @@ impl Random {
     }
 
     /// A uniform number that is at least 0 and less than 1.
-    pub fn fraction(&mut self) -> f64 {
+    pub fn next_fraction(&mut self) -> f64 {
         (self.next() >> 11) as f64 / (1u64 << 53) as f64
     }
 
     /// A uniform integer less than `bound`, which must not be 0.
-    pub fn below(&mut self, bound: usize) -> usize {
-        (self.fraction() * bound as f64) as usize
+    pub fn next_below(&mut self, bound: usize) -> usize {
+        (self.next_fraction() * bound as f64) as usize
     }
 
     /// An exponentially distributed number with mean 1: the interval between events of a Poisson process.
-    pub fn exponential(&mut self) -> f64 {
-        -(1.0 - self.fraction()).ln()
+    pub fn next_exponential(&mut self) -> f64 {
+        -(1.0 - self.next_fraction()).ln()
     }
 
     fn next(&mut self) -> u64 {
@@ -56,9 +56,9 @@ mod tests {
     fn numbers_are_spread_evenly() {
         let mut random = Random::new(1, 1);
         let mut counts = [0; 10];
-        (0..10_000).for_each(|_| counts[random.below(10)] += 1);
+        (0..10_000).for_each(|_| counts[random.next_below(10)] += 1);
         assert!(counts.iter().all(|count| (900..1_100).contains(count)), "{counts:?}");
-        let mean = (0..10_000).map(|_| random.exponential()).sum::<f64>() / 10_000.0;
+        let mean = (0..10_000).map(|_| random.next_exponential()).sum::<f64>() / 10_000.0;
         assert!((0.95..1.05).contains(&mean), "{mean}");
     }
 }

@@ -8,14 +8,14 @@ use tokio::time::Instant;
 
 use crate::tally::{Latencies, Tally};
 
-/// A clock that starts with the run, and the measurements taken between [`Recorder::begin`] and [`Recorder::end`]. The tasks of a process
+/// A clock that starts with the run, and the measurements taken between [`Recorder::start_measurement`] and [`Recorder::end_measurement`]. The tasks of a process
 /// share it. The process has one thread, so the lock is never contended.
 #[derive(Debug)]
 pub struct Recorder {
     started_at: Instant,
     /// The bounds of the measurement window, in microseconds of the clock; `u64::MAX` until known.
-    from_us: AtomicU64,
-    until_us: AtomicU64,
+    window_start_us: AtomicU64,
+    window_end_us: AtomicU64,
     measurements: Mutex<Measurements>,
 }
 
@@ -29,7 +29,12 @@ struct Measurements {
 impl Default for Recorder {
     fn default() -> Self {
         let unknown = || AtomicU64::new(u64::MAX);
-        Self { started_at: Instant::now(), from_us: unknown(), until_us: unknown(), measurements: Mutex::default() }
+        Self {
+            started_at: Instant::now(),
+            window_start_us: unknown(),
+            window_end_us: unknown(),
+            measurements: Mutex::default(),
+        }
     }
 }
 
@@ -40,30 +45,30 @@ impl Recorder {
     }
 
     /// The instant `at_us` microseconds after the run began.
-    pub fn instant(&self, at_us: u64) -> Instant {
+    pub fn to_instant(&self, at_us: u64) -> Instant {
         self.started_at + std::time::Duration::from_micros(at_us)
     }
 
     /// Starts the measurement window.
-    pub fn begin(&self) {
-        self.from_us.store(self.now_us(), Ordering::Relaxed);
+    pub fn start_measurement(&self) {
+        self.window_start_us.store(self.now_us(), Ordering::Relaxed);
     }
 
     /// Ends the measurement window.
-    pub fn end(&self) {
-        self.until_us.store(self.now_us(), Ordering::Relaxed);
+    pub fn end_measurement(&self) {
+        self.window_end_us.store(self.now_us(), Ordering::Relaxed);
     }
 
     /// When the measurement window ended, if it has.
     pub fn ended_us(&self) -> Option<u64> {
-        Some(self.until_us.load(Ordering::Relaxed)).filter(|until_us| *until_us != u64::MAX)
+        Some(self.window_end_us.load(Ordering::Relaxed)).filter(|until_us| *until_us != u64::MAX)
     }
 
     /// Records events that completed at `now_us`, each given by its scheduled start time. An event is counted if it completes within the
     /// measurement window. Its latency is recorded if it was scheduled within the window, however late it completes. Otherwise the figures
     /// would omit the requests that the server answers too late.
     pub fn record(&self, now_us: u64, scheduled_us: impl IntoIterator<Item = u64>) {
-        let window = self.from_us.load(Ordering::Relaxed)..self.until_us.load(Ordering::Relaxed);
+        let window = self.window_start_us.load(Ordering::Relaxed)..self.window_end_us.load(Ordering::Relaxed);
         if now_us < window.start {
             return;
         }
@@ -86,7 +91,7 @@ impl Recorder {
 
     /// Records latencies under `name` without counting events. Only those scheduled within the measurement window are recorded.
     pub fn record_named(&self, name: &'static str, now_us: u64, scheduled_us: impl IntoIterator<Item = u64>) {
-        let window = self.from_us.load(Ordering::Relaxed)..self.until_us.load(Ordering::Relaxed);
+        let window = self.window_start_us.load(Ordering::Relaxed)..self.window_end_us.load(Ordering::Relaxed);
         let mut recorded = self.measurements.lock().unwrap_or_else(PoisonError::into_inner);
         for scheduled_us in scheduled_us.into_iter().filter(|scheduled_us| window.contains(scheduled_us)) {
             recorded.named_latencies.entry(name).or_default().record(now_us.saturating_sub(scheduled_us));
@@ -108,8 +113,8 @@ mod tests {
 
     fn recorder_with_window(from_us: u64, until_us: u64) -> Recorder {
         let recorder = Recorder::default();
-        recorder.from_us.store(from_us, Ordering::Relaxed);
-        recorder.until_us.store(until_us, Ordering::Relaxed);
+        recorder.window_start_us.store(from_us, Ordering::Relaxed);
+        recorder.window_end_us.store(until_us, Ordering::Relaxed);
         recorder
     }
 
@@ -132,7 +137,7 @@ mod tests {
         recorder.record_named("acknowledged", 1_500_000, [900_000, 1_400_000]);
         recorder.record_named("acknowledged", 9_000_000, [2_999_999, 3_000_000]);
         let tally = recorder.take_tally();
-        assert_eq!((tally.events(), tally.latencies.count(), tally.named["acknowledged"].count()), (0, 0, 2));
+        assert_eq!((tally.event_count(), tally.latencies.count(), tally.named["acknowledged"].count()), (0, 0, 2));
     }
 
     #[test]

@@ -18,7 +18,7 @@ use crate::error::Error;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hello {
     /// The pair's number, which both ends send.
-    pub pair: u64,
+    pub pair_id: u64,
     /// This connection's end of the pair.
     pub side: Side,
 }
@@ -37,7 +37,7 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Hello {
     /// The length of the line in bytes.
-    const BYTES: usize = "PAIR 0123456789abcdef A\n".len();
+    const LINE_BYTES: usize = "PAIR 0123456789abcdef A\n".len();
 
     /// Parses the line; `None` if it is malformed.
     fn parse(line: &[u8]) -> Option<Self> {
@@ -48,13 +48,13 @@ impl Hello {
             "B" => Side::B,
             _ => return None,
         };
-        Some(Self { pair: u64::from_str_radix(pair, 16).ok()?, side })
+        Some(Self { pair_id: u64::from_str_radix(pair, 16).ok()?, side })
     }
 }
 
 impl fmt::Display for Hello {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(formatter, "PAIR {:016x} {:?}", self.pair, self.side)
+        writeln!(formatter, "PAIR {:016x} {:?}", self.pair_id, self.side)
     }
 }
 
@@ -74,13 +74,13 @@ pub async fn serve(listener: TcpListener) -> Result<(), Error> {
             }
             Some(hello_result) = hello_tasks.join_next() => {
                 let Ok(Some((hello, connection))) = hello_result else { continue };
-                match unpaired.remove(&hello.pair) {
+                match unpaired.remove(&hello.pair_id) {
                     Some((side, other)) if side != hello.side => {
                         relays.spawn(relay(connection, other));
                     }
                     // The same end has connected again, and replaces the earlier connection.
                     _ => {
-                        unpaired.insert(hello.pair, (hello.side, connection));
+                        unpaired.insert(hello.pair_id, (hello.side, connection));
                     }
                 }
             }
@@ -92,7 +92,7 @@ pub async fn serve(listener: TcpListener) -> Result<(), Error> {
 /// Reads a connection's first line; `None` if no valid line arrives in time.
 async fn read_hello(mut connection: TcpStream) -> Option<(Hello, TcpStream)> {
     connection.set_nodelay(true).ok()?;
-    let mut line = [0; Hello::BYTES];
+    let mut line = [0; Hello::LINE_BYTES];
     timeout(HELLO_TIMEOUT, connection.read_exact(&mut line)).await.ok()?.ok()?;
     Some((Hello::parse(&line)?, connection))
 }
@@ -109,11 +109,11 @@ mod tests {
 
     #[test]
     fn relay_hello_line_round_trips() {
-        for hello in [Hello { pair: 42, side: Side::A }, Hello { pair: u64::MAX, side: Side::B }] {
+        for hello in [Hello { pair_id: 42, side: Side::A }, Hello { pair_id: u64::MAX, side: Side::B }] {
             let line = hello.to_string();
-            assert_eq!((line.len(), Hello::parse(line.as_bytes())), (Hello::BYTES, Some(hello)));
+            assert_eq!((line.len(), Hello::parse(line.as_bytes())), (Hello::LINE_BYTES, Some(hello)));
         }
-        assert_eq!(Hello { pair: 42, side: Side::A }.to_string(), "PAIR 000000000000002a A\n");
+        assert_eq!(Hello { pair_id: 42, side: Side::A }.to_string(), "PAIR 000000000000002a A\n");
         for line in
             ["", "PAIR 1 A", "PAIR 000000000000002a C\n", "PAIR 00000000000000zz A\n", "<?xml version='1.0'?>  "]
         {
@@ -126,10 +126,10 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("the listener is bound");
         let ends = async {
-            let connect = |side, pair| async move {
+            let connect = |side, pair_id| async move {
                 let mut connection = TcpStream::connect(address).await.expect("the relay listens");
                 connection
-                    .write_all(Hello { pair, side }.to_string().as_bytes())
+                    .write_all(Hello { pair_id, side }.to_string().as_bytes())
                     .await
                     .expect("the hello line is sent");
                 connection

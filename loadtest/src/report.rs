@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
-use crate::process::Usage;
+use crate::process::ResourceUsage;
 use crate::tally::{Latencies, Tally};
 
 /// The results of a run, in output order. Each name ends in its unit.
@@ -43,13 +43,16 @@ impl Report {
             .with(events, count)
             .with_number("seconds", seconds)
             .with_number(&format!("{events}_per_second"), count as f64 / seconds)
-            .with_number("server_cpu_seconds_per_100_000", per_100_000(cost.server.cpu_s()))
-            .with_number("server_user_seconds_per_100_000", per_100_000(cost.server.user_s))
-            .with_number("server_system_seconds_per_100_000", per_100_000(cost.server.system_s))
-            .with_number("server_context_switches_per_event", cost.server.context_switches as f64 / count.max(1) as f64)
+            .with_number("server_cpu_seconds_per_100_000", per_100_000(cost.server_usage.cpu_seconds()))
+            .with_number("server_user_seconds_per_100_000", per_100_000(cost.server_usage.user_cpu_seconds))
+            .with_number("server_system_seconds_per_100_000", per_100_000(cost.server_usage.system_cpu_seconds))
+            .with_number(
+                "server_context_switches_per_event",
+                cost.server_usage.context_switches as f64 / count.max(1) as f64,
+            )
             .with_number("disk_written_bytes_per_event", cost.disk_written_bytes as f64 / count.max(1) as f64)
-            .with_number("own_cpu_seconds_per_100_000", per_100_000(cost.generator.cpu_s()));
-        match cost.server.statements {
+            .with_number("own_cpu_seconds_per_100_000", per_100_000(cost.load_generator_usage.cpu_seconds()));
+        match cost.server_usage.sql_statement_count {
             0 => report,
             statements => report.with_number("statements_per_event", statements as f64 / count.max(1) as f64),
         }
@@ -109,9 +112,9 @@ pub struct ResourceCost {
     /// The duration of the phase.
     pub elapsed: Duration,
     /// The server's usage.
-    pub server: Usage,
+    pub server_usage: ResourceUsage,
     /// The load generator's usage, over all its processes.
-    pub generator: Usage,
+    pub load_generator_usage: ResourceUsage,
     /// The bytes written to this machine's disks by any process.
     pub disk_written_bytes: u64,
 }

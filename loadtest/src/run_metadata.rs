@@ -11,24 +11,24 @@ use crate::report::Report;
 /// The metadata that is known before a run.
 #[derive(Clone, Debug)]
 pub struct RunMetadata {
-    started: String,
+    started_at: String,
     label: Option<String>,
 }
 
 impl RunMetadata {
     /// Records a run that starts now against the server named `label`.
-    pub fn now(label: Option<String>) -> Self {
+    pub fn starting_now(label: Option<String>) -> Self {
         // The wall clock is only reported. No logic depends on it.
         #[allow(clippy::disallowed_methods)]
         let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Self { started: DateTime::from_unix_ms(since_1970.as_secs() * 1000).to_string(), label }
+        Self { started_at: DateTime::from_unix_ms(since_1970.as_secs() * 1000).to_string(), label }
     }
 
     /// Adds the metadata to a report.
-    pub fn add_to(self, report: Report) -> Report {
+    pub fn add_to_report(self, report: Report) -> Report {
         let arguments: Vec<String> = std::env::args().skip(1).collect();
         let report = report
-            .with("started", self.started)
+            .with("started", self.started_at)
             .with("version", env!("CARGO_PKG_VERSION"))
             .with("command", arguments.join(" "))
             .with("machine", describe_machine());
@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn report_includes_machine_and_start_time() {
-        let report = RunMetadata::now(Some("vesta".into())).add_to(Report::new("idle")).to_json();
+        let report = RunMetadata::starting_now(Some("vesta".into())).add_to_report(Report::new("idle")).to_json();
         for part in ["\"label\":\"vesta\"", "\"cores\":", "\"kernel\":\"", "Z\"", "\"version\":\""] {
             assert!(report.contains(part), "{report}");
         }

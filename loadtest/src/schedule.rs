@@ -9,31 +9,33 @@ pub struct Schedule {
     /// The tick interval. A message that falls between two ticks is sent at the earlier one.
     pub tick_us: u64,
     /// Messages per second, over all pairs.
-    pub rate: u64,
+    pub messages_per_second: u64,
     /// The number of sender and recipient pairs.
-    pub pairs: u64,
+    pub pair_count: u64,
 }
 
-const SECOND_US: u64 = 1_000_000;
+const MICROS_PER_SECOND: u64 = 1_000_000;
 
 impl Schedule {
     /// How many messages, over all pairs, are due by `now_us`.
     pub fn due_count(&self, now_us: u64) -> u64 {
         match now_us.checked_sub(self.start_us) {
             None => 0,
-            Some(elapsed_us) => ((elapsed_us / self.tick_us + 1) * self.tick_us * self.rate).div_ceil(SECOND_US),
+            Some(elapsed_us) => {
+                ((elapsed_us / self.tick_us + 1) * self.tick_us * self.messages_per_second).div_ceil(MICROS_PER_SECOND)
+            }
         }
     }
 
     /// The intended send time of message `number`, counted from 0 over all pairs.
     pub fn scheduled_us(&self, number: u64) -> u64 {
-        let ticks = number * SECOND_US / (self.rate * self.tick_us);
+        let ticks = number * MICROS_PER_SECOND / (self.messages_per_second * self.tick_us);
         self.start_us + ticks * self.tick_us
     }
 
     /// One pair's share of the schedule.
-    pub fn for_pair(self, pair: u64) -> PairSchedule {
-        PairSchedule { schedule: self, pair }
+    pub fn for_pair(self, pair_index: u64) -> PairSchedule {
+        PairSchedule { schedule: self, pair_index }
     }
 }
 
@@ -41,18 +43,18 @@ impl Schedule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PairSchedule {
     schedule: Schedule,
-    pair: u64,
+    pair_index: u64,
 }
 
 impl PairSchedule {
     /// How many of the pair's messages are due by `now_us`.
     pub fn due_count(&self, now_us: u64) -> u64 {
-        self.schedule.due_count(now_us).saturating_sub(self.pair).div_ceil(self.schedule.pairs)
+        self.schedule.due_count(now_us).saturating_sub(self.pair_index).div_ceil(self.schedule.pair_count)
     }
 
     /// The intended send time of the pair's message `number`, counted from 0.
     pub fn scheduled_us(&self, number: u64) -> u64 {
-        self.schedule.scheduled_us(number * self.schedule.pairs + self.pair)
+        self.schedule.scheduled_us(number * self.schedule.pair_count + self.pair_index)
     }
 }
 
@@ -60,8 +62,9 @@ impl PairSchedule {
 mod tests {
     use super::*;
 
-    const SLOW_SCHEDULE: Schedule = Schedule { start_us: 500, tick_us: 1000, rate: 300, pairs: 7 };
-    const FAST_SCHEDULE: Schedule = Schedule { start_us: 0, tick_us: 250, rate: 100_003, pairs: 64 };
+    const SLOW_SCHEDULE: Schedule = Schedule { start_us: 500, tick_us: 1000, messages_per_second: 300, pair_count: 7 };
+    const FAST_SCHEDULE: Schedule =
+        Schedule { start_us: 0, tick_us: 250, messages_per_second: 100_003, pair_count: 64 };
 
     #[test]
     fn message_becomes_due_at_its_scheduled_tick() {
@@ -80,8 +83,8 @@ mod tests {
     fn schedule_matches_the_rate_exactly() {
         for schedule in [SLOW_SCHEDULE, FAST_SCHEDULE] {
             for seconds in [1, 60, 3600] {
-                let last_tick_us = schedule.start_us + seconds * SECOND_US - schedule.tick_us;
-                assert_eq!(schedule.due_count(last_tick_us), schedule.rate * seconds);
+                let last_tick_us = schedule.start_us + seconds * MICROS_PER_SECOND - schedule.tick_us;
+                assert_eq!(schedule.due_count(last_tick_us), schedule.messages_per_second * seconds);
             }
         }
     }
@@ -95,18 +98,18 @@ mod tests {
     fn per_pair_schedules_add_up_to_the_whole_schedule() {
         for schedule in [SLOW_SCHEDULE, FAST_SCHEDULE] {
             for now_us in (0..2_000_000).step_by(3_333) {
-                let due_per_pair = (0..schedule.pairs).map(|pair| schedule.for_pair(pair).due_count(now_us));
+                let due_per_pair = (0..schedule.pair_count).map(|pair| schedule.for_pair(pair).due_count(now_us));
                 assert_eq!(due_per_pair.sum::<u64>(), schedule.due_count(now_us));
             }
             let pair = schedule.for_pair(3);
-            assert_eq!(pair.scheduled_us(10), schedule.scheduled_us(10 * schedule.pairs + 3));
+            assert_eq!(pair.scheduled_us(10), schedule.scheduled_us(10 * schedule.pair_count + 3));
         }
     }
 
     #[test]
     fn one_second_stall_makes_one_second_of_messages_due() {
         let (before, after) = (FAST_SCHEDULE.due_count(1_000_000), FAST_SCHEDULE.due_count(2_000_000));
-        assert_eq!(after - before, FAST_SCHEDULE.rate);
+        assert_eq!(after - before, FAST_SCHEDULE.messages_per_second);
         assert_eq!(FAST_SCHEDULE.scheduled_us(before), 1_000_250);
     }
 }

@@ -8,7 +8,7 @@ const STATEMENTS_METRIC_PREFIX: &str = "vesta_database_statements_total ";
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The statements that the node has sent since it started.
-pub fn count(address: SocketAddr) -> io::Result<u64> {
+pub fn fetch_statement_count(address: SocketAddr) -> io::Result<u64> {
     let (mut connection, mut response) = (TcpStream::connect_timeout(&address, SCRAPE_TIMEOUT)?, String::new());
     connection.set_read_timeout(Some(SCRAPE_TIMEOUT))?;
     connection.write_all(b"GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n")?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use memchr::{memchr, memchr_iter, memmem};
 use tokio::time::timeout;
 use vesta_client::Stream;
-use vesta_xmpp::management::{Command, Failed, Notice};
+use vesta_xmpp::management::{Command, Failed, ServerElement};
 use vesta_xmpp::scan::Item;
 
 use crate::error::Error;
@@ -23,7 +23,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The server refused, or the connection broke.
 pub async fn enable(stream: &mut Stream, resume: bool) -> Result<Option<String>, Error> {
     match send_command(stream, &Command::Enable { resume, max: None }).await? {
-        Notice::Enabled { id, .. } => Ok(id),
+        ServerElement::Enabled { id, .. } => Ok(id),
         other => Err(Error::Unexpected { expected: "<enabled/> for stream management", got: format!("{other:?}") }),
     }
 }
@@ -35,21 +35,21 @@ pub async fn enable(stream: &mut Stream, resume: bool) -> Result<Option<String>,
 /// The server sent another response, or the connection broke.
 pub async fn resume(stream: &mut Stream, id: &str, handled: u32) -> Result<Result<u32, Failed>, Error> {
     match send_command(stream, &Command::Resume { previous: id.to_owned(), handled }).await? {
-        Notice::Resumed { handled } => Ok(Ok(handled)),
-        Notice::Failed(failed) => Ok(Err(failed)),
+        ServerElement::Resumed { handled } => Ok(Ok(handled)),
+        ServerElement::Failed(failed) => Ok(Err(failed)),
         other => Err(Error::Unexpected { expected: "a resumed stream", got: format!("{other:?}") }),
     }
 }
 
 /// Sends a command and waits for the server's response. Stanzas that arrive before it are not counted.
-async fn send_command(stream: &mut Stream, command: &Command) -> Result<Notice, Error> {
+async fn send_command(stream: &mut Stream, command: &Command) -> Result<ServerElement, Error> {
     let exchange = async {
         stream.send_element(&command.to_element()).await?;
         loop {
             let item = stream.next().await?;
             match &item {
                 Item::Stanza(_) => {}
-                Item::Element(element) => match Notice::read(element) {
+                Item::Element(element) => match ServerElement::read(element) {
                     Ok(Some(notice)) => return Ok(notice),
                     _ => return Err(Error::unexpected("a stream management response", &item)),
                 },
@@ -64,8 +64,8 @@ async fn send_command(stream: &mut Stream, command: &Command) -> Result<Notice, 
 /// carry no other stanzas and no nested messages.
 #[derive(Debug, Default)]
 pub struct AckCounter {
-    handled: u32,
-    acknowledged: u32,
+    handled_count: u32,
+    acked_count: u32,
     is_ack_requested: bool,
     /// The end of the previous chunk, if it may be the start of a match.
     partial_match: Vec<u8>,
@@ -96,12 +96,12 @@ impl AckCounter {
                 &joined
             }
         };
-        let before = self.acknowledged;
+        let before = self.acked_count;
         for at in memchr_iter(b'<', bytes) {
             match classify_tag(&bytes[at..]) {
-                TagMatch::Message => self.handled = self.handled.wrapping_add(1),
+                TagMatch::Message => self.handled_count = self.handled_count.wrapping_add(1),
                 TagMatch::AckRequest => self.is_ack_requested = true,
-                TagMatch::Ack(handled) => self.acknowledged = handled.unwrap_or(self.acknowledged),
+                TagMatch::Ack(handled) => self.acked_count = handled.unwrap_or(self.acked_count),
                 TagMatch::Incomplete => {
                     self.partial_match.extend_from_slice(&bytes[at..]);
                     break;
@@ -109,13 +109,13 @@ impl AckCounter {
                 TagMatch::Other => {}
             }
         }
-        self.acknowledged.wrapping_sub(before)
+        self.acked_count.wrapping_sub(before)
     }
 
     /// The ack to send, if the server has requested one since the last call.
     pub fn take_pending_ack(&mut self) -> Option<Vec<u8>> {
         let is_ack_requested = std::mem::take(&mut self.is_ack_requested);
-        is_ack_requested.then(|| format!("<a xmlns='urn:xmpp:sm:3' h='{}'/>", self.handled).into_bytes())
+        is_ack_requested.then(|| format!("<a xmlns='urn:xmpp:sm:3' h='{}'/>", self.handled_count).into_bytes())
     }
 }
 
@@ -200,7 +200,7 @@ mod tests {
         for size in 1..=SAMPLE_STREAM.len() {
             let mut counter = AckCounter::default();
             let newly_acked: u32 = SAMPLE_STREAM.chunks(size).map(|chunk| counter.scan(chunk)).sum();
-            assert_eq!((newly_acked, counter.handled), (9, 2), "in pieces of {size} bytes");
+            assert_eq!((newly_acked, counter.handled_count), (9, 2), "in pieces of {size} bytes");
             assert_eq!(counter.take_pending_ack().as_deref(), Some(&b"<a xmlns='urn:xmpp:sm:3' h='2'/>"[..]));
             assert_eq!(counter.take_pending_ack(), None);
         }
@@ -214,7 +214,7 @@ mod tests {
 
     #[test]
     fn ack_count_wraps_around_at_u32_max() {
-        let mut counter = AckCounter { acknowledged: u32::MAX - 1, ..AckCounter::default() };
+        let mut counter = AckCounter { acked_count: u32::MAX - 1, ..AckCounter::default() };
         assert_eq!(counter.scan(b"<a xmlns='urn:xmpp:sm:3' h='3'/>"), 5);
     }
 }

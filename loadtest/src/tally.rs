@@ -32,7 +32,7 @@ impl Tally {
     }
 
     /// The total number of measured events.
-    pub fn events(&self) -> u64 {
+    pub fn event_count(&self) -> u64 {
         self.timeline.iter().sum()
     }
 
@@ -141,7 +141,7 @@ mod tests {
         let mut sum = json_round_trip(&tally(1, &[90, 5_000_017], &[3, 4]));
         sum.merge(json_round_trip(&tally(2, &[17, 90, 1_234_567], &[1, 1, 1])));
         assert_eq!(sum, tally(3, &[17, 90, 90, 1_234_567, 5_000_017], &[4, 5, 1]));
-        assert_eq!((sum.count("lost"), sum.count("doubled"), sum.events(), sum.latencies.count()), (3, 0, 10, 5));
+        assert_eq!((sum.count("lost"), sum.count("doubled"), sum.event_count(), sum.latencies.count()), (3, 0, 10, 5));
     }
 
     #[test]

@@ -40,7 +40,7 @@ impl TargetArguments {
     }
 
     /// One copy of the arguments per server, each with only that server.
-    pub fn per_server(&self) -> impl Iterator<Item = Self> {
+    pub fn split_by_server(&self) -> impl Iterator<Item = Self> {
         self.servers.iter().map(|server| Self { servers: vec![*server], ..self.clone() })
     }
 
@@ -119,7 +119,7 @@ impl Target {
         connection.set_nodelay(true).map_err(Error::system("an option of the socket"))?;
         let mut stream = Stream::from_transport(connection, &self.config);
         if self.security() == Security::Direct {
-            stream.secure(&self.config, true).await?;
+            stream.upgrade_to_tls(&self.config, true).await?;
         }
         if self.security() == Security::Websocket {
             stream.upgrade_to_websocket(&format!("ws://{server}/ws")).await?;
@@ -132,7 +132,7 @@ impl Target {
     /// # Errors
     /// The handshake fails.
     pub async fn start_tls(&self, stream: &mut Stream) -> Result<(), Error> {
-        Ok(stream.secure(&self.config, false).await?)
+        Ok(stream.upgrade_to_tls(&self.config, false).await?)
     }
 
     fn local_address(&self, number: usize, server: SocketAddr) -> Option<SocketAddr> {
@@ -216,7 +216,7 @@ mod tests {
     fn target_with_several_servers_splits_into_one_per_server() {
         let line = ["", "--server", "127.0.0.1:1", "--server", "127.0.0.1:2", "--security", "clear"];
         let target = CommandLine::try_parse_from(line).expect("well-formed").target;
-        let each: Vec<_> = target.per_server().map(|one| (one.servers, one.security)).collect();
+        let each: Vec<_> = target.split_by_server().map(|one| (one.servers, one.security)).collect();
         let servers: Vec<SocketAddr> = target.servers;
         assert_eq!(each, [(vec![servers[0]], Security::Clear), (vec![servers[1]], Security::Clear)]);
     }

@@ -39,11 +39,13 @@ def test_server_accepts_each_configuration(objects, tmp_path):
     for arguments in (["ca"], ["issue", "--role", "session-router"]):
         subprocess.run([binary, "certificates", *arguments], cwd=tmp_path, check=True, capture_output=True, executable=os.path.abspath(binary))
     (tmp_path / "secret").write_text("name=a value of some length")
+    (tmp_path / "url").write_text("postgres://vesta@localhost/vesta")
     stand_ins = {"ca.crt": "authority.pem", "tls.crt": "session-router.pem", "tls.key": "session-router.key"}
     files = [item["data"]["vesta.toml"] for item in objects.values() if "vesta.toml" in item.get("data", {})]
     assert files
     for text in files:
         local = re.sub(r"/etc/vesta/[\w-]+/([\w.]+)", lambda path: str(tmp_path / stand_ins.get(path[1], "secret")), text)
+        local = re.sub(r'(\[storage\][^[]*?\burl_file = "[^"]*/)secret', r"\1url", local)
         (tmp_path / "vesta.toml").write_text(local)
         result = subprocess.run([binary, "config", "check", tmp_path / "vesta.toml"], env={}, capture_output=True, text=True, check=False)
         assert result.returncode == 0, result.stderr

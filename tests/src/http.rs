@@ -18,7 +18,7 @@ pub async fn get(address: SocketAddr, path: &str) -> Option<(u16, String)> {
 }
 
 /// The value of a metric without labels, or `None` if there is no response or no such metric.
-pub async fn metric(address: SocketAddr, name: &str) -> Option<i64> {
+pub async fn fetch_metric(address: SocketAddr, name: &str) -> Option<i64> {
     let (_, metrics) = get(address, "/metrics").await?;
     let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;
     value.trim().parse().ok()

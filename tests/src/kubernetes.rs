@@ -7,11 +7,11 @@ use std::time::Duration;
 use serde_json::Value;
 use tokio::process::Command;
 
-use crate::deployment::{Access, Certificate, DOMAIN};
+use crate::deployment::{Certificate, DOMAIN, Endpoints};
 
 const CHART_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../helm/vesta");
 /// How long Kubernetes may take for one change.
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(300);
+const CLUSTER_CHANGE_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Runs a shell command, and returns its output or its error output.
 async fn run_shell(line: &str) -> Result<String, String> {
@@ -40,9 +40,9 @@ pub async fn start_postgres() -> String {
 }
 
 /// A release named `vesta`, in a namespace of its own that enforces the `restricted` Pod Security Standard.
-pub struct Release(&'static str);
+pub struct HelmRelease(&'static str);
 
-impl Release {
+impl HelmRelease {
     /// Creates the namespace.
     pub async fn create_namespace(namespace: &'static str) -> Self {
         let release = Self(namespace);
@@ -101,7 +101,7 @@ impl Release {
                 tokio::time::sleep(Duration::from_secs(2)).await;
             }
         };
-        if tokio::time::timeout(CHANGE_TIMEOUT, wait).await.is_err() {
+        if tokio::time::timeout(CLUSTER_CHANGE_TIMEOUT, wait).await.is_err() {
             self.fail(&format!("timed out waiting for {description}")).await;
         }
     }
@@ -123,7 +123,7 @@ impl Release {
     }
 
     /// Waits until exactly these pods exist, all are ready, and no shard is moving.
-    pub async fn wait_until_settled(&self, routers: usize, managers: usize) {
+    pub async fn wait_for_stable_placement(&self, routers: usize, managers: usize) {
         let is_ready = |pod: &Value| {
             pod["status"]["containerStatuses"][0]["ready"] == true && pod["metadata"]["deletionTimestamp"].is_null()
         };
@@ -154,13 +154,13 @@ impl Release {
     ///
     /// # Panics
     /// The Service has no address.
-    pub async fn access(&self, certificate: &Certificate) -> Access {
+    pub async fn endpoints(&self, certificate: &Certificate) -> Endpoints {
         let ip = self.kubectl("get service vesta -o jsonpath={.spec.clusterIP}").await.parse().expect("an address");
         let volume = self.kubectl("get pvc data-vesta-router-0 -o jsonpath={.spec.volumeName}").await;
         let path = self.kubectl(&format!("get pv {volume} -o jsonpath={{.spec.local.path}}")).await;
-        Access {
-            starttls: vec![SocketAddr::new(ip, 5222)],
-            direct_tls: vec![SocketAddr::new(ip, 5223)],
+        Endpoints {
+            starttls_addresses: vec![SocketAddr::new(ip, 5222)],
+            direct_tls_addresses: vec![SocketAddr::new(ip, 5223)],
             certificate: certificate.clone(),
             admin_data_directory: PathBuf::from(path).join("vesta-data"),
         }

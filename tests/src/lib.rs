@@ -19,7 +19,7 @@
 //! | [`raw`] | raw sockets for sending malformed input |
 //! | [`http`] | a minimal HTTP client for `/readyz` and `/metrics` |
 //!
-//! No test sleeps to wait for a result, and none asserts a duration. A test waits for an event inside [`within`], whose timeout only makes
+//! No test sleeps to wait for a result, and none asserts a duration. A test waits for an event inside [`with_timeout`], whose timeout only makes
 //! a broken server fail the test instead of hanging it.
 
 pub mod deployment;
@@ -50,7 +50,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 ///
 /// # Panics
 /// The event does not occur within [`WAIT_TIMEOUT`].
-pub async fn within<T>(description: &str, event: impl Future<Output = T>) -> T {
+pub async fn with_timeout<T>(description: &str, event: impl Future<Output = T>) -> T {
     match tokio::time::timeout(WAIT_TIMEOUT, event).await {
         Ok(outcome) => outcome,
         Err(_) => panic!("timed out waiting for {description}"),
@@ -61,8 +61,8 @@ pub async fn within<T>(description: &str, event: impl Future<Output = T>) -> T {
 ///
 /// # Panics
 /// There is no value within [`WAIT_TIMEOUT`].
-pub async fn until<T>(description: &str, mut condition: impl AsyncFnMut() -> Option<T>) -> T {
-    within(description, async {
+pub async fn poll_until<T>(description: &str, mut condition: impl AsyncFnMut() -> Option<T>) -> T {
+    with_timeout(description, async {
         loop {
             if let Some(answer) = condition().await {
                 return answer;
@@ -77,7 +77,7 @@ pub async fn until<T>(description: &str, mut condition: impl AsyncFnMut() -> Opt
 ///
 /// # Panics
 /// The test panics.
-pub fn run(test: impl Future<Output = ()>) {
+pub fn run_async_test(test: impl Future<Output = ()>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.expect("a runtime").block_on(test);
 }

@@ -25,7 +25,7 @@ pub struct Host {
 
 /// Which incoming packets every host drops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Loss {
+pub enum PacketLoss {
     /// This percentage of packets, at random.
     Percent(u8),
     /// Packets larger than this many bytes, as on a path whose smaller MTU is not reported.
@@ -33,7 +33,7 @@ pub enum Loss {
 }
 
 /// The script that creates the bridge. It also gives the test a private copy of `/etc/hosts`.
-const BRIDGE_SCRIPT: &str = "
+const BRIDGE_SETUP_SCRIPT: &str = "
 ip link add switch type bridge
 ip addr add \"$1\"/24 dev switch
 ip link set switch up
@@ -42,7 +42,7 @@ cat /etc/hosts > \"$names\"
 mount --bind \"$names\" /etc/hosts
 rm \"$names\"";
 
-const HOST_SCRIPT: &str = "
+const HOST_SETUP_SCRIPT: &str = "
 ip netns add \"$1\"
 ip link add \"$1\" type veth peer name wire netns \"$1\"
 ip link set \"$1\" master switch up
@@ -76,7 +76,7 @@ impl Network {
     /// # Panics
     /// The test is not in a sandbox, or already has a network.
     pub fn build() -> Self {
-        run(Command::new("sh").args(["-ec", BRIDGE_SCRIPT, "sh", &Self::TEST_ADDRESS.to_string()]), "");
+        run_command(Command::new("sh").args(["-ec", BRIDGE_SETUP_SCRIPT, "sh", &Self::TEST_ADDRESS.to_string()]), "");
         Self { hosts: Vec::new() }
     }
 
@@ -87,7 +87,7 @@ impl Network {
     pub fn add_host(&mut self, name: &str) -> Host {
         let number = u8::try_from(self.hosts.len() + 1).expect("a small network");
         let host = Host { name: name.to_owned(), address: Ipv4Addr::new(10, 0, 0, number) };
-        run(Command::new("sh").args(["-ec", HOST_SCRIPT, "sh", name, &host.address.to_string()]), "");
+        run_command(Command::new("sh").args(["-ec", HOST_SETUP_SCRIPT, "sh", name, &host.address.to_string()]), "");
         host.run_nft(NFTABLES_RULES);
         self.hosts.push(host.clone());
         host
@@ -108,7 +108,7 @@ impl Network {
     }
 
     /// Cuts the link between two hosts in both directions.
-    pub fn cut(&self, one: &Host, other: &Host) {
+    pub fn cut_link(&self, one: &Host, other: &Host) {
         self.block_one_way(one, other);
         self.block_one_way(other, one);
     }
@@ -116,7 +116,7 @@ impl Network {
     /// Partitions some hosts from all others. The test still reaches every host.
     pub fn isolate(&self, isolated: &[&Host]) {
         for other in self.hosts.iter().filter(|host| !isolated.contains(host)) {
-            isolated.iter().for_each(|one| self.cut(one, other));
+            isolated.iter().for_each(|one| self.cut_link(one, other));
         }
     }
 
@@ -126,10 +126,10 @@ impl Network {
     }
 
     /// Injects packet loss at every host.
-    pub fn inject_loss(&self, loss: Loss) {
+    pub fn inject_loss(&self, loss: PacketLoss) {
         let condition = match loss {
-            Loss::Percent(percent) => format!("numgen random mod 100 < {percent}"),
-            Loss::LargerThan(bytes) => format!("meta length > {bytes}"),
+            PacketLoss::Percent(percent) => format!("numgen random mod 100 < {percent}"),
+            PacketLoss::LargerThan(bytes) => format!("meta length > {bytes}"),
         };
         self.hosts
             .iter()
@@ -177,16 +177,16 @@ impl Host {
     }
 
     fn run_nft(&self, input: &str) {
-        run(self.command("nft").args(["-f", "-"]), input);
+        run_command(self.command("nft").args(["-f", "-"]), input);
     }
 
     /// Runs a `tc qdisc` command on the host's interface and returns its output.
     fn run_tc_qdisc(&self, action: &str, arguments: &[&str]) -> String {
-        run(self.command("tc").args(["-s", "qdisc", action, "dev", "wire"]).args(arguments), "")
+        run_command(self.command("tc").args(["-s", "qdisc", action, "dev", "wire"]).args(arguments), "")
     }
 
     fn dropped_packets(&self) -> u64 {
-        let rules = run(self.command("nft").args(["list", "table", "inet", "faults"]), "");
+        let rules = run_command(self.command("nft").args(["list", "table", "inet", "faults"]), "");
         let words: Vec<_> = rules.split_whitespace().collect();
         let counts = words.windows(2).filter(|pair| pair[0] == "packets");
         counts.map(|pair| pair[1].parse::<u64>().expect("nft prints a number")).sum()
@@ -194,7 +194,7 @@ impl Host {
 }
 
 /// Runs a command to completion and returns its output.
-fn run(command: &mut Command, input: &str) -> String {
+fn run_command(command: &mut Command, input: &str) -> String {
     let spawned = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let mut child = spawned.expect("ip and nft are installed (Debian: iproute2, nftables)");
     child.stdin.take().expect("the stream is piped").write_all(input.as_bytes()).expect("the command reads its input");
@@ -209,8 +209,8 @@ mod tests {
     use tokio::net::TcpStream;
 
     use super::*;
-    use crate::ledger::wait_for_evidence;
-    use crate::{sandbox, until};
+    use crate::ledger::wait_for_required_event;
+    use crate::{poll_until, sandbox};
 
     /// An echo server process on a host.
     struct EchoServer(std::process::Child);
@@ -254,11 +254,11 @@ while True:
             let [one, two, three] = &hosts;
             let _echoes = hosts.each_ref().map(EchoServer::start_on);
             for host in &hosts {
-                until("every echo server to listen", async || can_connect(one, host).then_some(())).await;
+                poll_until("every echo server to listen", async || can_connect(one, host).then_some(())).await;
             }
             assert_eq!(network.dropped_packets(), 0);
 
-            network.cut(one, two);
+            network.cut_link(one, two);
             assert!(!can_connect(one, two) && !can_connect(two, one));
             assert!(can_connect(one, three) && can_connect(three, two));
             assert!(network.dropped_packets() > 0);
@@ -279,18 +279,20 @@ while True:
             let _echo = EchoServer::start_on(&host);
             let address = (host.address, 7);
             let mut connection =
-                until("the echo server to listen", async || TcpStream::connect(address).await.ok()).await;
+                poll_until("the echo server to listen", async || TcpStream::connect(address).await.ok()).await;
             let mut echo = async |length: usize| {
                 connection.write_all(&vec![7; length]).await.expect("the connection is open");
                 connection.read_exact(&mut vec![0; length]).await.expect("the connection is open");
             };
             echo(1000).await;
-            network.inject_loss(Loss::LargerThan(600));
+            network.inject_loss(PacketLoss::LargerThan(600));
             echo(100).await;
             assert_eq!(network.dropped_packets(), 0, "small packets are not dropped");
             let heal = async {
-                wait_for_evidence("a large packet is lost", async || (network.dropped_packets() > 0).then_some(()))
-                    .await;
+                wait_for_required_event("a large packet is lost", async || {
+                    (network.dropped_packets() > 0).then_some(())
+                })
+                .await;
                 network.heal();
             };
             tokio::join!(echo(1000), heal);

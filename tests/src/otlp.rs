@@ -22,9 +22,9 @@ use tonic::transport::server::{Server, TcpIncoming};
 /// A running receiver.
 pub struct Receiver {
     /// The address that accepts traces, metrics and logs over HTTP.
-    pub http: SocketAddr,
+    pub http_address: SocketAddr,
     /// The address that accepts spans over gRPC.
-    pub grpc: SocketAddr,
+    pub grpc_address: SocketAddr,
     store: TelemetryStore,
     _tasks: JoinSet<()>,
 }
@@ -35,7 +35,7 @@ pub struct ReceivedTelemetry {
     /// All spans.
     pub spans: Vec<Span>,
     /// For each HTTP path, the last request's headers and resource attributes.
-    pub requests: BTreeMap<String, (HeaderMap, BTreeMap<String, String>)>,
+    pub last_request_by_path: BTreeMap<String, (HeaderMap, BTreeMap<String, String>)>,
 }
 
 /// An exported span.
@@ -46,11 +46,11 @@ pub struct Span {
     /// The span's name.
     pub name: String,
     /// The trace id.
-    pub trace: Vec<u8>,
+    pub trace_id: Vec<u8>,
     /// The span id.
     pub id: Vec<u8>,
     /// The parent span's id, which is empty for a root span.
-    pub parent: Vec<u8>,
+    pub parent_span_id: Vec<u8>,
     /// The span's attributes.
     pub attributes: BTreeMap<String, String>,
 }
@@ -64,18 +64,18 @@ impl Receiver {
         let bind = async || TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let (http_listener, grpc_listener, store, mut tasks) =
             (bind().await, bind().await, TelemetryStore::default(), JoinSet::new());
-        let [http, grpc] = [&http_listener, &grpc_listener].map(|it| it.local_addr().expect("bound"));
+        let [http_address, grpc_address] = [&http_listener, &grpc_listener].map(|it| it.local_addr().expect("bound"));
         let routes = axum::Router::new().fallback(handle_http_export).with_state(store.clone());
         tasks.spawn(async { axum::serve(http_listener, routes).await.expect("the receiver runs") });
         let server = Server::builder().add_service(TraceServiceServer::new(store.clone()));
         tasks.spawn(async {
             server.serve_with_incoming(TcpIncoming::from(grpc_listener)).await.expect("the receiver runs")
         });
-        Self { http, grpc, store, _tasks: tasks }
+        Self { http_address, grpc_address, store, _tasks: tasks }
     }
 
     /// The telemetry recorded so far.
-    pub fn received(&self) -> MutexGuard<'_, ReceivedTelemetry> {
+    pub fn received_telemetry(&self) -> MutexGuard<'_, ReceivedTelemetry> {
         self.store.lock()
     }
 }
@@ -92,9 +92,9 @@ impl TelemetryStore {
                 node: node.clone(),
                 attributes: attributes_to_map(&span.attributes),
                 name: span.name,
-                trace: span.trace_id,
+                trace_id: span.trace_id,
                 id: span.span_id,
-                parent: span.parent_span_id,
+                parent_span_id: span.parent_span_id,
             }));
         }
     }
@@ -130,7 +130,7 @@ async fn handle_http_export(State(store): State<TelemetryStore>, uri: Uri, heade
     };
     store
         .lock()
-        .requests
+        .last_request_by_path
         .insert(uri.path().into(), (headers, attributes_to_map(&resource.unwrap_or_default().attributes)));
 }
 

@@ -7,7 +7,7 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, 
 /// A CA whose files are in one directory.
 pub struct Ca {
     /// PEM file with its certificate.
-    pub file: PathBuf,
+    pub certificate_path: PathBuf,
     issuer: CertifiedIssuer<'static, KeyPair>,
 }
 
@@ -26,9 +26,9 @@ impl Ca {
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, name);
         let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().expect("a key")).expect("a certificate");
-        let file = directory.join(format!("{name}.pem"));
-        std::fs::write(&file, issuer.pem()).expect("a writable directory");
-        Self { file, issuer }
+        let certificate_path = directory.join(format!("{name}.pem"));
+        std::fs::write(&certificate_path, issuer.pem()).expect("a writable directory");
+        Self { certificate_path, issuer }
     }
 
     /// Issues a certificate.

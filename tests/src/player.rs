@@ -4,10 +4,10 @@ use vesta_client::xmpp::scan::Item;
 use vesta_client::xmpp::{Element, ns};
 use vesta_client::{Config, Error, Stream};
 
-use crate::within;
+use crate::with_timeout;
 
 /// A test client with a name for failure messages.
-pub struct Player {
+pub struct TestClient {
     /// The name used in failure messages.
     pub name: String,
     /// The client's account and server addresses.
@@ -37,7 +37,7 @@ pub enum Incoming {
     ConnectionEnd,
 }
 
-impl Player {
+impl TestClient {
     /// A client that is not connected.
     pub fn new(name: &str, config: Config) -> Self {
         Self { name: name.to_owned(), config, stream: None, bound_jid: None, next_id: 0 }
@@ -47,7 +47,7 @@ impl Player {
     ///
     /// # Panics
     /// The login fails.
-    pub async fn logged_in(name: &str, config: Config) -> Self {
+    pub async fn new_logged_in(name: &str, config: Config) -> Self {
         let mut player = Self::new(name, config);
         player.log_in().await;
         player
@@ -57,9 +57,9 @@ impl Player {
     ///
     /// # Panics
     /// The login fails.
-    pub async fn online(name: &str, config: Config) -> Self {
+    pub async fn new_online(name: &str, config: Config) -> Self {
         let mut player = Self::new(name, config);
-        player.come_online().await;
+        player.become_available().await;
         player
     }
 
@@ -109,7 +109,7 @@ impl Player {
         let proceed = self.receive_element().await;
         assert!(proceed.is(ns::TLS, "proceed"), "{proceed:?}");
         let config = self.config.clone();
-        let secured = within("a TLS handshake", self.stream().secure(&config, false)).await;
+        let secured = with_timeout("a TLS handshake", self.stream().upgrade_to_tls(&config, false)).await;
         secured.unwrap_or_else(|error| panic!("{} can't secure its connection: {error}", self.name));
     }
 
@@ -121,7 +121,7 @@ impl Player {
         self.try_log_in().await.unwrap_or_else(|error| panic!("{} can't log in: {error}", self.name));
     }
 
-    /// Like [`Player::log_in`], but returns the error.
+    /// Like [`TestClient::log_in`], but returns the error.
     ///
     /// # Errors
     /// The server refuses.
@@ -140,7 +140,7 @@ impl Player {
     ///
     /// # Panics
     /// The server refuses.
-    pub async fn come_online(&mut self) {
+    pub async fn become_available(&mut self) {
         if !self.is_bound() {
             self.log_in().await;
         }
@@ -155,7 +155,7 @@ impl Player {
     /// The stream ends first.
     pub async fn wait_for(&mut self, description: &str, predicate: impl Fn(&Element) -> bool) -> Element {
         let name = self.name.clone();
-        within(&format!("{name} to receive {description}"), async {
+        with_timeout(&format!("{name} to receive {description}"), async {
             loop {
                 match self.receive().await {
                     Incoming::Element(element) if predicate(&element) => return element,
@@ -173,7 +173,7 @@ impl Player {
     /// The connection is closed.
     pub async fn send(&mut self, bytes: &str) {
         let name = self.name.clone();
-        let sent = within(&format!("{name} to send"), self.stream().send_raw(bytes.as_bytes())).await;
+        let sent = with_timeout(&format!("{name} to send"), self.stream().send_raw(bytes.as_bytes())).await;
         sent.unwrap_or_else(|error| panic!("{name} can't send: {error}"));
     }
 
@@ -189,7 +189,7 @@ impl Player {
     /// The wait times out, or the input is not XMPP.
     pub async fn receive(&mut self) -> Incoming {
         let name = self.name.clone();
-        let item = within(&format!("{name} to receive something"), self.stream().next()).await;
+        let item = with_timeout(&format!("{name} to receive something"), self.stream().next()).await;
         match item {
             Ok(Item::Open(header)) => Incoming::Header { from: header.from, version: header.version },
             Ok(Item::Stanza(stanza)) => Incoming::Element(stanza.to_element().expect("a scanned stanza parses")),
@@ -287,7 +287,7 @@ pub fn stream_header(domain: &str) -> String {
 /// # Panics
 /// The server refuses.
 pub async fn subscribe(subscriber: &Config, contact: &Config, mutual: bool) {
-    let mut pair = [Player::new("Subscriber", subscriber.clone()), Player::new("Contact", contact.clone())];
+    let mut pair = [TestClient::new("Subscriber", subscriber.clone()), TestClient::new("Contact", contact.clone())];
     for player in &mut pair {
         player.config.resource = None;
         player.log_in().await;
@@ -301,7 +301,7 @@ pub async fn subscribe(subscriber: &Config, contact: &Config, mutual: bool) {
     two.close_stream().await;
 }
 
-async fn subscribe_one_way(subscriber: &mut Player, contact: &mut Player) {
+async fn subscribe_one_way(subscriber: &mut TestClient, contact: &mut TestClient) {
     let (from, to) = (bare_jid(subscriber), bare_jid(contact));
     subscriber.send(&format!("<presence type='subscribe' to='{to}'/>")).await;
     sync_with_marker(subscriber, contact).await;
@@ -310,13 +310,13 @@ async fn subscribe_one_way(subscriber: &mut Player, contact: &mut Player) {
 }
 
 /// Waits until all of `sender`'s stanzas have reached `recipient`'s account, by sending a marker after them.
-async fn sync_with_marker(sender: &mut Player, recipient: &mut Player) {
+async fn sync_with_marker(sender: &mut TestClient, recipient: &mut TestClient) {
     let id = sender.fresh_id();
     let to = recipient.address().to_owned();
     sender.send(&format!("<message to='{to}' type='headline' id='{id}'><body>marker</body></message>")).await;
     recipient.wait_for("a marker", |it| it.attribute("id") == Some(&id)).await;
 }
 
-fn bare_jid(player: &Player) -> String {
+fn bare_jid(player: &TestClient) -> String {
     player.config.account.to_string()
 }

@@ -163,7 +163,7 @@ impl Server {
         let status = Command::new("sh").args(["-c", &line]).status().await.expect("sh runs");
         assert!(status.success(), "PostgreSQL can't be killed");
         let process = PathBuf::from(format!("/proc/{pid}"));
-        crate::until("the end of PostgreSQL", async || (!process.exists()).then_some(())).await;
+        crate::poll_until("the end of PostgreSQL", async || (!process.exists()).then_some(())).await;
     }
 
     /// Promotes a standby to primary.
@@ -182,7 +182,7 @@ impl Server {
         let (file, line) = (self.pid_file(), format!("kill -QUIT {}", self.postmaster_pid()));
         let status = Command::new("sh").args(["-c", &line]).status().await.expect("sh runs");
         assert!(status.success(), "PostgreSQL can't be stopped");
-        crate::until("the end of PostgreSQL", async || (!file.exists()).then_some(())).await;
+        crate::poll_until("the end of PostgreSQL", async || (!file.exists()).then_some(())).await;
     }
 
     /// Writes to this server, like a client that still considers it the primary, and waits until the commit blocks on the missing standby.
@@ -192,7 +192,7 @@ impl Server {
     pub async fn assert_commit_blocks(&self) {
         let url = run_script(&["url"], Some(self)).await;
         let mut write = spawn_psql(&url, "CREATE TABLE lost ()");
-        crate::until("a commit to wait for a standby", async || {
+        crate::poll_until("a commit to wait for a standby", async || {
             assert!(matches!(write.try_wait(), Ok(None)), "a server without its standby has acknowledged a commit");
             let waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
             let output = Command::new("psql").args(["--no-psqlrc", "-Atc", waiting, &url]).output().await;
@@ -231,7 +231,7 @@ impl Server {
         let _lock = spawn_psql(url, "BEGIN; LOCK TABLE fences IN EXCLUSIVE MODE; SELECT pg_sleep(2)");
         let blocked_backend_query =
             "SELECT pid FROM pg_stat_activity WHERE application_name = 'vesta' AND wait_event_type = 'Lock' LIMIT 1";
-        let process = crate::until("a router to write to the database", async || {
+        let process = crate::poll_until("a router to write to the database", async || {
             let output = Command::new("psql").args(["--no-psqlrc", "-Atc", blocked_backend_query, url]).output().await;
             let process = String::from_utf8(output.expect("psql has run before").stdout).expect("a number");
             (!process.is_empty()).then(|| process.trim().to_owned())
@@ -272,7 +272,7 @@ impl Drop for SuspendedProcess {
 ///
 /// # Panics
 /// The database rejects the statements.
-pub async fn copy_account(url: &str, name: &str, domain: &str, count: usize) {
+pub async fn create_account_copies(url: &str, name: &str, domain: &str, count: usize) {
     let (template, copies) = (format!("{name}-0@{domain}"), format!("generate_series(1, {count}) n"));
     let copy = format!("'{name}-' || n || '@{domain}'");
     let sql = format!(
@@ -281,14 +281,14 @@ pub async fn copy_account(url: &str, name: &str, domain: &str, count: usize) {
          INSERT INTO credentials (account, hash, salt, iterations, stored_key, server_key) \
          SELECT {copy}, hash, salt, iterations, stored_key, server_key FROM credentials, {copies} WHERE account = '{template}'"
     );
-    execute(url, &sql).await;
+    execute_sql(url, &sql).await;
 }
 
 /// Runs SQL statements and returns the rows that the last one selects.
 ///
 /// # Panics
 /// The database refuses.
-pub async fn execute(url: &str, sql: &str) -> String {
+pub async fn execute_sql(url: &str, sql: &str) -> String {
     let output = Command::new("psql").args(["--quiet", "--no-psqlrc", "-At", "-c", sql, url]).output().await;
     let output = output.expect("psql is installed (Debian: postgresql-client)");
     assert!(output.status.success(), "{sql}: {}", String::from_utf8_lossy(&output.stderr));

@@ -9,7 +9,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 
 use crate::network::Host;
-use crate::within;
+use crate::with_timeout;
 
 /// The host, environment variables and binary that a process starts with.
 #[derive(Clone, Debug, Default)]
@@ -26,7 +26,7 @@ pub struct ProcessOptions {
 pub struct Process {
     name: String,
     child: Child,
-    log: PathBuf,
+    log_path: PathBuf,
 }
 
 /// How long `drop` waits for the killed process to exit.
@@ -39,7 +39,7 @@ const LOG_TAIL_LINES: usize = 60;
 ///
 /// # Panics
 /// The binary is missing. The message says how to build it.
-pub fn binary() -> PathBuf {
+pub fn vesta_binary_path() -> PathBuf {
     if let Some(path) = std::env::var_os("VESTA_TEST_BINARY") {
         return path.into();
     }
@@ -80,7 +80,7 @@ impl Process {
     /// # Panics
     /// The process cannot be started.
     pub fn start(name: &str, arguments: &[&str], log: &Path, options: &ProcessOptions) -> Self {
-        let program = options.program.clone().unwrap_or_else(binary);
+        let program = options.program.clone().unwrap_or_else(vesta_binary_path);
         Self::start_program(name, &program, arguments, log, options)
     }
 
@@ -94,7 +94,7 @@ impl Process {
         let mut command = build_command(program, arguments, options);
         let child = command.stdin(Stdio::null()).stdout(file).stderr(stderr_file).spawn();
         let child = child.unwrap_or_else(|error| panic!("{name} can't be started: {error}"));
-        Self { name: name.to_owned(), child, log: log.to_owned() }
+        Self { name: name.to_owned(), child, log_path: log.to_owned() }
     }
 
     /// The process id.
@@ -110,7 +110,7 @@ impl Process {
     /// # Panics
     /// The signal cannot be sent.
     pub async fn kill(&mut self) {
-        within("the end of a killed process", self.child.kill()).await.expect("the test may kill its own child");
+        with_timeout("the end of a killed process", self.child.kill()).await.expect("the test may kill its own child");
     }
 
     /// Sends a signal: `TERM`, `STOP`, `CONT`.
@@ -138,7 +138,9 @@ impl Process {
     /// # Panics
     /// The process does not exit.
     pub async fn wait_for_exit(&mut self) -> ExitStatus {
-        within(&format!("the end of {}", self.name), self.child.wait()).await.expect("the child process can be awaited")
+        with_timeout(&format!("the end of {}", self.name), self.child.wait())
+            .await
+            .expect("the child process can be awaited")
     }
 
     /// Whether the process is still running.
@@ -147,8 +149,8 @@ impl Process {
     }
 
     /// The process's output so far.
-    pub fn log(&self) -> String {
-        String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
+    pub fn read_log(&self) -> String {
+        String::from_utf8_lossy(&std::fs::read(&self.log_path).unwrap_or_default()).into_owned()
     }
 
     /// Waits until the process's log contains `text`.
@@ -156,9 +158,9 @@ impl Process {
     /// # Panics
     /// The process exits first.
     pub async fn wait_for_log(&mut self, text: &str) {
-        crate::until(&format!("{} to log {text:?}", self.name), async || {
-            let (is_running, has_logged) = (self.is_running(), self.log().contains(text));
-            assert!(is_running || has_logged, "{} has ended:\n{}", self.name, self.log());
+        crate::poll_until(&format!("{} to log {text:?}", self.name), async || {
+            let (is_running, has_logged) = (self.is_running(), self.read_log().contains(text));
+            assert!(is_running || has_logged, "{} has ended:\n{}", self.name, self.read_log());
             has_logged.then_some(())
         })
         .await;
@@ -176,7 +178,7 @@ impl Process {
     ///
     /// # Panics
     /// There is no `/proc`, or the process has ended.
-    pub fn anonymous_bytes(&self) -> u64 {
+    pub fn anonymous_memory_bytes(&self) -> u64 {
         self.read_memory_bytes("RssAnon")
     }
 
@@ -191,7 +193,7 @@ impl Process {
 impl Drop for Process {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            let log = self.log();
+            let log = self.read_log();
             let lines: Vec<_> = log.lines().collect();
             let tail = &lines[lines.len().saturating_sub(LOG_TAIL_LINES)..];
             eprintln!("--- the end of the log of {} ---\n{}", self.name, tail.join("\n"));
@@ -233,16 +235,16 @@ impl Output {
 ///
 /// # Panics
 /// The process cannot be started or does not exit.
-pub async fn vesta(arguments: &[&str], input: &str) -> Output {
-    vesta_with(&[], arguments, input).await
+pub async fn run_vesta(arguments: &[&str], input: &str) -> Output {
+    run_vesta_with_env(&[], arguments, input).await
 }
 
-/// As [`vesta`], with environment variables.
+/// As [`run_vesta`], with environment variables.
 ///
 /// # Panics
 /// The process cannot be started or does not exit.
-pub async fn vesta_with(variables: &[(&str, &str)], arguments: &[&str], input: &str) -> Output {
-    let mut command = build_command(&binary(), arguments, &ProcessOptions::default());
+pub async fn run_vesta_with_env(variables: &[(&str, &str)], arguments: &[&str], input: &str) -> Output {
+    let mut command = build_command(&vesta_binary_path(), arguments, &ProcessOptions::default());
     command.envs(variables.iter().copied());
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("vesta starts");
@@ -250,7 +252,7 @@ pub async fn vesta_with(variables: &[(&str, &str)], arguments: &[&str], input: &
     // A command that does not read its input may already have closed the pipe.
     let _ = stdin.write_all(input.as_bytes()).await;
     drop(stdin);
-    let output = within(&format!("vesta {}", arguments.join(" ")), child.wait_with_output()).await;
+    let output = with_timeout(&format!("vesta {}", arguments.join(" ")), child.wait_with_output()).await;
     let output = output.expect("the child process can be awaited");
     Output {
         code: output.status.code(),

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use crate::deployment::free_address;
 use crate::process::{Process, ProcessOptions};
-use crate::{http, until};
+use crate::{http, poll_until};
 
 /// A running Prometheus.
 pub struct Prometheus {
@@ -42,7 +42,7 @@ impl Prometheus {
         ];
         let process =
             Process::start_program("prometheus", Path::new("prometheus"), &arguments, &log, &ProcessOptions::default());
-        until("Prometheus to start", async || {
+        poll_until("Prometheus to start", async || {
             http::get(address, "/-/ready").await.filter(|(status, _)| *status == 200)
         })
         .await;

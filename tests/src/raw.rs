@@ -11,7 +11,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use crate::deployment::{Certificate, DOMAIN};
-use crate::within;
+use crate::with_timeout;
 
 /// A plaintext or TLS connection to a server.
 pub struct RawConnection<T>(pub T);
@@ -22,7 +22,7 @@ impl RawConnection<TcpStream> {
     /// # Panics
     /// The connection is refused.
     pub async fn connect(address: SocketAddr) -> Self {
-        Self(within("a TCP connection", TcpStream::connect(address)).await.expect("the server listens"))
+        Self(with_timeout("a TCP connection", TcpStream::connect(address)).await.expect("the server listens"))
     }
 }
 
@@ -36,7 +36,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> RawConnection<T> {
     /// Reads until `end` has arrived or the connection is closed.
     pub async fn read_until(&mut self, end: &str) -> String {
         let mut all = Vec::new();
-        within(&format!("the server to send {end:?}"), async {
+        with_timeout(&format!("the server to send {end:?}"), async {
             let mut buffer = [0; 4096];
             while !String::from_utf8_lossy(&all).contains(end) {
                 match self.0.read(&mut buffer).await {
@@ -52,7 +52,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> RawConnection<T> {
     /// Reads until the connection is closed, cleanly or not.
     pub async fn read_until_closed(&mut self) -> String {
         let mut all = Vec::new();
-        within("the server to close the connection", async {
+        with_timeout("the server to close the connection", async {
             let mut buffer = [0; 4096];
             while let Ok(count @ 1..) = self.0.read(&mut buffer).await {
                 all.extend_from_slice(&buffer[..count]);
@@ -78,7 +78,7 @@ pub struct TlsOffer {
 ///
 /// # Panics
 /// The connection is refused.
-pub async fn direct_tls(
+pub async fn connect_direct_tls(
     address: SocketAddr,
     certificate: &Certificate,
     offer: &TlsOffer,
@@ -91,5 +91,7 @@ pub async fn direct_tls(
     config.alpn_protocols = vec![offer.alpn_protocol.to_vec()];
     let name = ServerName::try_from(DOMAIN).expect("a name");
     let connection = RawConnection::connect(address).await.0;
-    within("a TLS handshake", TlsConnector::from(Arc::new(config)).connect(name, connection)).await.map(RawConnection)
+    with_timeout("a TLS handshake", TlsConnector::from(Arc::new(config)).connect(name, connection))
+        .await
+        .map(RawConnection)
 }

@@ -9,8 +9,8 @@ use tokio::net::TcpStream;
 
 use crate::deployment::free_address;
 use crate::network::Host;
+use crate::poll_until;
 use crate::process::{Process, ProcessOptions};
-use crate::until;
 
 /// A test's Redis server. It persists nothing, so a restart loses all data.
 pub struct Redis {
@@ -28,7 +28,7 @@ impl Redis {
     /// # Panics
     /// Redis is not installed (Debian: redis-server).
     pub async fn start() -> Self {
-        Self::start_at(None).await
+        Self::start_on_optional_host(None).await
     }
 
     /// As [`Redis::start`], on a host of a network.
@@ -36,10 +36,10 @@ impl Redis {
     /// # Panics
     /// Redis is not installed (Debian: redis-server).
     pub async fn start_on(host: Host) -> Self {
-        Self::start_at(Some(host)).await
+        Self::start_on_optional_host(Some(host)).await
     }
 
-    async fn start_at(host: Option<Host>) -> Self {
+    async fn start_on_optional_host(host: Option<Host>) -> Self {
         let directory = tempfile::Builder::new().prefix("vesta-redis").tempdir().expect("a directory");
         let address = free_address(host.as_ref());
         let process = launch(address, host.clone(), directory.path());
@@ -69,8 +69,8 @@ impl Redis {
     }
 
     async fn wait_until_ready(&mut self) {
-        until("Redis to answer", async || {
-            assert!(self.process.is_running(), "Redis has ended:\n{}", self.process.log());
+        poll_until("Redis to answer", async || {
+            assert!(self.process.is_running(), "Redis has ended:\n{}", self.process.read_log());
             self.send_command("PING").await.filter(|answer| answer == "+PONG")
         })
         .await;

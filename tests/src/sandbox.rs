@@ -27,11 +27,11 @@ const INIT_SCRIPT: &str =
 /// The test panics, or the namespaces cannot be created.
 pub fn run(test: impl Future<Output = ()>) {
     if std::env::var_os(SANDBOX_VARIABLE).is_some() {
-        return crate::run(test);
+        return crate::run_async_test(test);
     }
     let thread = std::thread::current();
     let name = thread.name().expect("the test runner names each thread after its test");
-    crate::run(async {
+    crate::run_async_test(async {
         assert_namespaces_available().await;
         let _permit = deployment::acquire_cluster_permit().await;
         let test_binary = std::env::current_exe().expect("a test runs from a file");

@@ -12,9 +12,9 @@ use vesta_xmpp::{Envelope, IqType, StanzaType};
 use super::parse_mechanism;
 use crate::account::{self, Account};
 use crate::error::Error;
-use crate::for_each::for_each;
+use crate::for_each::for_each_concurrently;
 use crate::login;
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::report::Report;
 use crate::tally::Tally;
 use crate::target::{Target, TargetArguments};
@@ -22,7 +22,7 @@ use crate::workers::{RunResults, Scenario, Worker};
 
 /// Arguments of the `accounts` command.
 #[derive(Debug, Args)]
-pub struct Accounts {
+pub struct AccountsScenario {
     #[command(flatten)]
     target: TargetArguments,
     /// Number of accounts.
@@ -45,26 +45,26 @@ pub struct Accounts {
     out: PathBuf,
     /// Always empty, because this command measures no server processes.
     #[arg(skip)]
-    processes: Processes,
+    processes: MonitoredProcesses,
 }
 
-impl Scenario for Accounts {
+impl Scenario for AccountsScenario {
     const NAME: &'static str = "accounts";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.processes
     }
 
     /// Creates this worker's accounts. Existing accounts are reused unchanged.
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let target = Target::new(self.target.clone())?;
-        let (progress, numbers) = (worker.progress.clone(), worker.share.range(self.count));
+        let (progress, numbers) = (worker.progress.clone(), worker.share.item_range(self.count));
         progress.begin_stage("making accounts", numbers.len() as u64);
         let create = async |number| {
             let (account, is_new) = self.create_account(&target, format!("{}{number}", self.prefix)).await?;
             Ok((number, account, is_new))
         };
-        let mut created = for_each(numbers, self.at_once, &progress, create).await?;
+        let mut created = for_each_concurrently(numbers, self.at_once, &progress, create).await?;
         created.sort_by_key(|(number, ..)| *number);
         let mut tally = Tally::default();
         tally.add("made", created.iter().filter(|(.., is_new)| *is_new).count() as u64);
@@ -78,13 +78,13 @@ impl Scenario for Accounts {
     }
 }
 
-impl Accounts {
+impl AccountsScenario {
     /// Registers and then authenticates on one stream. Also returns whether the account is new.
     async fn create_account(&self, target: &Target, name: String) -> Result<(Account, bool), Error> {
-        let mut account = Account { name, password: self.password.clone(), salted: None };
+        let mut account = Account { name, password: self.password.clone(), salted_password: None };
         let mut stream = login::connect(target).await?;
         let is_new = register(&mut stream, &account).await?;
-        account.salted = login::authenticate(&mut stream, &account, self.mechanism).await?;
+        account.salted_password = login::authenticate(&mut stream, &account, self.mechanism).await?;
         Ok((account, is_new))
     }
 }

@@ -24,11 +24,11 @@ use super::chat::accounts_of_pairs;
 use crate::account::Account;
 use crate::contacts::send_initial_presence;
 use crate::error::Error;
-use crate::for_each::for_each;
+use crate::for_each::for_each_concurrently;
 use crate::login::log_in;
 use crate::pair::{Pacing, Pair, SharedState};
 use crate::probe::ProbeWriter;
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::progress::Progress;
 use crate::recorder::Recorder;
 use crate::report::Report;
@@ -49,7 +49,7 @@ const POSITION_NAMES: [&str; 3] = ["start", "middle", "end"];
 
 /// Arguments of the `archive` command.
 #[derive(Debug, Args)]
-pub struct Archive {
+pub struct ArchiveScenario {
     #[command(flatten)]
     common: CommonArguments,
     /// Number of archives. Each is read on one connection and needs two accounts.
@@ -74,7 +74,7 @@ pub struct Archive {
 
 /// An archive's size and page boundaries.
 struct ArchiveIndex {
-    messages: u64,
+    message_count: u64,
     /// For each page read, the number of messages before it and its position. Never empty.
     page_starts: Vec<(u64, Position)>,
 }
@@ -85,14 +85,14 @@ struct OpenArchive {
     start_positions: [Position; 3],
 }
 
-impl Scenario for Archive {
+impl Scenario for ArchiveScenario {
     const NAME: &'static str = "archive";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.common.processes
     }
 
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         if self.archived_messages < (self.pages * POSITION_NAMES.len()) as u64 * u64::from(self.page_messages) {
             return Err(Error::Usage(
                 "the archive has too few messages to read that many pages at each position".into(),
@@ -100,21 +100,23 @@ impl Scenario for Archive {
         }
         let (target, accounts) = self.common.load()?;
         let (pair_accounts, progress) =
-            (accounts_of_pairs(&accounts, worker.share.range(self.pairs))?, worker.progress.clone());
+            (accounts_of_pairs(&accounts, worker.share.item_range(self.pairs))?, worker.progress.clone());
         let mut archives = Vec::new();
         for pair in pair_accounts.chunks_exact(2) {
-            archives.push(self.open(&target, pair, &progress).await?);
+            archives.push(self.open_archive(&target, pair, &progress).await?);
         }
-        worker.wait_at(Barrier::Connected).await?;
+        worker.wait_at_barrier(Barrier::Connected).await?;
         let (concurrency, hidden_progress) = (archives.len(), Progress::default());
         let recorder = Recorder::default();
-        worker.wait_at(Barrier::Begin).await?;
-        recorder.begin();
+        worker.wait_at_barrier(Barrier::Begin).await?;
+        recorder.start_measurement();
         progress
             .begin_stage("reading pages", (archives.len() * POSITION_NAMES.len() * self.pages * self.rounds) as u64);
-        for_each(archives, concurrency, &hidden_progress, |archive| self.measure_reads(archive, &recorder, &progress))
-            .await?;
-        worker.wait_at(Barrier::End).await?;
+        for_each_concurrently(archives, concurrency, &hidden_progress, |archive| {
+            self.measure_reads(archive, &recorder, &progress)
+        })
+        .await?;
+        worker.wait_at_barrier(Barrier::End).await?;
         Ok(recorder.take_tally())
     }
 
@@ -124,16 +126,16 @@ impl Scenario for Archive {
             .with("pairs", self.pairs)
             .with("archived_messages", self.archived_messages)
             .with("page_messages", self.page_messages)
-            .with_cost("pages", run.tally.events(), &run.cost())
+            .with_cost("pages", run.tally.event_count(), &run.cost())
             .with_latencies(&run.tally.latencies);
         let report = POSITION_NAMES.iter().fold(report, |report, start| report.with_named_latencies(start, &run.tally));
         Ok(report.with_timeline(&run.tally))
     }
 }
 
-impl Archive {
+impl ArchiveScenario {
     /// Opens the archive of the second account in `pair_accounts`, and fills it to the required size.
-    async fn open(
+    async fn open_archive(
         &self,
         target: &Target,
         pair_accounts: &[Account],
@@ -142,14 +144,14 @@ impl Archive {
         // This session sends no presence, so it receives only responses to its own requests.
         let (mut stream, _) = log_in(target, &pair_accounts[1], self.common.mechanism, "reading").await?;
         let mut contents = scan_archive(&mut stream, progress).await?;
-        let missing = self.archived_messages.saturating_sub(contents.messages);
+        let missing = self.archived_messages.saturating_sub(contents.message_count);
         if missing > 0 {
             progress.begin_stage("filling archives", missing);
-            self.fill(target, pair_accounts, progress).await?;
+            self.fill_archive(target, pair_accounts, progress).await?;
             contents = scan_archive(&mut stream, progress).await?;
         }
-        if contents.messages < self.archived_messages {
-            let got = format!("{} of {} messages", contents.messages, self.archived_messages);
+        if contents.message_count < self.archived_messages {
+            let got = format!("{} of {} messages", contents.message_count, self.archived_messages);
             return Err(Error::Unexpected { expected: "an archive that contains all sent messages", got });
         }
         Ok(OpenArchive {
@@ -159,7 +161,12 @@ impl Archive {
     }
 
     /// Sends messages from the first account to the second until `progress` is complete.
-    async fn fill(&self, target: &Target, pair_accounts: &[Account], progress: &Arc<Progress>) -> Result<(), Error> {
+    async fn fill_archive(
+        &self,
+        target: &Target,
+        pair_accounts: &[Account],
+        progress: &Arc<Progress>,
+    ) -> Result<(), Error> {
         let shared = SharedState { recorder: Arc::default(), progress: progress.clone() };
         let wakers: [Arc<Notify>; CONCURRENT_WRITERS] = Default::default();
         let mut pairs = Vec::new();
@@ -168,7 +175,7 @@ impl Archive {
             let (sender, _) = log_in(target, &pair_accounts[0], self.common.mechanism, &resource).await?;
             let (mut receiver, jid) = log_in(target, &pair_accounts[1], self.common.mechanism, &resource).await?;
             send_initial_presence(&mut receiver, &jid).await?;
-            let writer = ProbeWriter::messages(jid.as_str(), self.size);
+            let writer = ProbeWriter::for_chat_messages(jid.as_str(), self.size);
             pairs.push(
                 Pair::new(sender, receiver, writer, Pacing::Window(IN_FLIGHT_MESSAGES_MAX), waker.clone(), &shared)
                     .run(),
@@ -178,8 +185,8 @@ impl Archive {
         let tallies = tokio::select! {
             // A pair ends early only on an error, or if the server has lost its messages in flight.
             tallies = &mut writing => tallies?,
-            () = progress.finished() => {
-                shared.recorder.end();
+            () = progress.wait_until_finished() => {
+                shared.recorder.end_measurement();
                 wakers.iter().for_each(|waker| waker.notify_one());
                 writing.await?
             }
@@ -202,11 +209,11 @@ impl Archive {
                     let now_us = recorder.now_us();
                     recorder.record(now_us, [requested_us]);
                     recorder.record_named(name, now_us, [requested_us]);
-                    progress.add(1);
+                    progress.add_completed(1);
                     position = match page.fin.page.last {
-                        Some(last) if page.messages == self.page_messages => Position::After(last),
+                        Some(last) if page.message_count == self.page_messages => Position::After(last),
                         _ => {
-                            let got = format!("a page of {}", page.messages);
+                            let got = format!("a page of {}", page.message_count);
                             return Err(Error::Unexpected {
                                 expected: "a page with the requested number of messages",
                                 got,
@@ -223,7 +230,7 @@ impl Archive {
 impl ArchiveIndex {
     /// The starting position for each of the [`POSITION_NAMES`], with at least `read_count` messages after it.
     fn start_positions(&self, read_count: u64) -> [Position; 3] {
-        let end = self.messages.saturating_sub(read_count);
+        let end = self.message_count.saturating_sub(read_count);
         let last_page_start_up_to = |offset_max| self.page_starts.iter().rfind(|(before, _)| *before <= offset_max);
         [0, end / 2, end].map(|offset_max| {
             last_page_start_up_to(offset_max).map_or(Position::First, |(_, position)| position.clone())
@@ -234,13 +241,13 @@ impl ArchiveIndex {
 /// Reads a whole archive to count its messages, because not all servers report the count.
 async fn scan_archive(stream: &mut Stream, progress: &Progress) -> Result<ArchiveIndex, Error> {
     progress.begin_stage("reading whole archives", 0);
-    let mut contents = ArchiveIndex { messages: 0, page_starts: Vec::new() };
+    let mut contents = ArchiveIndex { message_count: 0, page_starts: Vec::new() };
     let mut position = Position::First;
     loop {
         let page = fetch_page(stream, SCAN_PAGE_SIZE, position.clone()).await?;
-        progress.add(page.messages.into());
-        contents.page_starts.push((contents.messages, position));
-        contents.messages += u64::from(page.messages);
+        progress.add_completed(page.message_count.into());
+        contents.page_starts.push((contents.message_count, position));
+        contents.message_count += u64::from(page.message_count);
         match page.fin.page.last {
             Some(last) if !page.fin.complete => position = Position::After(last),
             _ => return Ok(contents),
@@ -250,7 +257,7 @@ async fn scan_archive(stream: &mut Stream, progress: &Progress) -> Result<Archiv
 
 /// A page that was read.
 struct Page {
-    messages: u32,
+    message_count: u32,
     fin: Fin,
 }
 
@@ -259,17 +266,17 @@ async fn fetch_page(stream: &mut Stream, messages_max: u32, position: Position) 
     const QUERY_ID: &str = "page";
     let query = Query { page: Some(rsm::Request { max: Some(messages_max), position }), ..Query::default() };
     stream.send(&Envelope::iq(IqType::Set, QUERY_ID, Some(&query.to_element()))).await?;
-    let mut messages = 0;
+    let mut message_count = 0;
     loop {
         let item = timeout(PAGE_TIMEOUT, stream.next()).await.map_err(|_| Error::TimedOut("a page"))??;
         match &item {
-            Item::Stanza(Envelope { kind: StanzaType::Message(_), .. }) => messages += 1,
+            Item::Stanza(Envelope { kind: StanzaType::Message(_), .. }) => message_count += 1,
             Item::Stanza(stanza) if stanza.id.as_deref() == Some(QUERY_ID) => {
                 let payload = stanza.payload_element().ok().flatten();
                 let fin = payload.and_then(|payload| Fin::parse(&payload).ok());
                 let fin = fin.filter(|_| stanza.kind == StanzaType::Iq(IqType::Result));
                 return match fin {
-                    Some(fin) => Ok(Page { messages, fin }),
+                    Some(fin) => Ok(Page { message_count, fin }),
                     None => Err(Error::unexpected("the end of a page", &item)),
                 };
             }
@@ -285,13 +292,13 @@ mod tests {
 
     #[test]
     fn pages_are_read_at_the_start_in_the_middle_and_at_the_end() {
-        let start_positions = |messages: u64, read| {
+        let start_positions = |message_count: u64, read| {
             let position = |before: u64| match before {
                 0 => Position::First,
                 _ => Position::After(before.to_string()),
             };
-            let page_starts = (0..=messages).step_by(250).map(|before| (before, position(before))).collect();
-            ArchiveIndex { messages, page_starts }.start_positions(read)
+            let page_starts = (0..=message_count).step_by(250).map(|before| (before, position(before))).collect();
+            ArchiveIndex { message_count, page_starts }.start_positions(read)
         };
         let after = |id: &str| Position::After(id.into());
         assert_eq!(start_positions(100_000, 500), [Position::First, after("49750"), after("99500")]);

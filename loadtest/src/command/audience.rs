@@ -26,8 +26,11 @@ const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// Adds one audience's lost and duplicate messages to `tally`, and counts the participants who saw another order than the first one.
 pub(super) fn tally_audience(audience: &[Participant], tally: &mut Tally) {
     for participant in audience {
-        participant.add_to(tally);
-        tally.add("disordered", u64::from(participant.arrival_hash.finish() != audience[0].arrival_hash.finish()));
+        participant.add_to_tally(tally);
+        tally.add(
+            "disordered",
+            u64::from(participant.arrival_order_hash.finish() != audience[0].arrival_order_hash.finish()),
+        );
     }
 }
 
@@ -63,7 +66,7 @@ pub(super) async fn exchange_messages(
     }
     let mut participants = Vec::with_capacity(tasks.len());
     while let Some(ended) = tasks.join_next().await {
-        participants.push(ended.map_err(Error::task)??);
+        participants.push(ended.map_err(Error::from_join_error)??);
     }
     participants.sort_by_key(|(number, _)| *number);
     Ok(participants.into_iter().map(|(_, participant)| participant).collect())
@@ -75,7 +78,7 @@ pub(super) struct Participant {
     index: u64,
     /// The number of speakers. They have the lowest indexes.
     speaker_count: u64,
-    window: u64,
+    send_window: u64,
     /// The number of messages scheduled so far, across all speakers.
     scheduled_count: u64,
     /// The number of messages received or no longer expected.
@@ -83,7 +86,7 @@ pub(super) struct Participant {
     /// Tracks the message order of each speaker, keyed by the speaker's index.
     sequence_trackers: HashMap<u64, SequenceTracker>,
     /// A hash of all message numbers in order of arrival.
-    arrival_hash: DefaultHasher,
+    arrival_order_hash: DefaultHasher,
     writer: ProbeWriter,
     reader: ProbeReader,
     recorder: Arc<Recorder>,
@@ -94,19 +97,19 @@ impl Participant {
     pub(super) fn new(
         stream: Stream,
         (index, speakers): (usize, usize),
-        window: u64,
+        send_window: u64,
         writer: ProbeWriter,
         recorder: Arc<Recorder>,
     ) -> Self {
-        let (index, speaker_count, reader) = (index as u64, speakers as u64, ProbeReader::messages());
+        let (index, speaker_count, reader) = (index as u64, speakers as u64, ProbeReader::for_messages());
         Self {
             index,
             speaker_count,
-            window,
+            send_window,
             scheduled_count: 0,
             received_count: 0,
             sequence_trackers: HashMap::new(),
-            arrival_hash: DefaultHasher::new(),
+            arrival_order_hash: DefaultHasher::new(),
             writer,
             reader,
             recorder,
@@ -117,27 +120,27 @@ impl Participant {
     async fn run(mut self, messages: u64, progress: &Progress) -> Result<Self, Error> {
         let first = self.scheduled_count;
         self.scheduled_count += messages;
-        let mut due: Vec<u64> = (first..self.scheduled_count.min(first + self.window)).collect();
+        let mut due: Vec<u64> = (first..self.scheduled_count.min(first + self.send_window)).collect();
         while self.received_count < self.scheduled_count {
-            self.send_due(&due).await?;
+            self.send_due_messages(&due).await?;
             let Ok(bytes) = timeout(READ_TIMEOUT, self.stream.read_raw()).await else {
                 self.received_count = self.scheduled_count;
                 break;
             };
             let new_numbers = self.handle_input(&bytes?)?;
-            progress.add(new_numbers.len() as u64);
-            due = new_numbers.into_iter().map(|number| number + self.window).collect();
+            progress.add_completed(new_numbers.len() as u64);
+            due = new_numbers.into_iter().map(|number| number + self.send_window).collect();
         }
         Ok(self)
     }
 
     /// Sends the messages in `due` that belong to this participant.
-    async fn send_due(&mut self, due: &[u64]) -> Result<(), Error> {
+    async fn send_due_messages(&mut self, due: &[u64]) -> Result<(), Error> {
         let mut out = Vec::new();
         for number in
             due.iter().filter(|number| **number < self.scheduled_count && *number % self.speaker_count == self.index)
         {
-            self.writer.write(&mut out, Probe { number: *number, sent_us: self.recorder.now_us() });
+            self.writer.write(&mut out, Probe { sequence_number: *number, sent_us: self.recorder.now_us() });
         }
         if !out.is_empty() {
             self.stream.send_raw(&out).await?;
@@ -152,12 +155,12 @@ impl Participant {
         }
         let (mut numbers, mut sent_us) = (Vec::new(), Vec::new());
         let (speaker_count, sequence_trackers, arrival_hash) =
-            (self.speaker_count, &mut self.sequence_trackers, &mut self.arrival_hash);
+            (self.speaker_count, &mut self.sequence_trackers, &mut self.arrival_order_hash);
         self.reader.scan(bytes, |probe| {
-            let order = sequence_trackers.entry(probe.number % speaker_count).or_default();
-            probe.number.hash(arrival_hash);
-            if order.record(probe.number / speaker_count) {
-                numbers.push(probe.number);
+            let order = sequence_trackers.entry(probe.sequence_number % speaker_count).or_default();
+            probe.sequence_number.hash(arrival_hash);
+            if order.record(probe.sequence_number / speaker_count) {
+                numbers.push(probe.sequence_number);
                 sent_us.push(probe.sent_us);
             }
         });
@@ -166,14 +169,14 @@ impl Participant {
         Ok(numbers)
     }
 
-    fn add_to(&self, tally: &mut Tally) {
+    fn add_to_tally(&self, tally: &mut Tally) {
         let empty = SequenceTracker::default();
         for index in 0..self.speaker_count.min(self.scheduled_count) {
             let order = self.sequence_trackers.get(&index).unwrap_or(&empty);
             let sent = (self.scheduled_count + self.speaker_count - 1 - index) / self.speaker_count;
-            tally.add("lost", order.lost(sent));
-            tally.add("doubled", order.duplicates);
-            tally.add("overtaken", order.reordered);
+            tally.add("lost", order.lost_count(sent));
+            tally.add("doubled", order.duplicate_count);
+            tally.add("overtaken", order.reordered_count);
         }
     }
 }

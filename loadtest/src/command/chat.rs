@@ -23,11 +23,11 @@ use super::CommonArguments;
 use crate::account::Account;
 use crate::contacts::send_initial_presence;
 use crate::error::Error;
-use crate::for_each::for_each;
+use crate::for_each::for_each_concurrently;
 use crate::login::log_in;
 use crate::pair::{ACK_LATENCY_NAME, Pacing, Pair, SharedState};
 use crate::probe::ProbeWriter;
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::recorder::Recorder;
 use crate::relay::{Hello, Side};
 use crate::report::Report;
@@ -47,7 +47,7 @@ const WARM_UP_FRACTION: f64 = 0.2;
 
 /// Arguments of the `chat` command.
 #[derive(Debug, Args)]
-pub struct Chat {
+pub struct ChatScenario {
     #[command(flatten)]
     pub(super) common: CommonArguments,
     /// A bare relay to use in place of the server (`vesta-loadtest relay`): no accounts are needed.
@@ -101,25 +101,25 @@ struct PairStreams {
     to: String,
 }
 
-impl Scenario for Chat {
+impl Scenario for ChatScenario {
     const NAME: &'static str = "chat";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.common.processes
     }
 
     /// Warms up, measures, and then waits for the messages still in flight.
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
-        self.exchange(worker, None).await
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
+        self.exchange_messages(worker, None).await
     }
 
     fn report(&self, run: &RunResults) -> Result<Report, Error> {
-        Ok(self.report_as(Self::NAME, run))
+        Ok(self.build_report(Self::NAME, run))
     }
 }
 
-impl Chat {
-    pub(super) fn report_as(&self, name: &'static str, run: &RunResults) -> Report {
+impl ChatScenario {
+    pub(super) fn build_report(&self, name: &'static str, run: &RunResults) -> Report {
         let security = self.relay.map_or_else(|| self.common.target.security_name(), |_| "clear".to_owned());
         let report = Report::new(name).with("security", security).with("pairs", self.pairs);
         let report = match self.rate {
@@ -129,7 +129,7 @@ impl Chat {
         let report = report.with("message_bytes", self.size);
         let report = if self.acknowledge { report.with("acknowledge", true) } else { report };
         let report = report
-            .with_cost("messages", run.tally.events(), &run.cost())
+            .with_cost("messages", run.tally.event_count(), &run.cost())
             .with_latencies(&run.tally.latencies)
             .with_named_latencies(ACK_LATENCY_NAME, &run.tally)
             .with_timeline(&run.tally);
@@ -138,19 +138,19 @@ impl Chat {
     }
 
     /// Runs the scenario. `remote` has the receivers' server and accounts, if they are not the senders'.
-    pub(super) async fn exchange(
+    pub(super) async fn exchange_messages(
         &self,
         worker: &mut Worker,
         remote: Option<&(Target, Vec<Account>)>,
     ) -> Result<Tally, Error> {
         let streams = self.connect_all(worker, remote).await?;
-        worker.wait_at(Barrier::Connected).await?;
+        worker.wait_at_barrier(Barrier::Connected).await?;
         let shared = SharedState { recorder: Arc::new(Recorder::default()), progress: worker.progress.clone() };
         let wakers: Vec<Arc<Notify>> = streams.iter().map(|_| Arc::default()).collect();
         let schedule = self.schedule(worker, streams.len() as u64);
         let mut tasks = JoinSet::new();
         for (number, (streams, waker)) in streams.into_iter().zip(&wakers).enumerate() {
-            let writer = ProbeWriter::messages(&streams.to, self.size);
+            let writer = ProbeWriter::for_chat_messages(&streams.to, self.size);
             let pacing =
                 schedule.map_or(Pacing::Window(self.window), |it| Pacing::Schedule(it.for_pair(number as u64)));
             let pair = Pair::new(streams.sender, streams.receiver, writer, pacing, waker.clone(), &shared);
@@ -175,20 +175,20 @@ impl Chat {
     }
 
     /// The open-loop schedule for a process with this many pairs.
-    fn schedule(&self, worker: &Worker, pairs: u64) -> Option<Schedule> {
+    fn schedule(&self, worker: &Worker, pair_count: u64) -> Option<Schedule> {
         // Each process sends at least one message per second, even if the total rate is lower.
-        let rate = worker.share.count(self.rate?).max(1);
-        Some(Schedule { start_us: 0, tick_us: self.tick_us, rate, pairs })
+        let messages_per_second = worker.share.item_count(self.rate?).max(1);
+        Some(Schedule { start_us: 0, tick_us: self.tick_us, messages_per_second, pair_count })
     }
 
     async fn measure(&self, worker: &mut Worker, recorder: &Recorder) -> Result<(), Error> {
         let seconds = self.seconds.or(self.rate.map(|_| OPEN_LOOP_SECONDS)).map(|seconds| seconds as f64);
         run_stage(worker, "warming up", self.warm_up, seconds.map(|seconds| seconds * WARM_UP_FRACTION)).await;
-        worker.wait_at(Barrier::Begin).await?;
-        recorder.begin();
+        worker.wait_at_barrier(Barrier::Begin).await?;
+        recorder.start_measurement();
         run_stage(worker, "measuring", self.messages, seconds).await;
-        worker.wait_at(Barrier::End).await?;
-        recorder.end();
+        worker.wait_at_barrier(Barrier::End).await?;
+        recorder.end_measurement();
         worker.progress.begin_stage("waiting for the last messages", 0);
         Ok(())
     }
@@ -198,20 +198,25 @@ impl Chat {
         worker: &Worker,
         remote: Option<&(Target, Vec<Account>)>,
     ) -> Result<Vec<PairStreams>, Error> {
-        let numbers = worker.share.range(self.pairs);
+        let numbers = worker.share.item_range(self.pairs);
         worker.progress.begin_stage("connecting pairs", numbers.len() as u64);
         if let Some(relay) = self.relay {
             let target = Target::new(self.common.target.with_relay(relay))?;
             let connect = |number| connect_to_relay(&target, number);
-            return for_each(numbers, CONCURRENT_CONNECTS, &worker.progress, connect).await;
+            return for_each_concurrently(numbers, CONCURRENT_CONNECTS, &worker.progress, connect).await;
         }
         let (target, accounts) = self.common.load()?;
-        let connect = |pair_accounts| self.connect(&target, pair_accounts, remote);
-        for_each(accounts_of_pairs(&accounts, numbers)?.chunks_exact(2), CONCURRENT_CONNECTS, &worker.progress, connect)
-            .await
+        let connect = |pair_accounts| self.connect_pair(&target, pair_accounts, remote);
+        for_each_concurrently(
+            accounts_of_pairs(&accounts, numbers)?.chunks_exact(2),
+            CONCURRENT_CONNECTS,
+            &worker.progress,
+            connect,
+        )
+        .await
     }
 
-    async fn connect(
+    async fn connect_pair(
         &self,
         target: &Target,
         pair_accounts: &[Account],
@@ -258,10 +263,10 @@ pub fn accounts_of_pairs(accounts: &[Account], pairs: Range<usize>) -> Result<&[
 /// Opens a pair's two connections to the relay. Each sends one line that lets the relay match them.
 async fn connect_to_relay(target: &Target, number: usize) -> Result<PairStreams, Error> {
     // The process id keeps pair ids unique across the processes and successive runs that share a relay.
-    let pair = u64::from(std::process::id()) << 32 | number as u64;
+    let pair_id = u64::from(std::process::id()) << 32 | number as u64;
     let (mut sender, mut receiver) = (target.dial().await?, target.dial().await?);
-    sender.send_raw(Hello { pair, side: Side::A }.to_string().as_bytes()).await?;
-    receiver.send_raw(Hello { pair, side: Side::B }.to_string().as_bytes()).await?;
+    sender.send_raw(Hello { pair_id, side: Side::A }.to_string().as_bytes()).await?;
+    receiver.send_raw(Hello { pair_id, side: Side::B }.to_string().as_bytes()).await?;
     Ok(PairStreams { sender, receiver, to: format!("load{}@{}/chat", 2 * number + 1, target.domain()) })
 }
 
@@ -273,8 +278,8 @@ async fn run_stage(worker: &Worker, name: &str, messages: u64, seconds: Option<f
             sleep(Duration::from_secs_f64(seconds)).await;
         }
         None => {
-            worker.progress.begin_stage(name, worker.share.count(messages));
-            worker.progress.finished().await;
+            worker.progress.begin_stage(name, worker.share.item_count(messages));
+            worker.progress.wait_until_finished().await;
         }
     }
 }
@@ -283,7 +288,7 @@ async fn run_stage(worker: &Worker, name: &str, messages: u64, seconds: Option<f
 async fn wake_on_schedule(schedule: Option<Schedule>, recorder: &Recorder, wakers: &[Arc<Notify>]) -> Error {
     let Some(schedule) = schedule else { return std::future::pending().await };
     let period = Duration::from_micros(schedule.tick_us);
-    let ticker = match Ticker::start(recorder.instant(schedule.start_us), period) {
+    let ticker = match Ticker::start(recorder.to_instant(schedule.start_us), period) {
         Ok(ticker) => ticker,
         Err(error) => return error,
     };
@@ -292,15 +297,15 @@ async fn wake_on_schedule(schedule: Option<Schedule>, recorder: &Recorder, waker
         ticker.tick().await;
         let due = schedule.due_count(recorder.now_us());
         // After a stall, a pair has several messages due and sends them all on one wake-up.
-        for number in woken..due.min(woken + schedule.pairs) {
-            wakers[(number % schedule.pairs) as usize].notify_one();
+        for number in woken..due.min(woken + schedule.pair_count) {
+            wakers[(number % schedule.pair_count) as usize].notify_one();
         }
         woken = due;
     }
 }
 
 fn task_result<T>(ended: Result<Result<T, Error>, JoinError>) -> Result<T, Error> {
-    ended.map_err(Error::task)?
+    ended.map_err(Error::from_join_error)?
 }
 
 #[cfg(test)]
@@ -309,7 +314,7 @@ mod tests {
 
     #[test]
     fn pairs_do_not_share_accounts() {
-        let account = |name: &str| Account { name: name.into(), password: String::new(), salted: None };
+        let account = |name: &str| Account { name: name.into(), password: String::new(), salted_password: None };
         let accounts = ["a", "b", "c", "d", "e"].map(account);
         let names = |pairs| {
             accounts_of_pairs(&accounts, pairs).map(|of| of.iter().map(|it| it.name.as_str()).collect::<String>())

@@ -8,7 +8,7 @@ use clap::Args;
 use super::CommonArguments;
 use crate::error::Error;
 use crate::phones::{Fleet, Population, PopulationArguments, stanzas, with_phone_figures};
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::random::Random;
 use crate::report::Report;
 use crate::tally::Tally;
@@ -16,7 +16,7 @@ use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// Arguments of the `day` command.
 #[derive(Debug, Args)]
-pub struct Day {
+pub struct PhoneConversationsScenario {
     #[command(flatten)]
     common: CommonArguments,
     #[command(flatten)]
@@ -32,35 +32,35 @@ pub struct Day {
     seconds: u32,
 }
 
-impl Scenario for Day {
+impl Scenario for PhoneConversationsScenario {
     const NAME: &'static str = "day";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.common.processes
     }
 
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let population = Population::new(&self.size, self.common.load()?, self.common.mechanism)?;
-        let (fleet, numbers) = (Fleet::new(&population, &worker.progress), worker.share.range(self.size.users));
+        let (fleet, numbers) = (Fleet::new(&population, &worker.progress), worker.share.item_range(self.size.users));
         if numbers.is_empty() || self.size.contacts == 0 {
             return Err(Error::Usage("each process needs a user, and each user needs contacts".into()));
         }
         fleet.log_in(numbers.clone(), self.at_once).await?;
-        worker.wait_at(Barrier::Connected).await?;
-        population.settle().await;
-        population.begin();
-        worker.wait_at(Barrier::Begin).await?;
-        let turns = worker.share.count(self.rate.get().saturating_mul(self.seconds).into()) as u32;
+        worker.wait_at_barrier(Barrier::Connected).await?;
+        population.wait_until_idle().await;
+        population.start_measurement();
+        worker.wait_at_barrier(Barrier::Begin).await?;
+        let turns = worker.share.item_count(self.rate.get().saturating_mul(self.seconds).into()) as u32;
         let mut random = Random::new(1, numbers.start as u64);
         let next_turn = |due_us| {
-            let sender = numbers.start + random.below(numbers.len());
-            let contact = self.size.contacts_of(sender).nth(random.below(self.size.contacts)).unwrap_or(sender);
+            let sender = numbers.start + random.next_below(numbers.len());
+            let contact = self.size.contacts_of(sender).nth(random.next_below(self.size.contacts)).unwrap_or(sender);
             (sender, stanzas::typing_and_chat_message(&population.jid(contact), due_us))
         };
         fleet.send_paced(turns, Duration::from_secs(self.seconds.into()) / turns.max(1), next_turn).await;
-        worker.wait_at(Barrier::Connected).await?;
-        population.settle().await;
-        worker.wait_at(Barrier::End).await?;
+        worker.wait_at_barrier(Barrier::Connected).await?;
+        population.wait_until_idle().await;
+        worker.wait_at_barrier(Barrier::End).await?;
         let tally = population.take_tally();
         fleet.log_out().await?;
         Ok(tally)

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use vesta_xmpp::ns;
-use vesta_xmpp::sasl::scram::{Keys, Salted};
+use vesta_xmpp::sasl::scram::{Keys, SaltedPassword};
 use vesta_xmpp::sasl::{Hash, encode_base64};
 
 use crate::account::{self, Account};
@@ -19,7 +19,7 @@ const SCRAM_ITERATIONS: u32 = 10_000;
 
 /// Arguments of the `export-phones` command.
 #[derive(Debug, Args)]
-pub struct ExportPhones {
+pub struct ExportPhonesCommand {
     #[command(flatten)]
     size: PopulationArguments,
     /// The virtual host.
@@ -33,19 +33,21 @@ pub struct ExportPhones {
     accounts: PathBuf,
 }
 
-impl ExportPhones {
+impl ExportPhonesCommand {
     /// # Errors
     /// The size is invalid, or a file can't be written.
     pub fn run(self) -> Result<(), Error> {
-        self.size.check()?;
+        self.size.validate()?;
         // All accounts share one salt, so that the keys are derived only once.
         let keys = [(Hash::Sha1, "SCRAM-SHA-1"), (Hash::Sha256, "SCRAM-SHA-256"), (Hash::Sha512, "SCRAM-SHA-512")].map(
-            |(hash, mechanism)| (mechanism, Salted::derive(hash, &PASSWORD.into(), vec![1; 16], SCRAM_ITERATIONS)),
+            |(hash, mechanism)| {
+                (mechanism, SaltedPassword::derive(hash, &PASSWORD.into(), vec![1; 16], SCRAM_ITERATIONS))
+            },
         );
         let account = |number| Account {
             name: format!("phone{number}"),
             password: PASSWORD.into(),
-            salted: Some(keys[0].1.clone()),
+            salted_password: Some(keys[0].1.clone()),
         };
         let lines: Vec<_> = (0..self.size.users).filter_map(|number| account(number).to_line()).collect();
         account::write_lines(&self.accounts, &lines)?;
@@ -72,7 +74,7 @@ impl ExportPhones {
     }
 }
 
-fn credentials_xml(mechanism: &str, salted: &Salted) -> String {
+fn credentials_xml(mechanism: &str, salted: &SaltedPassword) -> String {
     let keys = Keys::from_salted_password(salted.hash, &salted.password);
     let [salt, server, stored] =
         [&salted.salt[..], keys.server_key.expose(), keys.stored_key.expose()].map(encode_base64);

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::chat::Chat;
+use super::chat::ChatScenario;
 use crate::account;
 use crate::error::Error;
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::report::Report;
 use crate::tally::Tally;
 use crate::target::Target;
@@ -16,9 +16,9 @@ use crate::workers::{RunResults, Scenario, Worker};
 
 /// Arguments of the `federation` command.
 #[derive(Debug, Args)]
-pub struct Federation {
+pub struct FederationScenario {
     #[command(flatten)]
-    chat: Chat,
+    chat: ChatScenario,
     /// Client address of the receivers' server.
     #[arg(long, value_name = "ADDRESS")]
     remote_server: SocketAddr,
@@ -30,19 +30,19 @@ pub struct Federation {
     remote_accounts: PathBuf,
 }
 
-impl Scenario for Federation {
+impl Scenario for FederationScenario {
     const NAME: &'static str = "federation";
 
-    fn processes(&self) -> &Processes {
-        self.chat.processes()
+    fn monitored_processes(&self) -> &MonitoredProcesses {
+        self.chat.monitored_processes()
     }
 
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let target = Target::new(self.chat.common.target.with_server(self.remote_server, &self.remote_domain))?;
-        self.chat.exchange(worker, Some(&(target, account::read_all(&self.remote_accounts)?))).await
+        self.chat.exchange_messages(worker, Some(&(target, account::read_accounts(&self.remote_accounts)?))).await
     }
 
     fn report(&self, run: &RunResults) -> Result<Report, Error> {
-        Ok(self.chat.report_as(Self::NAME, run))
+        Ok(self.chat.build_report(Self::NAME, run))
     }
 }

@@ -8,14 +8,14 @@ use clap::Args;
 use super::CommonArguments;
 use crate::error::Error;
 use crate::phones::{Fleet, Phone, Population, PopulationArguments, stanzas, with_phone_figures};
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::report::Report;
 use crate::tally::Tally;
 use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// Arguments of the `hall` command.
 #[derive(Debug, Args)]
-pub struct Hall {
+pub struct LargeRoomScenario {
     #[command(flatten)]
     common: CommonArguments,
     /// Concurrent logins per process.
@@ -38,43 +38,43 @@ pub struct Hall {
     no_logout: bool,
 }
 
-impl Scenario for Hall {
+impl Scenario for LargeRoomScenario {
     const NAME: &'static str = "hall";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.common.processes
     }
 
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let size =
             PopulationArguments { users: self.occupants.get(), contacts: 0, room_service: self.room_service.clone() };
         let population = Population::new(&size, self.common.load()?, self.common.mechanism)?;
-        let (fleet, numbers) = (Fleet::new(&population, &worker.progress), worker.share.range(size.users));
+        let (fleet, numbers) = (Fleet::new(&population, &worker.progress), worker.share.item_range(size.users));
         let room = format!("hall@{}.{}", self.room_service, population.target.domain());
         if numbers.contains(&0) {
             let mut owner = Phone::connect(&population, 0).await?;
             owner.create_room(&room).await?;
             owner.log_out().await?;
         }
-        population.begin();
-        worker.wait_at(Barrier::Start).await?;
+        population.start_measurement();
+        worker.wait_at_barrier(Barrier::Start).await?;
         let join = async |number| {
             let mut phone = Phone::connect(&population, number).await?;
-            phone.join(&room).await.map(|()| phone)
+            phone.join_room(&room).await.map(|()| phone)
         };
-        fleet.start(numbers.clone(), self.at_once, join).await?;
-        worker.wait_at(Barrier::Connected).await?;
-        population.settle().await;
-        worker.wait_at(Barrier::Settled).await?;
-        worker.wait_at(Barrier::Begin).await?;
+        fleet.bring_online(numbers.clone(), self.at_once, join).await?;
+        worker.wait_at_barrier(Barrier::Connected).await?;
+        population.wait_until_idle().await;
+        worker.wait_at_barrier(Barrier::Settled).await?;
+        worker.wait_at_barrier(Barrier::Begin).await?;
         if numbers.contains(&0) {
             let mut speakers = numbers.cycle();
             let next_message = |due_us| (speakers.next().unwrap_or(0), vec![stanzas::room_message(&room, due_us)]);
             fleet.send_paced(self.messages, Duration::from_secs(1) / self.rate.get(), next_message).await;
         }
-        worker.wait_at(Barrier::Connected).await?;
-        population.settle().await;
-        worker.wait_at(Barrier::End).await?;
+        worker.wait_at_barrier(Barrier::Connected).await?;
+        population.wait_until_idle().await;
+        worker.wait_at_barrier(Barrier::End).await?;
         let tally = population.take_tally();
         if !self.no_logout {
             fleet.log_out().await?;
@@ -91,7 +91,7 @@ impl Scenario for Hall {
             .with("occupants", occupants)
             .with("rate", self.rate.get())
             .with_cost("deliveries", deliveries, &run.cost())
-            .with_number("join_cpu_ms", joins.server.cpu_s() * 1000.0 / occupants as f64)
+            .with_number("join_cpu_ms", joins.server_usage.cpu_seconds() * 1000.0 / occupants as f64)
             .with_number("join_p50_ms", run.tally.latencies.percentile_ms(50.0))
             .with("bytes_per_session", growth / occupants)
             .with("lost", (run.tally.count("sent") * occupants).saturating_sub(deliveries));

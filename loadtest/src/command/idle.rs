@@ -9,16 +9,16 @@ use vesta_client::Stream;
 
 use super::CommonArguments;
 use crate::error::Error;
-use crate::for_each::for_each;
+use crate::for_each::for_each_concurrently;
 use crate::login::log_in;
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::report::Report;
 use crate::tally::Tally;
 use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// Arguments of the `idle` command.
 #[derive(Debug, Args)]
-pub struct Idle {
+pub struct IdleScenario {
     #[command(flatten)]
     common: CommonArguments,
     /// Number of sessions. Accounts are used round-robin. Default: one per account.
@@ -38,17 +38,17 @@ pub struct Idle {
     hold_s: u64,
 }
 
-impl Scenario for Idle {
+impl Scenario for IdleScenario {
     const NAME: &'static str = "idle";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.common.processes
     }
 
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (target, accounts) = self.common.load()?;
         let progress = worker.progress.clone();
-        let numbers = worker.share.range(self.sessions.unwrap_or(accounts.len()));
+        let numbers = worker.share.item_range(self.sessions.unwrap_or(accounts.len()));
         let connect = async |number: usize| {
             let (account, resource) = (&accounts[number % accounts.len()], format!("idle{number}"));
             let (mut stream, _) = log_in(&target, account, self.common.mechanism, &resource).await?;
@@ -57,17 +57,17 @@ impl Scenario for Idle {
             }
             Ok(stream)
         };
-        worker.wait_at(Barrier::Start).await?;
+        worker.wait_at_barrier(Barrier::Start).await?;
         progress.begin_stage("logging in", numbers.len() as u64);
-        let mut streams = for_each(numbers, self.at_once, &progress, connect).await?;
-        worker.wait_at(Barrier::Connected).await?;
+        let mut streams = for_each_concurrently(numbers, self.at_once, &progress, connect).await?;
+        worker.wait_at_barrier(Barrier::Connected).await?;
         progress.begin_stage("settling", 0);
         sleep(Duration::from_secs(self.settle_s)).await;
-        worker.wait_at(Barrier::Settled).await?;
+        worker.wait_at_barrier(Barrier::Settled).await?;
         progress.begin_stage("holding", 0);
-        worker.wait_at(Barrier::Begin).await?;
+        worker.wait_at_barrier(Barrier::Begin).await?;
         sleep(Duration::from_secs(self.hold_s)).await;
-        worker.wait_at(Barrier::End).await?;
+        worker.wait_at_barrier(Barrier::End).await?;
         let mut tally = Tally::default();
         tally.add("sessions", streams.len() as u64);
         tally.add("sessions_lost", streams.iter_mut().filter_map(check_disconnected).count() as u64);
@@ -87,8 +87,8 @@ impl Scenario for Idle {
             .with("memory_before_bytes", before)
             .with("memory_after_bytes", after)
             .with_number("bytes_per_session", after.saturating_sub(before) as f64 / sessions.max(1) as f64)
-            .with_number("idle_cpu_percent", per_second(idle_cost.server.cpu_s()) * 100.0)
-            .with_number("idle_context_switches_per_second", per_second(idle_cost.server.context_switches as f64))
+            .with_number("idle_cpu_percent", per_second(idle_cost.server_usage.cpu_seconds()) * 100.0)
+            .with_number("idle_context_switches_per_second", per_second(idle_cost.server_usage.context_switches as f64))
             .with_number("idle_disk_written_bytes_per_second", per_second(idle_cost.disk_written_bytes as f64))
             .with_number("logins_per_second", sessions as f64 / logins.elapsed.as_secs_f64())
             .with("sessions_lost", run.tally.count("sessions_lost")))

@@ -8,9 +8,9 @@ use vesta_client::Stream;
 use super::CommonArguments;
 use crate::account::Account;
 use crate::error::Error;
-use crate::for_each::for_each;
+use crate::for_each::for_each_concurrently;
 use crate::login::log_in;
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::progress::Progress;
 use crate::recorder::Recorder;
 use crate::report::Report;
@@ -20,7 +20,7 @@ use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// Arguments of the `login` command.
 #[derive(Debug, Args)]
-pub struct Login {
+pub struct LoginScenario {
     #[command(flatten)]
     common: CommonArguments,
     /// Number of logins to measure. Accounts are used round-robin.
@@ -34,24 +34,24 @@ pub struct Login {
     at_once: usize,
 }
 
-impl Scenario for Login {
+impl Scenario for LoginScenario {
     const NAME: &'static str = "login";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.common.processes
     }
 
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (target, accounts) = self.common.load()?;
         let (share, progress) = (worker.share, worker.progress.clone());
         let (recorder, context) = (Recorder::default(), LoginContext { target, accounts });
-        progress.begin_stage("warming up", share.count(self.warm_up as u64));
-        self.run_logins(&context, share.range(self.warm_up), &recorder, &progress).await?;
-        worker.wait_at(Barrier::Begin).await?;
-        recorder.begin();
-        progress.begin_stage("logging in and out", share.count(self.logins as u64));
-        self.run_logins(&context, share.range(self.logins), &recorder, &progress).await?;
-        worker.wait_at(Barrier::End).await?;
+        progress.begin_stage("warming up", share.item_count(self.warm_up as u64));
+        self.run_logins(&context, share.item_range(self.warm_up), &recorder, &progress).await?;
+        worker.wait_at_barrier(Barrier::Begin).await?;
+        recorder.start_measurement();
+        progress.begin_stage("logging in and out", share.item_count(self.logins as u64));
+        self.run_logins(&context, share.item_range(self.logins), &recorder, &progress).await?;
+        worker.wait_at_barrier(Barrier::End).await?;
         Ok(recorder.take_tally())
     }
 
@@ -60,7 +60,7 @@ impl Scenario for Login {
             .with("security", self.common.target.security_name())
             .with("mechanism", self.common.mechanism.name())
             .with("at_once", self.at_once)
-            .with_cost("logins", run.tally.events(), &run.cost())
+            .with_cost("logins", run.tally.event_count(), &run.cost())
             .with_latencies(&run.tally.latencies)
             .with_timeline(&run.tally))
     }
@@ -72,7 +72,7 @@ struct LoginContext {
     accounts: Vec<Account>,
 }
 
-impl Login {
+impl LoginScenario {
     /// Performs one login for each number, timed until the resource is bound.
     async fn run_logins(
         &self,
@@ -89,13 +89,13 @@ impl Login {
             recorder.record(recorder.now_us(), [began_us]);
             log_out(stream).await
         };
-        for_each(numbers, self.at_once, progress, log_in_and_out).await.map(drop)
+        for_each_concurrently(numbers, self.at_once, progress, log_in_and_out).await.map(drop)
     }
 }
 
 /// Closes the stream and waits until the connection ends, cleanly or not.
 pub async fn log_out(mut stream: Stream) -> Result<(), Error> {
-    stream.end().await?;
+    stream.send_closing_tag().await?;
     while stream.read_raw().await.is_ok_and(|bytes| !bytes.is_empty()) {}
     Ok(())
 }

@@ -14,7 +14,7 @@ use super::login::log_out;
 use crate::contacts::{ContactArguments, ContactGroups, ROSTER_GET, User};
 use crate::error::Error;
 use crate::probe::{Probe, ProbeReader, ProbeWriter};
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::random::Random;
 use crate::recorder::Recorder;
 use crate::report::Report;
@@ -26,13 +26,13 @@ const MESSAGE_BYTES: usize = 300;
 
 /// Arguments of the `mixed` command.
 #[derive(Debug, Args)]
-pub struct Mixed {
+pub struct MixedScenario {
     #[command(flatten)]
     common: CommonArguments,
     #[command(flatten)]
     contacts: ContactArguments,
     #[command(flatten)]
-    behavior: Behavior,
+    behavior: UserBehavior,
     /// Duration of the measurement, in seconds.
     #[arg(long, default_value_t = 60)]
     seconds: u64,
@@ -43,7 +43,7 @@ pub struct Mixed {
 
 /// The rates at which simulated users act.
 #[derive(Clone, Copy, Debug, Args)]
-struct Behavior {
+struct UserBehavior {
     /// Percentage of users that stay idle.
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u8).range(..=100))]
     idle_percent: u8,
@@ -69,33 +69,33 @@ enum Action {
     LogOutAndIn,
 }
 
-impl Scenario for Mixed {
+impl Scenario for MixedScenario {
     const NAME: &'static str = "mixed";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.common.processes
     }
 
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (target, accounts) = self.common.load()?;
         let groups = Arc::new(ContactGroups::new(target, accounts, self.common.mechanism, &self.contacts)?);
-        let users = groups.prepare_users(groups.users(worker.share), "mixed", &worker.progress).await?;
+        let users = groups.prepare_users(groups.users_in_share(worker.share), "mixed", &worker.progress).await?;
         let recorder = Arc::new(Recorder::default());
         let mut tally = Tally::default();
         tally.add("users", users.len() as u64);
         worker.progress.begin_stage("simulating users", 0);
-        worker.wait_at(Barrier::Begin).await?;
-        recorder.begin();
+        worker.wait_at_barrier(Barrier::Begin).await?;
+        recorder.start_measurement();
         let mut tasks = JoinSet::new();
         let end = Instant::now() + Duration::from_secs(self.seconds);
         for user in users {
-            let random = Random::new(self.seed, user.number as u64);
+            let random = Random::new(self.seed, user.index as u64);
             tasks.spawn(SimulatedUser::new(user, groups.clone(), self.behavior, random, recorder.clone()).run(end));
         }
         while let Some(ended) = tasks.join_next().await {
-            tally.merge(ended.map_err(Error::task)??);
+            tally.merge(ended.map_err(Error::from_join_error)??);
         }
-        worker.wait_at(Barrier::End).await?;
+        worker.wait_at_barrier(Barrier::End).await?;
         tally.merge(recorder.take_tally());
         Ok(tally)
     }
@@ -106,8 +106,8 @@ impl Scenario for Mixed {
             .with("security", self.common.target.security_name())
             .with("users", run.tally.count("users"))
             .with("contacts", self.contacts.contacts)
-            .with_cost("deliveries", run.tally.events(), &cost)
-            .with_number("server_cpu_percent", cost.server.cpu_s() / cost.elapsed.as_secs_f64() * 100.0)
+            .with_cost("deliveries", run.tally.event_count(), &cost)
+            .with_number("server_cpu_percent", cost.server_usage.cpu_seconds() / cost.elapsed.as_secs_f64() * 100.0)
             .with_latencies(&run.tally.latencies)
             .with_timeline(&run.tally);
         let counts = ["messages_sent", "messages_received", "presences_sent", "presences_received", "logins"];
@@ -115,16 +115,16 @@ impl Scenario for Mixed {
     }
 }
 
-impl Behavior {
+impl UserBehavior {
     /// Returns the delay until a user's next action, and that action. Returns `None` if all rates are zero.
     fn next_action(&self, random: &mut Random) -> Option<(Duration, Action)> {
-        let Behavior { messages_per_minute, presences_per_minute, logouts_per_minute, .. } = *self;
+        let UserBehavior { messages_per_minute, presences_per_minute, logouts_per_minute, .. } = *self;
         let per_minute = messages_per_minute + presences_per_minute + logouts_per_minute;
         if per_minute <= 0.0 {
             return None;
         }
-        let wait = Duration::from_secs_f64(60.0 / per_minute * random.exponential());
-        let chosen = random.fraction() * per_minute;
+        let wait = Duration::from_secs_f64(60.0 / per_minute * random.next_exponential());
+        let chosen = random.next_fraction() * per_minute;
         let action = match () {
             () if chosen < messages_per_minute => Action::SendMessage,
             () if chosen < messages_per_minute + presences_per_minute => Action::ChangePresence,
@@ -138,11 +138,11 @@ impl Behavior {
 struct SimulatedUser {
     user: User,
     groups: Arc<ContactGroups>,
-    behavior: Behavior,
+    behavior: UserBehavior,
     random: Random,
     recorder: Arc<Recorder>,
     /// The time of the last login. Probes sent before it are not measured, because they were delayed while the user was offline.
-    logged_in_us: u64,
+    logged_in_at_us: u64,
     message_reader: ProbeReader,
     presence_reader: ProbeReader,
     tally: Tally,
@@ -152,22 +152,22 @@ impl SimulatedUser {
     fn new(
         user: User,
         groups: Arc<ContactGroups>,
-        behavior: Behavior,
+        behavior: UserBehavior,
         mut random: Random,
         recorder: Arc<Recorder>,
     ) -> Self {
-        let is_idle = random.fraction() * 100.0 < f64::from(behavior.idle_percent);
+        let is_idle = random.next_fraction() * 100.0 < f64::from(behavior.idle_percent);
         let idle_behavior =
-            Behavior { messages_per_minute: 0.0, presences_per_minute: 0.0, logouts_per_minute: 0.0, ..behavior };
+            UserBehavior { messages_per_minute: 0.0, presences_per_minute: 0.0, logouts_per_minute: 0.0, ..behavior };
         Self {
             user,
             groups,
             behavior: if is_idle { idle_behavior } else { behavior },
             random,
-            logged_in_us: recorder.now_us(),
+            logged_in_at_us: recorder.now_us(),
             recorder,
-            message_reader: ProbeReader::messages(),
-            presence_reader: ProbeReader::presences(),
+            message_reader: ProbeReader::for_messages(),
+            presence_reader: ProbeReader::for_presence(),
             tally: Tally::default(),
         }
     }
@@ -209,10 +209,10 @@ impl SimulatedUser {
     }
 
     fn handle_input(&mut self, bytes: &[u8]) {
-        let Self { message_reader, presence_reader, recorder, tally, logged_in_us, .. } = self;
-        let (now_us, own_number) = (recorder.now_us(), self.user.number as u64);
+        let Self { message_reader, presence_reader, recorder, tally, logged_in_at_us, .. } = self;
+        let (now_us, own_number) = (recorder.now_us(), self.user.index as u64);
         let mut count = |name, probe: Probe| {
-            if probe.number != own_number && probe.sent_us >= *logged_in_us {
+            if probe.sequence_number != own_number && probe.sent_us >= *logged_in_at_us {
                 tally.add(name, 1);
                 recorder.record(now_us, [probe.sent_us]);
             }
@@ -222,34 +222,34 @@ impl SimulatedUser {
     }
 
     async fn send_message(&mut self, due: Instant) -> Result<(), Error> {
-        let group = self.groups.group_of(self.user.number);
-        let others: Vec<usize> = group.filter(|other| *other != self.user.number).collect();
-        let contact = self.groups.jid(others[self.random.below(others.len())])?;
+        let group = self.groups.group_of(self.user.index);
+        let others: Vec<usize> = group.filter(|other| *other != self.user.index).collect();
+        let contact = self.groups.jid(others[self.random.next_below(others.len())])?;
         self.tally.add("messages_sent", 1);
-        self.send(&ProbeWriter::messages(contact.as_str(), MESSAGE_BYTES), due).await
+        self.send(&ProbeWriter::for_chat_messages(contact.as_str(), MESSAGE_BYTES), due).await
     }
 
     async fn change_presence(&mut self, due: Instant) -> Result<(), Error> {
         self.tally.add("presences_sent", 1);
-        self.send(&ProbeWriter::presences(), due).await
+        self.send(&ProbeWriter::for_presence(), due).await
     }
 
     /// Sends a probe with the time at which it was `due` and its sender's number, which lets users ignore their own probes.
     async fn send(&mut self, writer: &ProbeWriter, due: Instant) -> Result<(), Error> {
         let mut out = Vec::new();
         let sent_us = self.recorder.now_us().saturating_sub(due.elapsed().as_micros() as u64);
-        writer.write(&mut out, Probe { number: self.user.number as u64, sent_us });
+        writer.write(&mut out, Probe { sequence_number: self.user.index as u64, sent_us });
         Ok(self.user.stream.send_raw(&out).await?)
     }
 
     async fn log_out_and_in(mut self, at: Instant) -> Result<Self, Error> {
         log_out(self.user.stream).await?;
         sleep_until(at).await;
-        self.user = self.groups.log_in(self.user.number, "mixed").await?;
+        self.user = self.groups.log_in(self.user.index, "mixed").await?;
         self.user.stream.send_raw([ROSTER_GET, "<presence/>"].concat().as_bytes()).await?;
-        self.logged_in_us = self.recorder.now_us();
+        self.logged_in_at_us = self.recorder.now_us();
         self.tally.add("logins", 1);
-        (self.message_reader, self.presence_reader) = (ProbeReader::messages(), ProbeReader::presences());
+        (self.message_reader, self.presence_reader) = (ProbeReader::for_messages(), ProbeReader::for_presence());
         Ok(self)
     }
 }
@@ -260,7 +260,7 @@ mod tests {
 
     #[test]
     fn user_actions_follow_the_configured_rates() {
-        let behavior = Behavior {
+        let behavior = UserBehavior {
             idle_percent: 0,
             messages_per_minute: 6.0,
             presences_per_minute: 3.0,
@@ -279,7 +279,7 @@ mod tests {
 
     #[test]
     fn user_with_zero_rates_takes_no_action() {
-        let behavior = Behavior {
+        let behavior = UserBehavior {
             idle_percent: 0,
             messages_per_minute: 0.0,
             presences_per_minute: 0.0,

@@ -30,7 +30,7 @@ use crate::account::{self, Account};
 use crate::compare;
 use crate::error::Error;
 use crate::page;
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::report::Report;
 use crate::run_metadata::RunMetadata;
 use crate::target::{Target, TargetArguments};
@@ -48,47 +48,47 @@ pub struct Command {
 #[derive(Debug, Subcommand)]
 enum Task {
     /// Creates accounts by in-band registration (XEP-0077), and writes the file that the other scenarios read.
-    Accounts(ScenarioCommand<accounts::Accounts>),
+    Accounts(ScenarioCommand<accounts::AccountsScenario>),
     /// Gives accounts the contacts, personal nodes and rooms that `morning` and `day` need.
-    Populate(ScenarioCommand<populate::Populate>),
+    Populate(ScenarioCommand<populate::PopulateScenario>),
     /// Writes accounts with contacts and personal nodes as a file that a server can import (XEP-0227).
-    ExportPhones(export_phones::ExportPhones),
+    ExportPhones(export_phones::ExportPhonesCommand),
     /// Logs everybody in as a phone does: roster, archive, presence, last items and rooms.
-    Morning(ScenarioCommand<morning::Morning>),
+    Morning(ScenarioCommand<morning::PhoneLoginScenario>),
     /// Has phones converse: a chat state, a message, a receipt and a read marker per turn.
-    Day(ScenarioCommand<day::Day>),
+    Day(ScenarioCommand<day::PhoneConversationsScenario>),
     /// Has phones join one large room, and sends messages to it.
-    Hall(ScenarioCommand<hall::Hall>),
+    Hall(ScenarioCommand<hall::LargeRoomScenario>),
     /// Holds idle sessions, and measures their memory and CPU use.
-    Idle(ScenarioCommand<idle::Idle>),
+    Idle(ScenarioCommand<idle::IdleScenario>),
     /// Sends messages between pairs: as fast as they arrive (closed loop), or at a fixed rate (open loop).
-    Chat(ScenarioCommand<chat::Chat>),
+    Chat(ScenarioCommand<chat::ChatScenario>),
     /// Sends messages between pairs whose receivers are on another server.
-    Federation(ScenarioCommand<federation::Federation>),
+    Federation(ScenarioCommand<federation::FederationScenario>),
     /// Repeatedly logs in and out.
-    Login(ScenarioCommand<login::Login>),
+    Login(ScenarioCommand<login::LoginScenario>),
     /// Changes presence, and counts the updates that reach contacts.
-    Presence(ScenarioCommand<presence::Presence>),
+    Presence(ScenarioCommand<presence::PresenceScenario>),
     /// Sends messages to rooms, and counts those that reach the occupants (XEP-0045).
-    Rooms(ScenarioCommand<rooms::Rooms>),
+    Rooms(ScenarioCommand<rooms::RoomsScenario>),
     /// Publishes to nodes with many subscribers, and counts the notifications (XEP-0060).
-    Pubsub(ScenarioCommand<pubsub::Pubsub>),
+    Pubsub(ScenarioCommand<pubsub::PubsubScenario>),
     /// Logs all users in at once, and waits until each has presence from all contacts.
-    Storm(ScenarioCommand<storm::Storm>),
+    Storm(ScenarioCommand<storm::LoginStormScenario>),
     /// Drops the connections of all sessions, and then resumes their streams (XEP-0198).
-    Resume(ScenarioCommand<resume::Resume>),
+    Resume(ScenarioCommand<resume::ResumeScenario>),
     /// Sends messages to offline accounts, which then log in and receive them (XEP-0160).
-    Offline(ScenarioCommand<offline::Offline>),
+    Offline(ScenarioCommand<offline::OfflineScenario>),
     /// Reads pages at the start, middle and end of archives (XEP-0313).
-    Archive(ScenarioCommand<archive::Archive>),
+    Archive(ScenarioCommand<archive::ArchiveScenario>),
     /// Simulates a typical day: idle users, messages, presence changes and logins.
-    Mixed(ScenarioCommand<mixed::Mixed>),
+    Mixed(ScenarioCommand<mixed::MixedScenario>),
     /// Runs a bare relay, the baseline for `chat --relay`.
-    Relay(relay::Relay),
+    Relay(relay::RelayCommand),
     /// Renders the results of runs as a page or as Markdown tables.
-    Page(page::Page),
+    Page(page::PageCommand),
     /// Compares two files of results side by side.
-    Compare(compare::Compare),
+    Compare(compare::CompareCommand),
 }
 
 /// A scenario's own arguments, plus the worker and label arguments that every scenario takes.
@@ -105,9 +105,9 @@ struct ScenarioCommand<S: Args> {
 
 impl<S: Args + Scenario> ScenarioCommand<S> {
     fn run(self) -> Result<Option<Report>, Error> {
-        let metadata = RunMetadata::now(self.label);
+        let metadata = RunMetadata::starting_now(self.label);
         let report = self.worker_arguments.run(&self.scenario)?;
-        Ok(report.map(|report| metadata.add_to(report)))
+        Ok(report.map(|report| metadata.add_to_report(report)))
     }
 }
 
@@ -117,7 +117,7 @@ struct CommonArguments {
     #[command(flatten)]
     target: TargetArguments,
     #[command(flatten)]
-    processes: Processes,
+    processes: MonitoredProcesses,
     /// The accounts file, written by the `accounts` command.
     #[arg(long, value_name = "FILE")]
     accounts: Option<PathBuf>,
@@ -129,7 +129,7 @@ struct CommonArguments {
 impl CommonArguments {
     fn load(&self) -> Result<(Target, Vec<Account>), Error> {
         let path = self.accounts.as_ref().ok_or_else(|| Error::Usage("--accounts is missing".into()))?;
-        let accounts = account::read_all(path)?;
+        let accounts = account::read_accounts(path)?;
         if accounts.is_empty() {
             return Err(Error::Usage(format!("{} holds no account", path.display())));
         }

@@ -8,7 +8,7 @@ use clap::Args;
 use super::CommonArguments;
 use crate::error::Error;
 use crate::phones::{Fleet, Population, PopulationArguments, stanzas, with_phone_figures};
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::random::Random;
 use crate::report::Report;
 use crate::tally::Tally;
@@ -19,7 +19,7 @@ const BYSTANDER_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Arguments of the `morning` command.
 #[derive(Debug, Args)]
-pub struct Morning {
+pub struct PhoneLoginScenario {
     #[command(flatten)]
     common: CommonArguments,
     #[command(flatten)]
@@ -35,40 +35,40 @@ pub struct Morning {
     no_logout: bool,
 }
 
-impl Scenario for Morning {
+impl Scenario for PhoneLoginScenario {
     const NAME: &'static str = "morning";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.common.processes
     }
 
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let population = Population::new(&self.size, self.common.load()?, self.common.mechanism)?;
-        let (fleet, numbers) = (Fleet::new(&population, &worker.progress), worker.share.range(self.size.users));
+        let (fleet, numbers) = (Fleet::new(&population, &worker.progress), worker.share.item_range(self.size.users));
         if self.bystanders == 1 || self.bystanders >= numbers.len() {
             return Err(Error::Usage(
                 "--bystanders must be 0, or at least 2 and fewer than the users of one process".into(),
             ));
         }
-        worker.wait_at(Barrier::Start).await?;
+        worker.wait_at_barrier(Barrier::Start).await?;
         fleet.log_in(numbers.start..numbers.start + self.bystanders, self.at_once).await?;
-        population.settle().await;
-        population.begin();
-        worker.wait_at(Barrier::Begin).await?;
+        population.wait_until_idle().await;
+        population.start_measurement();
+        worker.wait_at_barrier(Barrier::Begin).await?;
         let mut random = Random::new(1, numbers.start as u64);
         let chat = fleet.send_paced(u32::MAX, BYSTANDER_INTERVAL, |due_us| {
-            let sender = numbers.start + random.below(self.bystanders - 1);
+            let sender = numbers.start + random.next_below(self.bystanders - 1);
             (sender, stanzas::typing_and_chat_message(&population.jid(sender + 1), due_us))
         });
         tokio::select! {
             outcome = fleet.log_in(numbers.start + self.bystanders..numbers.end, self.at_once) => outcome?,
             () = chat, if self.bystanders > 0 => {}
         }
-        worker.wait_at(Barrier::Connected).await?;
-        population.settle().await;
-        worker.wait_at(Barrier::End).await?;
+        worker.wait_at_barrier(Barrier::Connected).await?;
+        population.wait_until_idle().await;
+        worker.wait_at_barrier(Barrier::End).await?;
         let tally = population.take_tally();
-        worker.wait_at(Barrier::Settled).await?;
+        worker.wait_at_barrier(Barrier::Settled).await?;
         if !self.no_logout {
             fleet.log_out().await?;
         }
@@ -76,7 +76,7 @@ impl Scenario for Morning {
     }
 
     fn report(&self, run: &RunResults) -> Result<Report, Error> {
-        if run.tally.count("refused") >= run.tally.events() {
+        if run.tally.count("refused") >= run.tally.event_count() {
             return Err(Error::Usage(
                 "the server refused at least one request per login; run `populate` with the same sizes first".into(),
             ));
@@ -87,7 +87,7 @@ impl Scenario for Morning {
             .with("users", self.size.users)
             .with("contacts", self.size.contacts)
             .with("at_once", self.at_once)
-            .with_cost("logins", run.tally.events(), &run.cost())
+            .with_cost("logins", run.tally.event_count(), &run.cost())
             .with_latencies(&run.tally.latencies)
             .with_timeline(&run.tally)
             .with("bytes_per_session", growth / self.size.users as u64)

@@ -14,12 +14,12 @@ use super::CommonArguments;
 use super::chat::accounts_of_pairs;
 use crate::account::Account;
 use crate::error::Error;
-use crate::for_each::for_each;
+use crate::for_each::for_each_concurrently;
 use crate::login::log_in;
 use crate::order::SequenceTracker;
 use crate::pair::ACK_LATENCY_NAME;
 use crate::probe::{Probe, ProbeReader, ProbeWriter};
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::progress::Progress;
 use crate::recorder::Recorder;
 use crate::report::{Report, ResourceCost};
@@ -33,7 +33,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Arguments of the `offline` command.
 #[derive(Debug, Args)]
-pub struct Offline {
+pub struct OfflineScenario {
     #[command(flatten)]
     common: CommonArguments,
     /// Number of pairs. Each needs two accounts: a sender and an offline recipient.
@@ -63,7 +63,7 @@ struct Sender<'a> {
 struct Recipient<'a> {
     account: &'a Account,
     /// The number of messages that bounced with an error.
-    bounced: u64,
+    bounced_count: u64,
 }
 
 /// State shared by a process's tasks.
@@ -73,49 +73,52 @@ struct TaskContext<'a> {
     progress: &'a Progress,
 }
 
-impl Scenario for Offline {
+impl Scenario for OfflineScenario {
     const NAME: &'static str = "offline";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.common.processes
     }
 
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (target, accounts) = self.common.load()?;
         let (pair_accounts, progress) =
-            (accounts_of_pairs(&accounts, worker.share.range(self.pairs))?, worker.progress.clone());
+            (accounts_of_pairs(&accounts, worker.share.item_range(self.pairs))?, worker.progress.clone());
         let context = TaskContext { target, recorder: Recorder::default(), progress: &progress };
         progress.begin_stage("logging in", pair_accounts.len() as u64);
         let connect = |pair| self.connect(&context.target, pair);
-        let senders = for_each(pair_accounts.chunks_exact(2), self.at_once, &progress, connect).await?;
-        worker.wait_at(Barrier::Connected).await?;
-        context.recorder.begin();
+        let senders = for_each_concurrently(pair_accounts.chunks_exact(2), self.at_once, &progress, connect).await?;
+        worker.wait_at_barrier(Barrier::Connected).await?;
+        context.recorder.start_measurement();
         // The progress display counts messages, so `for_each` gets a separate, hidden counter for pairs.
         let (concurrency, messages, hidden_progress) =
             (senders.len(), senders.len() as u64 * self.messages_each, Progress::default());
         progress.begin_stage("writing", messages);
-        let recipients =
-            for_each(senders, concurrency, &hidden_progress, |sender| self.send_messages(&context, sender)).await?;
-        worker.wait_at(Barrier::Begin).await?;
+        let recipients = for_each_concurrently(senders, concurrency, &hidden_progress, |sender| {
+            self.send_messages(&context, sender)
+        })
+        .await?;
+        worker.wait_at_barrier(Barrier::Begin).await?;
         progress.begin_stage("fetching", messages);
         let fetch = |recipient| self.receive_offline_messages(&context, recipient);
-        let fetched = for_each(recipients, self.at_once, &hidden_progress, fetch).await?;
-        worker.wait_at(Barrier::End).await?;
+        let fetched = for_each_concurrently(recipients, self.at_once, &hidden_progress, fetch).await?;
+        worker.wait_at_barrier(Barrier::End).await?;
         let mut tally = context.recorder.take_tally();
         fetched.into_iter().for_each(|one| tally.merge(one));
         Ok(tally)
     }
 
     fn report(&self, run: &RunResults) -> Result<Report, Error> {
-        let messages = run.tally.events();
+        let messages = run.tally.event_count();
         let report = Report::new(Self::NAME)
             .with("security", self.common.target.security_name())
             .with("pairs", self.pairs)
             .with("messages_each", self.messages_each)
             .with("message_bytes", self.size)
             .with_cost("messages", messages, &run.cost_between(Barrier::Connected, Barrier::End));
-        let report = with_phase(report, "stored", messages, &run.cost_between(Barrier::Connected, Barrier::Begin));
-        let report = with_phase(report, "fetched", messages, &run.cost())
+        let report =
+            with_phase_figures(report, "stored", messages, &run.cost_between(Barrier::Connected, Barrier::Begin));
+        let report = with_phase_figures(report, "fetched", messages, &run.cost())
             .with_latencies(&run.tally.latencies)
             .with_named_latencies(ACK_LATENCY_NAME, &run.tally)
             .with_timeline(&run.tally);
@@ -125,14 +128,15 @@ impl Scenario for Offline {
 }
 
 /// Adds the rate and CPU cost of one phase of a run to the report.
-pub(super) fn with_phase(report: Report, name: &str, events: u64, cost: &ResourceCost) -> Report {
+pub(super) fn with_phase_figures(report: Report, name: &str, events: u64, cost: &ResourceCost) -> Report {
     let (events, seconds) = (events as f64, cost.elapsed.as_secs_f64());
-    report
-        .with_number(&format!("{name}_per_second"), events / seconds)
-        .with_number(&format!("{name}_cpu_seconds_per_100_000"), cost.server.cpu_s() * 100_000.0 / events.max(1.0))
+    report.with_number(&format!("{name}_per_second"), events / seconds).with_number(
+        &format!("{name}_cpu_seconds_per_100_000"),
+        cost.server_usage.cpu_seconds() * 100_000.0 / events.max(1.0),
+    )
 }
 
-impl Offline {
+impl OfflineScenario {
     async fn connect<'a>(&self, target: &Target, pair_accounts: &'a [Account]) -> Result<Sender<'a>, Error> {
         let [sender, recipient] = pair_accounts else { return Err(Error::Usage("a pair needs two accounts".into())) };
         let (mut stream, _) = log_in(target, sender, self.common.mechanism, "offline").await?;
@@ -144,15 +148,15 @@ impl Offline {
     async fn send_messages<'a>(&self, context: &TaskContext<'_>, sender: Sender<'a>) -> Result<Recipient<'a>, Error> {
         let TaskContext { target, recorder, progress } = context;
         let Sender { mut stream, to } = sender;
-        let writer = ProbeWriter::messages(&format!("{}@{}", to.name, target.domain()), self.size);
-        let (mut counter, mut bounces, mut bounced) = (AckCounter::default(), ProbeReader::messages(), 0);
+        let writer = ProbeWriter::for_chat_messages(&format!("{}@{}", to.name, target.domain()), self.size);
+        let (mut counter, mut bounces, mut bounced_count) = (AckCounter::default(), ProbeReader::for_messages(), 0);
         let (mut sent_us, mut acknowledged) = (Vec::new(), 0);
         while acknowledged < self.messages_each {
             let due = self.messages_each.min(acknowledged + self.window);
             let mut out = Vec::new();
-            for number in sent_us.len() as u64..due {
+            for sequence_number in sent_us.len() as u64..due {
                 let now_us = recorder.now_us();
-                writer.write(&mut out, Probe { number, sent_us: now_us });
+                writer.write(&mut out, Probe { sequence_number, sent_us: now_us });
                 sent_us.push(now_us);
             }
             if !out.is_empty() {
@@ -161,7 +165,7 @@ impl Offline {
             out.extend(counter.take_pending_ack().unwrap_or_default());
             stream.send_raw(&out).await?;
             let bytes = read_with_timeout(&mut stream, "an acknowledgement").await?;
-            bounces.scan(&bytes, |_| bounced += 1);
+            bounces.scan(&bytes, |_| bounced_count += 1);
             let newly_acked = u64::from(counter.scan(&bytes));
             let until = acknowledged + newly_acked;
             let Some(covered) = sent_us.get(acknowledged as usize..until as usize) else {
@@ -169,10 +173,10 @@ impl Offline {
                 return Err(Error::Unexpected { expected: "an ack that covers only sent messages", got });
             };
             recorder.record_named(ACK_LATENCY_NAME, recorder.now_us(), covered.iter().copied());
-            progress.add(newly_acked);
+            progress.add_completed(newly_acked);
             acknowledged = until;
         }
-        Ok(Recipient { account: to, bounced })
+        Ok(Recipient { account: to, bounced_count })
     }
 
     /// Logs in, receives the offline messages and logs out. It reads to the end of the stream, so it also sees duplicates.
@@ -182,20 +186,20 @@ impl Offline {
         recipient: Recipient<'_>,
     ) -> Result<Tally, Error> {
         let TaskContext { target, recorder, progress } = context;
-        let Recipient { account, bounced } = recipient;
+        let Recipient { account, bounced_count } = recipient;
         let (mut stream, _) = log_in(target, account, self.common.mechanism, "offline").await?;
-        let (mut reader, mut order, mut received) = (ProbeReader::messages(), SequenceTracker::default(), 0);
+        let (mut reader, mut order, mut received) = (ProbeReader::for_messages(), SequenceTracker::default(), 0);
         let requested_us = recorder.now_us();
         stream.send_raw(b"<presence/>").await?;
         let mut count_received = |bytes: &[u8]| {
             let mut new = 0;
-            reader.scan(bytes, |probe| new += u64::from(order.record(probe.number)));
+            reader.scan(bytes, |probe| new += u64::from(order.record(probe.sequence_number)));
             recorder.record(recorder.now_us(), std::iter::repeat_n(requested_us, new as usize));
-            progress.add(new);
+            progress.add_completed(new);
             received += new;
             received
         };
-        let expected = self.messages_each - bounced;
+        let expected = self.messages_each - bounced_count;
         let mut is_waiting = expected > 0;
         while is_waiting {
             match read_with_timeout(&mut stream, "a message").await {
@@ -205,15 +209,15 @@ impl Offline {
                 Err(error) => return Err(error),
             }
         }
-        stream.end().await?;
+        stream.send_closing_tag().await?;
         while let Ok(bytes) = read_with_timeout(&mut stream, "the end").await {
             count_received(&bytes);
         }
         let mut tally = Tally::default();
-        tally.add("lost", order.lost(self.messages_each).saturating_sub(bounced));
-        tally.add("doubled", order.duplicates);
-        tally.add("overtaken", order.reordered);
-        tally.add("refused", bounced);
+        tally.add("lost", order.lost_count(self.messages_each).saturating_sub(bounced_count));
+        tally.add("doubled", order.duplicate_count);
+        tally.add("overtaken", order.reordered_count);
+        tally.add("refused", bounced_count);
         Ok(tally)
     }
 }

@@ -4,16 +4,16 @@ use clap::Args;
 
 use super::CommonArguments;
 use crate::error::Error;
-use crate::for_each::for_each;
+use crate::for_each::for_each_concurrently;
 use crate::phones::{Phone, Population, PopulationArguments, stanzas};
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::report::Report;
 use crate::tally::Tally;
 use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// Arguments of the `populate` command.
 #[derive(Debug, Args)]
-pub struct Populate {
+pub struct PopulateScenario {
     #[command(flatten)]
     common: CommonArguments,
     #[command(flatten)]
@@ -26,21 +26,21 @@ pub struct Populate {
     rooms_only: bool,
 }
 
-impl Scenario for Populate {
+impl Scenario for PopulateScenario {
     const NAME: &'static str = "populate";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.common.processes
     }
 
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let population = Population::new(&self.size, self.common.load()?, self.common.mechanism)?;
         let (numbers, progress, domain) =
-            (worker.share.range(self.size.users), worker.progress.clone(), population.target.domain());
+            (worker.share.item_range(self.size.users), worker.progress.clone(), population.target.domain());
         // All requests are stored before the first is approved.
         for kind in ["subscribe", "subscribed"].into_iter().filter(|_| !self.rooms_only) {
             // Only the second round's refusals count, because ejabberd sometimes refuses the publication that creates a node.
-            population.begin();
+            population.start_measurement();
             let send_to_contacts = async |number| {
                 let mut phone = Phone::connect(&population, number).await?;
                 let presence = |contact| format!("<presence type='{kind}' to='{}'/>", population.jid(contact));
@@ -50,9 +50,9 @@ impl Scenario for Populate {
                 phone.log_out().await
             };
             progress.begin_stage("making contacts", numbers.len() as u64);
-            for_each(numbers.clone(), self.at_once, &progress, send_to_contacts).await?;
-            population.settle().await;
-            worker.wait_at(Barrier::Connected).await?;
+            for_each_concurrently(numbers.clone(), self.at_once, &progress, send_to_contacts).await?;
+            population.wait_until_idle().await;
+            worker.wait_at_barrier(Barrier::Connected).await?;
         }
         let own_rooms = |number| self.size.rooms_of(number, domain).into_iter().filter(|(_, creates)| *creates);
         let creators: Vec<_> = numbers.filter(|number| own_rooms(*number).next().is_some()).collect();
@@ -64,7 +64,7 @@ impl Scenario for Populate {
             phone.log_out().await
         };
         progress.begin_stage("making rooms", creators.len() as u64);
-        for_each(creators, self.at_once, &progress, create_rooms).await?;
+        for_each_concurrently(creators, self.at_once, &progress, create_rooms).await?;
         Ok(population.take_tally())
     }
 

@@ -14,7 +14,7 @@ use crate::contacts::{ContactArguments, ContactGroups, User};
 use crate::error::Error;
 use crate::order::SequenceTracker;
 use crate::probe::{Probe, ProbeReader, ProbeWriter};
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::progress::Progress;
 use crate::recorder::Recorder;
 use crate::report::Report;
@@ -28,7 +28,7 @@ const ROUND_BITS: u32 = 24;
 
 /// Arguments of the `presence` command.
 #[derive(Debug, Args)]
-pub struct Presence {
+pub struct PresenceScenario {
     #[command(flatten)]
     common: CommonArguments,
     #[command(flatten)]
@@ -41,31 +41,32 @@ pub struct Presence {
     warm_up: u32,
 }
 
-impl Scenario for Presence {
+impl Scenario for PresenceScenario {
     const NAME: &'static str = "presence";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.common.processes
     }
 
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (target, accounts) = self.common.load()?;
         let groups = ContactGroups::new(target, accounts, self.common.mechanism, &self.contacts)?;
-        let users = groups.prepare_users(groups.users(worker.share), "presence", &worker.progress).await?;
-        worker.wait_at(Barrier::Connected).await?;
+        let users = groups.prepare_users(groups.users_in_share(worker.share), "presence", &worker.progress).await?;
+        worker.wait_at_barrier(Barrier::Connected).await?;
         let recorder = Arc::new(Recorder::default());
-        let member = |user: User| Member::new(groups.position(user.number), groups.contacts(), user, &recorder);
+        let member =
+            |user: User| Member::new(groups.position_in_group(user.index), groups.contacts_per_user(), user, &recorder);
         let members: Vec<_> = users.into_iter().map(member).collect();
         let members = run_rounds(members, self.warm_up, "warming up", &worker.progress).await?;
-        worker.wait_at(Barrier::Begin).await?;
-        recorder.begin();
+        worker.wait_at_barrier(Barrier::Begin).await?;
+        recorder.start_measurement();
         let members = run_rounds(members, self.rounds, "changing presence", &worker.progress).await?;
-        worker.wait_at(Barrier::End).await?;
-        recorder.end();
+        worker.wait_at_barrier(Barrier::End).await?;
+        recorder.end_measurement();
         let mut tally = recorder.take_tally();
         tally.add("users", members.len() as u64);
         for member in &members {
-            member.add_to(&mut tally);
+            member.add_to_tally(&mut tally);
         }
         Ok(tally)
     }
@@ -75,7 +76,7 @@ impl Scenario for Presence {
             .with("security", self.common.target.security_name())
             .with("users", run.tally.count("users"))
             .with("contacts", self.contacts.contacts)
-            .with_cost("deliveries", run.tally.events(), &run.cost())
+            .with_cost("deliveries", run.tally.event_count(), &run.cost())
             .with_latencies(&run.tally.latencies)
             .with_timeline(&run.tally);
         let counts = ["lost", "doubled", "overtaken"];
@@ -90,14 +91,14 @@ async fn run_rounds(
     stage: &str,
     progress: &Arc<Progress>,
 ) -> Result<Vec<Member>, Error> {
-    progress.begin_stage(stage, members.iter().map(|member| member.contacts * u64::from(count)).sum());
+    progress.begin_stage(stage, members.iter().map(|member| member.contact_count * u64::from(count)).sum());
     let mut tasks = JoinSet::new();
     for member in members {
         tasks.spawn(member.run(count, progress.clone()));
     }
     let mut members = Vec::with_capacity(tasks.len());
     while let Some(ended) = tasks.join_next().await {
-        members.push(ended.map_err(Error::task)??);
+        members.push(ended.map_err(Error::from_join_error)??);
     }
     Ok(members)
 }
@@ -106,10 +107,10 @@ async fn run_rounds(
 struct Member {
     user: User,
     /// The user's position in the contact group.
-    position: u64,
-    contacts: u64,
+    position_in_group: u64,
+    contact_count: u64,
     /// The number of this user's own presence changes.
-    rounds: u64,
+    sent_count: u64,
     /// The number of presences received or no longer expected.
     received_count: u64,
     /// Tracks the presence order of each sender, by position in the contact group.
@@ -123,30 +124,30 @@ impl Member {
     fn new(position: usize, contacts: usize, user: User, recorder: &Arc<Recorder>) -> Self {
         Self {
             user,
-            position: position as u64,
-            contacts: contacts as u64,
-            rounds: 0,
+            position_in_group: position as u64,
+            contact_count: contacts as u64,
+            sent_count: 0,
             received_count: 0,
             sequence_trackers: vec![SequenceTracker::default(); contacts + 1],
-            writer: ProbeWriter::presences(),
-            reader: ProbeReader::presences(),
+            writer: ProbeWriter::for_presence(),
+            reader: ProbeReader::for_presence(),
             recorder: recorder.clone(),
         }
     }
 
     async fn run(mut self, rounds: u32, progress: Arc<Progress>) -> Result<Self, Error> {
         for _ in 0..rounds {
-            let number = self.position << ROUND_BITS | self.rounds;
+            let sequence_number = self.position_in_group << ROUND_BITS | self.sent_count;
             let mut out = Vec::new();
-            self.writer.write(&mut out, Probe { number, sent_us: self.recorder.now_us() });
+            self.writer.write(&mut out, Probe { sequence_number, sent_us: self.recorder.now_us() });
             self.user.stream.send_raw(&out).await?;
-            self.rounds += 1;
-            while self.received_count < self.contacts * self.rounds {
+            self.sent_count += 1;
+            while self.received_count < self.contact_count * self.sent_count {
                 let Ok(bytes) = timeout(READ_TIMEOUT, self.user.stream.read_raw()).await else {
-                    self.received_count = self.contacts * self.rounds;
+                    self.received_count = self.contact_count * self.sent_count;
                     break;
                 };
-                progress.add(self.handle_input(&bytes?)?);
+                progress.add_completed(self.handle_input(&bytes?)?);
             }
         }
         Ok(self)
@@ -158,9 +159,10 @@ impl Member {
             return Err(vesta_client::Error::Closed.into());
         }
         let mut sent_us = Vec::new();
-        let (position, sequence_trackers) = (self.position, &mut self.sequence_trackers);
+        let (position, sequence_trackers) = (self.position_in_group, &mut self.sequence_trackers);
         self.reader.scan(bytes, |probe| {
-            let (sender, round) = (probe.number >> ROUND_BITS, probe.number & ((1 << ROUND_BITS) - 1));
+            let (sender, round) =
+                (probe.sequence_number >> ROUND_BITS, probe.sequence_number & ((1 << ROUND_BITS) - 1));
             let order = sequence_trackers.get_mut(sender as usize).filter(|_| sender != position);
             if order.is_some_and(|order| order.record(round)) {
                 sent_us.push(probe.sent_us);
@@ -172,13 +174,13 @@ impl Member {
         Ok(count)
     }
 
-    fn add_to(&self, tally: &mut Tally) {
+    fn add_to_tally(&self, tally: &mut Tally) {
         for (_, order) in
-            self.sequence_trackers.iter().enumerate().filter(|(sender, _)| *sender as u64 != self.position)
+            self.sequence_trackers.iter().enumerate().filter(|(sender, _)| *sender as u64 != self.position_in_group)
         {
-            tally.add("lost", order.lost(self.rounds));
-            tally.add("doubled", order.duplicates);
-            tally.add("overtaken", order.reordered);
+            tally.add("lost", order.lost_count(self.sent_count));
+            tally.add("doubled", order.duplicate_count);
+            tally.add("overtaken", order.reordered_count);
         }
     }
 }

@@ -10,10 +10,10 @@ use vesta_xmpp::{Element, Envelope, IqType, Jid, PresenceType, StanzaType, ns};
 use super::CommonArguments;
 use super::audience::{Participant, exchange_messages, tally_audience, wait_for_stanza};
 use crate::error::Error;
-use crate::for_each::for_each;
+use crate::for_each::for_each_concurrently;
 use crate::login::log_in;
 use crate::probe::ProbeWriter;
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::recorder::Recorder;
 use crate::report::Report;
 use crate::tally::Tally;
@@ -23,7 +23,7 @@ use crate::workers::{Barrier, RunResults, Scenario, Worker};
 const CONCURRENT_SUBSCRIBES: usize = 8;
 
 #[derive(Debug, Args)]
-pub struct Pubsub {
+pub struct PubsubScenario {
     #[command(flatten)]
     common: CommonArguments,
     /// Number of nodes.
@@ -55,14 +55,14 @@ async fn send_pubsub_request(stream: &mut Stream, service: &Jid, verb: Element) 
     wait_for_stanza(stream, "a pubsub result", |stanza| stanza.kind == StanzaType::Iq(IqType::Result)).await
 }
 
-impl Scenario for Pubsub {
+impl Scenario for PubsubScenario {
     const NAME: &'static str = "pubsub";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.common.processes
     }
 
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let ((target, accounts), size) = (self.common.load()?, self.subscribers.get());
         if self.nodes.saturating_mul(size) > accounts.len() {
             return Err(Error::Usage(format!(
@@ -73,8 +73,8 @@ impl Scenario for Pubsub {
         let service = self.service.clone().unwrap_or_else(|| format!("pubsub.{}", target.domain()));
         let service = Jid::parse(&service).map_err(|error| Error::Usage(format!("{service}: {error}")))?;
         let (progress, recorder) = (worker.progress.clone(), Arc::new(Recorder::default()));
-        worker.wait_at(Barrier::Start).await?;
-        let (nodes, mut subscribers) = (worker.share.range(self.nodes), Vec::new());
+        worker.wait_at_barrier(Barrier::Start).await?;
+        let (nodes, mut subscribers) = (worker.share.item_range(self.nodes), Vec::new());
         progress.begin_stage("subscribing", (nodes.len() * size) as u64);
         for number in nodes {
             let node = format!("load{}-{number}", std::process::id());
@@ -92,19 +92,19 @@ impl Scenario for Pubsub {
                     Element::new(ns::PUBSUB, "subscribe").with("node", &node).with("jid", jid.bare_str()),
                 )
                 .await?;
-                let writer = ProbeWriter::to_node(service.as_str(), &node, self.bytes);
+                let writer = ProbeWriter::for_pubsub_items(service.as_str(), &node, self.bytes);
                 Ok::<_, Error>(Participant::new(stream, (index, 1), self.window, writer, recorder.clone()))
             };
             subscribers.push(Box::pin(subscribe(0)).await?);
-            subscribers.extend(for_each(1..size, CONCURRENT_SUBSCRIBES, &progress, subscribe).await?);
+            subscribers.extend(for_each_concurrently(1..size, CONCURRENT_SUBSCRIBES, &progress, subscribe).await?);
         }
-        worker.wait_at(Barrier::Connected).await?;
+        worker.wait_at_barrier(Barrier::Connected).await?;
         let subscribers = exchange_messages(subscribers, self.warm_up, "warming up", &progress).await?;
-        worker.wait_at(Barrier::Begin).await?;
-        recorder.begin();
+        worker.wait_at_barrier(Barrier::Begin).await?;
+        recorder.start_measurement();
         let subscribers = exchange_messages(subscribers, self.items, "publishing", &progress).await?;
-        worker.wait_at(Barrier::End).await?;
-        recorder.end();
+        worker.wait_at_barrier(Barrier::End).await?;
+        recorder.end_measurement();
         let mut tally = recorder.take_tally();
         subscribers.chunks(size).for_each(|node| tally_audience(node, &mut tally));
         Ok(tally)
@@ -117,7 +117,7 @@ impl Scenario for Pubsub {
             .with("subscribers", self.subscribers.get())
             .with("window", self.window)
             .with("bytes", self.bytes)
-            .with_cost("deliveries", run.tally.events(), &run.cost())
+            .with_cost("deliveries", run.tally.event_count(), &run.cost())
             .with_latencies(&run.tally.latencies)
             .with_timeline(&run.tally);
         Ok(["lost", "doubled", "overtaken", "disordered"]

@@ -12,7 +12,7 @@ use crate::relay::serve;
 
 /// Arguments of the `relay` command.
 #[derive(Debug, Args)]
-pub struct Relay {
+pub struct RelayCommand {
     /// Address to listen on.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:5299")]
     listen: SocketAddr,
@@ -21,7 +21,7 @@ pub struct Relay {
     threads: Option<NonZeroUsize>,
 }
 
-impl Relay {
+impl RelayCommand {
     /// Runs the relay until the process is interrupted.
     pub fn run(&self) -> Result<(), Error> {
         let mut runtime = tokio::runtime::Builder::new_multi_thread();

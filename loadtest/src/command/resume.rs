@@ -17,9 +17,9 @@ use super::login::log_out;
 use crate::account::Account;
 use crate::error::Error;
 use crate::fast;
-use crate::for_each::for_each;
+use crate::for_each::for_each_concurrently;
 use crate::login::{connect_and_authenticate, log_in};
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::random::Random;
 use crate::recorder::Recorder;
 use crate::report::Report;
@@ -33,7 +33,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Arguments of the `resume` command.
 #[derive(Debug, Args)]
-pub struct Resume {
+pub struct ResumeScenario {
     #[command(flatten)]
     common: CommonArguments,
     /// Number of sessions. Accounts are used round-robin. Default: one per account.
@@ -55,13 +55,13 @@ pub struct Resume {
 
 /// A session that can be resumed.
 struct Session {
-    number: usize,
+    index: usize,
     /// The stream's resumption id.
     id: String,
     /// The number of stanzas sent since stream management was enabled.
-    sent: u32,
+    sent_count: u32,
     /// The number of stanzas received.
-    handled: u32,
+    handled_count: u32,
     token: Option<vesta_xmpp::sasl::fast::Token>,
 }
 
@@ -72,27 +72,27 @@ struct ResumeContext {
     targets: Vec<Target>,
 }
 
-impl Scenario for Resume {
+impl Scenario for ResumeScenario {
     const NAME: &'static str = "resume";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.common.processes
     }
 
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (_, accounts) = self.common.load()?;
-        let numbers = worker.share.range(self.sessions.unwrap_or(accounts.len()));
+        let numbers = worker.share.item_range(self.sessions.unwrap_or(accounts.len()));
         let context = ResumeContext {
             accounts,
-            targets: self.common.target.per_server().map(Target::new).collect::<Result<_, _>>()?,
+            targets: self.common.target.split_by_server().map(Target::new).collect::<Result<_, _>>()?,
         };
         let (progress, recorder) = (worker.progress.clone(), Recorder::default());
         progress.begin_stage("logging in", numbers.len() as u64);
         let open = |number| self.open_session(&context, number);
-        let opened = for_each(numbers, self.at_once, &progress, open).await?;
+        let opened = for_each_concurrently(numbers, self.at_once, &progress, open).await?;
         let (sessions, streams): (Vec<_>, Vec<_>) = opened.into_iter().unzip();
-        worker.wait_at(Barrier::Begin).await?;
-        recorder.begin();
+        worker.wait_at_barrier(Barrier::Begin).await?;
+        recorder.start_measurement();
         let began_us = recorder.now_us();
         drop(streams);
         progress.begin_stage("resuming", sessions.len() as u64);
@@ -110,19 +110,19 @@ impl Scenario for Resume {
                     Err(_) => {}
                 }
                 refused.fetch_add(1, Ordering::Relaxed);
-                let jitter = Random::new(attempt.into(), session.number as u64).fraction() * u64::MAX as f64;
-                sleep(Backoff::default().pause(attempt, jitter as u64).unwrap_or_default()).await;
+                let jitter = Random::new(attempt.into(), session.index as u64).next_fraction() * u64::MAX as f64;
+                sleep(Backoff::default().delay_for_attempt(attempt, jitter as u64).unwrap_or_default()).await;
             }
             Ok(None)
         };
-        let resumed = for_each(sessions, self.resume_at_once, &progress, resume).await?;
-        worker.wait_at(Barrier::End).await?;
+        let resumed = for_each_concurrently(sessions, self.resume_at_once, &progress, resume).await?;
+        worker.wait_at_barrier(Barrier::End).await?;
         let mut tally = recorder.take_tally();
         tally.add("sessions", resumed.len() as u64);
         tally.add("refused", refused.load(Ordering::Relaxed));
         tally.add("not_resumed", resumed.iter().filter(|stream| stream.is_none()).count() as u64);
-        progress.begin_stage("logging out", tally.events());
-        for_each(resumed.into_iter().flatten(), self.at_once, &progress, log_out).await?;
+        progress.begin_stage("logging out", tally.event_count());
+        for_each_concurrently(resumed.into_iter().flatten(), self.at_once, &progress, log_out).await?;
         Ok(tally)
     }
 
@@ -131,9 +131,9 @@ impl Scenario for Resume {
             .with("security", self.common.target.security_name())
             .with("login", if self.fast { "fast" } else { "sasl" })
             .with("sessions", run.tally.count("sessions"))
-            .with("endpoints", self.common.target.per_server().count())
+            .with("endpoints", self.common.target.split_by_server().count())
             .with("at_once", self.resume_at_once)
-            .with_cost("resumptions", run.tally.events(), &run.cost())
+            .with_cost("resumptions", run.tally.event_count(), &run.cost())
             .with_latencies(&run.tally.latencies)
             .with_timeline(&run.tally)
             .with("refused", run.tally.count("refused"))
@@ -141,7 +141,7 @@ impl Scenario for Resume {
     }
 }
 
-impl Resume {
+impl ResumeScenario {
     /// Logs in, enables stream management with resumption, and sends initial presence.
     async fn open_session(&self, context: &ResumeContext, number: usize) -> Result<(Session, Stream), Error> {
         let (account, resource) = (&context.accounts[number % context.accounts.len()], format!("resume{number}"));
@@ -150,27 +150,27 @@ impl Resume {
             return Err(Error::Usage("the server does not offer stream resumption".into()));
         };
         stream.send_raw(b"<presence/>").await?;
-        let handled = stanzas_until_presence(&mut stream, &jid).await?;
+        let handled_count = count_stanzas_until_presence(&mut stream, &jid).await?;
         let token =
             if self.fast { Some(fast::get_token(context.target(number), account, number).await?) } else { None };
-        Ok((Session { number, id, sent: 1, handled, token }, stream))
+        Ok((Session { index: number, id, sent_count: 1, handled_count, token }, stream))
     }
 
     /// Resumes the session at the next endpoint.
     async fn resume(&self, context: &ResumeContext, session: &Session) -> Result<Stream, Error> {
-        let Session { number, id, sent, handled, token } = session;
-        let account = &context.accounts[number % context.accounts.len()];
+        let Session { index, id, sent_count: sent, handled_count, token } = session;
+        let account = &context.accounts[index % context.accounts.len()];
         let (stream, outcome) = match token {
             Some(token) => {
-                let resume = vesta_xmpp::management::Command::Resume { previous: id.clone(), handled: *handled };
+                let resume = vesta_xmpp::management::Command::Resume { previous: id.clone(), handled: *handled_count };
                 let resumed =
-                    timeout(READ_TIMEOUT, fast::resume(context.target(number + 1), account, (*number, token), resume));
+                    timeout(READ_TIMEOUT, fast::resume(context.target(index + 1), account, (*index, token), resume));
                 resumed.await.map_err(|_| Error::TimedOut("a resumption"))??
             }
             None => {
                 let mut stream =
-                    connect_and_authenticate(context.target(number + 1), account, self.common.mechanism).await?;
-                let outcome = stream_management::resume(&mut stream, id, *handled).await?;
+                    connect_and_authenticate(context.target(index + 1), account, self.common.mechanism).await?;
+                let outcome = stream_management::resume(&mut stream, id, *handled_count).await?;
                 (stream, outcome)
             }
         };
@@ -190,7 +190,7 @@ impl ResumeContext {
 }
 
 /// Counts the incoming stanzas up to and including the echo of the session's own presence (RFC 6121 §4.2.2).
-async fn stanzas_until_presence(stream: &mut Stream, jid: &FullJid) -> Result<u32, Error> {
+async fn count_stanzas_until_presence(stream: &mut Stream, jid: &FullJid) -> Result<u32, Error> {
     let mut stanzas = 0;
     loop {
         let item = timeout(READ_TIMEOUT, stream.next())

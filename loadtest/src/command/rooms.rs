@@ -19,13 +19,13 @@ use vesta_xmpp::{BareJid, Envelope, Flags, IqType, MessageType, PresenceType, St
 
 use super::CommonArguments;
 use super::audience::{Participant, exchange_messages, tally_audience, wait_for_stanza};
-use super::offline::with_phase;
+use super::offline::with_phase_figures;
 use crate::account::Account;
 use crate::error::Error;
-use crate::for_each::for_each;
+use crate::for_each::for_each_concurrently;
 use crate::login::log_in;
 use crate::probe::ProbeWriter;
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::progress::Progress;
 use crate::recorder::Recorder;
 use crate::report::Report;
@@ -38,7 +38,7 @@ const SETUP_CONCURRENCY: usize = 8;
 
 /// Arguments of the `rooms` command.
 #[derive(Debug, Args)]
-pub struct Rooms {
+pub struct RoomsScenario {
     #[command(flatten)]
     common: CommonArguments,
     /// How many rooms.
@@ -67,14 +67,14 @@ pub struct Rooms {
     service: Option<String>,
 }
 
-impl Scenario for Rooms {
+impl Scenario for RoomsScenario {
     const NAME: &'static str = "rooms";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.common.processes
     }
 
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (target, accounts) = self.common.load()?;
         if self.rooms * self.occupants > accounts.len() || self.occupants == 0 {
             return Err(Error::Usage(format!(
@@ -83,23 +83,26 @@ impl Scenario for Rooms {
             )));
         }
         let (progress, recorder) = (worker.progress.clone(), Arc::new(Recorder::default()));
-        worker.wait_at(Barrier::Start).await?;
-        let rooms = worker.share.range(self.rooms);
+        worker.wait_at_barrier(Barrier::Start).await?;
+        let rooms = worker.share.item_range(self.rooms);
         progress.begin_stage("joining rooms", (rooms.len() * self.occupants) as u64);
         let fill = |room: usize| {
             let accounts = &accounts[room * self.occupants..(room + 1) * self.occupants];
             self.populate_room(&target, room, accounts, &recorder, &progress)
         };
         let hidden_progress = Progress::default();
-        let occupants =
-            for_each(rooms, SETUP_CONCURRENCY, &hidden_progress, fill).await?.into_iter().flatten().collect();
-        worker.wait_at(Barrier::Connected).await?;
+        let occupants = for_each_concurrently(rooms, SETUP_CONCURRENCY, &hidden_progress, fill)
+            .await?
+            .into_iter()
+            .flatten()
+            .collect();
+        worker.wait_at_barrier(Barrier::Connected).await?;
         let occupants = exchange_messages(occupants, self.warm_up, "warming up", &progress).await?;
-        worker.wait_at(Barrier::Begin).await?;
-        recorder.begin();
+        worker.wait_at_barrier(Barrier::Begin).await?;
+        recorder.start_measurement();
         let occupants = exchange_messages(occupants, self.messages, "sending messages", &progress).await?;
-        worker.wait_at(Barrier::End).await?;
-        recorder.end();
+        worker.wait_at_barrier(Barrier::End).await?;
+        recorder.end_measurement();
         let mut tally = recorder.take_tally();
         occupants.chunks(self.occupants).for_each(|room| tally_audience(room, &mut tally));
         Ok(tally)
@@ -112,11 +115,12 @@ impl Scenario for Rooms {
             .with("occupants", self.occupants)
             .with("window", self.window)
             .with("bytes", self.bytes)
-            .with_cost("deliveries", run.tally.events(), &run.cost())
+            .with_cost("deliveries", run.tally.event_count(), &run.cost())
             .with_latencies(&run.tally.latencies)
             .with_timeline(&run.tally);
         let join_count = (self.rooms * self.occupants) as u64;
-        let report = with_phase(report, "entered", join_count, &run.cost_between(Barrier::Start, Barrier::Connected));
+        let report =
+            with_phase_figures(report, "entered", join_count, &run.cost_between(Barrier::Start, Barrier::Connected));
         // Omit `speakers` unless it is set, so that reports stay comparable with those that lack the field.
         let report = match self.speakers {
             Some(_) => report.with("speakers", self.speaker_count()),
@@ -127,7 +131,7 @@ impl Scenario for Rooms {
     }
 }
 
-impl Rooms {
+impl RoomsScenario {
     /// The number of speakers in each room. They are the first occupants.
     fn speaker_count(&self) -> usize {
         self.speakers.map_or(self.occupants, |speakers| speakers.get().min(self.occupants))
@@ -153,22 +157,22 @@ impl Rooms {
             if index == 0 {
                 unlock_room(&mut stream, &address).await?;
             }
-            progress.add(1);
+            progress.add_completed(1);
             let listener = drain_until_all_joined(index, stream, all_joined.subscribe());
             drain_tasks.lock().unwrap_or_else(PoisonError::into_inner).spawn(listener);
             Ok::<_, Error>(())
         };
         Box::pin(join_occupant(0)).await?;
-        for_each(1..accounts.len(), SETUP_CONCURRENCY, &Progress::default(), join_occupant).await?;
+        for_each_concurrently(1..accounts.len(), SETUP_CONCURRENCY, &Progress::default(), join_occupant).await?;
         all_joined.send_replace(true);
         let mut drain_tasks = drain_tasks.into_inner().unwrap_or_else(PoisonError::into_inner);
         let mut streams = Vec::with_capacity(accounts.len());
         while let Some(ended) = drain_tasks.join_next().await {
-            streams.push(ended.map_err(Error::task)??);
+            streams.push(ended.map_err(Error::from_join_error)??);
         }
         streams.sort_by_key(|(index, _)| *index);
         let occupant = |(index, stream)| {
-            let writer = ProbeWriter::to_room(address.as_str(), self.bytes);
+            let writer = ProbeWriter::for_room_messages(address.as_str(), self.bytes);
             Participant::new(stream, (index, self.speaker_count()), self.window, writer, recorder.clone())
         };
         Ok(streams.into_iter().map(occupant).collect())

@@ -16,8 +16,8 @@ use super::CommonArguments;
 use super::login::log_out;
 use crate::contacts::{ContactArguments, ContactGroups, ROSTER_GET, User};
 use crate::error::Error;
-use crate::for_each::for_each;
-use crate::process::Processes;
+use crate::for_each::for_each_concurrently;
+use crate::process::MonitoredProcesses;
 use crate::recorder::Recorder;
 use crate::report::Report;
 use crate::tally::Tally;
@@ -30,7 +30,7 @@ const RESOURCE: &str = "storm";
 
 /// Arguments of the `storm` command.
 #[derive(Debug, Args)]
-pub struct Storm {
+pub struct LoginStormScenario {
     #[command(flatten)]
     common: CommonArguments,
     #[command(flatten)]
@@ -40,24 +40,24 @@ pub struct Storm {
     storm_at_once: usize,
 }
 
-impl Scenario for Storm {
+impl Scenario for LoginStormScenario {
     const NAME: &'static str = "storm";
 
-    fn processes(&self) -> &Processes {
+    fn monitored_processes(&self) -> &MonitoredProcesses {
         &self.common.processes
     }
 
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error> {
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error> {
         let (target, accounts) = self.common.load()?;
         let groups = Arc::new(ContactGroups::new(target, accounts, self.common.mechanism, &self.contacts)?);
-        let (numbers, progress) = (groups.users(worker.share), worker.progress.clone());
+        let (numbers, progress) = (groups.users_in_share(worker.share), worker.progress.clone());
         // Build the rosters first. This costs one login even for a user whose roster exists.
         let users = groups.prepare_users(numbers.clone(), "before-storm", &progress).await?;
         progress.begin_stage("logging out", users.len() as u64);
-        for_each(users, self.contacts.at_once, &progress, |user| log_out(user.stream)).await?;
+        for_each_concurrently(users, self.contacts.at_once, &progress, |user| log_out(user.stream)).await?;
         let (recorder, permits) = (Arc::new(Recorder::default()), Arc::new(Semaphore::new(self.storm_at_once.max(1))));
-        worker.wait_at(Barrier::Begin).await?;
-        recorder.begin();
+        worker.wait_at_barrier(Barrier::Begin).await?;
+        recorder.start_measurement();
         let began_us = recorder.now_us();
         progress.begin_stage("storming", numbers.len() as u64);
         let mut tasks = JoinSet::new();
@@ -66,14 +66,14 @@ impl Scenario for Storm {
         }
         let (mut online_users, mut unseen) = (Vec::new(), 0);
         while let Some(ended) = tasks.join_next().await {
-            let (user, missing) = ended.map_err(Error::task)??;
+            let (user, missing) = ended.map_err(Error::from_join_error)??;
             recorder.record(recorder.now_us(), [began_us]);
-            progress.add(1);
+            progress.add_completed(1);
             unseen += missing as u64;
             // Keep the connection open, because other users are still waiting for this user's presence.
             online_users.push(user);
         }
-        worker.wait_at(Barrier::End).await?;
+        worker.wait_at_barrier(Barrier::End).await?;
         let mut tally = recorder.take_tally();
         tally.add("users", online_users.len() as u64);
         tally.add("unseen", unseen);
@@ -86,7 +86,7 @@ impl Scenario for Storm {
             .with("users", run.tally.count("users"))
             .with("contacts", self.contacts.contacts)
             .with("at_once", self.storm_at_once)
-            .with_cost("logins", run.tally.events(), &run.cost())
+            .with_cost("logins", run.tally.event_count(), &run.cost())
             .with_latencies(&run.tally.latencies)
             .with_timeline(&run.tally)
             .with("contacts_unseen", run.tally.count("unseen")))

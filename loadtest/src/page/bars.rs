@@ -25,7 +25,7 @@ pub struct Bar {
     /// The label of the series.
     pub label: String,
     /// The label's index among all labels of the page.
-    pub colour: usize,
+    pub colour_index: usize,
     /// The bar's value, with its minimum and maximum.
     pub value: MedianAndRange,
 }
@@ -54,7 +54,7 @@ impl Bar {
         // A zero-length bar stays visible.
         let width = (end - begin).max(1.0);
         writeln!(out, "<text x=\"{begin}\" y=\"{text}\">{}</text>", Escaped(&self.label))?;
-        let class = colour_class(self.colour);
+        let class = colour_class(self.colour_index);
         writeln!(
             out,
             "<rect class=\"{class}\" x=\"{begin}\" y=\"{bar}\" width=\"{width:.1}\" height=\"18\" rx=\"2\"/>"
@@ -75,7 +75,7 @@ mod tests {
     fn bars_are_as_long_as_their_values_and_carry_them_as_text() {
         let bar = |label: &str, values: &[f64]| {
             let value = MedianAndRange::from_values(values.iter().copied()).expect("values");
-            Bar { label: label.into(), colour: 0, value }
+            Bar { label: label.into(), colour_index: 0, value }
         };
         let bars = vec![bar("vesta", &[1.0]), bar("R&D", &[3.0, 4.0, 5.0])];
         let svg = BarChart { caption: "CPU".into(), bars }.to_string();

@@ -42,7 +42,7 @@ pub struct Line {
     /// The label of the series.
     pub label: String,
     /// The label's index among all labels of the page, so that it has the same colour in every chart.
-    pub colour: usize,
+    pub colour_index: usize,
     /// The data points.
     pub points: Vec<(f64, f64)>,
 }
@@ -92,7 +92,7 @@ impl Chart {
     }
 
     fn write_line(&self, out: &mut fmt::Formatter<'_>, line: &Line) -> fmt::Result {
-        write!(out, "<polyline class=\"line {}\" points=\"", colour_class(line.colour))?;
+        write!(out, "<polyline class=\"line {}\" points=\"", colour_class(line.colour_index))?;
         for (x, y) in &line.points {
             write!(out, "{:.1},{:.1} ", self.x.scale.coordinate(*x), self.y.scale.coordinate(*y))?;
         }
@@ -102,9 +102,9 @@ impl Chart {
     fn write_legend(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut last = None;
         write!(out, "<ul class=\"legend\">")?;
-        for line in self.lines.iter().filter(|line| last.replace(line.colour) != Some(line.colour)) {
+        for line in self.lines.iter().filter(|line| last.replace(line.colour_index) != Some(line.colour_index)) {
             let swatch = "<line class=\"line\" x1=\"0\" y1=\"4\" x2=\"28\" y2=\"4\"/>";
-            let class = colour_class(line.colour);
+            let class = colour_class(line.colour_index);
             write!(out, "<li><svg class=\"swatch {class}\" viewBox=\"0 0 28 8\" aria-hidden=\"true\">{swatch}</svg>")?;
             write!(out, "{}</li>", Escaped(&line.label))?;
         }
@@ -119,7 +119,7 @@ mod tests {
     #[test]
     fn lines_go_through_their_points_and_the_legend_names_each_label_once() {
         let axis = |range| Axis { scale: Scale::from_zero(10.0, range), ticks: vec![(0.0, "0 <s>".into())] };
-        let line = |points| Line { label: "<vesta>".into(), colour: 9, points };
+        let line = |points| Line { label: "<vesta>".into(), colour_index: 9, points };
         let lines = vec![line(vec![(0.0, 0.0), (10.0, 10.0)]), line(vec![(5.0, 5.0)])];
         let (x, y) = (axis(X_RANGE), axis(Y_RANGE));
         let svg = Chart { caption: "a & b".into(), description: "c".into(), x, y, lines }.to_string();

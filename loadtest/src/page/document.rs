@@ -4,14 +4,14 @@ use std::fmt::{self, Display};
 
 use super::html::Escaped;
 use super::{plots, tables};
-use crate::runs::{Group, Run, group_runs};
+use crate::runs::{Run, RunGroup, group_runs};
 
 const STYLE: &str = include_str!("style.css");
 
 /// An HTML page with the results of load test runs.
 pub struct Document<'a> {
     title: &'a str,
-    groups: Vec<Group<'a>>,
+    groups: Vec<RunGroup<'a>>,
     run_count: usize,
 }
 
@@ -44,10 +44,10 @@ impl Display for Document<'_> {
     }
 }
 
-fn write_group(out: &mut fmt::Formatter<'_>, group: &Group, labels: &[&str]) -> fmt::Result {
+fn write_group(out: &mut fmt::Formatter<'_>, group: &RunGroup, labels: &[&str]) -> fmt::Result {
     let (scenario, parameters) = (Escaped(group.scenario), Escaped(&group.parameters));
     writeln!(out, "<section><h2>{scenario} <small>{parameters}</small></h2>")?;
-    writeln!(out, "{}<div class=\"plots\">", tables::headline_figures(group))?;
+    writeln!(out, "{}<div class=\"plots\">", tables::headline_figures_table(group))?;
     if let Some(bars) = plots::cost_chart(group, labels) {
         write!(out, "{bars}")?;
     }
@@ -56,7 +56,7 @@ fn write_group(out: &mut fmt::Formatter<'_>, group: &Group, labels: &[&str]) -> 
             write!(out, "{chart}")?;
         }
     }
-    writeln!(out, "</div><details><summary>All figures and commands</summary>\n{}", tables::all_figures(group))?;
+    writeln!(out, "</div><details><summary>All figures and commands</summary>\n{}", tables::all_figures_table(group))?;
     for series in &group.series {
         for command in series.distinct_values("command") {
             writeln!(out, "<p>{}</p><pre tabindex=\"0\">{}</pre>", Escaped(series.label), Escaped(command))?;

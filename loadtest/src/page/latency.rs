@@ -5,11 +5,11 @@
 pub type Point = (f64, f64);
 
 /// The percentiles that the axis shows, with their positions.
-pub const PERCENTILES: [(f64, &str); 5] =
+pub const PERCENTILE_TICKS: [(f64, &str); 5] =
     [(0.301, "50 %"), (1.0, "90 %"), (2.0, "99 %"), (3.0, "99.9 %"), (4.0, "99.99 %")];
 
 /// Points closer than this along the axis are merged.
-const MERGE_DISTANCE: f64 = 0.01;
+const POINT_MERGE_DISTANCE: f64 = 0.01;
 
 /// The combined curve of several histograms. Each consists of pairs of a bucket's upper bound and its count, in any order.
 pub fn percentile_curve(histograms: impl IntoIterator<Item = Vec<(f64, f64)>>) -> Vec<Point> {
@@ -27,7 +27,7 @@ pub fn percentile_curve(histograms: impl IntoIterator<Item = Vec<(f64, f64)>>) -
         // A bucket spans from the cumulative fraction before it to the cumulative fraction that includes it.
         for x in [start, next] {
             match points.last_mut() {
-                Some(last) if x - last.0 < MERGE_DISTANCE => *last = (last.0, upper.max(last.1)),
+                Some(last) if x - last.0 < POINT_MERGE_DISTANCE => *last = (last.0, upper.max(last.1)),
                 _ => points.push((x, upper)),
             }
         }

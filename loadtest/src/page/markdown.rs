@@ -4,11 +4,11 @@ use std::fmt::{self, Display, Write as _};
 
 use super::html::{Cell, Table};
 use super::tables;
-use crate::runs::{Group, Run, group_runs};
+use crate::runs::{Run, RunGroup, group_runs};
 
 /// The result tables and commands of load test runs, displayed as Markdown.
 pub struct Markdown<'a> {
-    groups: Vec<Group<'a>>,
+    groups: Vec<RunGroup<'a>>,
 }
 
 impl<'a> Markdown<'a> {
@@ -26,7 +26,7 @@ impl Display for Markdown<'_> {
         }
         for group in &self.groups {
             writeln!(out, "## {}\n", EscapedMarkdown(&group.title()))?;
-            write_table(out, &tables::headline_figures(group))?;
+            write_table(out, &tables::headline_figures_table(group))?;
             write_commands(out, group)?;
         }
         Ok(())
@@ -61,7 +61,7 @@ fn text_with_note(cell: &Cell) -> String {
 }
 
 /// Writes the first command of each label. The other runs' commands differ in ports and process ids.
-fn write_commands(out: &mut fmt::Formatter<'_>, group: &Group) -> fmt::Result {
+fn write_commands(out: &mut fmt::Formatter<'_>, group: &RunGroup) -> fmt::Result {
     let commands = group.series.iter().filter_map(|series| series.distinct_values("command").into_iter().next());
     let commands: Vec<String> = commands.map(|command| command.replace(['\n', '\r'], " ")).collect();
     for command in &commands {

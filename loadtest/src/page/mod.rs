@@ -27,11 +27,11 @@ use std::path::PathBuf;
 use clap::Args;
 
 use crate::error::Error;
-use crate::runs::read_all;
+use crate::runs::read_runs;
 
 /// The arguments of the `page` command, which renders the results of runs.
 #[derive(Debug, Args)]
-pub struct Page {
+pub struct PageCommand {
     /// Runs as lines of JSON.
     #[arg(value_name = "RUNS.jsonl", required = true)]
     runs: Vec<PathBuf>,
@@ -46,13 +46,13 @@ pub struct Page {
     title: String,
 }
 
-impl Page {
+impl PageCommand {
     /// Writes the page.
     ///
     /// # Errors
     /// A file can't be read or written, or there are no runs.
     pub fn run(&self) -> Result<(), Error> {
-        let runs = read_all(&self.runs)?;
+        let runs = read_runs(&self.runs)?;
         let text = match self.markdown {
             true => markdown::Markdown::new(&runs).to_string(),
             false => document::Document::new(&self.title, &runs).to_string(),

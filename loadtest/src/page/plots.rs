@@ -2,15 +2,15 @@
 
 use super::bars::{Bar, BarChart};
 use super::chart::{Axis, Chart, Line, X_RANGE, Y_RANGE};
-use super::latency::{self, PERCENTILES};
+use super::latency::{self, PERCENTILE_TICKS};
 use super::scale::Scale;
-use crate::runs::{Group, Series, figure};
+use crate::runs::{RunGroup, Series, figure};
 
 /// Rates that differ by more than this factor are drawn on a logarithmic axis.
 const LOG_SCALE_RATIO: f64 = 20.0;
 
 /// A bar chart of the server's cost per event or session, by label. Returns `None` if no run measured it.
-pub fn cost_chart(group: &Group, labels: &[&str]) -> Option<BarChart> {
+pub fn cost_chart(group: &RunGroup, labels: &[&str]) -> Option<BarChart> {
     const COST_FIGURES: [(&str, &str); 2] = [
         (figure::SERVER_CPU_FIGURE, "CPU seconds of the server per 100,000 events"),
         ("bytes_per_session", "Memory of the server per session, in bytes"),
@@ -19,31 +19,31 @@ pub fn cost_chart(group: &Group, labels: &[&str]) -> Option<BarChart> {
     COST_FIGURES.into_iter().find_map(chart_for)
 }
 
-fn bar_chart(group: &Group, labels: &[&str], figure: &str, caption: &str) -> Option<BarChart> {
+fn bar_chart(group: &RunGroup, labels: &[&str], figure: &str, caption: &str) -> Option<BarChart> {
     let bar = |series: &Series| {
         let value = series.median_and_range(figure)?;
-        Some(Bar { label: series.label.to_owned(), colour: colour_index(series, labels), value })
+        Some(Bar { label: series.label.to_owned(), colour_index: colour_index(series, labels), value })
     };
     let bars: Vec<Bar> = group.series.iter().filter_map(bar).collect();
     (!bars.is_empty()).then(|| BarChart { caption: caption.to_owned(), bars })
 }
 
 /// A chart of latency by percentile, which combines all runs of each label.
-pub fn latency_chart(group: &Group, labels: &[&str]) -> Option<Chart> {
+pub fn latency_chart(group: &RunGroup, labels: &[&str]) -> Option<Chart> {
     percentile_chart(group, labels, "", "Latency")
 }
 
 /// A chart of acknowledgement latency by percentile.
-pub fn ack_latency_chart(group: &Group, labels: &[&str]) -> Option<Chart> {
+pub fn ack_latency_chart(group: &RunGroup, labels: &[&str]) -> Option<Chart> {
     percentile_chart(group, labels, "acknowledged_", "Time to the acknowledgement")
 }
 
 /// A percentile chart of the latencies whose figure names begin with `prefix`.
-fn percentile_chart(group: &Group, labels: &[&str], prefix: &str, subject: &str) -> Option<Chart> {
+fn percentile_chart(group: &RunGroup, labels: &[&str], prefix: &str, subject: &str) -> Option<Chart> {
     let histogram = format!("{prefix}latency_histogram");
     let line = |series: &Series| {
         let points = latency::percentile_curve(series.runs.iter().map(|run| run.number_pairs(&histogram)));
-        Line { label: series.label.to_owned(), colour: colour_index(series, labels), points }
+        Line { label: series.label.to_owned(), colour_index: colour_index(series, labels), points }
     };
     let lines: Vec<Line> = group.series.iter().map(line).filter(|line| !line.points.is_empty()).collect();
     let (greatest_x, _) = max_coordinates(&lines)?;
@@ -51,7 +51,7 @@ fn percentile_chart(group: &Group, labels: &[&str], prefix: &str, subject: &str)
     let scale = Scale::logarithmic(values().fold(f64::INFINITY, f64::min), values().fold(0.0, f64::max), Y_RANGE);
     let y = Axis { scale, ticks: labelled_ticks(scale) };
     let x = Scale::from_zero_exact(greatest_x.clamp(1.0, 4.5), X_RANGE);
-    let shown = PERCENTILES.iter().filter(|(position, _)| *position <= greatest_x.max(1.0));
+    let shown = PERCENTILE_TICKS.iter().filter(|(position, _)| *position <= greatest_x.max(1.0));
     let x = Axis { scale: x, ticks: shown.map(|(position, text)| (*position, (*text).to_owned())).collect() };
     Some(Chart {
         caption: format!("{subject} in ms by percentile, logarithmic"),
@@ -63,13 +63,13 @@ fn percentile_chart(group: &Group, labels: &[&str], prefix: &str, subject: &str)
 }
 
 /// A chart of events per second over time, with one line per run.
-pub fn timeline_chart(group: &Group, labels: &[&str]) -> Option<Chart> {
+pub fn timeline_chart(group: &RunGroup, labels: &[&str]) -> Option<Chart> {
     let lines_for = |series: &Series| {
         let (label, colour) = (series.label.to_owned(), colour_index(series, labels));
         let timelines = series.runs.iter().map(|run| without_last_second(run.number_pairs("timeline")));
         timelines
             .filter(|points| points.len() > 1)
-            .map(|points| Line { label: label.clone(), colour, points })
+            .map(|points| Line { label: label.clone(), colour_index: colour, points })
             .collect::<Vec<_>>()
     };
     let lines: Vec<Line> = group.series.iter().flat_map(lines_for).collect();
@@ -112,7 +112,7 @@ fn max_coordinates(lines: &[Line]) -> Option<(f64, f64)> {
 }
 
 /// Describes each label's median in words.
-fn describe_medians(group: &Group, name: &str, before: &str, unit: &str) -> String {
+fn describe_medians(group: &RunGroup, name: &str, before: &str, unit: &str) -> String {
     let describe_series = |series: &Series| {
         let median = figure::format(series.median_and_range(name)?.median);
         Some(format!("{}: {before} {median} {unit}", series.label))
@@ -144,7 +144,7 @@ mod tests {
         let runs = runs(&[r#"{"scenario":"chat","label":"a"}"#, line, line]);
         let groups = group_runs(&runs);
         let chart = latency_chart(&groups[0], &["a", "b"]).expect("a histogram");
-        assert_eq!((chart.lines.len(), chart.lines[0].colour), (1, 1));
+        assert_eq!((chart.lines.len(), chart.lines[0].colour_index), (1, 1));
         assert_eq!(chart.description, "b: 99 % within 2.5 ms");
         let timeline = timeline_chart(&groups[0], &["a", "b"]).expect("two timelines");
         assert_eq!(timeline.lines.len(), 2);

@@ -1,10 +1,10 @@
 //! Builds the tables of a report page: the test environments, a CPU overview, and each scenario's figures.
 
 use super::html::{Cell, Table};
-use crate::runs::{Group, MedianAndRange, Series, figure};
+use crate::runs::{MedianAndRange, RunGroup, Series, figure};
 
 /// The machines and software versions of the runs, by label.
-pub fn environment_table(groups: &[Group]) -> Table {
+pub fn environment_table(groups: &[RunGroup]) -> Table {
     const ENVIRONMENT_FIELDS: [&str; 3] = ["server", "version", "machine"];
     const COLUMN_TITLES: [&str; 5] = ["label", "server", "load generator", "machine", "started"];
     let rows = labels(groups).into_iter().map(|label| {
@@ -23,9 +23,9 @@ pub fn environment_table(groups: &[Group]) -> Table {
 }
 
 /// CPU per 100,000 events: a row for each scenario, a column for each label. `None` if no run measured it.
-pub fn overview_table(groups: &[Group]) -> Option<Table> {
+pub fn overview_table(groups: &[RunGroup]) -> Option<Table> {
     let labels = labels(groups);
-    let row = |group: &Group| {
+    let row = |group: &RunGroup| {
         let spread = |label: &&str| {
             group.series.iter().find(|series| series.label == *label)?.median_and_range(figure::SERVER_CPU_FIGURE)
         };
@@ -46,7 +46,7 @@ pub fn overview_table(groups: &[Group]) -> Option<Table> {
 }
 
 /// The headline figures of one scenario: a row for each label.
-pub fn headline_figures(group: &Group) -> Table {
+pub fn headline_figures_table(group: &RunGroup) -> Table {
     let has_any =
         |name: &str| group.series.iter().filter_map(|it| it.median_and_range(name)).any(|spread| spread.max > 0.0);
     let is_shown = |name: &&str| figure::is_headline(name) || (figure::is_shown_if_nonzero(name) && has_any(name));
@@ -66,7 +66,7 @@ pub fn headline_figures(group: &Group) -> Table {
 }
 
 /// All figures of one scenario: a row for each figure, a column for each label.
-pub fn all_figures(group: &Group) -> Table {
+pub fn all_figures_table(group: &RunGroup) -> Table {
     let row = |name: &str| {
         let cells = group.series.iter().map(|series| median_cell(series.median_and_range(name)));
         (Cell::new(figure::title(name)), cells.collect())
@@ -81,7 +81,7 @@ pub fn all_figures(group: &Group) -> Table {
 }
 
 /// The labels of all runs, in the order in which they first appear.
-pub fn labels<'a>(groups: &[Group<'a>]) -> Vec<&'a str> {
+pub fn labels<'a>(groups: &[RunGroup<'a>]) -> Vec<&'a str> {
     let mut labels = Vec::new();
     for label in groups.iter().flat_map(|group| &group.series).map(|series| series.label) {
         if !labels.contains(&label) {
@@ -91,7 +91,7 @@ pub fn labels<'a>(groups: &[Group<'a>]) -> Vec<&'a str> {
     labels
 }
 
-fn all_series<'a>(groups: &'a [Group<'a>]) -> impl Iterator<Item = &'a Series<'a>> {
+fn all_series<'a>(groups: &'a [RunGroup<'a>]) -> impl Iterator<Item = &'a Series<'a>> {
     groups.iter().flat_map(|group| &group.series)
 }
 
@@ -133,7 +133,7 @@ mod tests {
             r#"{"scenario":"chat","label":"relay","messages_per_second":866000,"doubled":0,"refused":3}"#,
         ]);
         let groups = group_runs(&runs);
-        let table = headline_figures(&groups[0]);
+        let table = headline_figures_table(&groups[0]);
         assert_eq!(table.columns, ["server", "runs", "CPU s per 100,000", "messages per second", "refused"]);
         let cpu = Cell { text: "1.38".into(), note: Some("(1.25–1.5)".into()) };
         assert_eq!(
@@ -146,6 +146,6 @@ mod tests {
             Some(vec![(Cell::new("chat"), vec![cpu, Cell::new("–")])])
         );
         assert_eq!(environment_table(&groups).rows[0].1[3].text, "2026-01-01 to 2026-01-02");
-        assert_eq!(all_figures(&groups[0]).rows.len(), 5);
+        assert_eq!(all_figures_table(&groups[0]).rows.len(), 5);
     }
 }

@@ -25,7 +25,7 @@ pub(super) type Input = Result<Item, vesta_client::Error>;
 
 pub(super) struct Connection {
     pub(super) population: Arc<Population>,
-    pub(super) number: usize,
+    pub(super) phone_index: usize,
     stream: Stream,
     resumption_id: String,
     received_count: u32,
@@ -38,9 +38,9 @@ pub(super) async fn back_off(population: &Population, number: usize, attempt: u3
     if attempt >= CONNECT_ATTEMPTS_MAX || matches!(error, Error::Usage(_)) {
         return Err(error);
     }
-    population.count("login_retries");
+    population.increment_counter("login_retries");
     let longest = Duration::from_millis(20 << attempt.min(9));
-    sleep(longest.mul_f64(Random::new(attempt.into(), number as u64).fraction())).await;
+    sleep(longest.mul_f64(Random::new(attempt.into(), number as u64).next_fraction())).await;
     Ok(())
 }
 
@@ -56,14 +56,14 @@ async fn negotiate(stream: &mut Stream, request: &str) -> Result<Element, Error>
 }
 
 impl Connection {
-    pub(super) async fn open(population: Arc<Population>, number: usize) -> Result<Self, Error> {
+    pub(super) async fn open(population: Arc<Population>, phone_index: usize) -> Result<Self, Error> {
         let (mut stream, _) =
-            login::log_in(&population.target, &population.accounts[number], population.mechanism, "phone").await?;
+            login::log_in(&population.target, &population.accounts[phone_index], population.mechanism, "phone").await?;
         let enabled = negotiate(&mut stream, &format!("<enable xmlns='{STREAM_MANAGEMENT}' resume='true'/>")).await?;
         let id = enabled.attribute("id").ok_or_else(|| Error::Usage("the server does not offer resumption".into()))?;
         Ok(Self {
             population,
-            number,
+            phone_index,
             stream,
             resumption_id: id.into(),
             received_count: 0,
@@ -104,7 +104,7 @@ impl Connection {
 
     pub(super) async fn close(mut self) -> Result<(), Error> {
         self.write(&self.ack_xml()).await?;
-        self.stream.end().await?;
+        self.stream.send_closing_tag().await?;
         while self.stream.read_raw().await.is_ok_and(|bytes| !bytes.is_empty()) {}
         Ok(())
     }
@@ -133,21 +133,21 @@ impl Connection {
             attempt += 1;
             match self.request_resumption().await {
                 Ok(answer) => break answer,
-                Err(error) => back_off(&self.population, self.number, attempt, error).await?,
+                Err(error) => back_off(&self.population, self.phone_index, attempt, error).await?,
             }
         };
         if answer.name() != "resumed" {
-            self.population.count("not_resumed");
+            self.population.increment_counter("not_resumed");
             return Err(Error::unexpected("<resumed/>", &Item::Element(answer)));
         }
-        self.population.count("resumed");
+        self.population.increment_counter("resumed");
         self.drop_acked(&answer);
         Ok(self.stream.send_raw(self.unacked.make_contiguous().concat().as_bytes()).await?)
     }
 
     async fn request_resumption(&mut self) -> Result<Element, Error> {
         let Population { target, accounts, mechanism, .. } = &*self.population;
-        self.stream = login::connect_and_authenticate(target, &accounts[self.number], *mechanism).await?;
+        self.stream = login::connect_and_authenticate(target, &accounts[self.phone_index], *mechanism).await?;
         let request = format!(
             "<resume xmlns='{STREAM_MANAGEMENT}' h='{}' previd='{}'/>",
             self.received_count, self.resumption_id

@@ -12,12 +12,12 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::{Phone, Population, stanzas};
 use crate::error::Error;
-use crate::for_each::for_each;
+use crate::for_each::for_each_concurrently;
 use crate::progress::Progress;
 
 /// How many writes may wait for one phone. Further ones delay the schedule, which counts as latency.
-const OUTBOX_MAX: usize = 32;
-const LOGOUTS_AT_ONCE: usize = 20;
+const OUTBOX_CAPACITY: usize = 32;
+const CONCURRENT_LOGOUTS: usize = 20;
 
 struct OnlinePhone {
     outbox: mpsc::Sender<Vec<String>>,
@@ -37,7 +37,7 @@ impl Fleet {
     }
 
     /// Brings phones online with `start`, and records how long each one takes.
-    pub async fn start(
+    pub async fn bring_online(
         &self,
         numbers: Range<usize>,
         at_once: usize,
@@ -48,19 +48,19 @@ impl Fleet {
             let began_us = recorder.now_us();
             let phone = start(number).await?;
             recorder.record(recorder.now_us(), [began_us]);
-            let (outbox, receiver) = mpsc::channel(OUTBOX_MAX);
+            let (outbox, receiver) = mpsc::channel(OUTBOX_CAPACITY);
             #[allow(clippy::disallowed_methods, reason = "the handle owns the task, and aborts it on drop")]
             let task = AbortOnDropHandle::new(tokio::spawn(phone.stay_online(receiver)));
             self.phones.borrow_mut().insert(number, OnlinePhone { outbox, task });
             Ok(())
         };
         self.progress.begin_stage("logging in", numbers.len() as u64);
-        for_each(numbers, at_once, &self.progress, start_one).await.map(drop)
+        for_each_concurrently(numbers, at_once, &self.progress, start_one).await.map(drop)
     }
 
     /// Logs phones in completely.
     pub async fn log_in(&self, numbers: Range<usize>, at_once: usize) -> Result<(), Error> {
-        self.start(numbers, at_once, async |number| Phone::log_in(&self.population, number).await).await
+        self.bring_online(numbers, at_once, async |number| Phone::log_in(&self.population, number).await).await
     }
 
     /// Makes `count` writes at a fixed interval. `next` gets the time at which a write is due, and returns its phone and its stanzas.
@@ -74,7 +74,7 @@ impl Fleet {
             if let Some(outbox) = outbox
                 && outbox.send(stanzas).await.is_ok()
             {
-                self.population.count("sent");
+                self.population.increment_counter("sent");
             }
         }
     }
@@ -84,8 +84,8 @@ impl Fleet {
         self.progress.begin_stage("logging out", phones.len() as u64);
         let log_out = async |OnlinePhone { outbox, task }| {
             drop(outbox);
-            task.await.map_err(Error::task)?
+            task.await.map_err(Error::from_join_error)?
         };
-        for_each(phones.into_values(), LOGOUTS_AT_ONCE, &self.progress, log_out).await.map(drop)
+        for_each_concurrently(phones.into_values(), CONCURRENT_LOGOUTS, &self.progress, log_out).await.map(drop)
     }
 }

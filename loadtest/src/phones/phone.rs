@@ -35,9 +35,9 @@ impl Phone {
         let (mut phone, domain) = (Self::connect(population, number).await?, population.target.domain());
         phone.request(stanzas::post_login_requests(domain)).await?;
         phone.send(vec![stanzas::initial_presence()]).await?;
-        for (room, _) in population.size.rooms_of(number, domain) {
+        for (room, _) in population.arguments.rooms_of(number, domain) {
             phone.request(vec![stanzas::query_iq(&room, ns::DISCO_INFO)]).await?;
-            phone.join(&room).await?;
+            phone.join_room(&room).await?;
             phone.request(vec![stanzas::last_archive_page_query(&room)]).await?;
         }
         Ok(phone)
@@ -58,8 +58,8 @@ impl Phone {
     }
 
     /// Joins a room, and waits for its subject or an error.
-    pub async fn join(&mut self, room: &str) -> Result<(), Error> {
-        self.send(vec![stanzas::join(room, &self.nick())]).await?;
+    pub async fn join_room(&mut self, room: &str) -> Result<(), Error> {
+        self.send(vec![stanzas::join_presence(room, &self.nick())]).await?;
         let is_from_room = |stanza: &Envelope| stanza.from.as_ref().is_some_and(|from| from.bare_str() == room);
         self.wait_for(|stanza| is_from_room(stanza) && (stanza.flags.has(Flags::SUBJECT) || stanza.kind.is_error()))
             .await
@@ -67,7 +67,7 @@ impl Phone {
 
     /// Creates a persistent room, and stays in it.
     pub async fn create_room(&mut self, room: &str) -> Result<(), Error> {
-        self.send(vec![stanzas::join(room, &self.nick())]).await?;
+        self.send(vec![stanzas::join_presence(room, &self.nick())]).await?;
         self.wait_for(|stanza| matches!(stanza.kind, StanzaType::Presence(_))).await?;
         self.request(vec![stanzas::configure_room_iq(room)]).await
     }
@@ -83,7 +83,7 @@ impl Phone {
                 },
             };
             if let Err(error) = outcome {
-                let (population, number) = (self.0.population.clone(), self.0.number);
+                let (population, number) = (self.0.population.clone(), self.0.phone_index);
                 back_off(&population, number, 1, error).await?;
                 self = Self::log_in(&population, number).await?;
             }
@@ -95,7 +95,7 @@ impl Phone {
     }
 
     fn nick(&self) -> String {
-        format!("phone{}", self.0.number)
+        format!("phone{}", self.0.phone_index)
     }
 
     async fn wait_for(&mut self, is_awaited: impl Fn(&Envelope) -> bool) -> Result<(), Error> {
@@ -126,19 +126,19 @@ impl Phone {
                 "requests"
             }
             StanzaType::Message(_) if stanza.flags.has(Flags::BODY) => {
-                self.confirm_message(&stanza).await?;
+                self.record_and_acknowledge_message(&stanza).await?;
                 "messages"
             }
             StanzaType::Message(_) if stanza.flags.has(Flags::MARKER) => "markers",
             StanzaType::Message(_) if has_payload(ns::PUBSUB_EVENT) => "notifications",
             _ => "other",
         };
-        self.0.population.count(counter);
+        self.0.population.increment_counter(counter);
         Ok(Some(stanza))
     }
 
     /// Records a message's latency, and sends a receipt and a read marker if it asks for a receipt.
-    async fn confirm_message(&mut self, message: &Envelope) -> Result<(), Error> {
+    async fn record_and_acknowledge_message(&mut self, message: &Envelope) -> Result<(), Error> {
         let due_us = message.id.as_deref().and_then(|id| id.parse().ok());
         let (Some(from), Some(due_us)) = (&message.from, due_us) else { return Ok(()) };
         let (recorder, latency_us) = (&self.0.population.recorder, stanzas::wall_clock_us().saturating_sub(due_us));

@@ -18,7 +18,7 @@ use crate::workers::RunResults;
 const ROOM_SIZE: usize = 20;
 const ROOMS_PER_USER: usize = 3;
 /// The server counts as done when no stanza has arrived for this long.
-const QUIET_TIME: Duration = Duration::from_millis(750);
+const QUIESCENCE_PERIOD: Duration = Duration::from_millis(750);
 
 /// The size of the population. All commands must get the same values as `populate`.
 #[derive(Clone, Debug, Args)]
@@ -37,7 +37,7 @@ pub struct PopulationArguments {
 impl PopulationArguments {
     /// # Errors
     /// The numbers do not fit together.
-    pub fn check(&self) -> Result<(), Error> {
+    pub fn validate(&self) -> Result<(), Error> {
         match self.contacts.is_multiple_of(2) && self.contacts < self.users {
             true => Ok(()),
             false => Err(Error::Usage("--contacts must be even, and less than --users".into())),
@@ -64,7 +64,7 @@ impl PopulationArguments {
 
 /// The state that one process's phones share.
 pub struct Population {
-    pub size: PopulationArguments,
+    pub arguments: PopulationArguments,
     pub target: Target,
     pub accounts: Vec<Account>,
     pub mechanism: Mechanism,
@@ -80,7 +80,7 @@ impl Population {
         (target, accounts): (Target, Vec<Account>),
         mechanism: Mechanism,
     ) -> Result<Arc<Self>, Error> {
-        size.check()?;
+        size.validate()?;
         if accounts.len() < size.users {
             return Err(Error::Usage(format!(
                 "{} phones need as many accounts, but the file has {}",
@@ -89,7 +89,7 @@ impl Population {
             )));
         }
         Ok(Arc::new(Self {
-            size: size.clone(),
+            arguments: size.clone(),
             target,
             accounts,
             mechanism,
@@ -102,15 +102,15 @@ impl Population {
         format!("{}@{}", self.accounts[number].name, self.target.domain())
     }
 
-    pub fn count(&self, name: &'static str) {
+    pub fn increment_counter(&self, name: &'static str) {
         *self.counts().entry(name).or_default() += 1;
     }
 
     /// Waits until stanzas have stopped arriving.
-    pub async fn settle(&self) {
+    pub async fn wait_until_idle(&self) {
         loop {
             let before = self.counts().clone();
-            tokio::time::sleep(QUIET_TIME).await;
+            tokio::time::sleep(QUIESCENCE_PERIOD).await;
             if before == *self.counts() {
                 return;
             }
@@ -118,9 +118,9 @@ impl Population {
     }
 
     /// Starts the measurement, with all counts at zero.
-    pub fn begin(&self) {
+    pub fn start_measurement(&self) {
         self.counts().clear();
-        self.recorder.begin();
+        self.recorder.start_measurement();
     }
 
     pub fn take_tally(&self) -> Tally {

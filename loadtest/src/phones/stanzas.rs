@@ -31,8 +31,9 @@ fn features() -> Vec<String> {
 }
 
 /// The verification string of the phone's capabilities (XEP-0115 §5.1).
-static CAPS_HASH: LazyLock<String> =
-    LazyLock::new(|| encode_base64(&Hash::Sha1.of(format!("client/phone//<{}<", features().join("<")).as_bytes())));
+static CAPS_HASH: LazyLock<String> = LazyLock::new(|| {
+    encode_base64(&Hash::Sha1.compute_digest(format!("client/phone//<{}<", features().join("<")).as_bytes()))
+});
 
 fn caps_xml() -> String {
     format!("<c xmlns='{}' hash='sha-1' node='{CAPS_NODE}' ver='{}'/>", ns::CAPS, *CAPS_HASH)
@@ -90,7 +91,7 @@ pub fn initial_presence() -> String {
     format!("<presence>{}</presence>", caps_xml())
 }
 
-pub fn join(room: &str, nick: &str) -> String {
+pub fn join_presence(room: &str, nick: &str) -> String {
     format!(
         "<presence to='{room}/{nick}'><x xmlns='{}'><history maxstanzas='0'/></x>{}</presence>",
         ns::MUC,
@@ -135,7 +136,7 @@ pub fn wall_clock_us() -> u64 {
 }
 
 /// A message whose id is the time at which it was due.
-fn message(kind: &str, to: &str, due_us: u64, extra: &str) -> String {
+fn message_xml(kind: &str, to: &str, due_us: u64, extra: &str) -> String {
     let (body, origin) = ("a".repeat(BODY_BYTES), ns::STANZA_ID);
     format!(
         "<message type='{kind}' to='{to}' id='{due_us}'><body>{body}</body><origin-id xmlns='{origin}' id='{due_us}'/>{extra}</message>"
@@ -143,14 +144,14 @@ fn message(kind: &str, to: &str, due_us: u64, extra: &str) -> String {
 }
 
 pub fn room_message(room: &str, due_us: u64) -> String {
-    message("groupchat", room, due_us, "")
+    message_xml("groupchat", room, due_us, "")
 }
 
 /// The sender's half of a conversation turn: a chat state, and a message that asks for a receipt.
 pub fn typing_and_chat_message(to: &str, due_us: u64) -> Vec<String> {
     vec![
         format!("<message type='chat' to='{to}'><composing xmlns='{}'/></message>", ns::CHAT_STATES),
-        message("chat", to, due_us, &format!("<request xmlns='{}'/>", ns::RECEIPTS)),
+        message_xml("chat", to, due_us, &format!("<request xmlns='{}'/>", ns::RECEIPTS)),
     ]
 }
 

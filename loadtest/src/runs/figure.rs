@@ -28,7 +28,7 @@ const HEADLINE_FIGURES: [(&str, &str); 18] = [
 ];
 
 /// The figures that are shown only if non-zero: failures and bytes written.
-const SHOWN_IF_NONZERO: [&str; 10] = [
+const FIGURES_SHOWN_IF_NONZERO: [&str; 10] = [
     "disk_written_bytes_per_event",
     "doubled",
     "overtaken",
@@ -49,7 +49,7 @@ pub fn is_headline(name: &str) -> bool {
 
 /// Whether a figure also belongs in the first table when it is non-zero.
 pub fn is_shown_if_nonzero(name: &str) -> bool {
-    SHOWN_IF_NONZERO.contains(&name)
+    FIGURES_SHOWN_IF_NONZERO.contains(&name)
 }
 
 /// Formats a figure's title and value. Memory is shown in GiB.

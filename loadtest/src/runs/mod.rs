@@ -17,7 +17,7 @@ use serde_json::{Map, Value};
 
 use crate::error::Error;
 
-pub use series::{Group, Series, group_runs};
+pub use series::{RunGroup, Series, group_runs};
 pub use spread::MedianAndRange;
 
 /// The metadata fields of a run, which are neither parameters nor figures.
@@ -54,11 +54,11 @@ pub struct Run {
 ///
 /// # Errors
 /// A file cannot be read, a line is not a valid run, or all files are empty.
-pub fn read_all(paths: &[PathBuf]) -> Result<Vec<Run>, Error> {
+pub fn read_runs(paths: &[PathBuf]) -> Result<Vec<Run>, Error> {
     let mut runs = Vec::new();
     for path in paths {
         let text = std::fs::read_to_string(path).map_err(Error::file(path))?;
-        runs.extend(parse_all(&text).map_err(|reason| Error::Usage(format!("{}: {reason}", path.display())))?);
+        runs.extend(parse_runs(&text).map_err(|reason| Error::Usage(format!("{}: {reason}", path.display())))?);
     }
     if runs.is_empty() {
         return Err(Error::Usage("the input contains no runs".into()));
@@ -67,7 +67,7 @@ pub fn read_all(paths: &[PathBuf]) -> Result<Vec<Run>, Error> {
 }
 
 /// Parses one run per line, skipping blank lines.
-fn parse_all(text: &str) -> Result<Vec<Run>, String> {
+fn parse_runs(text: &str) -> Result<Vec<Run>, String> {
     let lines = text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty());
     lines.map(|(at, line)| Run::parse(line).map_err(|reason| format!("line {}: {reason}", at + 1))).collect()
 }
@@ -92,7 +92,7 @@ impl Run {
     }
 
     /// A field as text: a string unchanged, an object as its names and values. `None` if the field is missing or null.
-    pub fn text(&self, name: &str) -> Option<String> {
+    pub fn text_field(&self, name: &str) -> Option<String> {
         match self.fields.get(name)? {
             Value::Null => None,
             Value::String(text) => Some(text.clone()),
@@ -105,7 +105,7 @@ impl Run {
     }
 
     /// A numeric field.
-    pub fn number(&self, name: &str) -> Option<f64> {
+    pub fn number_field(&self, name: &str) -> Option<f64> {
         self.fields.get(name).and_then(Value::as_f64)
     }
 
@@ -116,7 +116,7 @@ impl Run {
     }
 
     /// The scenario's parameters as text. Runs with the same scenario and parameters are comparable.
-    pub fn parameters(&self) -> String {
+    pub fn parameters_text(&self) -> String {
         let given = self.fields.iter().filter(|(name, value)| {
             let is_text = value.is_string() || value.is_boolean();
             !METADATA_FIELDS.contains(&name.as_str()) && (is_text || (value.is_number() && is_parameter(name)))
@@ -141,7 +141,7 @@ pub mod tests {
 
     /// Parses runs from lines of JSON.
     pub fn runs(lines: &[&str]) -> Vec<Run> {
-        parse_all(&lines.join("\n")).expect("well-formed lines")
+        parse_runs(&lines.join("\n")).expect("well-formed lines")
     }
 
     #[test]
@@ -149,9 +149,9 @@ pub mod tests {
         let line = r#"{"scenario":"chat","label":"vesta","version":"0.1","pairs":100,"security":"clear","p99_ms":1.5}"#;
         let run = &runs(&[line])[0];
         assert_eq!((run.scenario(), run.label()), ("chat", "vesta"));
-        assert_eq!(run.parameters(), "pairs 100, security clear");
+        assert_eq!(run.parameters_text(), "pairs 100, security clear");
         assert_eq!(run.figure_names().collect::<Vec<_>>(), ["p99_ms"]);
-        assert_eq!(run.number("p99_ms"), Some(1.5));
+        assert_eq!(run.number_field("p99_ms"), Some(1.5));
     }
 
     #[test]
@@ -160,17 +160,17 @@ pub mod tests {
         let line = format!(r#"{{"scenario":"idle",{machine},"timeline":[[0,5],"x",[1]],"command":null}}"#);
         let run = &runs(&["", &line])[0];
         assert_eq!(run.label(), "unnamed");
-        assert_eq!(run.text("machine").as_deref(), Some("cores 2, kernel 6"));
-        assert_eq!(run.text("command"), None);
+        assert_eq!(run.text_field("machine").as_deref(), Some("cores 2, kernel 6"));
+        assert_eq!(run.text_field("command"), None);
         assert_eq!(run.number_pairs("timeline"), [(0.0, 5.0)]);
-        assert!(run.number_pairs("latency_histogram").is_empty() && run.parameters().is_empty());
+        assert!(run.number_pairs("latency_histogram").is_empty() && run.parameters_text().is_empty());
     }
 
     #[test]
     fn invalid_run_is_rejected_with_its_line_number() {
-        assert!(parse_all("{\"scenario\":\"idle\"}\n\n[1]").expect_err("a list").starts_with("line 3: "));
+        assert!(parse_runs("{\"scenario\":\"idle\"}\n\n[1]").expect_err("a list").starts_with("line 3: "));
         assert_eq!(
-            parse_all(r#"{"label":"vesta"}"#).expect_err("no scenario"),
+            parse_runs(r#"{"label":"vesta"}"#).expect_err("no scenario"),
             "line 1: the scenario field is missing"
         );
     }

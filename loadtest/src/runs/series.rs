@@ -4,7 +4,7 @@ use super::{MedianAndRange, Run};
 
 /// A scenario with its parameters, and all of its runs.
 #[derive(Debug)]
-pub struct Group<'a> {
+pub struct RunGroup<'a> {
     /// The scenario's name.
     pub scenario: &'a str,
     /// The parameters in human-readable form.
@@ -23,13 +23,13 @@ pub struct Series<'a> {
 }
 
 /// Groups runs by scenario, parameters and label, in order of first appearance.
-pub fn group_runs(runs: &[Run]) -> Vec<Group<'_>> {
-    let mut groups: Vec<Group> = Vec::new();
+pub fn group_runs(runs: &[Run]) -> Vec<RunGroup<'_>> {
+    let mut groups: Vec<RunGroup> = Vec::new();
     for run in runs {
-        let parameters = run.parameters();
+        let parameters = run.parameters_text();
         let existing = groups.iter().position(|it| it.scenario == run.scenario() && it.parameters == parameters);
         let at = existing.unwrap_or_else(|| {
-            groups.push(Group { scenario: run.scenario(), parameters, series: Vec::new() });
+            groups.push(RunGroup { scenario: run.scenario(), parameters, series: Vec::new() });
             groups.len() - 1
         });
         groups[at].add(run);
@@ -37,7 +37,7 @@ pub fn group_runs(runs: &[Run]) -> Vec<Group<'_>> {
     groups
 }
 
-impl<'a> Group<'a> {
+impl<'a> RunGroup<'a> {
     fn add(&mut self, run: &'a Run) {
         match self.series.iter_mut().find(|series| series.label == run.label()) {
             Some(series) => series.runs.push(run),
@@ -68,13 +68,13 @@ impl<'a> Group<'a> {
 impl Series<'_> {
     /// The median and range of a figure over the runs, or `None` if no run has it.
     pub fn median_and_range(&self, figure: &str) -> Option<MedianAndRange> {
-        MedianAndRange::from_values(self.runs.iter().filter_map(|run| run.number(figure)))
+        MedianAndRange::from_values(self.runs.iter().filter_map(|run| run.number_field(figure)))
     }
 
     /// The distinct values of the runs' text field `name`, in order of first appearance.
     pub fn distinct_values(&self, name: &str) -> Vec<String> {
         let mut texts = Vec::new();
-        for text in self.runs.iter().filter_map(|run| run.text(name)) {
+        for text in self.runs.iter().filter_map(|run| run.text_field(name)) {
             if !texts.contains(&text) {
                 texts.push(text);
             }
@@ -97,7 +97,7 @@ mod tests {
             r#"{"scenario":"chat","label":"vesta","pairs":100,"p99_ms":3.0,"lost":0,"version":"1"}"#,
         ]);
         let groups = group_runs(&runs);
-        let titles: Vec<_> = groups.iter().map(Group::title).collect();
+        let titles: Vec<_> = groups.iter().map(RunGroup::title).collect();
         assert_eq!(titles, ["chat: pairs 100", "chat: pairs 5"]);
         let [vesta, ejabberd] = &groups[0].series[..] else { panic!("two labels") };
         assert_eq!((vesta.label, vesta.runs.len()), ("vesta", 2));

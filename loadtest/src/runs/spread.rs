@@ -28,14 +28,14 @@ impl MedianAndRange {
     }
 
     /// The range: maximum minus minimum.
-    pub fn width(&self) -> f64 {
+    pub fn range_width(&self) -> f64 {
         self.max - self.min
     }
 
     /// Whether the medians differ by more than the range of either side. `None` if a side has only one run, which gives no range.
     pub fn differs_from(&self, other: &MedianAndRange) -> Option<bool> {
         let has_ranges = self.count.min(other.count) > 1;
-        has_ranges.then(|| (self.median - other.median).abs() > self.width().max(other.width()))
+        has_ranges.then(|| (self.median - other.median).abs() > self.range_width().max(other.range_width()))
     }
 }
 

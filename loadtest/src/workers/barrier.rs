@@ -5,7 +5,7 @@ use tokio::time::Instant;
 
 use crate::disks;
 use crate::error::Error;
-use crate::process::{Processes, Usage};
+use crate::process::{MonitoredProcesses, ResourceUsage};
 use crate::report::ResourceCost;
 use crate::tally::Tally;
 
@@ -28,8 +28,8 @@ pub enum Barrier {
 #[derive(Clone, Copy, Debug)]
 pub struct UsageReading {
     taken_at: Instant,
-    server: Usage,
-    generator: Usage,
+    server_usage: ResourceUsage,
+    load_generator_usage: ResourceUsage,
     memory_bytes: u64,
     disk_written_bytes: u64,
 }
@@ -39,16 +39,16 @@ impl UsageReading {
     ///
     /// # Errors
     /// A measured process has exited.
-    pub fn take(barrier: Barrier, processes: &Processes) -> Result<Self, Error> {
+    pub fn measure(barrier: Barrier, processes: &MonitoredProcesses) -> Result<Self, Error> {
         let memory_bytes = match barrier {
             Barrier::Start | Barrier::Settled => processes.memory_bytes()?,
             Barrier::Connected | Barrier::Begin | Barrier::End => 0,
         };
-        let (server, generator) = (processes.usage()?, Processes::current().usage()?);
+        let (server_usage, load_generator_usage) = (processes.usage()?, MonitoredProcesses::current().usage()?);
         Ok(Self {
             taken_at: Instant::now(),
-            server,
-            generator,
+            server_usage,
+            load_generator_usage,
             memory_bytes,
             disk_written_bytes: disks::written_bytes(),
         })
@@ -74,8 +74,8 @@ impl RunResults {
         let (from, to) = (self.reading_at(from), self.reading_at(to));
         ResourceCost {
             elapsed: to.taken_at - from.taken_at,
-            server: to.server.since(&from.server),
-            generator: to.generator.since(&from.generator),
+            server_usage: to.server_usage.since(&from.server_usage),
+            load_generator_usage: to.load_generator_usage.since(&from.load_generator_usage),
             disk_written_bytes: to.disk_written_bytes.saturating_sub(from.disk_written_bytes),
         }
     }

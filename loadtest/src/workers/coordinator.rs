@@ -9,7 +9,7 @@ use super::barrier::UsageReading;
 use super::protocol::WorkerMessage;
 use super::{Barrier, RunResults};
 use crate::error::Error;
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::progress::{self, Snapshot};
 use crate::tally::Tally;
 
@@ -17,7 +17,7 @@ use crate::tally::Tally;
 const QUEUED_LINES_MAX: usize = 64;
 
 /// Runs this process's command in `count` worker processes, and measures `processes`.
-pub(super) fn run(count: usize, processes: &Processes) -> Result<RunResults, Error> {
+pub(super) fn run(count: usize, processes: &MonitoredProcesses) -> Result<RunResults, Error> {
     let mut pool = WorkerPool::start(count)?;
     let mut state = CoordinatorState::new(count);
     let mut status_line = progress::StatusLine::default();
@@ -27,7 +27,7 @@ pub(super) fn run(count: usize, processes: &Processes) -> Result<RunResults, Err
         match state.handle_line(worker, output_line.ok_or(Error::WorkerFailed)?)? {
             Action::Wait => status_line.show(Snapshot::sum(&state.snapshots)),
             Action::Release(barrier) => {
-                state.run.readings.push((barrier, UsageReading::take(barrier, processes)?));
+                state.results.readings.push((barrier, UsageReading::measure(barrier, processes)?));
                 pool.release_barrier()?;
             }
             Action::Finish => return Ok(state.finish()),
@@ -41,7 +41,7 @@ struct CoordinatorState {
     /// The barrier that each worker waits at, if any.
     waiting_at: Vec<Option<Barrier>>,
     tallies: Vec<Option<Tally>>,
-    run: RunResults,
+    results: RunResults,
 }
 
 /// The coordinator's action after a line from a worker.
@@ -61,7 +61,7 @@ impl CoordinatorState {
             snapshots: vec![Snapshot::default(); count],
             waiting_at: vec![None; count],
             tallies: vec![None; count],
-            run: RunResults::default(),
+            results: RunResults::default(),
         }
     }
 
@@ -87,9 +87,9 @@ impl CoordinatorState {
     /// Sums the tallies in the order of the workers' shares.
     fn finish(mut self) -> RunResults {
         for tally in self.tallies.into_iter().flatten() {
-            self.run.tally.merge(tally);
+            self.results.tally.merge(tally);
         }
-        self.run
+        self.results
     }
 }
 

@@ -1,7 +1,7 @@
 //! Runs a scenario in this process, or in several that a coordinator starts. One process is limited in open files and in how much of a
 //! machine it can use.
 //!
-//! Each process is a [`Worker`] and runs its [`Share`] of the scenario. At each [`Barrier`] all workers wait while the coordinator reads
+//! Each process is a [`Worker`] and runs its [`WorkShare`] of the scenario. At each [`Barrier`] all workers wait while the coordinator reads
 //! the server's resource usage once. At the end their [tallies](Tally) are summed. A single process takes the readings itself.
 //!
 //! | file | subject |
@@ -23,11 +23,11 @@ use std::num::NonZeroUsize;
 use clap::Args;
 
 pub use barrier::{Barrier, RunResults};
-pub use share::Share;
+pub use share::WorkShare;
 pub use worker::Worker;
 
 use crate::error::Error;
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::report::Report;
 use crate::tally::Tally;
 
@@ -37,13 +37,13 @@ pub trait Scenario {
     const NAME: &'static str;
 
     /// The processes whose resource usage is measured.
-    fn processes(&self) -> &Processes;
+    fn monitored_processes(&self) -> &MonitoredProcesses;
 
     /// Runs one process's share. Every worker passes the same barriers in the same order.
     ///
     /// # Errors
     /// The run failed and produces no results.
-    async fn run_share(&self, worker: &mut Worker) -> Result<Tally, Error>;
+    async fn run_on_worker(&self, worker: &mut Worker) -> Result<Tally, Error>;
 
     /// Builds the report from the combined results of all workers.
     ///
@@ -60,7 +60,7 @@ pub struct WorkerArguments {
     processes: NonZeroUsize,
     /// Runs this process as worker I of N.
     #[arg(long, hide = true, value_name = "I/N")]
-    worker: Option<Share>,
+    worker: Option<WorkShare>,
 }
 
 impl WorkerArguments {
@@ -72,7 +72,7 @@ impl WorkerArguments {
         let run = match (self.worker, self.processes.get()) {
             (Some(share), _) => return worker::run_coordinated(scenario, share).map(|()| None),
             (None, 1) => worker::run_standalone(scenario)?,
-            (None, count) => coordinator::run(count, scenario.processes())?,
+            (None, count) => coordinator::run(count, scenario.monitored_processes())?,
         };
         scenario.report(&run).map(Some)
     }

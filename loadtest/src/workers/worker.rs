@@ -7,9 +7,9 @@ use tokio::sync::mpsc;
 
 use super::barrier::UsageReading;
 use super::protocol::WorkerMessage;
-use super::{Barrier, RunResults, Scenario, Share};
+use super::{Barrier, RunResults, Scenario, WorkShare};
 use crate::error::Error;
-use crate::process::Processes;
+use crate::process::MonitoredProcesses;
 use crate::progress::{self, Progress};
 use crate::tally::Tally;
 
@@ -17,7 +17,7 @@ use crate::tally::Tally;
 #[derive(Debug)]
 pub struct Worker {
     /// This worker's part of the load.
-    pub share: Share,
+    pub share: WorkShare,
     /// The counters through which the scenario reports progress.
     pub progress: Arc<Progress>,
     mode: Mode,
@@ -29,13 +29,13 @@ pub struct Worker {
 #[derive(Debug)]
 enum Mode {
     /// This process, which measures the given processes.
-    Standalone(Processes),
+    Standalone(MonitoredProcesses),
     /// The coordinator, which signals on this channel when all workers have reached the barrier.
     Coordinated(mpsc::Receiver<()>),
 }
 
 impl Worker {
-    fn new(share: Share, mode: Mode) -> Self {
+    fn new(share: WorkShare, mode: Mode) -> Self {
         Self { share, progress: Arc::default(), mode, readings: Vec::new() }
     }
 
@@ -43,13 +43,13 @@ impl Worker {
     ///
     /// # Errors
     /// A server process or the coordinator has exited.
-    pub async fn wait_at(&mut self, barrier: Barrier) -> Result<(), Error> {
+    pub async fn wait_at_barrier(&mut self, barrier: Barrier) -> Result<(), Error> {
         match &mut self.mode {
             Mode::Standalone(processes) => {
                 let processes = processes.clone();
                 // Read on another thread, so that traffic can continue.
-                let reading = tokio::task::spawn_blocking(move || UsageReading::take(barrier, &processes));
-                self.readings.push((barrier, reading.await.map_err(Error::task)??));
+                let reading = tokio::task::spawn_blocking(move || UsageReading::measure(barrier, &processes));
+                self.readings.push((barrier, reading.await.map_err(Error::from_join_error)??));
                 Ok(())
             }
             Mode::Coordinated(released) => {
@@ -62,14 +62,14 @@ impl Worker {
 
 /// Runs the whole scenario in this process.
 pub(super) fn run_standalone(scenario: &impl Scenario) -> Result<RunResults, Error> {
-    let mut worker = Worker::new(Share::WHOLE, Mode::Standalone(scenario.processes().clone()));
+    let mut worker = Worker::new(WorkShare::WHOLE, Mode::Standalone(scenario.monitored_processes().clone()));
     let mut status_line = progress::StatusLine::default();
     let tally = run_worker(scenario, &mut worker, |snapshot| status_line.show(snapshot))?;
     Ok(RunResults { readings: worker.readings, tally })
 }
 
 /// Runs one share, and sends the result to the coordinator.
-pub(super) fn run_coordinated(scenario: &impl Scenario, share: Share) -> Result<(), Error> {
+pub(super) fn run_coordinated(scenario: &impl Scenario, share: WorkShare) -> Result<(), Error> {
     let mut worker = Worker::new(share, Mode::Coordinated(listen_to_coordinator()));
     let on_progress = |snapshot| println!("{}", WorkerMessage::Progress(snapshot).to_json());
     let tally = run_worker(scenario, &mut worker, on_progress)?;
@@ -87,7 +87,7 @@ fn run_worker(
     let progress = worker.progress.clone();
     runtime.map_err(Error::system("a runtime"))?.block_on(async {
         tokio::select! {
-            tally = Box::pin(scenario.run_share(worker)) => tally,
+            tally = Box::pin(scenario.run_on_worker(worker)) => tally,
             never = progress.report_periodically(on_progress) => match never {},
         }
     })

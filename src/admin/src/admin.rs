@@ -6,10 +6,10 @@ use tokio_util::sync::CancellationToken;
 use vesta_engine::admin_requests;
 use vesta_router::router::Router;
 use vesta_storage::SqlStore;
-use vesta_wire::administration::{AccountAction, AccountCommand, Administration, Outcome};
+use vesta_wire::administration::{AccountAction, AccountCommand, Administration, CommandOutcome};
 use vesta_xmpp::{BareJid, Element, Secret};
 
-use crate::error::{ErrorKind, Result, missing};
+use crate::error::{ErrorKind, Result, not_found_error};
 use crate::nodes::{Nodes, Warning};
 use crate::settings::{AppliedSettings, Configuration};
 
@@ -43,9 +43,9 @@ pub struct Parts {
     /// Lists this process's recent warnings.
     pub warnings: fn() -> Vec<Warning>,
     /// The state of plug-ins, webhooks and rules.
-    pub hub: Arc<vesta_plugins::Hub>,
+    pub hub: Arc<vesta_plugins::PluginHub>,
     /// The storage of uploaded files.
-    pub files: vesta_migration::personal::Files,
+    pub files: vesta_migration::personal::FileStoreResult,
 }
 
 /// A router's administration layer.
@@ -59,8 +59,8 @@ pub struct Admin {
     pub(crate) warnings: fn() -> Vec<Warning>,
     pub(crate) settings: AppliedSettings,
     pub(crate) nodes: Nodes,
-    pub(crate) hub: Arc<vesta_plugins::Hub>,
-    pub(crate) files: vesta_migration::personal::Files,
+    pub(crate) plugin_hub: Arc<vesta_plugins::PluginHub>,
+    pub(crate) files: vesta_migration::personal::FileStoreResult,
 }
 
 impl Admin {
@@ -78,13 +78,13 @@ impl Admin {
             warnings,
             settings,
             nodes,
-            hub,
+            plugin_hub: hub,
             files,
         });
         let handler: Weak<Self> = Arc::downgrade(&admin);
         admin.router.inspection.set_handler(handler);
         admin.router.spawn(crate::settings::poll_settings(admin.clone()));
-        admin.router.spawn(crate::cache_epoch::poll(admin.clone()));
+        admin.router.spawn(crate::cache_epoch::poll_cache_epoch(admin.clone()));
         admin.router.spawn(crate::statistics::run(admin.clone()));
         admin.router.spawn(crate::directory::run(admin.clone()));
         crate::jobs::start(&admin);
@@ -118,19 +118,24 @@ impl Admin {
     }
 
     pub(crate) fn identity_settings(&self, host: &str) -> Result<crate::settings::IdentitySettings> {
-        self.configuration.identity(host).ok_or_else(|| missing(format!("domain {host}")))
+        self.configuration.identity(host).ok_or_else(|| not_found_error(format!("domain {host}")))
     }
 
     pub(crate) fn check_host(&self, domain: &str) -> Result<()> {
-        self.router.engine().routes().is_host(domain).then_some(()).ok_or_else(|| missing(format!("domain {domain}")))
+        self.router
+            .engine()
+            .routes()
+            .is_host(domain)
+            .then_some(())
+            .ok_or_else(|| not_found_error(format!("domain {domain}")))
     }
 
-    pub(crate) async fn run_account_action(&self, account: &BareJid, action: AccountAction) -> Result<Outcome> {
-        Ok(self.backend.administer(AccountCommand { account: account.clone(), action }).await?)
+    pub(crate) async fn run_account_action(&self, account: &BareJid, action: AccountAction) -> Result<CommandOutcome> {
+        Ok(self.backend.run_account_command(AccountCommand { account: account.clone(), action }).await?)
     }
 
     /// Revokes all grants to a removed account now, instead of waiting for the next pass over pending removals.
-    pub(crate) async fn finish_removal(&self, account: &BareJid) -> Result<()> {
+    pub(crate) async fn finish_account_removal(&self, account: &BareJid) -> Result<()> {
         self.store.mark_removal_pending(account).await?;
         self.send_iq(account, true, Element::new(admin_requests::NAMESPACE, "finish-removal")).await.map(drop)
     }
@@ -138,9 +143,9 @@ impl Admin {
     /// Sends an IQ to an account, a service or one of its entities, with all rights. An empty result is an empty element.
     pub async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
         match self.run_account_action(to, AccountAction::SendIq { is_set, payload }).await {
-            Ok(Outcome::Answered(answer)) => Ok(answer),
-            Ok(Outcome::Done) => Ok(Element::new("", "empty")),
-            Err(error) if error.kind == ErrorKind::NotFound => Err(missing(format!("such item at {to}"))),
+            Ok(CommandOutcome::Answered(answer)) => Ok(answer),
+            Ok(CommandOutcome::Done) => Ok(Element::new("", "empty")),
+            Err(error) if error.kind == ErrorKind::NotFound => Err(not_found_error(format!("such item at {to}"))),
             Err(error) => Err(error),
         }
     }
@@ -154,7 +159,7 @@ impl Admin {
     pub async fn send_message(&self, host: &str, body: &str, to: &[String]) -> Result<()> {
         let element = |name, text: &str| Element::new(admin_requests::NAMESPACE, name).with_text(text);
         let message = Element::new(admin_requests::NAMESPACE, "message").with_child(element("body", body));
-        let host = BareJid::parse(host).map_err(|_| missing(format!("domain {host}")))?;
+        let host = BareJid::parse(host).map_err(|_| not_found_error(format!("domain {host}")))?;
         self.send_iq(&host, true, message.with_children(to.iter().map(|to| element("to", to)))).await.map(drop)
     }
 }

@@ -66,7 +66,7 @@ pub(crate) fn register(registry: &mut Registry) {
         "GET /bridges",
         Viewer,
         "Bridges. Lists the bridges, with their status and message counts.",
-        list,
+        list_bridges,
     );
 }
 
@@ -89,7 +89,7 @@ struct Bridge {
     description: String,
 }
 
-async fn list(call: Call, _: Nothing) -> Result<Page<Bridge>> {
+async fn list_bridges(call: Call, _: Nothing) -> Result<Page<Bridge>> {
     let mut bridges = Vec::new();
     for (bridge, report, reported) in call.store.bridge_reports().await? {
         let report = parse_document(&report)?;

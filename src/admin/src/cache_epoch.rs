@@ -7,7 +7,7 @@ use crate::Admin;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(crate) async fn poll(admin: Arc<Admin>) {
+pub(crate) async fn poll_cache_epoch(admin: Arc<Admin>) {
     let mut known = None;
     loop {
         match admin.store.cache_epoch().await {

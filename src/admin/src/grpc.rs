@@ -10,7 +10,7 @@ use futures_util::future::maybe_done;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use vesta_wire::administration::{
-    AccountAction, AccountCommand, Administration, AdministrationError, ClusterCommand, ClusterStatus, Outcome,
+    AccountAction, AccountCommand, Administration, AdministrationError, ClusterCommand, ClusterStatus, CommandOutcome,
     SessionRecord, UserRecord,
 };
 use vesta_xmpp::{BareJid, Element};
@@ -21,7 +21,7 @@ use crate::{Admin, audit};
 
 type Result<T> = std::result::Result<T, AdministrationError>;
 
-/// The request of [`Administration::call`].
+/// The request of [`Administration::run_json_command`].
 #[derive(Serialize, Deserialize)]
 pub struct Request {
     /// The command's name.
@@ -43,13 +43,13 @@ impl Service {
         command: &'static str,
         domain: &str,
         input: Value,
-        action: impl Future<Output = Result<Outcome>> + Send + 'static,
-    ) -> Result<Outcome> {
+        action: impl Future<Output = Result<CommandOutcome>> + Send + 'static,
+    ) -> Result<CommandOutcome> {
         let (admin, domain) = (self.0.clone(), self.0.host_of(domain).unwrap_or_default());
         let (sender, outcome) = tokio::sync::oneshot::channel();
         self.0.router.spawn(async move {
             let (caller, input) = (Caller::ctl(), input.to_string());
-            let mut entry = pin!(maybe_done(audit::begin(&admin, &caller, command, &domain, &input)));
+            let mut entry = pin!(maybe_done(audit::begin_entry(&admin, &caller, command, &domain, &input)));
             // An operator must be able to repair the cluster while the database is down.
             if matches!(command, "cluster.decommission" | "cluster.size" | "session.close" | "trace") {
                 let _ = tokio::time::timeout(AUDIT_TIMEOUT, entry.as_mut()).await;
@@ -64,7 +64,7 @@ impl Service {
             let mut finish = pin!(maybe_done(async {
                 entry.as_mut().await;
                 match entry.as_mut().take_output() {
-                    Some(Ok(entry)) => audit::finish(&admin, entry, error).await,
+                    Some(Ok(entry)) => audit::finish_entry(&admin, entry, error).await,
                     _ => tracing::warn!(command, input, "cannot write to the audit log; check the database"),
                 }
             }));
@@ -86,7 +86,7 @@ fn without_text(element: &Element) -> Element {
 
 #[async_trait]
 impl Administration for Service {
-    async fn administer(&self, command: AccountCommand) -> Result<Outcome> {
+    async fn run_account_command(&self, command: AccountCommand) -> Result<CommandOutcome> {
         let (account, mut input) = (command.account.clone(), json!({ "account": command.account.as_str() }));
         let name = match &command.action {
             AccountAction::Create { .. } => "user.add",
@@ -98,7 +98,7 @@ impl Administration for Service {
                 "session.close"
             }
             AccountAction::Trace { .. } => "trace",
-            AccountAction::SendIq { is_set: false, .. } => return self.0.backend.administer(command).await,
+            AccountAction::SendIq { is_set: false, .. } => return self.0.backend.run_account_command(command).await,
             // Only an older `vesta ctl` sends this action.
             AccountAction::SendIq { payload, .. } => {
                 input = json!({ "to": account.as_str(), "request": String::from_utf8_lossy(&without_text(payload).to_bytes("")) });
@@ -106,7 +106,7 @@ impl Administration for Service {
             }
         };
         let backend = self.0.backend.clone();
-        self.run_audited(name, account.domain(), input, async move { backend.administer(command).await }).await
+        self.run_audited(name, account.domain(), input, async move { backend.run_account_command(command).await }).await
     }
 
     async fn users(&self, host: &str, after: Option<&BareJid>, limit: u32) -> Result<Vec<UserRecord>> {
@@ -121,7 +121,7 @@ impl Administration for Service {
         self.0.backend.cluster_status().await
     }
 
-    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome> {
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome> {
         let (name, input) = match &command {
             ClusterCommand::Decommission { router } => ("cluster.decommission", json!({ "router": router })),
             ClusterCommand::Resize { size } => ("cluster.size", json!({ "routers": size })),
@@ -130,7 +130,7 @@ impl Administration for Service {
         self.run_audited(name, "", input, async move { backend.run_cluster_command(command).await }).await
     }
 
-    async fn call(&self, request: Bytes) -> Result<Bytes> {
+    async fn run_json_command(&self, request: Bytes) -> Result<Bytes> {
         let request: Request =
             serde_json::from_slice(&request).map_err(|error| AdministrationError::Invalid(error.to_string()))?;
         Ok(json!(self.0.call(&Caller::ctl(), &request.command, request.input).await).to_string().into())

@@ -8,19 +8,22 @@ use vesta_xmpp::BareJid;
 
 use crate::{Admin, registry};
 
-const INTERVAL_MIN: Duration = Duration::from_secs(1);
+const JOB_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 pub(crate) fn start(admin: &Arc<Admin>) {
-    registry::modules().jobs.iter().for_each(|job| admin.router.spawn(run_periodically(admin.clone(), job)));
+    registry::module_declarations()
+        .jobs
+        .iter()
+        .for_each(|job| admin.router.spawn(run_periodically(admin.clone(), job)));
 }
 
 async fn run_periodically(admin: Arc<Admin>, job: &'static Job) {
     loop {
-        tokio::time::sleep(job.interval.max(INTERVAL_MIN)).await;
+        tokio::time::sleep(job.interval.max(JOB_INTERVAL_MIN)).await;
         for host in admin.hosts().iter().filter_map(|host| BareJid::parse(host).ok()) {
             let is_enabled = admin.router.engine().hooks(host.as_str()).is_some_and(|it| it.has_module(job.module));
             if is_enabled && admin.router.leads_shard_of(&host) {
-                let outcome = (job.run)(admin.server_call(), host.clone()).await;
+                let outcome = (job.run)(admin.unrestricted_module_call(), host.clone()).await;
                 admin.router.metrics.count_module_event(
                     job.module,
                     if outcome.is_ok() { "job_done" } else { "job_failed" },

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use futures_util::TryStreamExt;
 use object_store::ObjectStoreExt;
 use object_store::path::Path;
-use vesta_engine::login::Generation;
+use vesta_engine::login::CredentialGeneration;
 use vesta_engine::{Engine, Timestamp};
 use vesta_management::call::Server;
 use vesta_management::{Database, Result};
@@ -19,15 +19,18 @@ use crate::registry::Call;
 
 impl Call {
     /// Converts this call to the type that modules' functions take.
-    pub(crate) fn for_modules(&self) -> vesta_management::Call {
-        vesta_management::Call(Arc::new(ModulePort { admin: self.admin.clone(), caller: self.caller.clone() }))
+    pub(crate) fn to_module_call(&self) -> vesta_management::CommandContext {
+        vesta_management::CommandContext(Arc::new(ModulePort {
+            admin: self.admin.clone(),
+            caller: self.caller.clone(),
+        }))
     }
 }
 
 impl Admin {
     /// Returns a call for modules' functions whose caller is the server itself, with unrestricted rights.
-    pub(crate) fn server_call(self: &Arc<Self>) -> vesta_management::Call {
-        Call { admin: self.clone(), caller: Caller::unrestricted("the server", "server") }.for_modules()
+    pub(crate) fn unrestricted_module_call(self: &Arc<Self>) -> vesta_management::CommandContext {
+        Call { admin: self.clone(), caller: Caller::unrestricted("the server", "server") }.to_module_call()
     }
 }
 
@@ -50,12 +53,12 @@ impl Server for ModulePort {
         Timestamp(crate::types::now())
     }
 
-    fn is_ctl(&self) -> bool {
-        self.caller.via == Caller::ctl().via
+    fn is_cli_caller(&self) -> bool {
+        self.caller.front_end == Caller::ctl().front_end
     }
 
-    fn issuer(&self) -> Option<(&BareJid, Generation)> {
-        self.caller.account.as_ref().zip(self.caller.generation)
+    fn caller_identity(&self) -> Option<(&BareJid, CredentialGeneration)> {
+        self.caller.account.as_ref().zip(self.caller.credential_generation)
     }
 
     async fn check_may_manage(&self, account: &BareJid) -> Result<()> {

@@ -15,7 +15,7 @@ pub const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 /// A report expires after this time.
 const REPORT_LIFETIME_MS: u64 = 7_000;
 /// The maximum number of load samples that are kept: five minutes at one per report interval.
-const SAMPLES_MAX: usize = 150;
+const LOAD_SAMPLES_MAX: usize = 150;
 
 /// A warning or error from a node's log.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -117,7 +117,7 @@ impl Nodes {
         if state.samples.back().is_none_or(|(at, _)| at + REPORT_INTERVAL.as_millis() as u64 * 9 / 10 <= now) {
             state.remove_expired();
             let total = state.total_load();
-            if state.samples.len() == SAMPLES_MAX {
+            if state.samples.len() == LOAD_SAMPLES_MAX {
                 state.samples.pop_front();
             }
             state.samples.push_back((now, total));
@@ -143,7 +143,7 @@ impl Nodes {
     }
 
     /// Whether a connection manager reports an active ban of this network.
-    pub(crate) fn reports_ban(&self, network: &str) -> bool {
+    pub(crate) fn is_ban_reported(&self, network: &str) -> bool {
         let (mut state, now) = (self.0.lock(), now());
         state.remove_expired();
         let mut bans = state.reports.values().flat_map(|(_, report, _)| &report.bans);

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use vesta_router::inspection::Handler;
+use vesta_router::inspection::InspectionHandler;
 use vesta_wire::administration::AdministrationError;
 
 use crate::Admin;
@@ -36,7 +36,7 @@ impl Admin {
         let on_parse_error = |error: serde_json::Error| {
             ErrorKind::Unavailable.with_detail(format!("cannot read a router's answer: {error}"))
         };
-        let others = self.router.call_peers(json!(request).to_string().into());
+        let others = self.router.call_other_routers(json!(request).to_string().into());
         let (own, others) = tokio::join!(self.answer_locally(request), others);
         let others = others.iter().map(|answer| serde_json::from_slice::<Result<T>>(answer).map_err(on_parse_error)?);
         [serde_json::from_value(own?).map_err(on_parse_error)].into_iter().chain(others).collect()
@@ -48,34 +48,36 @@ impl Admin {
                 json!(sessions::local_session_page(self, &filter, &from, limit))
             }
             Request::CountSessions(filter) => json!(sessions::local_session_count(self, &filter)),
-            Request::Broadcast { domain, body } => json!(sessions::local_broadcast(self, domain, &body).await?),
-            Request::Trace { account, duration } => json!(self.router.inspection.tap.start(&account, duration)),
+            Request::Broadcast { domain, body } => json!(sessions::broadcast_locally(self, domain, &body).await?),
+            Request::Trace { account, duration } => {
+                json!(self.router.inspection.stanza_tracer.start_trace(&account, duration))
+            }
             Request::Stanzas(account) => json!(archive::local_traced_stanzas(self, &account)),
             Request::Warnings => {
                 let with_node_name = |warning| Warning { node: self.router.config.name.clone(), ..warning };
                 json!((self.warnings)().into_iter().map(with_node_name).collect::<Vec<_>>())
             }
             Request::Peers { dial } => json!(federation::local_peers(self, dial.as_deref())),
-            Request::Plugins => json!(self.hub.statuses()),
+            Request::Plugins => json!(self.plugin_hub.statuses()),
             Request::FlushStatistics => json!(crate::statistics::flush(self).await?),
         })
     }
 }
 
 #[async_trait]
-impl Handler for Admin {
-    async fn peer_call(&self, request: Bytes) -> std::result::Result<Bytes, AdministrationError> {
+impl InspectionHandler for Admin {
+    async fn handle_peer_call(&self, request: Bytes) -> std::result::Result<Bytes, AdministrationError> {
         let request =
             serde_json::from_slice(&request).map_err(|error| AdministrationError::Invalid(error.to_string()))?;
         Ok(json!(self.answer_locally(request).await).to_string().into())
     }
 
-    fn manager_report(&self, manager: &str, report: &[u8]) -> Bytes {
+    fn handle_manager_report(&self, manager: &str, report: &[u8]) -> Bytes {
         let on_parse_error = |error: &_| tracing::debug!(manager, %error, "cannot read a connection manager's report");
         let report: Report = serde_json::from_slice(report).inspect_err(on_parse_error).unwrap_or_default();
         let (settings_hash, entries) = self.settings.get().unwrap_or_default();
         let settings = (!settings_hash.is_empty() && settings_hash != report.settings_hash)
-            .then(|| entries.iter().filter_map(Entry::for_managers).collect());
+            .then(|| entries.iter().filter_map(Entry::redacted_for_managers).collect());
         json!(Directive { settings_hash, settings, order: self.nodes.receive_report(manager, report) })
             .to_string()
             .into()

@@ -12,28 +12,28 @@ use vesta_storage::administration::settings::StoredSetting;
 
 use crate::Admin;
 use crate::access::tokens::digest;
-use crate::error::{ErrorKind, Result, invalid};
+use crate::error::{ErrorKind, Result, invalid_input};
 use crate::types::now;
 
 /// The key of a row that adds the virtual host in its scope.
-pub const HOST: &str = "host";
+pub const HOST_KEY: &str = "host";
 /// The key of a row that bans the address in its scope. Its value is the end of the ban, in milliseconds since 1970.
-pub const BAN: &str = "ban";
+pub const BAN_KEY: &str = "ban";
 
 /// The keys whose values are never shown, logged or sent to connection managers.
-pub const SECRETS: [&str; 2] = ["authentication.ldap.bind_password", "authentication.oidc.client_secret"];
+pub const SECRET_KEYS: [&str; 2] = ["authentication.ldap.bind_password", "authentication.oidc.client_secret"];
 /// The keys of the rows that hold one entry of `[plugins]` as JSON, which are also the names of its lists. The scope is `KEY/NAME`.
-pub const PLUGIN_LISTS: [&str; 3] = ["grpc", "webhooks", "rules"];
+pub const PLUGIN_LIST_KEYS: [&str; 3] = ["grpc", "webhooks", "rules"];
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-const ROWS_MAX: usize = 10_000;
+const SETTING_ROWS_MAX: usize = 10_000;
 
 /// One row of the run-time settings table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// The domain that a setting applies to, or empty for all.
     pub scope: String,
-    /// A configuration key, [`HOST`] or [`BAN`].
+    /// A configuration key, [`HOST_KEY`] or [`BAN_KEY`].
     pub key: String,
     /// The value, as text.
     pub value: String,
@@ -52,14 +52,14 @@ impl Entry {
     }
 
     /// Returns the row as it is sent to connection managers, if at all. They get no secrets, and need only the plug-ins' namespaces.
-    pub(crate) fn for_managers(&self) -> Option<Self> {
+    pub(crate) fn redacted_for_managers(&self) -> Option<Self> {
         match self.key.as_str() {
             "grpc" => {
                 let mut plugin: crate::registry::Input = serde_json::from_str(&self.value).ok()?;
                 plugin.remove("secret");
                 Some(Self { value: serde_json::Value::from(plugin).to_string(), ..self.clone() })
             }
-            key if SECRETS.contains(&key) || PLUGIN_LISTS.contains(&key) => None,
+            key if SECRET_KEYS.contains(&key) || PLUGIN_LIST_KEYS.contains(&key) => None,
             _ => Some(self.clone()),
         }
     }
@@ -113,7 +113,7 @@ pub trait Configuration: Send + Sync {
     }
 
     /// Maps each domain to the virtual host that would own its data under these rows.
-    fn data_owners(&self, _entries: &[Entry]) -> std::result::Result<BTreeMap<String, String>, String> {
+    fn data_owners_by_domain(&self, _entries: &[Entry]) -> std::result::Result<BTreeMap<String, String>, String> {
         Ok(BTreeMap::new())
     }
 
@@ -151,7 +151,7 @@ pub(crate) async fn poll_settings(admin: Arc<Admin>) {
     let mut last_summary = None;
     loop {
         let poll = async {
-            let summary = Some(admin.store.settings_summary().await?);
+            let summary = Some(admin.store.settings_fingerprint().await?);
             if summary != last_summary {
                 admin.refresh_settings().await?;
             }
@@ -206,14 +206,13 @@ impl Admin {
             Some(Entry { scope: scope.into(), key: key.to_string(), value: value.as_ref()?.to_string(), changed_at: 0 })
         }));
         let adds_rows = entries.len() > kept;
-        if adds_rows && entries.len() > ROWS_MAX {
-            return Err(
-                ErrorKind::Conflict.with_detail(format!("there can be at most {ROWS_MAX} domains, settings and bans"))
-            );
+        if adds_rows && entries.len() > SETTING_ROWS_MAX {
+            return Err(ErrorKind::Conflict
+                .with_detail(format!("there can be at most {SETTING_ROWS_MAX} domains, settings and bans")));
         }
         // If the stored settings are already invalid, allow any deletion, so that they can be repaired.
         if adds_rows || was_valid {
-            self.configuration.describe(&entries, None).map_err(invalid)?;
+            self.configuration.describe(&entries, None).map_err(invalid_input)?;
             self.configuration
                 .check_addresses(&before, &entries)
                 .map_err(|cause| ErrorKind::Conflict.with_detail(cause))?;
@@ -224,3 +223,19 @@ impl Admin {
         self.refresh_settings().await
     }
 }
+
+/// The former name of [`HOST_KEY`].
+#[deprecated(note = "renamed to `HOST_KEY`")]
+pub const HOST: &str = HOST_KEY;
+
+/// The former name of [`BAN_KEY`].
+#[deprecated(note = "renamed to `BAN_KEY`")]
+pub const BAN: &str = BAN_KEY;
+
+/// The former name of [`SECRET_KEYS`].
+#[deprecated(note = "renamed to `SECRET_KEYS`")]
+pub const SECRETS: [&str; 2] = SECRET_KEYS;
+
+/// The former name of [`PLUGIN_LIST_KEYS`].
+#[deprecated(note = "renamed to `PLUGIN_LIST_KEYS`")]
+pub const PLUGIN_LISTS: [&str; 3] = PLUGIN_LIST_KEYS;

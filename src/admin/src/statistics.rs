@@ -82,14 +82,16 @@ pub(crate) fn client_name(session: &Session) -> String {
 /// Adds this router's counts to the database.
 pub(crate) async fn flush(admin: &Admin) -> Result<()> {
     let (mut sums, mut active) = (BTreeMap::<(String, &str, String), u64>::new(), BTreeMap::new());
-    for counts in admin.router.inspection.usage.take() {
+    for counts in admin.router.inspection.usage.take_counts() {
         let mut add = |domain: &str, metric, subject: &str, count| {
             if let Some(host) = admin.host_of(domain) {
                 *sums.entry((host, metric, subject.into())).or_default() += count;
             }
         };
-        counts.messages.iter().for_each(|(domain, count)| add(domain, "messages", "", *count));
-        for (room, count) in counts.rooms.iter().filter_map(|(room, count)| Some((Jid::parse(room).ok()?, *count))) {
+        counts.messages_by_domain.iter().for_each(|(domain, count)| add(domain, "messages", "", *count));
+        for (room, count) in
+            counts.messages_by_room.iter().filter_map(|(room, count)| Some((Jid::parse(room).ok()?, *count)))
+        {
             add(room.domain(), "room", room.as_str(), count);
         }
         for (account, count) in counts.logins.iter().filter_map(|(it, count)| Some((BareJid::parse(it).ok()?, *count)))
@@ -104,7 +106,7 @@ pub(crate) async fn flush(admin: &Admin) -> Result<()> {
     }
 
     let counts = sums.into_iter().map(|((host, metric, subject), count)| (host, metric, subject, count));
-    admin.store.add_counts(now() / DAY_MS, &Vec::from_iter(counts)).await?;
+    admin.store.add_daily_counts(now() / DAY_MS, &Vec::from_iter(counts)).await?;
     mark_active(admin, active).await
 }
 
@@ -136,5 +138,5 @@ pub(crate) async fn measure_storage(admin: &Admin, host: &str) -> Result<()> {
             tokio::time::sleep(STORAGE_SCAN_PAUSE).await;
         }
     }
-    Ok(admin.store.set_storage_figure(host, now() / DAY_MS, bytes).await?)
+    Ok(admin.store.set_daily_storage_bytes(host, now() / DAY_MS, bytes).await?)
 }

@@ -40,7 +40,7 @@ pub struct Config {
 }
 
 /// A bridge that is ready to run. It ends only with an error that no retry can fix.
-pub type Bridge = BoxFuture<'static, String>;
+pub type BridgeFuture = BoxFuture<'static, String>;
 
 impl Config {
     /// Each bridge's component.
@@ -56,10 +56,10 @@ impl Config {
     ///
     /// # Errors
     /// The first problem, with the bridge's domain.
-    pub fn prepare(&self, only: Option<&str>) -> Result<Vec<Bridge>, String> {
-        let mut bridges = protocol::prepare::<irc::Irc>(&self.irc, only)?;
-        bridges.extend(protocol::prepare::<mqtt::Mqtt>(&self.mqtt, only)?);
-        bridges.extend(protocol::prepare::<matrix::Matrix>(&self.matrix, only)?);
+    pub fn build_bridges(&self, only: Option<&str>) -> Result<Vec<BridgeFuture>, String> {
+        let mut bridges = protocol::build_bridges::<irc::Irc>(&self.irc, only)?;
+        bridges.extend(protocol::build_bridges::<mqtt::Mqtt>(&self.mqtt, only)?);
+        bridges.extend(protocol::build_bridges::<matrix::Matrix>(&self.matrix, only)?);
         Ok(bridges)
     }
 }

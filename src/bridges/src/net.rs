@@ -70,7 +70,7 @@ pub(crate) async fn send(connection: &mut dyn Connection, bytes: &mut Vec<u8>) -
 }
 
 /// Turns the end of the input into an error.
-pub(crate) fn check_read(outcome: std::io::Result<usize>) -> Result<(), String> {
+pub(crate) fn fail_on_eof(outcome: std::io::Result<usize>) -> Result<(), String> {
     match outcome {
         Ok(0) => Err("the server has closed the connection".into()),
         Ok(_) => Ok(()),

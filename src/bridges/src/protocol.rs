@@ -7,8 +7,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use vesta_client::Backoff;
 
-use crate::xmpp::{self, ComponentConfig, Events, RoomConfig, Xmpp};
-use crate::{Bridge, Status};
+use crate::xmpp::{self, ComponentConfig, Events, RoomConfig, XmppHandle};
+use crate::{BridgeFuture, Status};
 
 /// The backoff between connection attempts, to the XMPP server and to the other network.
 pub(crate) const RECONNECT_BACKOFF: Backoff =
@@ -22,7 +22,7 @@ pub(crate) trait Protocol: Sized + Send + 'static {
     type Config;
 
     /// Returns the bridge's component configuration, and the other network's URL.
-    fn endpoints(config: &Self::Config) -> (&ComponentConfig, &str);
+    fn component_and_remote_url(config: &Self::Config) -> (&ComponentConfig, &str);
 
     /// Validates the configuration. Returns the instance, and the rooms that the bridge must join.
     fn new(config: &Self::Config) -> Result<(Self, Vec<RoomConfig>), String>;
@@ -30,40 +30,46 @@ pub(crate) trait Protocol: Sized + Send + 'static {
     /// Connects, calls [`Status::mark_connected`], and relays in both directions until the connection fails.
     fn run_session(
         &mut self,
-        xmpp: &Arc<Xmpp>,
+        xmpp: &Arc<XmppHandle>,
         events: &mut Events,
     ) -> impl Future<Output = Result<Infallible, String>> + Send;
 }
 
-pub(crate) fn prepare<P: Protocol>(configs: &[P::Config], only: Option<&str>) -> Result<Vec<Bridge>, String> {
+pub(crate) fn build_bridges<P: Protocol>(
+    configs: &[P::Config],
+    only: Option<&str>,
+) -> Result<Vec<BridgeFuture>, String> {
     let prepare = |config: &P::Config| {
-        let (component, url) = P::endpoints(config);
+        let (component, url) = P::component_and_remote_url(config);
         let with_bridge_name = |reason: String| format!("the {} bridge {:?}: {reason}", P::NAME, component.domain);
         let (protocol, rooms) = P::new(config).map_err(with_bridge_name)?;
         let (xmpp, events, connection) =
-            xmpp::prepare(component, rooms, Status::new(&component.domain, P::NAME, url)).map_err(with_bridge_name)?;
+            xmpp::build_component(component, rooms, Status::new(&component.domain, P::NAME, url))
+                .map_err(with_bridge_name)?;
         let domain = component.domain.clone();
         Ok(Box::pin(async move {
             tokio::select! {
                 error = connection => format!("the XMPP server refuses the bridge {domain}: {error}"),
-                never = reconnect(protocol, &xmpp, events) => match never {},
+                never = run_with_reconnect(protocol, &xmpp, events) => match never {},
             }
-        }) as Bridge)
+        }) as BridgeFuture)
     };
     configs.iter().filter(|_| only.is_none_or(|name| name == P::NAME)).map(prepare).collect()
 }
 
-async fn reconnect<P: Protocol>(mut protocol: P, xmpp: &Arc<Xmpp>, mut events: Events) -> Infallible {
+async fn run_with_reconnect<P: Protocol>(mut protocol: P, xmpp: &Arc<XmppHandle>, mut events: Events) -> Infallible {
     let mut attempt = 0;
     loop {
         let started = Instant::now();
         let Err(reason) = protocol.run_session(xmpp, &mut events).await;
-        xmpp.status.disconnected(reason);
+        xmpp.status.mark_disconnected(reason);
         if started.elapsed() > BACKOFF_RESET_AFTER {
             attempt = 0;
         }
-        tokio::time::sleep(RECONNECT_BACKOFF.pause(attempt, fastrand::u64(..)).unwrap_or(RECONNECT_BACKOFF.longest))
-            .await;
+        tokio::time::sleep(
+            RECONNECT_BACKOFF.delay_for_attempt(attempt, fastrand::u64(..)).unwrap_or(RECONNECT_BACKOFF.longest),
+        )
+        .await;
         attempt += 1;
     }
 }

@@ -24,7 +24,7 @@ async fn main() -> common::Result<()> {
                 Incoming::Proposed(proposal) => proposal.proceed().await?,
                 Incoming::Offered(call, offer) => println!(
                     "the call has ended: {}",
-                    Box::pin(echo(call, &offer, ip)).await.unwrap_or_else(|it| it.to_string())
+                    Box::pin(answer_and_echo_media(call, &offer, ip)).await.unwrap_or_else(|it| it.to_string())
                 ),
                 _ => {}
             }
@@ -38,7 +38,7 @@ async fn main() -> common::Result<()> {
 }
 
 /// Answers the call and echoes its media. Returns the reason why the call ended.
-async fn echo(mut call: Call, offer: &str, ip: IpAddr) -> common::Result<String> {
+async fn answer_and_echo_media(mut call: Call, offer: &str, ip: IpAddr) -> common::Result<String> {
     let (socket, mut rtc, mut packet) =
         (UdpSocket::bind((ip, 0)).await?, Rtc::new(Instant::now().into_std()), vec![0; 2000]);
     rtc.add_local_candidate(Candidate::host(socket.local_addr()?, "udp")?);

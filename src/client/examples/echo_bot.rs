@@ -19,7 +19,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
             ClientEvent::Message(message) => {
                 let Some(body) = &message.body else { continue };
                 // Sending fails between two sessions, and the bot must keep running.
-                if let Err(error) = client.send(message.answer(body)).await {
+                if let Err(error) = client.send(message.automatic_reply(body)).await {
                     eprintln!("cannot answer {}: {error}", message.from);
                 }
             }

@@ -23,7 +23,7 @@ async fn main() -> common::Result<()> {
         while let Some(message) = messages.next().await {
             // Sending fails while the client has no session, so the error must not end the bot.
             if message.body.as_deref() == Some("!ping")
-                && let Err(error) = client.send(message.answer("pong")).await
+                && let Err(error) = client.send(message.automatic_reply("pong")).await
             {
                 eprintln!("cannot answer {}: {error}", message.from);
             }

@@ -31,7 +31,7 @@ async fn open_stream(config: &Config) -> Result<Stream, Error> {
             (None, true) => {
                 stream.send_element(&Element::new(ns::TLS, "starttls")).await?;
                 next_item(&mut stream).await?;
-                stream.secure(config, false).await?;
+                stream.upgrade_to_tls(config, false).await?;
             }
             (None, false) if config.require_tls => return Err(Error::Tls("the server offers no TLS".into())),
             _ => return Ok(stream),

@@ -17,7 +17,7 @@ const PAGE_SIZE_MAX: u32 = 1000;
 
 /// A message in an archive.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Archived {
+pub struct ArchivedMessage {
     /// The message's archive id. Pass it to [`Archive::catch_up`] to continue after this message.
     pub id: String,
     /// When the message was archived; `None` if the server gives no time.
@@ -54,7 +54,7 @@ impl Client {
 impl Archive {
     /// Queries the archive of another entity, such as a room.
     #[must_use]
-    pub fn of(mut self, owner: impl Into<Jid>) -> Self {
+    pub fn owned_by(mut self, owner: impl Into<Jid>) -> Self {
         self.owner = Some(owner.into());
         self
     }
@@ -104,7 +104,7 @@ impl Archive {
         let query = Query { query_id: Some(id.clone()), page: Some(page), ..self.query.clone() };
         let mut iq = Envelope::iq(IqType::Set, &id, Some(&query.to_element()));
         iq.to = self.owner.clone();
-        let answer = self.client.query(iq, self.page_size as usize).await?;
+        let answer = self.client.request_with_archive_results(iq, self.page_size as usize).await?;
         let fin = answer.iq.payload_element()?.ok_or_else(|| malformed_error("the response is empty"))?;
         Ok((answer.results, Fin::parse(&fin)?))
     }
@@ -123,7 +123,7 @@ pub struct History {
     /// The id of the message that the next page starts after or ends before.
     cursor: Option<String>,
     /// The unread messages of the current page.
-    page: VecDeque<Archived>,
+    page: VecDeque<ArchivedMessage>,
     is_complete: bool,
 }
 
@@ -137,7 +137,7 @@ impl History {
     /// # Errors
     /// As [`Client::get`]. `item-not-found` ([`Error::Refused`]) means that the message to continue from is no longer in the archive. In
     /// that case, continue from its time with [`Archive::start`].
-    pub async fn next(&mut self) -> Result<Option<Archived>, Error> {
+    pub async fn next(&mut self) -> Result<Option<ArchivedMessage>, Error> {
         while self.page.is_empty() && !self.is_complete {
             self.load_next_page().await?;
         }
@@ -145,7 +145,7 @@ impl History {
     }
 
     /// Converts the history into a stream, which ends after the first error.
-    pub fn into_stream(self) -> impl Stream<Item = Result<Archived, Error>> + Send {
+    pub fn into_stream(self) -> impl Stream<Item = Result<ArchivedMessage, Error>> + Send {
         stream::try_unfold(self, async |mut history| Ok(history.next().await?.map(|message| (message, history))))
     }
 
@@ -164,7 +164,7 @@ impl History {
         if !fin.complete && (boundary_id.is_none() || boundary_id == self.cursor) {
             return Err(malformed_error("more pages follow, but the response has no new <first/> or <last/> id"));
         }
-        self.page.extend(results.into_iter().map(Archived::new));
+        self.page.extend(results.into_iter().map(ArchivedMessage::new));
         if self.direction == Direction::Backwards {
             self.page.make_contiguous().reverse();
         }
@@ -174,7 +174,7 @@ impl History {
     }
 }
 
-impl Archived {
+impl ArchivedMessage {
     fn new(result: ArchiveResult) -> Self {
         let stamp = result.forwarded.delay.map(|delay| delay.stamp);
         Self { id: result.id, stamp, message: result.forwarded.stanza }
@@ -184,3 +184,7 @@ impl Archived {
 fn malformed_error(reason: &str) -> Error {
     Error::Malformed(format!("a page of an archive: {reason}"))
 }
+
+/// The former name of [`ArchivedMessage`].
+#[deprecated(note = "renamed to `ArchivedMessage`")]
+pub type Archived = ArchivedMessage;

@@ -21,7 +21,7 @@ impl Default for Backoff {
 
 impl Backoff {
     /// Returns the pause before attempt number `attempt`, counted from 0, or `None` if no attempts are left. `random` is any random number.
-    pub fn pause(&self, attempt: u32, random: u64) -> Option<Duration> {
+    pub fn delay_for_attempt(&self, attempt: u32, random: u64) -> Option<Duration> {
         if self.attempts_max.is_some_and(|max| attempt >= max) {
             return None;
         }
@@ -41,15 +41,15 @@ mod tests {
         let backoff = Backoff::default();
         for (attempt, shortest, longest) in [(0, 500, 1000), (1, 1000, 2000), (5, 16_000, 32_000), (99, 30_000, 60_000)]
         {
-            assert_eq!(backoff.pause(attempt, 0), Some(Duration::from_millis(shortest)));
-            assert_eq!(backoff.pause(attempt, u64::MAX), Some(Duration::from_millis(longest)));
+            assert_eq!(backoff.delay_for_attempt(attempt, 0), Some(Duration::from_millis(shortest)));
+            assert_eq!(backoff.delay_for_attempt(attempt, u64::MAX), Some(Duration::from_millis(longest)));
         }
     }
 
     #[test]
-    fn pause_returns_none_once_attempts_are_exhausted() {
+    fn backoff_returns_none_once_attempts_are_exhausted() {
         let backoff = Backoff { attempts_max: Some(2), ..Backoff::default() };
-        assert!(backoff.pause(1, 0).is_some());
-        assert_eq!(backoff.pause(2, 0), None);
+        assert!(backoff.delay_for_attempt(1, 0).is_some());
+        assert_eq!(backoff.delay_for_attempt(2, 0), None);
     }
 }

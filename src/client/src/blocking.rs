@@ -32,14 +32,14 @@ impl Client {
     /// Subscribes to changes of the block list. The server sends them only after the session has fetched the list.
     pub fn block_list_changes(&self) -> Subscription<Change> {
         let own_jid = self.jid();
-        Subscription::intercepting(self, move |request, subscription| {
+        Subscription::with_interceptor(self, move |request, subscription| {
             let is_own = request
                 .stanza()
                 .from
                 .as_ref()
                 .is_none_or(|from| own_jid.as_ref().is_some_and(|own_jid| own_jid.bare_str() == from.as_str()));
-            let change = if request.is(NAMESPACE, "block") { Change::Blocked } else { Change::Unblocked };
-            if !is_own || !(request.is(NAMESPACE, "block") || request.is(NAMESPACE, "unblock")) {
+            let change = if request.has_payload(NAMESPACE, "block") { Change::Blocked } else { Change::Unblocked };
+            if !is_own || !(request.has_payload(NAMESPACE, "block") || request.has_payload(NAMESPACE, "unblock")) {
                 return Some(request);
             }
             subscription.push(change(parse_item_jids(&request.payload()?)));

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use vesta_xmpp::payload::carbon::Switch;
+use vesta_xmpp::payload::carbon::ToggleRequest;
 
 use crate::{Client, Error};
 
@@ -12,7 +12,7 @@ impl Client {
     /// # Errors
     /// As [`Client::set`].
     pub async fn enable_carbons(&self) -> Result<(), Error> {
-        self.set(None, &Switch::Enable.to_element()).await.map(drop)
+        self.set(None, &ToggleRequest::Enable.to_element()).await.map(drop)
     }
 
     /// Disables carbons.
@@ -20,12 +20,12 @@ impl Client {
     /// # Errors
     /// As [`Client::set`].
     pub async fn disable_carbons(&self) -> Result<(), Error> {
-        self.set(None, &Switch::Disable.to_element()).await.map(drop)
+        self.set(None, &ToggleRequest::Disable.to_element()).await.map(drop)
     }
 
     /// The number of messages dropped as forgeries: carbons that did not come from the client's own account (threat T24), and results from
     /// an archive that was not queried.
-    pub fn forged(&self) -> u64 {
+    pub fn forged_stanza_count(&self) -> u64 {
         self.forged_stanza_count.load(Ordering::Relaxed)
     }
 }

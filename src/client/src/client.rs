@@ -35,9 +35,9 @@ pub struct Client {
     pub(crate) registry: Arc<Registry>,
     /// Network settings for HTTP and bytestreams.
     #[cfg(feature = "files")]
-    pub(crate) network: Arc<crate::transport::Network>,
+    pub(crate) network: Arc<crate::transport::Connector>,
     timeouts: Timeouts,
-    closing: CancellationToken,
+    close_token: CancellationToken,
     tasks: TaskTracker,
 }
 
@@ -77,11 +77,11 @@ impl Client {
         let (jid, features) = (established.jid.clone(), established.features.clone());
         let info = SessionInfo { jid: jid.clone(), features, tls: stream.tls().cloned() };
         let (session, session_rx) = watch::channel(Some(Arc::new(info)));
-        let (closing, tasks) = (CancellationToken::new(), TaskTracker::new());
+        let (close_token, tasks) = (CancellationToken::new(), TaskTracker::new());
         let (timeouts, forged_stanza_count) = (config.timeouts, Arc::new(AtomicU64::new(0)));
         let registry = Arc::<Registry>::default();
         #[cfg(feature = "files")]
-        let network = Arc::new(crate::transport::Network::from_config(&config));
+        let network = Arc::new(crate::transport::Connector::from_config(&config));
         let connection = Connection {
             registry: registry.clone(),
             management: StreamManagement::new(config.management.clone()),
@@ -97,7 +97,7 @@ impl Client {
             events,
             buffered_events: VecDeque::new(),
             session,
-            closing: closing.clone(),
+            closing: close_token.clone(),
         };
         tasks.spawn(connection.run(stream, SessionStart::Bound(established, None), jid));
         tasks.close();
@@ -109,7 +109,7 @@ impl Client {
             #[cfg(feature = "files")]
             network,
             timeouts,
-            closing,
+            close_token,
             tasks,
         };
         (client, Events(events_rx))
@@ -128,7 +128,7 @@ impl Client {
     /// Sends a stanza. A message without an origin-id (XEP-0359) gets one, and also a random id if it has none.
     ///
     /// Waits while the send queue is full. That happens when the server does not acknowledge stanzas
-    /// ([`config::Management`](crate::Management)), or when a resumable session has lost its connection. An accepted stanza is eventually
+    /// ([`config::StreamManagementConfig`](crate::Management)), or when a resumable session has lost its connection. An accepted stanza is eventually
     /// acknowledged ([`Event::Acknowledged`](crate::Event::Acknowledged)), or returned to the application when the next session starts or
     /// the client ends. Without stream management, the last stanzas sent may be lost with the connection.
     ///
@@ -156,7 +156,11 @@ impl Client {
     }
 
     /// Like [`Client::request`], but also collects up to `results_max` archive results whose query id is the IQ's id.
-    pub(crate) async fn query(&self, iq: Envelope, results_max: usize) -> Result<IqResponse, Error> {
+    pub(crate) async fn request_with_archive_results(
+        &self,
+        iq: Envelope,
+        results_max: usize,
+    ) -> Result<IqResponse, Error> {
         self.round_trip(iq, results_max, self.timeouts.request).await
     }
 
@@ -221,7 +225,7 @@ impl Client {
     /// Closes the stream and ends the client. It first sends the queued stanzas and waits for their acknowledgement, then waits for the
     /// server to close its stream. Each wait lasts at most [`Timeouts::close`].
     pub async fn close(&self) {
-        self.closing.cancel();
+        self.close_token.cancel();
         self.tasks.wait().await;
     }
 

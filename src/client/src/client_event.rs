@@ -13,7 +13,7 @@ use crate::{Error, Event, Events, IqRequest, MucEvent, Presence};
 pub enum ClientEvent {
     /// A message that does not come from a joined room's chat.
     Message(Box<Message>),
-    /// Another program's [automatic answer](Message::answer). Answering it could start an endless loop.
+    /// Another program's [automatic answer](Message::automatic_reply). Answering it could start an endless loop.
     AutomaticAnswer(Box<Message>),
     /// A sent message could not be delivered.
     #[non_exhaustive]
@@ -83,7 +83,7 @@ pub enum ClientEvent {
         jid: FullJid,
         /// The previous session's unacknowledged messages and presence, in order. They may or may not have arrived.
         unacknowledged: Vec<Envelope>,
-        /// Unacknowledged messages that the client has already resent because of [`Management::resend`](crate::Management::resend).
+        /// Unacknowledged messages that the client has already resent because of [`StreamManagementConfig::resend`](crate::Management::resend).
         resent: Vec<Envelope>,
     },
     /// The last event. The client has failed, or was closed with stanzas still unacknowledged.

@@ -11,7 +11,7 @@ use crate::{Client, Error};
 ///
 /// # Errors
 /// The form has no field with one of the names, or a required field has no value.
-pub fn fill(form: &Form, answers: &[(&str, &str)]) -> Result<Form, Error> {
+pub fn fill_form(form: &Form, answers: &[(&str, &str)]) -> Result<Form, Error> {
     if let Some((name, _)) = answers.iter().find(|(name, _)| form.field(name).is_none()) {
         return Err(Error::Malformed(format!("the form has no field {name:?}")));
     }
@@ -80,16 +80,17 @@ impl Stage {
     /// Fills in the form and continues with the stage's default action.
     ///
     /// # Errors
-    /// As [`fill`] and [`Client::set`].
+    /// As [`fill_form`] and [`Client::set`].
     pub async fn submit(&self, answers: &[(&str, &str)]) -> Result<Stage, Error> {
-        self.act(Action::Execute, self.command.form.as_ref().map(|form| fill(form, answers)).transpose()?).await
+        self.send_action(Action::Execute, self.command.form.as_ref().map(|form| fill_form(form, answers)).transpose()?)
+            .await
     }
 
     /// Continues the command with any action, such as [`Action::Previous`] or [`Action::Cancel`].
     ///
     /// # Errors
     /// As [`Client::set`].
-    pub async fn act(&self, action: Action, form: Option<Form>) -> Result<Stage, Error> {
+    pub async fn send_action(&self, action: Action, form: Option<Form>) -> Result<Stage, Error> {
         self.client
             .run_stage(
                 self.responder.clone(),
@@ -98,3 +99,7 @@ impl Stage {
             .await
     }
 }
+
+/// The former name of [`fill_form`].
+#[deprecated(note = "renamed to `fill_form`")]
+pub use fill_form as fill;

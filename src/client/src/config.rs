@@ -40,7 +40,7 @@ pub struct Config {
     pub reconnect: Option<Backoff>,
     /// Stream management (XEP-0198), which acknowledges stanzas and lets a session outlive its connection. Default: enabled if the server
     /// offers it. `None` disables it.
-    pub management: Option<Management>,
+    pub management: Option<StreamManagementConfig>,
     /// State cached from earlier logins. Clones of a configuration share it.
     pub known: LoginCache,
     /// Whether to send delivery receipts (XEP-0184) on request. A receipt reveals that the client is online, even to senders who cannot
@@ -61,12 +61,12 @@ impl Config {
             server: Server::Discover,
             trust: Trust::System,
             require_tls: true,
-            mechanisms: Mechanism::WITHOUT_PASSWORD.to_vec(),
+            mechanisms: Mechanism::ALL_SCRAM.to_vec(),
             stanza_bytes_max: 1024 * 1024,
             timeouts: Timeouts::default(),
             keepalive: Keepalive::Ping(Duration::from_secs(60)),
             reconnect: Some(Backoff::default()),
-            management: Some(Management::default()),
+            management: Some(StreamManagementConfig::default()),
             known: LoginCache::default(),
             answer_receipts: false,
         })
@@ -168,7 +168,7 @@ impl Trust {
 
 /// Stream management settings (XEP-0198): resumption and the limits on unacknowledged stanzas.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Management {
+pub struct StreamManagementConfig {
     /// Whether to resume the session after the connection is lost. Default: yes.
     pub resume: bool,
     /// The maximum number of unacknowledged stanzas. Further sends wait. Default: 256.
@@ -180,7 +180,7 @@ pub struct Management {
     pub resend: bool,
 }
 
-impl Default for Management {
+impl Default for StreamManagementConfig {
     fn default() -> Self {
         Self { resume: true, unacknowledged_max: 256, unacknowledged_bytes_max: 1024 * 1024, resend: false }
     }
@@ -221,3 +221,7 @@ pub enum Keepalive {
     /// a ping (XEP-0199). The connection counts as lost after the same time again without a response.
     Ping(Duration),
 }
+
+/// The former name of [`StreamManagementConfig`].
+#[deprecated(note = "renamed to `StreamManagementConfig`")]
+pub type Management = StreamManagementConfig;

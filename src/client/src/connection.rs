@@ -97,7 +97,7 @@ impl Connection {
                 ConnectionEnd::Lost(error) => error,
             };
             tracing::info!(account = %self.config.account, reason = %error, "the connection is lost");
-            self.management.handle(Input::Lost);
+            self.management.handle(Input::ConnectionLost);
             if self.management.resumption().is_none() {
                 self.end_session();
             }
@@ -108,7 +108,7 @@ impl Connection {
             }
         };
         self.end_session();
-        self.registry.end();
+        self.registry.end_subscriptions();
         self.report_end(end).await;
     }
 
@@ -129,7 +129,7 @@ impl Connection {
         let mut attempt = 0;
         loop {
             let backoff = self.config.reconnect.as_ref().filter(|_| error.is_transient());
-            let Some(pause) = backoff.and_then(|backoff| backoff.pause(attempt, random::number())) else {
+            let Some(pause) = backoff.and_then(|backoff| backoff.delay_for_attempt(attempt, random::next_u64())) else {
                 return Err(ConnectionEnd::Lost(error));
             };
             let (config, unresponsive) = (self.config.clone(), unresponsive.clone());
@@ -156,7 +156,7 @@ impl Connection {
         loop {
             tokio::select! {
                 outcome = &mut connecting => return Some(outcome),
-                () = Self::wait_for_capacity(&self.events), if !self.buffered_events.is_empty() => self.flush_events(),
+                () = Self::wait_for_event_capacity(&self.events), if !self.buffered_events.is_empty() => self.flush_events(),
                 () = self.events.closed() => return None,
                 () = self.closing.cancelled() => return None,
             }
@@ -164,7 +164,7 @@ impl Connection {
     }
 
     /// Waits until the event channel has capacity or is closed.
-    pub(crate) async fn wait_for_capacity(events: &mpsc::Sender<Box<Event>>) {
+    pub(crate) async fn wait_for_event_capacity(events: &mpsc::Sender<Box<Event>>) {
         let _ = events.reserve().await;
     }
 

@@ -24,7 +24,7 @@ pub(crate) struct State {
 }
 
 impl State {
-    pub(crate) fn answer(&self, request: &Envelope) -> Option<Envelope> {
+    pub(crate) fn answer_info_request(&self, request: &Envelope) -> Option<Envelope> {
         let (info, hash) = self.own_info.as_ref()?;
         match request.payload_element().ok()??.attribute("node") {
             Some(node) if node.starts_with(CAPS_NODE) && !node.ends_with(hash) => {
@@ -89,7 +89,7 @@ pub fn verification_hash(info: &Info) -> String {
             fields.into_iter().map(|(name, values)| join_sorted(vec![name]) + &join_sorted(values.iter().collect())),
         );
     }
-    encode_base64(&Hash::Sha1.of(text.as_bytes()))
+    encode_base64(&Hash::Sha1.compute_digest(text.as_bytes()))
 }
 
 impl Client {

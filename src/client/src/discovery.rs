@@ -20,10 +20,10 @@ struct SrvRecord {
 }
 
 /// Returns the endpoints to try, in order.
-pub(crate) async fn endpoints(config: &Config) -> Result<Vec<Endpoint>, Error> {
+pub(crate) async fn resolve_endpoints(config: &Config) -> Result<Vec<Endpoint>, Error> {
     #[cfg(any(feature = "websocket", feature = "bosh"))]
-    if let Some(choice) = &config.known.transport.web {
-        return Box::pin(crate::transport::web::endpoints(config, choice)).await;
+    if let Some(choice) = &config.known.transport.url_source {
+        return Box::pin(crate::transport::web::resolve_endpoints(config, choice)).await;
     }
     if let Server::At(endpoints) = &config.server {
         return Ok(endpoints.clone());
@@ -51,7 +51,7 @@ pub(crate) async fn endpoints(config: &Config) -> Result<Vec<Endpoint>, Error> {
     if records.is_empty() {
         return Err(failed("the domain says that it has no XMPP service for clients".into()));
     }
-    Ok(order_records(records, &mut random::number).into_iter().take(ENDPOINTS_MAX).collect())
+    Ok(order_records(records, &mut random::next_u64).into_iter().take(ENDPOINTS_MAX).collect())
 }
 
 /// Parses a server's resumption location (XEP-0198 §5): `host:port`, `[address]:port` or `host`.

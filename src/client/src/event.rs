@@ -66,7 +66,7 @@ pub enum Event {
         /// Messages and presence that were unacknowledged when the previous session was lost, in order. They may or may not have arrived.
         /// A message that is resent unchanged keeps its origin-id.
         unacknowledged: Vec<Envelope>,
-        /// Unacknowledged messages that the client has already resent because of [`Management::resend`](crate::Management::resend).
+        /// Unacknowledged messages that the client has already resent because of [`StreamManagementConfig::resend`](crate::Management::resend).
         resent: Vec<Envelope>,
     },
     /// The last event. The client has ended without [`Client::close`](crate::Client::close), or was closed with stanzas still
@@ -83,12 +83,12 @@ pub enum Event {
 #[derive(Debug)]
 pub struct IqRequest {
     stanza: Envelope,
-    answer: Option<mpsc::OwnedPermit<Box<Envelope>>>,
+    answer_permit: Option<mpsc::OwnedPermit<Box<Envelope>>>,
 }
 
 impl IqRequest {
     pub(crate) fn new(stanza: Envelope, answer: mpsc::OwnedPermit<Box<Envelope>>) -> Self {
-        Self { stanza, answer: Some(answer) }
+        Self { stanza, answer_permit: Some(answer) }
     }
 
     /// The stanza.
@@ -97,7 +97,7 @@ impl IqRequest {
     }
 
     /// Whether the request's payload has this namespace and name.
-    pub fn is(&self, namespace: &str, name: &str) -> bool {
+    pub fn has_payload(&self, namespace: &str, name: &str) -> bool {
         self.stanza.payload.as_ref().is_some_and(|it| *it.namespace == *namespace && *it.name == *name)
     }
 
@@ -119,7 +119,7 @@ impl IqRequest {
     }
 
     fn send(&mut self, answer: Option<Envelope>) {
-        if let (Some(permit), Some(answer)) = (self.answer.take(), answer) {
+        if let (Some(permit), Some(answer)) = (self.answer_permit.take(), answer) {
             permit.send(Box::new(answer));
         }
     }

@@ -113,7 +113,7 @@ impl Registry {
         Registration(self.clone(), id)
     }
 
-    pub(crate) fn observe(&self, stanza: &Envelope, is_own: bool) {
+    pub(crate) fn notify_observers(&self, stanza: &Envelope, is_own: bool) {
         for (_, callback) in self.callbacks().iter().flat_map(|all| all.iter()) {
             if let Callback::Observe(observe) = callback {
                 observe(stanza, is_own);
@@ -122,7 +122,7 @@ impl Registry {
     }
 
     /// The highest number of unread items in any subscription.
-    pub(crate) fn max_unread(&self) -> usize {
+    pub(crate) fn max_unread_count(&self) -> usize {
         let unread =
             |(_, callback): &(u64, Callback)| if let Callback::CountUnread(unread) = callback { unread() } else { 0 };
         self.callbacks().iter().flat_map(|all| all.iter()).map(unread).max().unwrap_or(0)
@@ -139,7 +139,7 @@ impl Registry {
     }
 
     /// Ends all subscriptions.
-    pub(crate) fn end(&self) {
+    pub(crate) fn end_subscriptions(&self) {
         let ended = std::mem::replace(&mut *lock(&self.state), State { has_ended: true, ..State::default() });
         drop(ended);
     }
@@ -222,14 +222,14 @@ impl<T: Send + 'static> Subscription<T> {
         }
     }
 
-    pub(crate) fn observing(
+    pub(crate) fn with_observer(
         client: &Client,
         observe: impl Fn(&Envelope, &SubscriptionSender<T>) + Send + Sync + 'static,
     ) -> Self {
         Self::new(client, Some(observe), None::<fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest>>)
     }
 
-    pub(crate) fn intercepting(
+    pub(crate) fn with_interceptor(
         client: &Client,
         intercept: impl Fn(IqRequest, &SubscriptionSender<T>) -> Option<IqRequest> + Send + Sync + 'static,
     ) -> Self {
@@ -252,7 +252,7 @@ impl<T> Subscription<T> {
     }
 
     /// How many items were lost because too many were unread. That can only happen while the client closes.
-    pub fn missed(&self) -> u64 {
+    pub fn missed_count(&self) -> u64 {
         self.missed_count.load(Ordering::Relaxed)
     }
 }
@@ -268,7 +268,7 @@ impl<T> futures_util::Stream for Subscription<T> {
 impl Client {
     /// Subscribes to a copy of each incoming message and presence that `filter` selects. The filter must not block.
     pub fn stanzas(&self, filter: impl Fn(&Envelope) -> bool + Send + Sync + 'static) -> Subscription<Envelope> {
-        Subscription::observing(self, move |stanza, subscription| {
+        Subscription::with_observer(self, move |stanza, subscription| {
             if filter(stanza) {
                 subscription.push(stanza.clone());
             }
@@ -277,8 +277,8 @@ impl Client {
 
     /// Subscribes to the messages that carry a valid payload of type `P`. Each item is the sender and the payload.
     pub fn messages_with<P: Payload>(&self) -> Subscription<(Jid, P)> {
-        Subscription::observing(self, |stanza, subscription| {
-            let element = message_element(stanza, P::NAMESPACE);
+        Subscription::with_observer(self, |stanza, subscription| {
+            let element = parse_message_with_namespace(stanza, P::NAMESPACE);
             let payload = element.as_ref().and_then(|it| P::parse(it.child(P::NAMESPACE, P::NAME)?).ok());
             stanza.from.clone().zip(payload).into_iter().for_each(|it| subscription.push(it));
         })
@@ -287,7 +287,7 @@ impl Client {
     /// Subscribes to the IQ requests that `filter` selects. They are no longer reported as [`Event::Request`](crate::Event::Request). If
     /// several subscriptions match, the newest gets the request.
     pub fn requests(&self, filter: impl Fn(&IqRequest) -> bool + Send + Sync + 'static) -> Subscription<IqRequest> {
-        Subscription::intercepting(self, move |request, subscription| {
+        Subscription::with_interceptor(self, move |request, subscription| {
             if !filter(&request) {
                 return Some(request);
             }
@@ -298,12 +298,15 @@ impl Client {
 
     /// Answers the IQ requests with a payload of type `P`, from this call on and while the returned future is polled. The handler gets
     /// the request's stanza too, and must check its sender.
-    pub fn handle<P: Payload, R: Payload, F, H>(&self, handler: H) -> impl Future<Output = ()> + use<P, R, F, H>
+    pub fn handle_requests<P: Payload, R: Payload, F, H>(
+        &self,
+        handler: H,
+    ) -> impl Future<Output = ()> + use<P, R, F, H>
     where
         H: Fn(Envelope, P) -> F,
         F: Future<Output = Result<Option<R>, StanzaError>>,
     {
-        self.requests(|request| request.is(P::NAMESPACE, P::NAME)).for_each_concurrent(
+        self.requests(|request| request.has_payload(P::NAMESPACE, P::NAME)).for_each_concurrent(
             CONCURRENT_REQUESTS_MAX,
             move |request| {
                 let payload = request.payload().ok_or(PayloadError::Unexpected(P::NAME)).and_then(|it| P::parse(&it));
@@ -341,7 +344,7 @@ impl Client {
 }
 
 /// Parses a message into an element. Returns `None` for other stanzas, errors, and messages without a child in `namespace`.
-pub(crate) fn message_element(stanza: &Envelope, namespace: &str) -> Option<Element> {
+pub(crate) fn parse_message_with_namespace(stanza: &Envelope, namespace: &str) -> Option<Element> {
     let is_candidate =
         matches!(stanza.kind, StanzaType::Message(_)) && !stanza.kind.is_error() && stanza.payload.is_some();
     is_candidate

@@ -5,7 +5,7 @@ use vesta_xmpp::{Element, Envelope, IqType, Jid};
 use crate::extension::Subscription;
 use crate::{Client, Error, IqRequest, random};
 
-pub(crate) const JINGLE: &str = "urn:xmpp:jingle:1";
+pub(crate) const JINGLE_NS: &str = "urn:xmpp:jingle:1";
 
 /// A Jingle session with one peer. Dropping it sends `session-terminate`.
 pub(crate) struct Session {
@@ -25,19 +25,19 @@ pub(crate) fn action_of(jingle: &Element) -> &str {
 /// The condition of a `session-terminate`.
 pub(crate) fn reason_of(jingle: &Element) -> String {
     jingle
-        .child(JINGLE, "reason")
+        .child(JINGLE_NS, "reason")
         .and_then(|it| it.children().find(|it| it.name() != "text"))
         .map_or("success", Element::name)
         .into()
 }
 
 pub(crate) fn contents(jingle: &Element) -> impl Iterator<Item = &Element> {
-    jingle.children().filter(|it| it.is(JINGLE, "content"))
+    jingle.children().filter(|it| it.is(JINGLE_NS, "content"))
 }
 
 /// Returns the request's `<jingle/>` element if it is a `session-initiate` whose first content has the namespace `application`.
 pub(crate) fn parse_session_initiate(request: &IqRequest, application: &str) -> Option<Element> {
-    let jingle = request.is(JINGLE, "jingle").then(|| request.payload())??;
+    let jingle = request.has_payload(JINGLE_NS, "jingle").then(|| request.payload())??;
     let is_wanted = action_of(&jingle) == "session-initiate"
         && contents(&jingle).next()?.child(application, "description").is_some();
     is_wanted.then_some(jingle)
@@ -47,8 +47,9 @@ impl Session {
     /// Starts receiving the Jingle actions of session `sid`. Only actions from `peer` are accepted (threat T23).
     pub(crate) fn new(client: &Client, peer: Jid, sid: &str) -> Self {
         let (from, id) = (peer.clone(), sid.to_owned());
-        let actions = Subscription::intercepting(client, move |request, subscription| {
-            let is_candidate = request.is(JINGLE, "jingle") && request.stanza().from.as_ref() == Some(&from);
+        let actions = Subscription::with_interceptor(client, move |request, subscription| {
+            let is_candidate =
+                request.has_payload(JINGLE_NS, "jingle") && request.stanza().from.as_ref() == Some(&from);
             let Some(jingle) =
                 is_candidate.then(|| request.payload()).flatten().filter(|it| it.attribute("sid") == Some(&id))
             else {
@@ -73,7 +74,7 @@ impl Session {
         let role =
             [("session-initiate", "initiator"), ("session-accept", "responder")].into_iter().find(|it| it.0 == action);
         let jingle =
-            Element::new(JINGLE, "jingle").with("action", action).with("sid", &self.sid).with_children(children);
+            Element::new(JINGLE_NS, "jingle").with("action", action).with("sid", &self.sid).with_children(children);
         role.zip(self.client.jid()).into_iter().fold(jingle, |jingle, ((_, role), own)| jingle.with(role, own.as_str()))
     }
 
@@ -89,7 +90,7 @@ impl Session {
     }
 
     /// Waits for the peer's next action. Cancel safe.
-    pub(crate) async fn next(&mut self) -> Result<Element, Error> {
+    pub(crate) async fn next_action(&mut self) -> Result<Element, Error> {
         let jingle = self.actions.next().await.ok_or(Error::Closed)?;
         if action_of(&jingle) == "session-terminate" {
             self.drop_reason = None;
@@ -100,7 +101,7 @@ impl Session {
     fn terminate_iq(&self, reason: &str) -> Envelope {
         let jingle = self.action_element(
             "session-terminate",
-            [Element::new(JINGLE, "reason").with_child(Element::new(JINGLE, reason))],
+            [Element::new(JINGLE_NS, "reason").with_child(Element::new(JINGLE_NS, reason))],
         );
         Envelope::iq(IqType::Set, &random::id(), Some(&jingle)).with_to(self.peer.clone())
     }

@@ -67,7 +67,7 @@
 //! | queue | limit | when full |
 //! |---|---|---|
 //! | stanzas to send | 64 | the sender waits |
-//! | unacknowledged stanzas ([`Management`]) | 256, or 1 MiB | the sender waits |
+//! | unacknowledged stanzas ([`StreamManagementConfig`]) | 256, or 1 MiB | the sender waits |
 //! | unread events | 512; 16,384 while a caller waits for a response or to send | the client stops reading from the connection |
 //! | outgoing requests | 1,024 | [`Error::TooManyRequests`] |
 //! | unanswered incoming requests | 256 | refused with `resource-constraint` |
@@ -118,15 +118,21 @@ mod transport;
 #[cfg(test)]
 mod tests;
 
-pub use archive::{Archive, Archived, History};
+#[allow(deprecated)]
+pub use archive::Archived;
+pub use archive::{Archive, ArchivedMessage, History};
 pub use backoff::Backoff;
 pub use client::{Client, SessionInfo};
 pub use client_event::ClientEvent;
-pub use config::{Config, Endpoint, Keepalive, Management, Security, Server, Timeouts, Trust};
+#[allow(deprecated)]
+pub use config::Management;
+pub use config::{Config, Endpoint, Keepalive, Security, Server, StreamManagementConfig, Timeouts, Trust};
 pub use error::{Error, ErrorKind};
 pub use event::{Event, Events, IqRequest};
 pub use login_cache::LoginCache;
+#[allow(deprecated)]
 pub use pending::PENDING_MAX;
+pub use pending::PENDING_REQUESTS_MAX;
 pub use presence::Presence;
 pub use rooms::{Departure, LeaveReason, MucEvent, Occupant, Room, RoomEvent};
 pub use stream::{Established, Stream, Transport};

@@ -58,7 +58,7 @@ impl std::fmt::Debug for LoginSettings {
 impl LoginSettings {
     /// Returns the options for the next login attempt. The FAST token's counter is incremented and saved first, because the server may
     /// process the attempt even if its response is lost.
-    pub(crate) async fn next_attempt(&self) -> Result<Options, Error> {
+    pub(crate) async fn prepare_attempt(&self) -> Result<Options, Error> {
         let mut options = self.options.clone();
         options.token = self.token_store.as_ref().and_then(|store| store.load());
         self.save_token(options.token.clone().map(|token| SavedToken { count: token.count + 1, ..token }));

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rustls::ClientConfig;
 use vesta_xmpp::Secret;
-use vesta_xmpp::sasl::scram::Salted;
+use vesta_xmpp::sasl::scram::SaltedPassword;
 
 use crate::config::Trust;
 use crate::{Error, tls};
@@ -18,7 +18,7 @@ use crate::{Error, tls};
 /// not share these settings, so assign a shared cache to the configuration before you set them.
 #[derive(Clone, Debug, Default)]
 pub struct LoginCache {
-    cached: Arc<Mutex<CacheEntries>>,
+    entries: Arc<Mutex<CacheEntries>>,
     pub(crate) login: crate::login::LoginSettings,
     pub(crate) transport: crate::transport::Settings,
 }
@@ -30,25 +30,25 @@ impl std::panic::RefUnwindSafe for LoginCache {}
 #[derive(Debug, Default)]
 struct CacheEntries {
     /// The password as typed, and its salted form.
-    salted_password: Option<(Secret, Salted)>,
+    salted_password: Option<(Secret, SaltedPassword)>,
     /// The TLS configurations for STARTTLS and direct TLS, each with the trust setting that it was built from.
     tls_configs: [Option<(Trust, Arc<ClientConfig>)>; 2],
 }
 
 impl LoginCache {
     fn lock(&self) -> MutexGuard<'_, CacheEntries> {
-        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the cached salted form of this password.
-    pub(crate) fn salted_password(&self, password: &Secret) -> Option<Salted> {
+    pub(crate) fn salted_password(&self, password: &Secret) -> Option<SaltedPassword> {
         let cached = self.lock();
         let (cached_password, salted_password) = cached.salted_password.as_ref()?;
         cached_password.matches(password.expose()).then(|| salted_password.clone())
     }
 
     /// Caches the salted form of a password that the server has accepted.
-    pub(crate) fn cache_salted_password(&self, password: &Secret, salted_password: Option<&Salted>) {
+    pub(crate) fn cache_salted_password(&self, password: &Secret, salted_password: Option<&SaltedPassword>) {
         if let Some(salted_password) = salted_password {
             self.lock().salted_password = Some((password.clone(), salted_password.clone()));
         }

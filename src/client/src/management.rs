@@ -13,7 +13,7 @@
 
 use std::collections::VecDeque;
 
-use vesta_xmpp::management::{Command, Counters, Failed, HandledCountTooHigh, Notice};
+use vesta_xmpp::management::{Command, Counters, Failed, HandledCountTooHigh, ServerElement};
 use vesta_xmpp::negotiation::initiating::Resumption;
 use vesta_xmpp::{Element, Envelope, StanzaType};
 
@@ -25,7 +25,7 @@ pub(crate) enum Input {
     /// A resource is bound, which starts a new session.
     Bound {
         /// Whether the server offers stream management.
-        offered: bool,
+        offers_stream_management: bool,
     },
     /// The session is resumed, with the number of stanzas that the server has handled.
     Resumed(u32),
@@ -34,9 +34,9 @@ pub(crate) enum Input {
     /// A stanza is to be sent.
     Send(Envelope),
     /// A stanza arrived.
-    Received,
+    StanzaReceived,
     /// A stream management element arrived from the server.
-    ServerNotice(Notice),
+    ServerNotice(ServerElement),
     /// The send queue is empty, so the client requests an ack before it waits.
     SendQueueEmpty,
     /// Nothing has arrived for a while, so the client requests an ack to check that the server is alive.
@@ -44,7 +44,7 @@ pub(crate) enum Input {
     /// The client is about to end the stream.
     Closing,
     /// The stream is lost.
-    Lost,
+    ConnectionLost,
 }
 
 /// An action for the connection's owner.
@@ -68,13 +68,13 @@ pub(crate) enum Output {
 }
 
 /// The client requests an ack after this many stanzas, even if it has more to send.
-const ACK_REQUEST_INTERVAL: u64 = 32;
+const STANZAS_PER_ACK_REQUEST: u64 = 32;
 
 /// The stream management state machine.
 #[derive(Debug)]
 pub(crate) struct StreamManagement {
     /// `None` disables stream management, even if the server offers it.
-    policy: Option<config::Management>,
+    policy: Option<config::StreamManagementConfig>,
     state: State,
     counters: Counters,
     /// The number of stanzas received since stream management was enabled.
@@ -88,7 +88,7 @@ pub(crate) struct StreamManagement {
     /// Whether an `<r/>` is not answered yet.
     is_ack_pending: bool,
     /// The value of `sent_count` at the last ack request.
-    sent_at_last_request: u64,
+    sent_count_at_last_ack_request: u64,
     /// The server's preferred address for resumption.
     location: Option<String>,
 }
@@ -108,7 +108,7 @@ enum State {
 
 impl StreamManagement {
     /// Creates an unmanaged state machine that waits for [`Input::Bound`].
-    pub(crate) fn new(policy: Option<config::Management>) -> Self {
+    pub(crate) fn new(policy: Option<config::StreamManagementConfig>) -> Self {
         Self {
             policy,
             state: State::Unmanaged,
@@ -118,7 +118,7 @@ impl StreamManagement {
             unacknowledged: VecDeque::new(),
             unacknowledged_bytes: 0,
             is_ack_pending: false,
-            sent_at_last_request: 0,
+            sent_count_at_last_ack_request: 0,
             location: None,
         }
     }
@@ -126,20 +126,20 @@ impl StreamManagement {
     /// Processes one input and returns the resulting actions.
     pub(crate) fn handle(&mut self, input: Input) -> Vec<Output> {
         match input {
-            Input::Bound { offered } => self.on_bound(offered),
+            Input::Bound { offers_stream_management } => self.on_bound(offers_stream_management),
             Input::Resumed(handled) => self.on_resumed(handled),
             Input::NotResumed(failed) => self.on_resume_failed(&failed),
             Input::Send(stanza) => self.send(stanza),
-            Input::Received => {
+            Input::StanzaReceived => {
                 self.received_count += u64::from(self.is_managed());
                 Vec::new()
             }
             Input::ServerNotice(notice) => self.on_notice(notice),
             Input::SendQueueEmpty => Vec::from_iter(self.request_ack_if_due()),
             Input::KeepaliveDue if self.is_managed() => vec![self.request_ack()],
-            Input::Closing if self.is_managed() => vec![self.ack()],
+            Input::Closing if self.is_managed() => vec![self.build_ack()],
             Input::KeepaliveDue | Input::Closing => Vec::new(),
-            Input::Lost => {
+            Input::ConnectionLost => {
                 self.is_ack_pending = false;
                 if self.state == State::Enabling {
                     self.state = State::Unmanaged;
@@ -220,7 +220,7 @@ impl StreamManagement {
         let mut outputs = self.acknowledge(handled);
         if self.is_managed() {
             // No ack has been requested on this stream for the retransmitted stanzas.
-            self.sent_at_last_request = self.counters.acknowledged();
+            self.sent_count_at_last_ack_request = self.counters.acknowledged();
             outputs.extend(self.unacknowledged.iter().cloned().map(Output::Send));
         }
         outputs
@@ -239,29 +239,29 @@ impl StreamManagement {
             return vec![Output::Send(stanza)];
         }
         self.sent_count += 1;
-        self.unacknowledged_bytes += stanza.weight();
+        self.unacknowledged_bytes += stanza.estimated_size();
         self.unacknowledged.push_back(stanza.clone());
         let mut outputs = vec![Output::Send(stanza)];
-        if self.sent_count - self.sent_at_last_request >= ACK_REQUEST_INTERVAL {
+        if self.sent_count - self.sent_count_at_last_ack_request >= STANZAS_PER_ACK_REQUEST {
             outputs.extend(self.request_ack_if_due());
         }
         outputs
     }
 
-    fn on_notice(&mut self, notice: Notice) -> Vec<Output> {
+    fn on_notice(&mut self, notice: ServerElement) -> Vec<Output> {
         match notice {
-            Notice::Enabled { id, location, .. } if self.state == State::Enabling => {
+            ServerElement::Enabled { id, location, .. } if self.state == State::Enabling => {
                 self.state = State::Managed { id };
                 self.location = location;
                 Vec::new()
             }
-            Notice::Failed(_) if self.state == State::Enabling => {
+            ServerElement::Failed(_) if self.state == State::Enabling => {
                 // The server will acknowledge nothing, so continue without stream management.
                 self.take_unacked();
                 Vec::new()
             }
-            Notice::Request if self.is_managed() => vec![self.ack()],
-            Notice::Answer { handled } if self.is_managed() => {
+            ServerElement::Request if self.is_managed() => vec![self.build_ack()],
+            ServerElement::Answer { handled } if self.is_managed() => {
                 self.is_ack_pending = false;
                 self.acknowledge(handled)
             }
@@ -282,7 +282,7 @@ impl StreamManagement {
         let mut outputs = Vec::new();
         while self.unacknowledged.len() as u64 > unacked_count {
             let Some(stanza) = self.unacknowledged.pop_front() else { break };
-            self.unacknowledged_bytes -= stanza.weight();
+            self.unacknowledged_bytes -= stanza.estimated_size();
             outputs.push(Output::Acknowledged(stanza));
         }
         outputs
@@ -290,17 +290,17 @@ impl StreamManagement {
 
     /// Requests an ack, unless a request is outstanding or nothing was sent since the last one.
     fn request_ack_if_due(&mut self) -> Option<Output> {
-        let is_due = self.is_managed() && !self.is_ack_pending && self.sent_count > self.sent_at_last_request;
+        let is_due = self.is_managed() && !self.is_ack_pending && self.sent_count > self.sent_count_at_last_ack_request;
         is_due.then(|| self.request_ack())
     }
 
     fn request_ack(&mut self) -> Output {
         self.is_ack_pending = true;
-        self.sent_at_last_request = self.sent_count;
+        self.sent_count_at_last_ack_request = self.sent_count;
         Output::Write(Command::Request.to_element())
     }
 
-    fn ack(&self) -> Output {
+    fn build_ack(&self) -> Output {
         Output::Write(Command::Answer { handled: self.counters.handled(self.received_count) }.to_element())
     }
 }

@@ -16,13 +16,13 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::delay::Delay;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
-use crate::extension::{Subscription, SubscriptionSender, message_element};
+use crate::extension::{Subscription, SubscriptionSender, parse_message_with_namespace};
 use crate::{Client, IqRequest, random, stanza};
 
 const REPLY_NAMESPACE: &str = "urn:xmpp:reply:0";
 const FALLBACK_NAMESPACE: &str = "urn:xmpp:fallback:0";
 /// The namespace of the element that marks a message as a bot's automatic reply.
-const AUTOMATIC_NAMESPACE: &str = "urn:vesta:automatic";
+const AUTOMATIC_REPLY_NAMESPACE: &str = "urn:vesta:automatic";
 const OOB_NAMESPACE: &str = "jabber:x:oob";
 
 /// The disco features of the message extensions in this module, for [`Client::advertise`].
@@ -86,7 +86,7 @@ pub struct Message {
     pub attachment: Option<String>,
     /// The time at which the message was first sent, if its delivery was delayed (XEP-0203).
     pub delayed_at: Option<DateTime>,
-    /// Whether a program has sent the message as an [automatic answer](Message::answer).
+    /// Whether a program has sent the message as an [automatic answer](Message::automatic_reply).
     pub is_automatic: bool,
     /// The whole stanza, for other extensions.
     pub stanza: Envelope,
@@ -182,7 +182,7 @@ impl Message {
                 .and_then(|it| it.child(OOB_NAMESPACE, "url"))
                 .map(Element::text),
             delayed_at: element.child(ns::DELAY, "delay").and_then(|it| Some(Delay::parse(it).ok()?.stamp)),
-            is_automatic: element.child(AUTOMATIC_NAMESPACE, "automatic").is_some(),
+            is_automatic: element.child(AUTOMATIC_REPLY_NAMESPACE, "automatic").is_some(),
             stanza: stanza.clone(),
             from,
             kind,
@@ -209,9 +209,9 @@ impl Message {
 
     /// Builds a reply that is marked as automatic. [`Client::new_messages`] skips such replies, so that two bots cannot answer each other
     /// forever.
-    pub fn answer(&self, body: &str) -> Envelope {
+    pub fn automatic_reply(&self, body: &str) -> Envelope {
         let mut reply = self.reply(body);
-        reply.append(&Element::new(AUTOMATIC_NAMESPACE, "automatic"));
+        reply.append(&Element::new(AUTOMATIC_REPLY_NAMESPACE, "automatic"));
         reply
     }
 
@@ -222,19 +222,19 @@ impl Message {
     }
 
     /// Builds a marker that says that the user has read up to this message.
-    pub fn displayed(&self) -> Envelope {
+    pub fn displayed_marker(&self) -> Envelope {
         self.build_response(None, Element::new(ns::MARKERS, "displayed"), Some(store_hint()))
     }
 }
 
 impl Client {
     /// Subscribes to the messages that a bot should act on: all of [`Client::messages`] except room history, echoes of this client's own
-    /// messages, and [automatic replies](Message::answer). Offline messages count as new.
+    /// messages, and [automatic replies](Message::automatic_reply). Offline messages count as new.
     pub fn new_messages(&self) -> Subscription<Message> {
         let observe = |stanza: &Envelope, is_own: bool, subscriber: &SubscriptionSender<Message>| {
             let is_history =
                 stanza.kind == StanzaType::Message(MessageType::Groupchat) && stanza.flags.has(Flags::DELAY);
-            if !is_own && !is_history && message_element(stanza, AUTOMATIC_NAMESPACE).is_none() {
+            if !is_own && !is_history && parse_message_with_namespace(stanza, AUTOMATIC_REPLY_NAMESPACE).is_none() {
                 Message::parse(stanza).into_iter().for_each(|it| subscriber.push(it));
             }
         };
@@ -248,7 +248,7 @@ impl Client {
     /// Subscribes to all incoming messages, including room messages, room history and echoes of our own. Bots should use
     /// [`Client::new_messages`].
     pub fn messages(&self) -> Subscription<Message> {
-        Subscription::observing(self, |stanza, subscriber| {
+        Subscription::with_observer(self, |stanza, subscriber| {
             Message::parse(stanza).into_iter().for_each(|it| subscriber.push(it))
         })
     }

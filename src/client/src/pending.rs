@@ -9,7 +9,7 @@ use vesta_xmpp::{Envelope, FullJid, Jid};
 use crate::Error;
 
 /// The maximum number of requests that may wait for a response at once.
-pub const PENDING_MAX: usize = 1024;
+pub const PENDING_REQUESTS_MAX: usize = 1024;
 
 /// Outstanding IQ requests by id. Only a response from the request's recipient is accepted (threat T23).
 #[derive(Default)]
@@ -22,7 +22,7 @@ struct Request {
     /// The archive results received before the response, at most `results_max`.
     results: Vec<ArchiveResult>,
     results_max: usize,
-    reply: ResponseSender,
+    response_sender: ResponseSender,
 }
 
 /// A response with its archive results.
@@ -39,15 +39,15 @@ pub(crate) type ResponseSender = oneshot::Sender<Result<IqResponse, Error>>;
 
 impl PendingRequests {
     /// Registers a request. If too many are outstanding, sends the caller an error and returns `false`.
-    pub(crate) fn add(&mut self, iq: &Envelope, results_max: usize, reply: ResponseSender) -> bool {
-        if self.requests.len() >= PENDING_MAX {
+    pub(crate) fn add(&mut self, iq: &Envelope, results_max: usize, response_sender: ResponseSender) -> bool {
+        if self.requests.len() >= PENDING_REQUESTS_MAX {
             self.remove_cancelled();
         }
-        if self.requests.len() >= PENDING_MAX {
-            let _ = reply.send(Err(Error::TooManyRequests));
+        if self.requests.len() >= PENDING_REQUESTS_MAX {
+            let _ = response_sender.send(Err(Error::TooManyRequests));
             return false;
         }
-        let request = Request { to: iq.to.clone(), results: Vec::new(), results_max, reply };
+        let request = Request { to: iq.to.clone(), results: Vec::new(), results_max, response_sender };
         self.requests.insert(iq.id.clone().unwrap_or_default(), request);
         true
     }
@@ -64,7 +64,7 @@ impl PendingRequests {
         }
         if let Some(request) = self.requests.remove(&id) {
             // The caller may have stopped waiting.
-            let _ = request.reply.send(Ok(IqResponse { iq: answer, results: request.results }));
+            let _ = request.response_sender.send(Ok(IqResponse { iq: answer, results: request.results }));
         }
     }
 
@@ -93,7 +93,7 @@ impl PendingRequests {
     }
 
     fn remove_cancelled(&mut self) {
-        self.requests.retain(|_, request| !request.reply.is_closed());
+        self.requests.retain(|_, request| !request.response_sender.is_closed());
     }
 }
 
@@ -111,6 +111,10 @@ fn is_from_recipient(to: Option<&Jid>, from: Option<&Jid>, own_jid: &FullJid) ->
         Some(from) => Some(from) == to,
     }
 }
+
+/// The former name of [`PENDING_REQUESTS_MAX`].
+#[deprecated(note = "renamed to `PENDING_REQUESTS_MAX`")]
+pub const PENDING_MAX: usize = PENDING_REQUESTS_MAX;
 
 #[cfg(test)]
 mod tests {
@@ -164,7 +168,7 @@ mod tests {
     #[test]
     fn cancelled_requests_free_their_pending_slots() {
         let mut pending = PendingRequests::default();
-        for number in 0..PENDING_MAX {
+        for number in 0..PENDING_REQUESTS_MAX {
             let request = Envelope::iq(IqType::Get, &number.to_string(), None);
             assert!(pending.add(&request, 0, oneshot::channel().0));
         }

@@ -5,7 +5,7 @@ use vesta_xmpp::sasl::{Hash, encode_base64};
 use vesta_xmpp::{BareJid, Element};
 
 use crate::extension::not_found_as_none;
-use crate::stanza::{decode_base64, hex};
+use crate::stanza::{decode_base64, encode_hex};
 use crate::{Client, Error};
 
 /// The PEP node that announces avatar changes, for [`Client::notifications`].
@@ -28,7 +28,7 @@ impl Client {
     /// As [`Client::set`].
     pub async fn set_avatar(&self, avatar: Option<&Avatar>) -> Result<(), Error> {
         let (mut metadata, id) =
-            (Element::new(AVATAR_NODE, "metadata"), avatar.map(|it| hex(&Hash::Sha1.of(&it.bytes))));
+            (Element::new(AVATAR_NODE, "metadata"), avatar.map(|it| encode_hex(&Hash::Sha1.compute_digest(&it.bytes))));
         if let Some((Avatar { media_type, bytes }, id)) = avatar.zip(id.as_ref()) {
             self.personal_node(AVATAR_DATA_NODE)
                 .publish(Some(id), Element::new(AVATAR_DATA_NODE, "data").with_text(encode_base64(bytes)))
@@ -59,7 +59,8 @@ impl Client {
         let Some(data) = self.node(account.clone(), AVATAR_DATA_NODE).item(id).await?.and_then(|it| it.payload) else {
             return Ok(None);
         };
-        let bytes = decode_base64(&data.text()).filter(|it| hex(&Hash::Sha1.of(it)).eq_ignore_ascii_case(id));
+        let bytes = decode_base64(&data.text())
+            .filter(|it| encode_hex(&Hash::Sha1.compute_digest(it)).eq_ignore_ascii_case(id));
         let bytes = bytes.ok_or_else(|| Error::Malformed("the avatar does not match its hash".into()))?;
         Ok(Some(Avatar { media_type: info.attribute("type").unwrap_or_default().into(), bytes }))
     }

@@ -3,7 +3,7 @@
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, ns};
 
-use crate::extension::{Subscription, message_element};
+use crate::extension::{Subscription, parse_message_with_namespace};
 use crate::{Client, Error};
 
 /// An item of a node.
@@ -46,8 +46,9 @@ fn parse_item(element: &Element) -> Item {
 
 impl Notification {
     /// Parses all pubsub notifications in a message.
-    pub fn all(message: &Envelope) -> Vec<Self> {
-        let (Some(element), Some(service)) = (message_element(message, ns::PUBSUB_EVENT), &message.from) else {
+    pub fn parse_all(message: &Envelope) -> Vec<Self> {
+        let (Some(element), Some(service)) = (parse_message_with_namespace(message, ns::PUBSUB_EVENT), &message.from)
+        else {
             return Vec::new();
         };
         let for_node = |it: &Element| {
@@ -94,8 +95,8 @@ impl Client {
     pub fn notifications(&self, node: &str) -> Subscription<Notification> {
         self.advertise([format!("{node}+notify")]);
         let node = node.to_owned();
-        Subscription::observing(self, move |stanza, subscriber| {
-            Notification::all(stanza).into_iter().filter(|it| it.node == node).for_each(|it| subscriber.push(it))
+        Subscription::with_observer(self, move |stanza, subscriber| {
+            Notification::parse_all(stanza).into_iter().filter(|it| it.node == node).for_each(|it| subscriber.push(it))
         })
     }
 }

@@ -6,7 +6,7 @@ pub(crate) fn fill(bytes: &mut [u8]) {
 }
 
 /// Generates a random 64-bit number.
-pub(crate) fn number() -> u64 {
+pub(crate) fn next_u64() -> u64 {
     let mut bytes = [0; 8];
     fill(&mut bytes);
     u64::from_be_bytes(bytes)
@@ -14,5 +14,5 @@ pub(crate) fn number() -> u64 {
 
 /// Generates a stanza id of 128 unpredictable bits in hexadecimal, so that a third party cannot forge an IQ response (threat T23).
 pub(crate) fn id() -> String {
-    format!("{:016x}{:016x}", number(), number())
+    format!("{:016x}{:016x}", next_u64(), next_u64())
 }

@@ -30,7 +30,7 @@ impl Client {
             groups: groups.iter().map(|&group| group.into()).collect(),
             ..Item::new(contact.clone())
         };
-        self.set_item(item).await
+        self.set_roster_item(item).await
     }
 
     /// Removes a contact, and the subscriptions in both directions with it (RFC 6121 §2.5).
@@ -38,10 +38,10 @@ impl Client {
     /// # Errors
     /// As [`Client::set`].
     pub async fn remove_contact(&self, contact: &BareJid) -> Result<(), Error> {
-        self.set_item(Item { subscription: Subscription::Remove, ..Item::new(contact.clone()) }).await
+        self.set_roster_item(Item { subscription: Subscription::Remove, ..Item::new(contact.clone()) }).await
     }
 
-    async fn set_item(&self, item: Item) -> Result<(), Error> {
+    async fn set_roster_item(&self, item: Item) -> Result<(), Error> {
         let query = Roster { version: None, items: vec![item] };
         self.set(None, &query.to_element()).await.map(drop)
     }

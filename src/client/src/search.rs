@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use vesta_xmpp::payload::data_form::Form;
 use vesta_xmpp::{Element, Jid, ns};
 
-use crate::commands::fill;
+use crate::commands::fill_form;
 use crate::{Client, Error};
 
 /// The feature of a search service, for [`Client::find_services`].
@@ -28,14 +28,14 @@ impl Client {
     /// Searches by the fields of the service's form. Each result maps field names, including `jid`, to values.
     ///
     /// # Errors
-    /// As [`fill`] and [`Client::set`].
+    /// As [`fill_form`] and [`Client::set`].
     pub async fn search(
         &self,
         service: &Jid,
         criteria: &[(&str, &str)],
     ) -> Result<Vec<BTreeMap<String, String>>, Error> {
         let query = match self.search_form(service).await? {
-            Some(form) => vec![fill(&form, criteria)?.to_element()],
+            Some(form) => vec![fill_form(&form, criteria)?.to_element()],
             None => criteria
                 .iter()
                 .filter(|(name, _)| ["first", "last", "nick", "email"].contains(name))

@@ -43,7 +43,7 @@ pub fn message(kind: MessageType, to: impl Into<Jid>, body: &str) -> Envelope {
     message
 }
 
-pub(crate) fn hex(bytes: &[u8]) -> String {
+pub(crate) fn encode_hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
@@ -88,7 +88,7 @@ pub fn origin_id(message: &Envelope) -> Option<String> {
 /// The id of a message in the archive of `account` (XEP-0359). Pass it to [`Archive::catch_up`](crate::Archive::catch_up) to continue
 /// after that message.
 pub fn archive_id(message: &Envelope, account: &BareJid) -> Option<String> {
-    StanzaId::of(&message.to_element().ok()?, account.as_str()).map(|id| id.id)
+    StanzaId::from_stanza(&message.to_element().ok()?, account.as_str()).map(|id| id.id)
 }
 
 /// A presence of the given type. Without `to`, the server broadcasts it to all subscribers.

@@ -46,7 +46,7 @@ pub struct Stream {
     /// The server endpoint; `None` if the caller supplied the transport.
     endpoint: Option<Endpoint>,
     tls: Option<TlsInfo>,
-    bindings: ChannelBindings,
+    channel_bindings: ChannelBindings,
     mechanism: &'static str,
 }
 
@@ -73,7 +73,7 @@ pub(crate) enum SessionStart {
     /// The previous session is resumed.
     Resumed {
         /// The number of the client's stanzas that the server has handled.
-        handled: u32,
+        handled_count: u32,
         /// The features of the authenticated stream.
         features: Element,
     },
@@ -104,7 +104,7 @@ impl Stream {
     /// The server cannot be found or reached, or refuses the login. The error is that of the last endpoint tried. After a permanent error
     /// (see [`Error::is_transient`]), no further endpoint is tried.
     pub async fn connect(config: &Config) -> Result<(Self, Established), Error> {
-        let endpoints = discovery::endpoints(config).await?;
+        let endpoints = discovery::resolve_endpoints(config).await?;
         let (stream, start) = Self::connect_to_any(config, endpoints, None).await?;
         Ok((stream, start.into_established()?))
     }
@@ -117,9 +117,9 @@ impl Stream {
         location: Option<&str>,
         unresponsive: Option<Endpoint>,
     ) -> Result<(Self, SessionStart), Error> {
-        let mut endpoints = discovery::endpoints(config).await?;
+        let mut endpoints = discovery::resolve_endpoints(config).await?;
         let security = endpoints.first().map_or(Security::StartTls, |first| first.security);
-        let location = location.filter(|_| !config.known.transport.is_web());
+        let location = location.filter(|_| !config.known.transport.uses_web_transport());
         if let Some(preferred) = location.and_then(|location| discovery::parse_location(location, security)) {
             endpoints.retain(|endpoint| *endpoint != preferred);
             endpoints.insert(0, preferred);
@@ -155,7 +155,7 @@ impl Stream {
     /// As [`Stream::connect`].
     pub async fn dial(config: &Config) -> Result<Self, Error> {
         let mut last_error = Error::NoEndpoint;
-        for endpoint in discovery::endpoints(config).await? {
+        for endpoint in discovery::resolve_endpoints(config).await? {
             match Self::dial_endpoint(config, &endpoint).await {
                 Ok(stream) => return Ok(stream),
                 Err(error) => last_error = error,
@@ -170,10 +170,11 @@ impl Stream {
             let (transport, tls) = Box::pin(crate::transport::web::connect(config, &url)).await?;
             return Ok(Self { endpoint: Some(endpoint.clone()), tls, ..Self::from_transport(transport, config) });
         }
-        let connection = crate::transport::Network::from_config(config).connect(&endpoint.host, endpoint.port).await?;
+        let connection =
+            crate::transport::Connector::from_config(config).connect(&endpoint.host, endpoint.port).await?;
         let mut stream = Self { endpoint: Some(endpoint.clone()), ..Self::from_transport(connection, config) };
         if endpoint.security == Security::DirectTls {
-            let handshake = stream.secure(config, true);
+            let handshake = stream.upgrade_to_tls(config, true);
             timeout(config.timeouts.negotiate, handshake).await.map_err(|_| Error::TimedOut("the TLS handshake"))??;
         }
         Ok(stream)
@@ -188,7 +189,7 @@ impl Stream {
             limits,
             endpoint: None,
             tls: None,
-            bindings: ChannelBindings::default(),
+            channel_bindings: ChannelBindings::default(),
             mechanism: "",
         }
     }
@@ -211,7 +212,7 @@ impl Stream {
     }
 
     async fn log_in(&mut self, config: &Config, resumption: Option<Resumption>) -> Result<SessionStart, Error> {
-        let options = config.known.login.next_attempt().await?;
+        let options = config.known.login.prepare_attempt().await?;
         let sent_token = options.token.clone();
         let mut machine = Initiating::new(initiating::Config {
             account: config.account.clone(),
@@ -220,11 +221,11 @@ impl Stream {
             require_tls: config.require_tls,
             mechanisms: config.mechanisms.clone(),
         })
-        .resuming(resumption)
+        .with_resumption(resumption)
         .with_salted_password(config.known.salted_password(&config.password))
         .with_options(options);
         let outcome = self.run_negotiation(&mut machine, config).await;
-        config.known.cache_salted_password(&config.password, machine.salted());
+        config.known.cache_salted_password(&config.password, machine.salted_password());
         config.known.login.finish_attempt(sent_token.as_ref(), machine.token());
         self.mechanism = machine.mechanism();
         outcome
@@ -233,7 +234,7 @@ impl Stream {
     async fn run_negotiation(&mut self, machine: &mut Initiating, config: &Config) -> Result<SessionStart, Error> {
         let mut refusal = None;
         let mut event = match &self.tls {
-            Some(_) => Event::TlsEstablished(self.bindings.clone()),
+            Some(_) => Event::TlsEstablished(self.channel_bindings.clone()),
             None => Event::Connected,
         };
         loop {
@@ -242,24 +243,26 @@ impl Stream {
                 match action {
                     Action::Send(bytes) => self.send_raw(&bytes).await?,
                     Action::StartTls => {
-                        self.secure(config, false).await?;
+                        self.upgrade_to_tls(config, false).await?;
                         is_secured = true;
                     }
                     Action::Restart => self.restart(),
                     Action::Established { jid, features } => {
                         return Ok(SessionStart::Bound(Established { jid, features }, refusal));
                     }
-                    Action::Resumed { handled, features } => return Ok(SessionStart::Resumed { handled, features }),
+                    Action::Resumed { handled, features } => {
+                        return Ok(SessionStart::Resumed { handled_count: handled, features });
+                    }
                     Action::NotResumed(failed) => refusal = Some(failed),
                     Action::Fail(failure) => {
                         // Report the negotiation failure even if the closing tag cannot be sent.
-                        let _ = self.end().await;
+                        let _ = self.send_closing_tag().await;
                         return Err(failure.into());
                     }
                 }
             }
             event = match is_secured {
-                true => Event::TlsEstablished(self.bindings.clone()),
+                true => Event::TlsEstablished(self.channel_bindings.clone()),
                 false => Event::Item(self.next().await?),
             };
         }
@@ -271,7 +274,7 @@ impl Stream {
     /// # Errors
     /// The certificate is not valid for the domain, the server supports no compatible TLS settings, or it has sent further plaintext
     /// (threat T6).
-    pub async fn secure(&mut self, config: &Config, direct: bool) -> Result<(), Error> {
+    pub async fn upgrade_to_tls(&mut self, config: &Config, direct: bool) -> Result<(), Error> {
         if !self.input.buffer.is_empty() {
             return Err(Error::DataBeforeTls);
         }
@@ -285,13 +288,13 @@ impl Stream {
             .map_err(|error| Error::Connect { address: domain, reason: error.to_string() })?;
         let connection = secured.get_ref().1;
         self.tls = TlsInfo::from_connection(connection);
-        self.bindings = tls::channel_bindings(connection);
+        self.channel_bindings = tls::channel_bindings(connection);
         self.transport = Box::new(secured);
         self.restart();
         Ok(())
     }
 
-    /// Does the WebSocket handshake for `url` (RFC 7395) on this connection. For `wss`, call [`Stream::secure`] first, with `direct`
+    /// Does the WebSocket handshake for `url` (RFC 7395) on this connection. For `wss`, call [`Stream::upgrade_to_tls`] first, with `direct`
     /// off. A new stream begins, which has no channel binding.
     ///
     /// # Errors
@@ -302,7 +305,7 @@ impl Stream {
         let upgraded = Box::pin(crate::transport::websocket::connect(url, plain, self.limits.stanza_bytes)).await;
         let failed = |reason: String| Error::Connect { address: url.to_owned(), reason };
         self.transport = Box::new(upgraded.map_err(|error| failed(error.to_string()))?);
-        self.bindings = ChannelBindings::default();
+        self.channel_bindings = ChannelBindings::default();
         self.restart();
         Ok(())
     }
@@ -329,7 +332,7 @@ impl Stream {
 
     /// The connection's channel binding data.
     pub fn channel_bindings(&self) -> &ChannelBindings {
-        &self.bindings
+        &self.channel_bindings
     }
 
     /// Writes raw bytes to the connection and flushes it.
@@ -393,14 +396,14 @@ impl Stream {
     ///
     /// # Errors
     /// The connection broke.
-    pub async fn end(&mut self) -> Result<(), Error> {
+    pub async fn send_closing_tag(&mut self) -> Result<(), Error> {
         self.send_raw(STREAM_END).await
     }
 
     /// Sends the closing tag, waits for the server's closing tag until the timeout, and closes the connection.
     pub async fn close(mut self, config: &Config) {
         let closing = async {
-            self.end().await?;
+            self.send_closing_tag().await?;
             while !matches!(self.next().await?, Item::Close) {}
             Ok::<_, Error>(self.transport.shutdown().await?)
         };
@@ -411,7 +414,10 @@ impl Stream {
     /// Splits the stream into halves that can read and write concurrently.
     pub(crate) fn split(self) -> (Reader, Writer) {
         let (read, write) = tokio::io::split(self.transport);
-        (Reader { half: read, input: self.input }, Writer { half: write, buffer: BytesMut::new(), is_flushed: true })
+        (
+            Reader { read_half: read, input: self.input },
+            Writer { write_half: write, buffer: BytesMut::new(), is_flushed: true },
+        )
     }
 }
 
@@ -450,7 +456,7 @@ impl Input {
 
 /// The reading half of a stream.
 pub(crate) struct Reader {
-    half: ReadHalf<Box<dyn Transport>>,
+    read_half: ReadHalf<Box<dyn Transport>>,
     input: Input,
 }
 
@@ -462,13 +468,13 @@ impl Reader {
 
     /// Reads the next item, like [`Stream::next`].
     pub(crate) async fn next(&mut self) -> Result<Item, Error> {
-        self.input.next(&mut self.half).await
+        self.input.next(&mut self.read_half).await
     }
 }
 
 /// The writing half of a stream, with its output buffer.
 pub(crate) struct Writer {
-    half: WriteHalf<Box<dyn Transport>>,
+    write_half: WriteHalf<Box<dyn Transport>>,
     buffer: BytesMut,
     is_flushed: bool,
 }
@@ -491,7 +497,7 @@ impl Writer {
     }
 
     /// Appends the stream's closing tag to the output buffer.
-    pub(crate) fn push_end(&mut self) {
+    pub(crate) fn push_closing_tag(&mut self) {
         self.push(STREAM_END);
     }
 
@@ -508,10 +514,10 @@ impl Writer {
     /// Writes part of the output buffer, or flushes if it is empty. Cancel safe.
     pub(crate) async fn write(&mut self) -> Result<(), Error> {
         if self.buffer.is_empty() {
-            self.half.flush().await?;
+            self.write_half.flush().await?;
             self.is_flushed = true;
         } else {
-            self.half.write_buf(&mut self.buffer).await?;
+            self.write_half.write_buf(&mut self.buffer).await?;
         }
         Ok(())
     }
@@ -519,6 +525,6 @@ impl Writer {
     /// Shuts down the writing side of the connection.
     pub(crate) async fn shutdown(&mut self) {
         // The stream has already ended, so an error does not matter.
-        let _ = self.half.shutdown().await;
+        let _ = self.write_half.shutdown().await;
     }
 }

@@ -13,13 +13,13 @@ pub fn network_of(ip: IpAddr) -> IpAddr {
 }
 
 /// Whether one of the ranges contains the address. IPv4-mapped addresses count as IPv4.
-pub fn is_in(ranges: &[IpNet], ip: IpAddr) -> bool {
+pub fn is_in_ranges(ranges: &[IpNet], ip: IpAddr) -> bool {
     ranges.iter().any(|range| range.contains(&ip.to_canonical()))
 }
 
 /// Returns the client address of an HTTP request from `peer`: the last `X-Forwarded-For` hop that is not a trusted proxy. The client can
 /// forge the earlier hops. If a hop cannot be parsed, the proxy that added it counts as the client.
-pub fn behind_proxies<'a>(
+pub fn from_forwarded_for<'a>(
     peer: IpAddr,
     forwarded_for: impl DoubleEndedIterator<Item = &'a [u8]>,
     is_trusted: impl Fn(IpAddr) -> bool,
@@ -67,8 +67,9 @@ mod tests {
             ("10.0.0.1", &["192.0.2.9, unknown"], "10.0.0.1"),
             ("10.0.0.1", &["\u{e9}, 192.0.2.1"], "192.0.2.1"),
         ] {
-            let found =
-                behind_proxies(peer.parse().unwrap(), values.iter().map(|it| it.as_bytes()), |it| is_in(&proxies, it));
+            let found = from_forwarded_for(peer.parse().unwrap(), values.iter().map(|it| it.as_bytes()), |it| {
+                is_in_ranges(&proxies, it)
+            });
             assert_eq!(found.to_string(), client, "{values:?}");
         }
     }

@@ -15,19 +15,19 @@ use crate::address::is_public;
 
 /// The allow list of private addresses that outbound requests may connect to.
 #[derive(Clone, Debug, Default)]
-pub struct Allowed {
+pub struct AllowList {
     /// The private address ranges that are allowed.
     pub ranges: Vec<IpNet>,
     /// A host whose addresses are all allowed, spelled as in a URL.
     pub host: Option<String>,
 }
 
-impl Allowed {
+impl AllowList {
     /// Checks that `address`, to which `host` resolves, is public or on the allow list.
     ///
     /// # Errors
     /// The address is private and not allowed.
-    pub fn check(&self, host: &str, address: IpAddr) -> Result<(), String> {
+    pub fn check_address(&self, host: &str, address: IpAddr) -> Result<(), String> {
         let is_allowed = self.host.as_deref() == Some(host)
             || self.ranges.iter().any(|range| range.contains(&address.to_canonical()));
         if is_allowed || is_public(address) {
@@ -40,22 +40,22 @@ impl Allowed {
     /// Checks a URL whose host is an IP address. A name is checked when it is resolved.
     ///
     /// # Errors
-    /// See [`Allowed::check`].
+    /// See [`AllowList::check_address`].
     pub fn check_url(&self, url: &Url) -> Result<(), String> {
         match url.host() {
-            Some(Host::Ipv4(address)) => self.check(url.host_str().unwrap_or_default(), address.into()),
-            Some(Host::Ipv6(address)) => self.check(url.host_str().unwrap_or_default(), address.into()),
+            Some(Host::Ipv4(address)) => self.check_address(url.host_str().unwrap_or_default(), address.into()),
+            Some(Host::Ipv6(address)) => self.check_address(url.host_str().unwrap_or_default(), address.into()),
             _ => Ok(()),
         }
     }
 }
 
-impl Resolve for Allowed {
+impl Resolve for AllowList {
     fn resolve(&self, name: Name) -> Resolving {
         let allowed = self.clone();
         Box::pin(async move {
             let addresses: Vec<SocketAddr> = tokio::net::lookup_host((name.as_str(), 0)).await?.collect();
-            addresses.iter().try_for_each(|address| allowed.check(name.as_str(), address.ip()))?;
+            addresses.iter().try_for_each(|address| allowed.check_address(name.as_str(), address.ip()))?;
             Ok(Box::new(addresses.into_iter()) as Addrs)
         })
     }
@@ -65,7 +65,7 @@ impl Resolve for Allowed {
 #[derive(Clone, Debug)]
 pub struct Client {
     inner: reqwest::Client,
-    allowed: Arc<Allowed>,
+    allow_list: Arc<AllowList>,
 }
 
 impl Client {
@@ -73,7 +73,7 @@ impl Client {
     ///
     /// # Errors
     /// The file `ca` is unreadable, or has no usable certificate.
-    pub fn new(allowed: Allowed, ca: Option<&Path>, timeout: Duration) -> Result<Self, String> {
+    pub fn new(allowed: AllowList, ca: Option<&Path>, timeout: Duration) -> Result<Self, String> {
         let inner = reqwest::Client::builder()
             .tls_backend_preconfigured(crate::tls::client_config(ca)?)
             .dns_resolver(allowed.clone())
@@ -81,7 +81,7 @@ impl Client {
             .no_proxy()
             .timeout(timeout)
             .user_agent("Vesta");
-        Ok(Self { inner: inner.build().map_err(|error| describe(&error))?, allowed: Arc::new(allowed) })
+        Ok(Self { inner: inner.build().map_err(|error| format_error_chain(&error))?, allow_list: Arc::new(allowed) })
     }
 
     /// Starts building a request, after checking the URL's address.
@@ -90,7 +90,7 @@ impl Client {
     /// The URL is invalid, or names a private address.
     pub fn request(&self, method: Method, url: &str) -> Result<RequestBuilder, String> {
         let url = Url::parse(url).map_err(|error| format!("{url:?} is not a URL: {error}"))?;
-        self.allowed.check_url(&url)?;
+        self.allow_list.check_url(&url)?;
         Ok(self.inner.request(method, url))
     }
 }
@@ -100,7 +100,7 @@ impl Client {
 /// # Errors
 /// The request fails, or the body is larger than `bytes_max`.
 pub async fn send(request: RequestBuilder, bytes_max: usize) -> Result<(StatusCode, Vec<u8>), String> {
-    let failed = |error: reqwest::Error| describe(&error.without_url());
+    let failed = |error: reqwest::Error| format_error_chain(&error.without_url());
     let (mut response, mut body) = (request.send().await.map_err(failed)?, Vec::new());
     while let Some(chunk) = response.chunk().await.map_err(failed)? {
         if body.len() + chunk.len() > bytes_max {
@@ -112,6 +112,6 @@ pub async fn send(request: RequestBuilder, bytes_max: usize) -> Result<(StatusCo
 }
 
 /// Returns the message of an error's root cause.
-pub fn describe(error: &(dyn std::error::Error + 'static)) -> String {
+pub fn format_error_chain(error: &(dyn std::error::Error + 'static)) -> String {
     std::iter::successors(Some(error), |error| error.source()).last().unwrap_or(error).to_string()
 }

@@ -15,15 +15,15 @@ const CLEANUP_THRESHOLD: usize = 1024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
     /// The address has too many open connections.
-    Connections,
+    TooManyConnections,
     /// The address opens connections too quickly.
-    Rate,
+    RateExceeded,
 }
 
 /// Counts connections per [network](crate::client_address::network_of). An entry is kept while it has connections or its token bucket is
 /// not full. So the table's size is bounded by the open connections plus those that a listener can accept while a bucket refills.
 #[derive(Debug)]
-pub struct PerAddress {
+pub struct PerAddressLimiter {
     rate: Rate,
     addresses: HashMap<IpAddr, AddressState>,
     cleanup_threshold: usize,
@@ -31,17 +31,17 @@ pub struct PerAddress {
 
 #[derive(Debug)]
 struct AddressState {
-    connections: u32,
+    connection_count: u32,
     bucket: Bucket,
 }
 
-impl PerAddress {
+impl PerAddressLimiter {
     /// Creates an empty table in which each address may open connections at `rate`.
     pub fn new(rate: Rate) -> Self {
         Self { rate, addresses: HashMap::new(), cleanup_threshold: CLEANUP_THRESHOLD }
     }
 
-    /// Counts a new connection until [`PerAddress::release`]. Returns how long the connection must wait to keep to the rate.
+    /// Counts a new connection until [`PerAddressLimiter::release`]. Returns how long the connection must wait to keep to the rate.
     ///
     /// # Errors
     /// The address has `connections_max` connections already, or the wait would exceed `wait_max`.
@@ -53,54 +53,61 @@ impl PerAddress {
         now: Instant,
     ) -> Result<Duration, Refusal> {
         let (rate, address) = (self.rate, self.state_of(network, now));
-        if address.connections >= connections_max {
-            return Err(Refusal::Connections);
+        if address.connection_count >= connections_max {
+            return Err(Refusal::TooManyConnections);
         }
-        if address.bucket.wait_for(rate, 1.0, now) > wait_max {
-            return Err(Refusal::Rate);
+        if address.bucket.time_until_available(rate, 1.0, now) > wait_max {
+            return Err(Refusal::RateExceeded);
         }
-        address.connections += 1;
+        address.connection_count += 1;
         Ok(address.bucket.take(rate, 1.0, now))
     }
 
-    /// Like [`PerAddress::admit`], but without the rate limit. Used for a request on a proxy's connection.
+    /// Like [`PerAddressLimiter::admit`], but without the rate limit. Used for a request on a proxy's connection.
     ///
     /// # Errors
     /// The address has `connections_max` connections already.
-    pub fn occupy(&mut self, network: IpAddr, connections_max: u32, now: Instant) -> Result<(), Refusal> {
+    pub fn admit_without_rate_limit(
+        &mut self,
+        network: IpAddr,
+        connections_max: u32,
+        now: Instant,
+    ) -> Result<(), Refusal> {
         let address = self.state_of(network, now);
-        if address.connections >= connections_max {
-            return Err(Refusal::Connections);
+        if address.connection_count >= connections_max {
+            return Err(Refusal::TooManyConnections);
         }
-        address.connections += 1;
+        address.connection_count += 1;
         Ok(())
     }
 
     /// Records that one of the address's connections has closed.
     pub fn release(&mut self, network: IpAddr) {
         if let Some(address) = self.addresses.get_mut(&network) {
-            address.connections -= 1;
+            address.connection_count -= 1;
         }
     }
 
     /// Counts an expensive request against the address's rate limit. Returns `false` if the limit is exceeded.
-    pub fn try_take(&mut self, network: IpAddr, now: Instant) -> bool {
+    pub fn try_take_token(&mut self, network: IpAddr, now: Instant) -> bool {
         let rate = self.rate;
         self.state_of(network, now).bucket.try_take(rate, now)
     }
 
     /// Each known address with the number of its connections.
-    pub fn connections(&self) -> impl Iterator<Item = (IpAddr, u32)> {
-        self.addresses.iter().map(|(network, address)| (*network, address.connections))
+    pub fn connection_counts(&self) -> impl Iterator<Item = (IpAddr, u32)> {
+        self.addresses.iter().map(|(network, address)| (*network, address.connection_count))
     }
 
     fn state_of(&mut self, network: IpAddr, now: Instant) -> &mut AddressState {
         let rate = self.rate;
         if self.addresses.len() >= self.cleanup_threshold {
-            self.addresses.retain(|_, address| address.connections > 0 || !address.bucket.is_full(rate, now));
+            self.addresses.retain(|_, address| address.connection_count > 0 || !address.bucket.is_full(rate, now));
             self.cleanup_threshold = (self.addresses.len() * 2).max(CLEANUP_THRESHOLD);
         }
-        self.addresses.entry(network).or_insert_with(|| AddressState { connections: 0, bucket: Bucket::new(rate, now) })
+        self.addresses
+            .entry(network)
+            .or_insert_with(|| AddressState { connection_count: 0, bucket: Bucket::new(rate, now) })
     }
 }
 
@@ -110,14 +117,14 @@ mod tests {
 
     #[test]
     fn connections_beyond_the_rate_wait_and_then_are_refused() {
-        let (mut table, now) = (PerAddress::new(Rate { per_second: 1.0, burst: 1.0 }), Instant::now());
+        let (mut table, now) = (PerAddressLimiter::new(Rate { per_second: 1.0, burst: 1.0 }), Instant::now());
         let outcomes = [(); 3].map(|()| table.admit([192, 0, 2, 7].into(), 9, Duration::from_secs(1), now));
-        assert_eq!(outcomes, [Ok(Duration::ZERO), Ok(Duration::from_secs(1)), Err(Refusal::Rate)]);
+        assert_eq!(outcomes, [Ok(Duration::ZERO), Ok(Duration::from_secs(1)), Err(Refusal::RateExceeded)]);
     }
 
     #[test]
     fn table_evicts_idle_addresses() {
-        let (mut table, mut now) = (PerAddress::new(Rate { per_second: 1.0, burst: 1.0 }), Instant::now());
+        let (mut table, mut now) = (PerAddressLimiter::new(Rate { per_second: 1.0, burst: 1.0 }), Instant::now());
         for number in 0..100_000u32 {
             now += Duration::from_millis(1);
             let network = IpAddr::V4((0x0a00_0000 + number).into());

@@ -17,7 +17,7 @@ pub struct Budget {
     /// The limit for all parties together.
     pub capacity: u64,
     /// The limit for one party while no other party uses the pool.
-    pub share: u64,
+    pub per_party_max: u64,
 }
 
 impl Budget {
@@ -25,7 +25,7 @@ impl Budget {
     /// pool's capacity.
     pub fn admits(self, total: u64, own: u64, amount: u64) -> bool {
         let left_by_others = self.capacity.saturating_sub(total.saturating_sub(own));
-        let allowance = u128::from(self.share) * u128::from(left_by_others) / u128::from(self.capacity.max(1));
+        let allowance = u128::from(self.per_party_max) * u128::from(left_by_others) / u128::from(self.capacity.max(1));
         total.saturating_add(amount) <= self.capacity && (own == 0 || u128::from(own + amount) <= allowance)
     }
 }
@@ -38,7 +38,7 @@ pub struct Pool<P>(Arc<Inner<P>>);
 struct Inner<P> {
     budget: Budget,
     usage: Mutex<Usage<P>>,
-    released: Notify,
+    release_notify: Notify,
 }
 
 #[derive(Debug)]
@@ -59,7 +59,7 @@ impl<P: Clone + Eq + Hash> Pool<P> {
     /// Creates a pool with its whole capacity free.
     pub fn new(budget: Budget) -> Self {
         let usage = Mutex::new(Usage { total: 0, by_party: HashMap::new() });
-        Self(Arc::new(Inner { budget, usage, released: Notify::new() }))
+        Self(Arc::new(Inner { budget, usage, release_notify: Notify::new() }))
     }
 
     /// Takes `amount` from the pool if the party's quota allows it. Without a party, only the pool's capacity is checked.
@@ -71,7 +71,7 @@ impl<P: Clone + Eq + Hash> Pool<P> {
     /// Waits until [`Pool::try_take`] succeeds. The caller must limit the waiting time and the number of waiting tasks.
     pub async fn take(&self, party: Option<P>, amount: u64) -> Permit<P> {
         loop {
-            let mut released = pin!(self.0.released.notified());
+            let mut released = pin!(self.0.release_notify.notified());
             released.as_mut().enable();
             if let Some(permit) = self.try_take(party.clone(), amount) {
                 return permit;
@@ -110,7 +110,7 @@ impl<P: Eq + Hash> Drop for Permit<P> {
             usage.by_party.insert(party, own - self.amount);
         }
         drop(usage);
-        self.pool.released.notify_waiters();
+        self.pool.release_notify.notify_waiters();
     }
 }
 
@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn party_that_takes_its_whole_share_leaves_capacity_for_others() {
-        let pool = Pool::new(Budget { capacity: 64, share: 32 });
+        let pool = Pool::new(Budget { capacity: 64, per_party_max: 32 });
         let take_all = |party| Vec::from_iter(std::iter::from_fn(|| pool.try_take(Some(party), 1)));
         let permits = ['a', 'b', 'c', 'd'].map(take_all);
         assert_eq!(permits.each_ref().map(Vec::len), [32, 16, 8, 4]);
@@ -134,7 +134,7 @@ mod tests {
 
     #[test]
     fn a_party_over_its_share_waits_for_its_own_permit() {
-        let pool = Pool::new(Budget { capacity: 8, share: 2 });
+        let pool = Pool::new(Budget { capacity: 8, per_party_max: 2 });
         let (first, mut waiting) = (pool.try_take(Some('a'), 3), pin!(pool.take(Some('a'), 1)));
         let mut is_ready = || waiting.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready();
         assert!(first.is_some() && !is_ready());

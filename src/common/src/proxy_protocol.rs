@@ -17,13 +17,13 @@ const V1_BYTES_MAX: usize = 107;
 /// The fixed part of a version 2 header. Its last two bytes are the length of the rest.
 const V2_FIXED_BYTES: usize = 16;
 /// The longest variable part of a version 2 header that is accepted.
-const V2_REST_BYTES_MAX: usize = 4096;
+const V2_PAYLOAD_BYTES_MAX: usize = 4096;
 
 /// The client's address. `None` if there is no header, or if the header names no client, as in a health check.
 ///
 /// # Errors
 /// The header is malformed or too long, or the connection ends inside it.
-pub async fn client_address(stream: &mut TcpStream) -> io::Result<Option<IpAddr>> {
+pub async fn read_client_address(stream: &mut TcpStream) -> io::Result<Option<IpAddr>> {
     // Four bytes distinguish PROXY from POST, PUT and PROPFIND.
     let mut first = [0; 4];
     loop {
@@ -60,7 +60,7 @@ async fn read_v2(stream: &mut TcpStream) -> io::Result<Option<IpAddr>> {
     let mut bytes = vec![0; V2_FIXED_BYTES];
     stream.read_exact(&mut bytes).await?;
     let rest = usize::from(u16::from_be_bytes([bytes[V2_FIXED_BYTES - 2], bytes[V2_FIXED_BYTES - 1]]));
-    if !bytes.starts_with(v2::PROTOCOL_PREFIX) || rest > V2_REST_BYTES_MAX {
+    if !bytes.starts_with(v2::PROTOCOL_PREFIX) || rest > V2_PAYLOAD_BYTES_MAX {
         return Err(invalid_header_error("the version 2 header has a wrong signature or is too long"));
     }
     bytes.resize(V2_FIXED_BYTES + rest, 0);
@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     /// Sends `bytes` in pieces, and returns the address and the bytes that were left unread.
-    async fn read(bytes: &[u8], piece: usize) -> io::Result<(Option<String>, Vec<u8>)> {
+    async fn read_in_chunks(bytes: &[u8], piece: usize) -> io::Result<(Option<String>, Vec<u8>)> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let mut client = TcpStream::connect(listener.local_addr()?).await?;
         client.set_nodelay(true)?;
@@ -97,7 +97,7 @@ mod tests {
             }
             client.shutdown().await
         };
-        let (sent, address) = tokio::join!(send, client_address(&mut server));
+        let (sent, address) = tokio::join!(send, read_client_address(&mut server));
         sent?;
         let mut rest = Vec::new();
         server.read_to_end(&mut rest).await?;
@@ -122,7 +122,7 @@ mod tests {
             (Vec::new(), None),
         ] {
             for piece in [1, 1000] {
-                let read = read(&[&header[..], b"<stream>\n"].concat(), piece).await.unwrap();
+                let read = read_in_chunks(&[&header[..], b"<stream>\n"].concat(), piece).await.unwrap();
                 assert_eq!(read, (address.map(str::to_owned), b"<stream>\n".to_vec()), "{header:?}");
             }
         }
@@ -136,9 +136,9 @@ mod tests {
             b"PROXY".repeat(40),
             vec![b'\r'; 16],
             v2_header(1, 0x11, &[1, 2, 3]),
-            v2_header(1, 0x11, &[0; V2_REST_BYTES_MAX + 1]),
+            v2_header(1, 0x11, &[0; V2_PAYLOAD_BYTES_MAX + 1]),
         ] {
-            assert!(read(&header, 1000).await.is_err(), "{header:?}");
+            assert!(read_in_chunks(&header, 1000).await.is_err(), "{header:?}");
         }
     }
 }

@@ -51,7 +51,7 @@ fn format_with_unit(number: u64, units: &[(&str, u64)]) -> String {
 
 impl Period {
     /// A period of `seconds` seconds.
-    pub const fn seconds(seconds: u64) -> Self {
+    pub const fn from_secs(seconds: u64) -> Self {
         Self(Duration::from_secs(seconds))
     }
 }
@@ -155,7 +155,7 @@ mod tests {
             ("2000 milliseconds", 2),
             ("0", 0),
         ] {
-            assert_eq!(Period::try_from(text.to_owned()), Ok(Period::seconds(seconds)), "{text}");
+            assert_eq!(Period::try_from(text.to_owned()), Ok(Period::from_secs(seconds)), "{text}");
         }
         for (text, bytes) in [
             ("512Mi", 512 << 20),

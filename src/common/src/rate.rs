@@ -31,14 +31,14 @@ impl Bucket {
     /// Takes `amount` tokens and returns the time until the bucket is out of debt.
     #[inline]
     pub fn take(&mut self, rate: Rate, amount: f64, now: Instant) -> Duration {
-        let wait = self.wait_for(rate, amount, now);
+        let wait = self.time_until_available(rate, amount, now);
         self.tokens -= amount;
         wait
     }
 
     /// Returns the wait that [`Bucket::take`] would return, without taking tokens.
     #[inline]
-    pub fn wait_for(&mut self, rate: Rate, amount: f64, now: Instant) -> Duration {
+    pub fn time_until_available(&mut self, rate: Rate, amount: f64, now: Instant) -> Duration {
         self.refill(rate, now);
         let debt = amount - self.tokens;
         if debt <= 0.0 { Duration::ZERO } else { Duration::from_secs_f64(debt / rate.per_second.max(1e-3)) }

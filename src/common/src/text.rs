@@ -6,7 +6,7 @@ pub fn is_xml_char(character: char) -> bool {
 }
 
 /// The text without the characters that XML forbids.
-pub fn for_xml(text: &str) -> String {
+pub fn strip_invalid_xml_chars(text: &str) -> String {
     text.chars().filter(|it| is_xml_char(*it)).collect()
 }
 
@@ -23,11 +23,11 @@ pub fn is_terminal_control(character: char) -> bool {
 }
 
 /// Escapes control characters, as in `\n` and `\u{9b}`, so that the text is one line and cannot control a terminal (T60).
-pub fn escape(text: &str) -> String {
+pub fn escape_controls(text: &str) -> String {
     escape_with(text, |character| character.escape_default().collect())
 }
 
-/// As [`escape`], with the escapes of JSON and TOML, such as `\n` and `\u009b`. A line of JSON keeps its meaning.
+/// As [`escape_controls`], with the escapes of JSON and TOML, such as `\n` and `\u009b`. A line of JSON keeps its meaning.
 pub fn escape_as_json(text: &str) -> String {
     escape_with(text, |character| match character {
         '\n' | '\r' | '\t' => character.escape_default().collect(),
@@ -50,9 +50,9 @@ mod tests {
     #[test]
     fn controls_are_escaped_and_ordinary_text_is_unchanged() {
         let hostile = "a\n\t\u{1b}\u{7f}\u{9b}\u{2028}\u{202e}\u{2066}";
-        assert_eq!(escape(hostile), r"a\n\t\u{1b}\u{7f}\u{9b}\u{2028}\u{202e}\u{2066}");
+        assert_eq!(escape_controls(hostile), r"a\n\t\u{1b}\u{7f}\u{9b}\u{2028}\u{202e}\u{2066}");
         assert_eq!(escape_as_json(hostile), r"a\n\t\u001b\u007f\u009b\u2028\u202e\u2066");
         let ordinary = "C:\\ \"Caf\u{e9}\" \u{5e9}\u{5dc}\u{5d5}\u{5dd} \u{1f469}\u{200d}\u{1f4bb}";
-        assert_eq!([escape(ordinary), escape_as_json(ordinary)], [ordinary; 2]);
+        assert_eq!([escape_controls(ordinary), escape_as_json(ordinary)], [ordinary; 2]);
     }
 }

@@ -16,8 +16,8 @@ use instant_acme::{
 use tokio::sync::watch;
 use vesta_xmpp::{BareJid, StanzaError};
 
-use crate::connection::Shared;
-use crate::metrics::{ByResult, ResultLabel};
+use crate::connection::ManagerState;
+use crate::metrics::{ResultLabel, ResultLabelSet};
 use crate::shared_state::SharedState;
 use crate::tls::certificates::server_name;
 
@@ -37,45 +37,45 @@ type Error = Box<dyn std::error::Error + Send + Sync>;
 #[derive(Clone, Debug)]
 pub struct AcmeConfig {
     /// The domain names to obtain certificates for.
-    pub names: Vec<String>,
+    pub domain_names: Vec<String>,
     /// The URL of the ACME directory.
-    pub directory: String,
+    pub directory_url: String,
     /// The account's contact address.
     pub email: Option<String>,
     /// PEM file with the CA of the directory's own certificate, if the system does not trust it.
-    pub ca: Option<PathBuf>,
+    pub ca_file: Option<PathBuf>,
     /// Listen addresses that serve only HTTP-01 challenges.
-    pub http: Vec<SocketAddr>,
+    pub challenge_addresses: Vec<SocketAddr>,
 }
 
 impl AcmeConfig {
     /// The address of the `shared_state` entity that stores a name's certificate. For nodes that read the database directly.
-    pub fn certificate_entity(&self, name: &str, first_host: &str) -> Option<BareJid> {
-        crate::shared_state::entity(&self.shared_state_key("certificate", name), first_host)
+    pub fn certificate_storage_jid(&self, name: &str, first_host: &str) -> Option<BareJid> {
+        crate::shared_state::jid_for_key(&self.shared_state_key("certificate", name), first_host)
     }
 
     /// Splits a stored certificate into its chain and its private key, both in PEM.
-    pub fn chain_and_key(stored: &str) -> Option<(&str, &str)> {
+    pub fn split_chain_and_key(stored: &str) -> Option<(&str, &str)> {
         stored.split_once(CHAIN_KEY_SEPARATOR)
     }
 
     /// Builds a shared-state key. It includes the directory URL, so that a switch from a staging server orders new certificates.
     fn shared_state_key(&self, kind: &str, name: &str) -> String {
-        format!("acme {kind} {} {name}", self.directory)
+        format!("acme {kind} {} {name}", self.directory_url)
     }
 }
 
 #[derive(Debug)]
 pub(crate) struct Acme {
     config: AcmeConfig,
-    shared: Arc<Shared>,
+    shared: Arc<ManagerState>,
     /// The current names to obtain certificates for. They change when hosts are added or removed at run time.
-    names: watch::Sender<Vec<String>>,
-    has_loaded: AtomicBool,
+    domain_names: watch::Sender<Vec<String>>,
+    has_loaded_certificates: AtomicBool,
 }
 
 /// The response to a pending challenge.
-pub(crate) async fn challenge_response(shared: &Shared, token: &str) -> Result<Option<String>, StanzaError> {
+pub(crate) async fn challenge_response(shared: &ManagerState, token: &str) -> Result<Option<String>, StanzaError> {
     SharedState::new(shared).get(&challenge_key(token)).await
 }
 
@@ -84,22 +84,27 @@ fn challenge_key(token: &str) -> String {
 }
 
 impl Acme {
-    pub(crate) fn new(config: AcmeConfig, shared: Arc<Shared>) -> Self {
-        Self { names: watch::Sender::new(config.names.clone()), config, shared, has_loaded: AtomicBool::new(false) }
+    pub(crate) fn new(config: AcmeConfig, shared: Arc<ManagerState>) -> Self {
+        Self {
+            domain_names: watch::Sender::new(config.domain_names.clone()),
+            config,
+            shared,
+            has_loaded_certificates: AtomicBool::new(false),
+        }
     }
 
-    pub(crate) fn set_names(&self, names: Vec<String>) {
-        self.names.send_replace(names);
+    pub(crate) fn set_domain_names(&self, names: Vec<String>) {
+        self.domain_names.send_replace(names);
     }
 
     /// Whether the first attempt to load stored certificates has finished. Until then, clients could needlessly get a self-signed one.
-    pub(crate) fn has_loaded(&self) -> bool {
-        self.has_loaded.load(Ordering::Relaxed)
+    pub(crate) fn has_loaded_certificates(&self) -> bool {
+        self.has_loaded_certificates.load(Ordering::Relaxed)
     }
 
     pub(crate) async fn run(self: Arc<Self>) {
         self.shared.uplink.wait_for_all_leaders().await;
-        let (mut changes, mut installed) = (self.names.subscribe(), HashMap::new());
+        let (mut changes, mut installed) = (self.domain_names.subscribe(), HashMap::new());
         loop {
             let (names, mut due) = (changes.borrow_and_update().clone(), Vec::new());
             installed.retain(|name, _| names.contains(name));
@@ -112,7 +117,7 @@ impl Acme {
                     due.push(name);
                 }
             }
-            self.has_loaded.store(true, Ordering::Relaxed);
+            self.has_loaded_certificates.store(true, Ordering::Relaxed);
             let mut pause = if due.is_empty() { CHECK_INTERVAL } else { RETRY_INTERVAL };
             for name in due {
                 if self.renew(name).await {
@@ -127,7 +132,7 @@ impl Acme {
     async fn load_certificate(&self, name: &str, installed: &mut Option<String>) -> Result<(), Error> {
         let stored = SharedState::new(&self.shared).get(&self.config.shared_state_key("certificate", name)).await?;
         let Some(stored) = stored.filter(|stored| installed.as_ref() != Some(stored)) else { return Ok(()) };
-        let (chain, key) = AcmeConfig::chain_and_key(&stored).ok_or("the stored certificate has no key")?;
+        let (chain, key) = AcmeConfig::split_chain_and_key(&stored).ok_or("the stored certificate has no key")?;
         self.shared.certificates.install(name, chain, key)?;
         tracing::info!(name, "installed a certificate from ACME");
         *installed = Some(stored);
@@ -142,11 +147,11 @@ impl Acme {
         {
             return false;
         }
-        tracing::info!(name, directory = self.config.directory, "ordering a certificate by ACME");
+        tracing::info!(name, directory = self.config.directory_url, "ordering a certificate by ACME");
         let outcome = tokio::time::timeout(ORDER_TIMEOUT, Box::pin(self.order_certificate(name))).await;
         let outcome = outcome.unwrap_or_else(|_| Err("the order timed out".into()));
         let result = if outcome.is_ok() { ResultLabel::Success } else { ResultLabel::Failure };
-        self.shared.metrics.acme_orders.get_or_create(&ByResult { result }).inc();
+        self.shared.metrics.acme_orders.get_or_create(&ResultLabelSet { result }).inc();
         if let Err(error) = &outcome {
             tracing::error!(name, %error, "the ACME order failed and is repeated in 15 minutes; check that port 80 of this name reaches acme.http");
         }
@@ -193,7 +198,7 @@ impl Acme {
     }
 
     async fn load_or_create_account(&self) -> Result<Account, Error> {
-        let builder = self.config.ca.as_ref().map_or_else(Account::builder, Account::builder_with_root)?;
+        let builder = self.config.ca_file.as_ref().map_or_else(Account::builder, Account::builder_with_root)?;
         let (state, key) = (SharedState::new(&self.shared), self.config.shared_state_key("account", ""));
         if let Some(credentials) = state.get(&key).await? {
             return Ok(builder.from_credentials(serde_json::from_str(&credentials)?).await?);
@@ -202,7 +207,7 @@ impl Acme {
         let contact = contact.as_deref();
         let new =
             NewAccount { contact: contact.as_slice(), terms_of_service_agreed: true, only_return_existing: false };
-        let (account, credentials) = builder.create(&new, self.config.directory.clone(), None).await?;
+        let (account, credentials) = builder.create(&new, self.config.directory_url.clone(), None).await?;
         state.put(&key, &serde_json::to_string(&credentials)?).await?;
         Ok(account)
     }
@@ -224,7 +229,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn certificate_is_due_in_the_last_third_of_its_lifetime() {
+    fn certificate_needs_renewal_in_the_last_third_of_its_lifetime() {
         let needs_renewal_after = |days: u64| {
             let day = Duration::from_secs(24 * 3600);
             let mut params = rcgen::CertificateParams::new(["example.com".to_owned()]).unwrap();

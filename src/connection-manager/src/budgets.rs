@@ -30,8 +30,8 @@ pub(crate) struct Budgets {
     /// Login slots that TLS handshakes may hold while they wait for their clients.
     pub(crate) handshakes: Pool<IpAddr>,
     /// Bytes of incomplete BOSH requests: small requests are counted by address, and large ones by account.
-    pub(crate) small_requests: Pool<IpAddr>,
-    pub(crate) large_requests: Pool<String>,
+    pub(crate) small_request_bytes: Pool<IpAddr>,
+    pub(crate) large_request_bytes: Pool<String>,
     /// The number of uploads in progress and the bytes of their buffers, both counted by account.
     pub(crate) uploads: Pool<String>,
     pub(crate) upload_buffers: Pool<String>,
@@ -39,32 +39,32 @@ pub(crate) struct Budgets {
     /// Outgoing connections that verify a dialback key, by the requester's address.
     pub(crate) dialbacks: Pool<IpAddr>,
     /// The flow-control window of one HTTP/2 stream, in bytes.
-    pub(crate) stream_window: u32,
+    pub(crate) http2_stream_window_bytes: u32,
 }
 
 impl Budgets {
     pub(crate) fn new(limits: &LimitsConfig) -> Self {
-        let memory = memory::limit(limits.memory);
+        let memory = memory::effective_limit_bytes(limits.memory_bytes_max);
         let part_of_memory = |divisor: u64, min, max| memory.map_or(max, |bytes| (bytes / divisor).clamp(min, max));
-        let shared_by = |parties: u64, capacity: u64| Budget { capacity, share: capacity / parties };
+        let shared_by = |parties: u64, capacity: u64| Budget { capacity, per_party_max: capacity / parties };
         let connection_bytes = BYTES_PER_CONNECTION + limits.stanza_bytes_before_auth as u64;
         let large_bytes = 32 * limits.stanza_bytes_after_auth.max(256 << 10) as u64;
         let downloads = part_of_memory(8, 512 * BYTES_PER_DOWNLOAD, 8_192 * BYTES_PER_DOWNLOAD) / BYTES_PER_DOWNLOAD;
         let stream_window = part_of_memory(4_096, 64 << 10, 256 << 10);
         let uploads = part_of_memory(4, 256 * stream_window, 8_192 * stream_window) / stream_window;
         Self {
-            stream_window: stream_window as u32,
+            http2_stream_window_bytes: stream_window as u32,
             anonymous_connections: memory
                 .map(|bytes| Pool::new(shared_by(4, (bytes / 2 / connection_bytes).max(1_024)))),
             handshakes: Pool::new(shared_by(4, limits.concurrent_logins_max.max(1) as u64)),
-            small_requests: Pool::new(shared_by(8, part_of_memory(16, 8 * MIB, 128 * MIB))),
-            large_requests: Pool::new(Budget {
+            small_request_bytes: Pool::new(shared_by(8, part_of_memory(16, 8 * MIB, 128 * MIB))),
+            large_request_bytes: Pool::new(Budget {
                 capacity: part_of_memory(8, large_bytes, large_bytes.max(256 * MIB)),
-                share: large_bytes / 4,
+                per_party_max: large_bytes / 4,
             }),
-            uploads: Pool::new(Budget { capacity: uploads, share: UPLOADS_PER_ACCOUNT }),
+            uploads: Pool::new(Budget { capacity: uploads, per_party_max: UPLOADS_PER_ACCOUNT }),
             upload_buffers: Pool::new(shared_by(8, part_of_memory(4, 32 * MIB, 256 * MIB))),
-            downloads: Pool::new(Budget { capacity: downloads, share: (downloads / 4).min(256) }),
+            downloads: Pool::new(Budget { capacity: downloads, per_party_max: (downloads / 4).min(256) }),
             dialbacks: Pool::new(shared_by(8, 256)),
         }
     }

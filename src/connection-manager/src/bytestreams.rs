@@ -19,7 +19,7 @@ use vesta_common::client_address::network_of;
 use vesta_xmpp::Element;
 use vesta_xmpp::bytestreams::{METHOD_REPLY, REQUEST_BYTES, parse_request};
 
-use crate::connection::Shared;
+use crate::connection::ManagerState;
 
 const INTERNAL_NAMESPACE: &str = "urn:vesta:proxy";
 const CHUNK_BYTES: usize = 64 * 1024;
@@ -31,17 +31,17 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 const CONNECTIONS_PER_ADDRESS_MAX: usize = 32;
 /// Request kinds. A request is the kind byte, the socket's number and, for a write, the data. Empty data means end of stream. No XML begins
 /// with these bytes.
-const READ_TAG: u8 = 0;
-const WRITE_TAG: u8 = 1;
+const READ_REQUEST_TAG: u8 = 0;
+const WRITE_REQUEST_TAG: u8 = 1;
 
 /// The data to write (empty for a read) and the response channel. A response is one byte followed by the data read. An empty response means
 /// failure.
-type Operation = (Bytes, oneshot::Sender<Bytes>);
+type SocketOperation = (Bytes, oneshot::Sender<Bytes>);
 
 #[derive(Debug, Default)]
 pub(crate) struct Bytestreams {
     /// The queues for reads and for writes of each first party's socket.
-    sockets: Mutex<HashMap<u64, [mpsc::Sender<Operation>; 2]>>,
+    sockets: Mutex<HashMap<u64, [mpsc::Sender<SocketOperation>; 2]>>,
     connections_per_address: Mutex<HashMap<IpAddr, usize>>,
 }
 
@@ -60,26 +60,28 @@ impl Drop for ConnectionGuard<'_> {
 impl Bytestreams {
     /// Whether a request relayed from another connection manager is a bytestream read or write.
     pub(crate) fn is_request(payload: &[u8]) -> bool {
-        matches!(payload.first(), Some(&(READ_TAG | WRITE_TAG)))
+        matches!(payload.first(), Some(&(READ_REQUEST_TAG | WRITE_REQUEST_TAG)))
     }
 
     pub(crate) async fn handle_request(&self, mut request: Bytes) -> Bytes {
         let (Ok(kind), Ok(socket)) = (request.try_get_u8(), request.try_get_u64()) else { return Bytes::new() };
         let (sender, response) = oneshot::channel();
-        let queue = self.sockets.lock().get(&socket).map(|queues| queues[usize::from(kind == WRITE_TAG)].clone());
+        let queue =
+            self.sockets.lock().get(&socket).map(|queues| queues[usize::from(kind == WRITE_REQUEST_TAG)].clone());
         drop(queue.map(|queue| queue.try_send((request, sender))));
         response.await.unwrap_or_default()
     }
 
     /// Serves one connection. Any failure closes it without an error reply.
-    pub(crate) async fn serve(&self, shared: &Arc<Shared>, mut stream: TcpStream, client: IpAddr) -> Option<()> {
+    pub(crate) async fn serve(&self, shared: &Arc<ManagerState>, mut stream: TcpStream, client: IpAddr) -> Option<()> {
         shared.admission.check_request(client, true, Instant::now()).ok()?;
-        let (_slot, number, client) = (shared.admission.reserve()?, crate::random::number(), network_of(client));
+        let (_slot, number, client) =
+            (shared.admission.reserve_connection_slot()?, crate::random::next_u64(), network_of(client));
         let count = *self.connections_per_address.lock().entry(client).and_modify(|count| *count += 1).or_insert(1);
         let _entry = Some(ConnectionGuard(self, client, number)).filter(|_| count <= CONNECTIONS_PER_ADDRESS_MAX)?;
-        let (address, reply) = timeout(shared.limits.handshake_timeout, handshake(&mut stream)).await.ok()??;
+        let (address, reply) = timeout(shared.limits.handshake_timeout, socks5_handshake(&mut stream)).await.ok()??;
         let ((reads, read_queue), (writes, write_queue), host) =
-            (mpsc::channel(1), mpsc::channel(1), shared.offer().hosts[0].clone());
+            (mpsc::channel(1), mpsc::channel(1), shared.feature_offer().hosts[0].clone());
         self.sockets.lock().insert(number, [reads, writes]);
         let call = |request: Element| {
             let entity = (Some(address.as_str()), "proxy", &*host);
@@ -128,7 +130,7 @@ impl Bytestreams {
 
     async fn relay_stream(
         &self,
-        shared: &Shared,
+        shared: &ManagerState,
         (manager, socket): (u64, u64),
         (mut reader, mut writer): (ReadHalf<'_>, WriteHalf<'_>),
         reset_idle_timer: impl Fn(),
@@ -145,7 +147,7 @@ impl Bytestreams {
         };
         let upstream = async {
             loop {
-                let mut request = header(WRITE_TAG);
+                let mut request = header(WRITE_REQUEST_TAG);
                 request.reserve(CHUNK_BYTES);
                 // Treat a read error as end of stream, so that the other party is notified.
                 let count = reader.read_buf(&mut request).await.unwrap_or(0);
@@ -157,7 +159,7 @@ impl Bytestreams {
         };
         let downstream = async {
             loop {
-                match exchange(header(READ_TAG).freeze()).await? {
+                match exchange(header(READ_REQUEST_TAG).freeze()).await? {
                     bytes if bytes.is_empty() => return writer.shutdown().await.map_err(drop),
                     bytes => writer.write_all(&bytes).await.map_err(drop)?,
                 }
@@ -167,7 +169,7 @@ impl Bytestreams {
     }
 }
 
-async fn handshake(stream: &mut TcpStream) -> Option<(String, [u8; REQUEST_BYTES])> {
+async fn socks5_handshake(stream: &mut TcpStream) -> Option<(String, [u8; REQUEST_BYTES])> {
     let (mut greeting, mut request) = ([0; 2], [0; REQUEST_BYTES]);
     stream.read_exact(&mut greeting).await.ok().filter(|_| greeting[0] == 5)?;
     stream.read_exact(&mut vec![0; greeting[1].into()]).await.ok()?;
@@ -178,12 +180,12 @@ async fn handshake(stream: &mut TcpStream) -> Option<(String, [u8; REQUEST_BYTES
 
 async fn serve_reads(
     mut reader: ReadHalf<'_>,
-    mut queue: mpsc::Receiver<Operation>,
+    mut queue: mpsc::Receiver<SocketOperation>,
     reset_idle_timer: impl Fn(),
 ) -> Result<(), ()> {
     while let Some((_, response)) = queue.recv().await {
         let mut bytes = BytesMut::with_capacity(1 + CHUNK_BYTES);
-        bytes.put_u8(READ_TAG);
+        bytes.put_u8(READ_REQUEST_TAG);
         reset_idle_timer();
         let count = reader.read_buf(&mut bytes).await.map_err(drop)?;
         response.send(bytes.freeze()).map_err(drop)?;
@@ -196,13 +198,13 @@ async fn serve_reads(
 
 async fn serve_writes(
     mut writer: WriteHalf<'_>,
-    mut queue: mpsc::Receiver<Operation>,
+    mut queue: mpsc::Receiver<SocketOperation>,
     reset_idle_timer: impl Fn(),
 ) -> Result<(), ()> {
     while let Some((bytes, response)) = queue.recv().await {
         reset_idle_timer();
         if bytes.is_empty() { writer.shutdown().await } else { writer.write_all(&bytes).await }.map_err(drop)?;
-        response.send(Bytes::from_static(&[WRITE_TAG])).map_err(drop)?;
+        response.send(Bytes::from_static(&[WRITE_REQUEST_TAG])).map_err(drop)?;
         if bytes.is_empty() {
             break;
         }

@@ -16,12 +16,12 @@ impl Clock {
     }
 
     /// Seconds since the connection manager started.
-    pub(crate) fn now_s(&self) -> u32 {
-        seconds(self.start.elapsed())
+    pub(crate) fn now_seconds(&self) -> u32 {
+        to_seconds(self.start.elapsed())
     }
 }
 
 /// Converts to whole seconds, saturating at `u32::MAX` (more than a century).
-pub(crate) fn seconds(time: Duration) -> u32 {
+pub(crate) fn to_seconds(time: Duration) -> u32 {
     u32::try_from(time.as_secs()).unwrap_or(u32::MAX)
 }

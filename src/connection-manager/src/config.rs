@@ -19,37 +19,37 @@ pub struct Config {
     /// The virtual hosts served, as prepared domainparts. The first is the default one.
     pub hosts: Vec<String>,
     /// Listen addresses for plaintext connections that upgrade with STARTTLS (RFC 6120 §5).
-    pub starttls: Vec<SocketAddr>,
+    pub starttls_addresses: Vec<SocketAddr>,
     /// Listen addresses for direct TLS (XEP-0368).
-    pub direct_tls: Vec<SocketAddr>,
+    pub direct_tls_addresses: Vec<SocketAddr>,
     /// The settings of the HTTP and HTTPS listeners.
     pub web: crate::web::WebConfig,
     /// Streams with other servers and components. `None` disables them.
     pub peers: Option<crate::peers::PeersConfig>,
     /// Listen addresses of the SOCKS5 proxy (XEP-0065).
-    pub bytestreams: Vec<SocketAddr>,
+    pub bytestream_addresses: Vec<SocketAddr>,
     /// Certificates to order by ACME.
     pub acme: Option<crate::AcmeConfig>,
     /// Peers that may begin a connection with a PROXY protocol header, or send `X-Forwarded-For`.
     pub trusted_proxies: Vec<IpNet>,
     /// The accept backlog of each listener, capped by `net.core.somaxconn`. Beyond it, clients appear to connect and are reset when they
     /// send data.
-    pub backlog: u32,
+    pub listen_backlog: u32,
     /// Seed routers as `host:port`: one or more routers, or a name that resolves to all of them. A single empty address means the
     /// in-process router. The first router's welcome lists the others.
-    pub routers: Vec<Arc<str>>,
+    pub router_addresses: Vec<Arc<str>>,
     /// The TLS certificates.
     pub tls: TlsConfig,
     /// Whether SASL is offered only over TLS. Disable it only for development.
     pub require_tls: bool,
     /// Whether in-band registration is offered before authentication (XEP-0077).
-    pub registration: bool,
+    pub offers_registration: bool,
     /// The stream features that each virtual host's modules offer, by domain.
-    pub host_offers: BTreeMap<String, HostOffer>,
+    pub features_by_host: BTreeMap<String, HostOffer>,
     /// The CAs of client certificates, by the domains that accept them.
     pub client_cas: BTreeMap<String, crate::ClientCa>,
     /// The session flag that each Bind 2 feature sets, by the feature's namespace.
-    pub bind_flags: BTreeMap<String, u16>,
+    pub bind2_feature_flags: BTreeMap<String, u16>,
     /// Resource and rate limits for peers.
     pub limits: LimitsConfig,
     /// Keepalives and timeouts for idle peers.
@@ -73,21 +73,21 @@ impl Config {
         Self {
             name: "connection-manager".into(),
             hosts,
-            starttls: wildcard_addresses(5222),
-            direct_tls: wildcard_addresses(5223),
+            starttls_addresses: wildcard_addresses(5222),
+            direct_tls_addresses: wildcard_addresses(5223),
             web: Default::default(),
             acme: None,
             peers: None,
-            bytestreams: Vec::new(),
+            bytestream_addresses: Vec::new(),
             trusted_proxies: Vec::new(),
-            backlog: 4096,
-            routers: vec!["".into()],
-            tls: TlsConfig { certificates: Vec::new(), directory, reload_every: Duration::from_secs(5) },
+            listen_backlog: 4096,
+            router_addresses: vec!["".into()],
+            tls: TlsConfig { certificates: Vec::new(), directory, reload_interval: Duration::from_secs(5) },
             require_tls: true,
-            registration: false,
-            host_offers: BTreeMap::new(),
+            offers_registration: false,
+            features_by_host: BTreeMap::new(),
             client_cas: BTreeMap::new(),
-            bind_flags: BTreeMap::new(),
+            bind2_feature_flags: BTreeMap::new(),
             limits: LimitsConfig::default(),
             liveness: LivenessConfig::default(),
             resumption: Resumption::default(),
@@ -105,7 +105,7 @@ pub struct TlsConfig {
     /// The directory for self-signed certificates.
     pub directory: PathBuf,
     /// How often the files are checked for changes.
-    pub reload_every: Duration,
+    pub reload_interval: Duration,
 }
 
 /// The certificate of one virtual host.
@@ -151,13 +151,13 @@ pub struct LimitsConfig {
     /// Maximum number of concurrent login steps, such as handshakes and router requests (T8). Further steps are queued.
     pub concurrent_logins_max: usize,
     /// The stanzas that new sessions' initial presence and room joins may have in flight, per worker thread.
-    pub login_stanzas_per_thread: u32,
+    pub login_stanza_budget_per_thread: u32,
     /// How long a login may be queued. A login that would wait longer is refused immediately.
-    pub login_wait: Duration,
+    pub login_wait_max: Duration,
     /// Rate limit on new logins. Excess logins wait.
     pub login_rate: Rate,
     /// The process's memory limit, in bytes. `None` uses the container's limit. New logins are refused above 90% of it (F22).
-    pub memory: Option<u64>,
+    pub memory_bytes_max: Option<u64>,
     /// Maximum number of connections. Further ones are closed immediately.
     pub connections_max: usize,
     /// Maximum number of connections per IPv4 address or IPv6 /64 network, across all connection managers that share their limits. Further
@@ -166,16 +166,16 @@ pub struct LimitsConfig {
     /// Rate limit on new connections per address. Excess connections are closed immediately.
     pub connection_rate: Rate,
     /// Addresses to which no per-address limit or ban applies.
-    pub exempt: Vec<IpNet>,
+    pub exempt_networks: Vec<IpNet>,
     /// Stanza rate per session, above which the session is throttled.
     pub stanza_rate: Rate,
     /// Byte rate per session, above which the session is throttled.
     pub byte_rate: Rate,
     /// Failed authentications after which a stream ends (RFC 6120 §6.4.5).
-    pub attempts_max: u32,
+    pub auth_attempts_max: u32,
     /// Number of failed authentications, across all accounts, at which an address is banned. The count resets ten minutes after the first
     /// failure (T11).
-    pub failures_max: u32,
+    pub auth_failures_before_ban: u32,
     /// Duration of an address ban.
     pub ban_duration: Duration,
     /// Accounts that one address may register per hour (XEP-0077). 0: no limit.
@@ -183,10 +183,10 @@ pub struct LimitsConfig {
     /// Whether `registrations_per_hour` also applies to loopback addresses.
     pub limit_loopback_registrations: bool,
     /// Maximum bytes queued for a client that does not read. Exceeding it ends the stream with `resource-constraint` (T61).
-    pub outgoing_bytes: usize,
+    pub outgoing_bytes_max: usize,
     /// Maximum stanzas queued for a client that does not read. Exceeding it ends the stream. It matches the router's limit, because a
     /// client that joins many rooms at once receives the presence of thousands of occupants.
-    pub outgoing_stanzas: usize,
+    pub outgoing_stanzas_max: usize,
     /// How long a closing stream waits for the peer to read the final bytes and close its side.
     pub close_timeout: Duration,
 }
@@ -199,23 +199,23 @@ impl Default for LimitsConfig {
             authentication_timeout: Duration::from_secs(30),
             handshake_timeout: Duration::from_secs(10),
             concurrent_logins_max: 256,
-            login_stanzas_per_thread: 500,
-            memory: None,
-            login_wait: Duration::from_secs(10),
+            login_stanza_budget_per_thread: 500,
+            memory_bytes_max: None,
+            login_wait_max: Duration::from_secs(10),
             login_rate: Rate { per_second: 2_000.0, burst: 20_000.0 },
             connections_max: 1_000_000,
             connections_per_address: 1_000,
             connection_rate: Rate { per_second: 50.0, burst: 500.0 },
-            exempt: Vec::new(),
+            exempt_networks: Vec::new(),
             stanza_rate: Rate { per_second: 1_000.0, burst: 2_000.0 },
             byte_rate: Rate { per_second: 1_048_576.0, burst: 2_097_152.0 },
-            attempts_max: 5,
-            failures_max: 1_000,
+            auth_attempts_max: 5,
+            auth_failures_before_ban: 1_000,
             ban_duration: Duration::from_secs(3600),
             registrations_per_hour: 5,
             limit_loopback_registrations: false,
-            outgoing_bytes: 4 * 1024 * 1024,
-            outgoing_stanzas: 10_000,
+            outgoing_bytes_max: 4 * 1024 * 1024,
+            outgoing_stanzas_max: 10_000,
             close_timeout: Duration::from_secs(5),
         }
     }
@@ -225,22 +225,22 @@ impl Default for LimitsConfig {
 #[derive(Clone, Copy, Debug)]
 pub struct LivenessConfig {
     /// Idle time after which a whitespace keepalive is sent (RFC 6120 §4.6.1), so that TCP detects a dead peer.
-    pub ping_after: Duration,
+    pub ping_after_idle: Duration,
     /// How long sent bytes may stay unacknowledged by the peer's TCP before the connection counts as lost.
-    pub unacknowledged_max: Duration,
+    pub tcp_user_timeout: Duration,
     /// A stream ends with `connection-timeout` after this much silence; advertised as XEP-0478 `idle-seconds`. `None`: never.
-    pub close_after: Option<Duration>,
+    pub idle_timeout: Option<Duration>,
     /// Interval between liveness checks of all connections.
-    pub sweep_every: Duration,
+    pub sweep_interval: Duration,
 }
 
 impl Default for LivenessConfig {
     fn default() -> Self {
         Self {
-            ping_after: Duration::from_secs(150),
-            unacknowledged_max: Duration::from_secs(60),
-            close_after: Some(Duration::from_secs(3600)),
-            sweep_every: Duration::from_secs(10),
+            ping_after_idle: Duration::from_secs(150),
+            tcp_user_timeout: Duration::from_secs(60),
+            idle_timeout: Some(Duration::from_secs(3600)),
+            sweep_interval: Duration::from_secs(10),
         }
     }
 }

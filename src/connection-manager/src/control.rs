@@ -8,20 +8,20 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::acme::Acme;
-use crate::connection::Shared;
+use crate::connection::ManagerState;
 use crate::manager::certificate_names;
 use crate::{Config, TlsError};
 
 /// Changes the hosts and bans of a running manager, and sends its reports. Created by [`Handle::control`](crate::Handle::control).
 #[derive(Clone, Debug)]
-pub struct Control {
-    pub(crate) shared: Arc<Shared>,
+pub struct ManagerControl {
+    pub(crate) shared: Arc<ManagerState>,
     pub(crate) acme: Option<Arc<Acme>>,
 }
 
-impl Control {
+impl ManagerControl {
     /// Sends a report to every linked router, and returns their responses. `None` if no router's protocol version supports reports.
-    pub async fn report(&self, report: Bytes) -> Option<Vec<Bytes>> {
+    pub async fn report_to_routers(&self, report: Bytes) -> Option<Vec<Bytes>> {
         self.shared.uplink.report_to_routers(report).await
     }
 
@@ -33,7 +33,7 @@ impl Control {
         self.shared.certificates.set_hosts(&config.tls, &certificate_names(config))?;
         self.shared.set_hosts(config);
         if let Some((acme, config)) = self.acme.as_ref().zip(config.acme.as_ref()) {
-            acme.set_names(config.names.clone());
+            acme.set_domain_names(config.domain_names.clone());
         }
         Ok(())
     }

@@ -25,7 +25,7 @@ use vesta_wire::attach::EndReason;
 use vesta_xmpp::StreamError;
 use vesta_xmpp::stream_error::StreamCondition;
 
-use crate::connection::Shared;
+use crate::connection::ManagerState;
 use crate::uplink::session::Session;
 
 /// The timing of a drain.
@@ -34,13 +34,13 @@ pub struct DrainTiming {
     /// The hard limit on the whole drain.
     pub timeout: Duration,
     /// How long new connections are still accepted, so that the load balancer can notice the drain. At most half of `timeout`.
-    pub delay: Duration,
+    pub accept_grace_period: Duration,
 }
 
 /// The number of waves in a drain.
 const DISCONNECT_WAVES: u32 = 50;
 /// The fraction of the time after the delay that the waves span. The rest lets the last clients reconnect elsewhere.
-const WAVES_TIME_FRACTION: f64 = 0.7;
+const DISCONNECT_TIME_FRACTION: f64 = 0.7;
 /// The fraction of the total time reserved for closing the remaining streams and the router links.
 const SHUTDOWN_TIME_FRACTION: f64 = 0.1;
 /// How often to check whether the sessions have resumed elsewhere or ended.
@@ -59,11 +59,11 @@ struct Schedule {
 
 impl Schedule {
     fn new(timing: &DrainTiming, now: Instant) -> Self {
-        let accept_until = now + timing.delay.min(timing.timeout / 2);
+        let accept_until = now + timing.accept_grace_period.min(timing.timeout / 2);
         let resume_deadline = now + timing.timeout.mul_f64(1.0 - SHUTDOWN_TIME_FRACTION);
         Self {
             accept_until,
-            wave_interval: (resume_deadline - accept_until).mul_f64(WAVES_TIME_FRACTION) / DISCONNECT_WAVES,
+            wave_interval: (resume_deadline - accept_until).mul_f64(DISCONNECT_TIME_FRACTION) / DISCONNECT_WAVES,
             resume_deadline,
         }
     }
@@ -71,14 +71,14 @@ impl Schedule {
 
 /// Ends all streams in waves, and waits until their sessions have resumed elsewhere or ended. [`shutdown`] handles any that remain.
 #[tracing::instrument(skip_all, fields(xmpp.sessions = live_sessions(shared).len()))]
-pub(crate) async fn drain(shared: &Arc<Shared>, accepting: &CancellationToken, timing: &DrainTiming) {
+pub(crate) async fn drain(shared: &Arc<ManagerState>, accepting: &CancellationToken, timing: &DrainTiming) {
     let schedule = Schedule::new(timing, Instant::now());
     tracing::info!(sessions = live_sessions(shared).len(), within = ?timing.timeout, "draining: moving clients to other connection managers");
     sleep_until(schedule.accept_until).await;
     accepting.cancel();
     let mut disconnected = Vec::new();
     for wave in 0..DISCONNECT_WAVES {
-        let now_s = shared.clock.now_s();
+        let now_s = shared.clock.now_seconds();
         let idlest =
             select_idlest(live_sessions(shared), DISCONNECT_WAVES - wave, |session| session.idle_seconds(now_s));
         if idlest.is_empty() {
@@ -108,8 +108,8 @@ pub(crate) async fn drain(shared: &Arc<Shared>, accepting: &CancellationToken, t
 }
 
 /// Disconnects one wave of the longest-idle sessions of `shard`, and returns their number. `waves` is the number of remaining waves.
-pub(crate) fn disconnect_idlest(shared: &Shared, shard: ShardId, waves: u32) -> usize {
-    let now_s = shared.clock.now_s();
+pub(crate) fn disconnect_idlest(shared: &ManagerState, shard: ShardId, waves: u32) -> usize {
+    let now_s = shared.clock.now_seconds();
     let mut sessions = live_sessions(shared);
     sessions.retain(|session| session.id.shard == shard);
     let idlest = select_idlest(sessions, waves, |session| session.idle_seconds(now_s));
@@ -127,14 +127,14 @@ fn select_idlest<T>(mut sessions: Vec<T>, waves: u32, idle_seconds: impl Fn(&T) 
 
 /// Ends all streams at once, and waits up to the close timeout for them and the routers.
 #[tracing::instrument(name = "end all streams", skip_all, fields(xmpp.sessions = live_sessions(shared).len()))]
-pub(crate) async fn shutdown(shared: &Arc<Shared>) {
+pub(crate) async fn shutdown(shared: &Arc<ManagerState>) {
     shared.stop.cancel();
-    shared.connections.close();
+    shared.connection_tasks.close();
     let closed = async {
-        while !shared.connections.is_empty() {
+        while !shared.connection_tasks.is_empty() {
             // Repeat, in case a session was bound in the meantime.
             live_sessions(shared).iter().for_each(|session| end_stream(session));
-            let _ = timeout(POLL_INTERVAL, shared.connections.wait()).await;
+            let _ = timeout(POLL_INTERVAL, shared.connection_tasks.wait()).await;
         }
         // Wait until every detached session is reported to its router, which then holds all the state needed for resumption.
         while !sessions(shared).iter().all(|session| session.is_detach_reported()) {
@@ -149,14 +149,14 @@ pub(crate) async fn shutdown(shared: &Arc<Shared>) {
     shared.uplink.stop().await;
 }
 
-fn sessions(shared: &Shared) -> Vec<Arc<Session>> {
+fn sessions(shared: &ManagerState) -> Vec<Arc<Session>> {
     let mut sessions = Vec::new();
     shared.uplink.for_each_session(|session| sessions.push(session.clone()));
     sessions
 }
 
 /// The sessions whose streams have not been asked to end.
-fn live_sessions(shared: &Shared) -> Vec<Arc<Session>> {
+fn live_sessions(shared: &ManagerState) -> Vec<Arc<Session>> {
     let mut sessions = sessions(shared);
     sessions.retain(|session| session.is_live());
     sessions
@@ -185,8 +185,8 @@ mod tests {
     #[test]
     fn drain_delay_is_capped_at_half_the_timeout_and_batches_end_before_the_deadline() {
         let now = Instant::now();
-        let (timeout, delay) = (Duration::from_secs(10), Duration::from_secs(60));
-        let schedule = Schedule::new(&DrainTiming { timeout, delay }, now);
+        let (timeout, accept_grace_period) = (Duration::from_secs(10), Duration::from_secs(60));
+        let schedule = Schedule::new(&DrainTiming { timeout, accept_grace_period }, now);
         assert_eq!(schedule.accept_until, now + timeout / 2);
         assert!(schedule.accept_until + schedule.wave_interval * DISCONNECT_WAVES < schedule.resume_deadline);
         assert!(schedule.resume_deadline < now + timeout);

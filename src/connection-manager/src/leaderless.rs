@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use vesta_wire::ShardId;
 use vesta_xmpp::hash::HashMap;
 
-use crate::connection::Shared;
+use crate::connection::ManagerState;
 use crate::drain;
 
 /// How often to check for shards without a reachable leader.
@@ -28,7 +28,7 @@ struct LeaderlessShard {
 }
 
 /// Disconnects clients whose shard has had no reachable leader for `time_limit`. Runs until `stop`.
-pub(crate) async fn run(shared: Arc<Shared>, time_limit: Duration, stop: CancellationToken) {
+pub(crate) async fn run(shared: Arc<ManagerState>, time_limit: Duration, stop: CancellationToken) {
     let mut ticks = tokio::time::interval(CHECK_INTERVAL);
     let mut leaderless: HashMap<ShardId, LeaderlessShard> = HashMap::default();
     while stop.run_until_cancelled(ticks.tick()).await.is_some() {

@@ -41,9 +41,9 @@ pub mod web;
 
 pub use acme::AcmeConfig;
 pub use config::{Config, HostCertificate, LimitsConfig, LivenessConfig, Rate, Resumption, TlsConfig};
-pub use control::Control;
+pub use control::ManagerControl;
 pub use drain::DrainTiming;
-pub use manager::{Addresses, ConnectionManager, Handle, StartError};
+pub use manager::{ConnectionManager, Handle, ListenAddresses, StartError};
 pub use metrics::{Metrics, register};
 #[cfg(feature = "testing")]
 pub use random::set_source as set_random_source;

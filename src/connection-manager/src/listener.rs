@@ -1,4 +1,4 @@
-//! Listening sockets. Each accepted connection passes [`Admission`](crate::connection::limits::Admission) or is closed immediately.
+//! Listening sockets. Each accepted connection passes [`AdmissionControl`](crate::connection::limits::AdmissionControl) or is closed immediately.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -14,7 +14,7 @@ use vesta_common::proxy_protocol;
 use crate::connection::{Encryption, Transport};
 use crate::metrics::{LimitLabel, TransportLabel};
 use crate::peers;
-use crate::web::{self, Web};
+use crate::web::{self, WebServer};
 
 /// The pause after an accept error that a retry would repeat, such as running out of descriptors or memory.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -67,7 +67,7 @@ impl Listener {
     }
 
     /// Accepts connections until `stop`.
-    pub(crate) async fn run(self, web: Arc<Web>, stop: CancellationToken) {
+    pub(crate) async fn run(self, web: Arc<WebServer>, stop: CancellationToken) {
         while let Some(accepted) = stop.run_until_cancelled(self.socket.accept()).await {
             match accepted {
                 Ok((stream, peer)) => self.admit(&web, stream, peer),
@@ -80,16 +80,16 @@ impl Listener {
         }
     }
 
-    fn admit(&self, web: &Arc<Web>, stream: TcpStream, peer: SocketAddr) {
+    fn admit(&self, web: &Arc<WebServer>, stream: TcpStream, peer: SocketAddr) {
         let (shared, peer) = (&web.shared, peer.ip().to_canonical());
         if !shared.is_trusted_proxy(peer) {
             return serve(web, stream, peer, self.protocol);
         }
-        let Some(reservation) = shared.admission.reserve() else { return };
+        let Some(reservation) = shared.admission.reserve_connection_slot() else { return };
         let (web, protocol) = (web.clone(), self.protocol);
-        shared.connections.spawn(shared.stop.clone().run_until_cancelled_owned(async move {
+        shared.connection_tasks.spawn(shared.stop.clone().run_until_cancelled_owned(async move {
             let (mut stream, shared_context) = (stream, &web.shared);
-            let header = timeout(shared_context.limits.handshake_timeout, proxy_protocol::client_address(&mut stream)).await;
+            let header = timeout(shared_context.limits.handshake_timeout, proxy_protocol::read_client_address(&mut stream)).await;
             drop(reservation);
             match header {
                 Ok(Ok(client)) => serve(&web, stream, client.unwrap_or(peer), protocol),
@@ -105,7 +105,7 @@ impl Listener {
     }
 }
 
-fn serve(web: &Arc<Web>, stream: TcpStream, client: IpAddr, protocol: Protocol) {
+fn serve(web: &Arc<WebServer>, stream: TcpStream, client: IpAddr, protocol: Protocol) {
     let (transport, encryption) = match protocol {
         Protocol::Starttls => (TransportLabel::Starttls, Encryption::Starttls),
         Protocol::DirectTls => (TransportLabel::DirectTls, Encryption::Direct),

@@ -13,7 +13,7 @@ use vesta_wire::link::AttachDialer;
 use crate::acme::Acme;
 use crate::clock::Clock;
 use crate::config::Config;
-use crate::connection::Shared;
+use crate::connection::ManagerState;
 use crate::drain::{self, DrainTiming};
 use crate::leaderless;
 use crate::listener::{Listener, Protocol};
@@ -22,7 +22,7 @@ use crate::reputation::{ReputationStore, ReputationTracker};
 use crate::sweeper;
 use crate::tls::{Certificates, TlsError};
 use crate::uplink::Uplink;
-use crate::web::{Scheme, Web};
+use crate::web::{Scheme, WebServer};
 
 /// The entry point of the crate: [`ConnectionManager::start`] starts a connection manager.
 #[derive(Debug)]
@@ -47,12 +47,12 @@ pub enum StartError {
     Tls(#[from] TlsError),
     /// The storage for uploaded files can't be used.
     #[error("cannot open the storage for uploaded files; check [files]: {0}")]
-    Files(String),
+    FileStorage(String),
 }
 
 /// The addresses that a connection manager listens on. Port 0 is replaced by the port that the system chose.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Addresses {
+pub struct ListenAddresses {
     /// The STARTTLS listeners.
     pub starttls: Vec<SocketAddr>,
     /// The direct TLS listeners.
@@ -80,21 +80,21 @@ impl ConnectionManager {
             return Err(StartError::NoHost);
         }
         let certificates = Arc::new(Certificates::load(&config.tls, &certificate_names(&config))?);
-        let files = config.web.files.as_ref().map(|files| files.open()).transpose().map_err(StartError::Files)?;
+        let files = config.web.files.as_ref().map(|files| files.open()).transpose().map_err(StartError::FileStorage)?;
         let listeners = bind_listeners(&config)?;
-        let addresses = addresses(&listeners);
+        let addresses = listen_addresses(&listeners);
         let clock = Clock::new();
         let uplink = Uplink::start(&config, dialer, metrics.clone(), clock);
         let reputation = ReputationTracker::new(shared_reputation, metrics.clone());
-        let shared = Shared::new(&config, certificates, uplink, metrics, clock, reputation);
-        let accepting = CancellationToken::new();
+        let shared = ManagerState::new(&config, certificates, uplink, metrics, clock, reputation);
+        let stop_accepting = CancellationToken::new();
         let handle = Handle {
-            web: Web::new(shared.clone(), config.web.clone(), files, accepting.clone()),
+            web: WebServer::new(shared.clone(), config.web.clone(), files, stop_accepting.clone()),
             acme: config.acme.clone().map(|acme| Arc::new(Acme::new(acme, shared.clone()))),
             shared,
             addresses,
-            draining: CancellationToken::new(),
-            accepting,
+            drain_started: CancellationToken::new(),
+            stop_accepting,
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
         };
@@ -106,31 +106,31 @@ impl ConnectionManager {
 /// The virtual hosts, and further names that have a certificate of their own.
 pub(crate) fn certificate_names(config: &Config) -> Vec<String> {
     let configured = config.tls.certificates.iter().map(|files| &files.host);
-    let others = configured.chain(config.acme.iter().flat_map(|acme| &acme.names));
+    let others = configured.chain(config.acme.iter().flat_map(|acme| &acme.domain_names));
     config.hosts.iter().chain(others.filter(|name| !config.hosts.contains(name))).cloned().collect()
 }
 
 fn bind_listeners(config: &Config) -> Result<Vec<Listener>, StartError> {
     let all = [
-        (Protocol::Starttls, &config.starttls[..]),
-        (Protocol::DirectTls, &config.direct_tls),
-        (Protocol::Bytestreams, &config.bytestreams),
-        (Protocol::Web(Scheme::Http), &config.web.http),
-        (Protocol::Web(Scheme::Https), &config.web.https),
-        (Protocol::Web(Scheme::AcmeOnly), config.acme.as_ref().map_or(&[], |acme| &acme.http)),
+        (Protocol::Starttls, &config.starttls_addresses[..]),
+        (Protocol::DirectTls, &config.direct_tls_addresses),
+        (Protocol::Bytestreams, &config.bytestream_addresses),
+        (Protocol::Web(Scheme::Http), &config.web.http_addresses),
+        (Protocol::Web(Scheme::Https), &config.web.https_addresses),
+        (Protocol::Web(Scheme::AcmeOnly), config.acme.as_ref().map_or(&[], |acme| &acme.challenge_addresses)),
     ];
     let all = all.into_iter().flat_map(|(protocol, addresses)| addresses.iter().map(move |it| (protocol, *it)));
     let all = all
         .chain(config.peers.iter().flat_map(|peers| &peers.listeners).map(|(kind, it)| (Protocol::Peer(*kind), *it)));
     let mut listeners = Vec::new();
     for (protocol, address) in all {
-        match Listener::bind(address, protocol, config.backlog, config.liveness.unacknowledged_max) {
+        match Listener::bind(address, protocol, config.listen_backlog, config.liveness.tcp_user_timeout) {
             Ok(listener) => listeners.push(listener),
             // A machine without IPv6 lacks this address family. A wildcard address covers only the available families.
             Err(error) if address.is_ipv6() && address.ip().is_unspecified() && is_ipv6_unavailable(&error) => {
                 tracing::info!(%address, %error, "IPv6 is unavailable; skipping this address");
             }
-            Err(error) if config.web.optional.contains(&address) => {
+            Err(error) if config.web.optional_addresses.contains(&address) => {
                 tracing::warn!(%address, %error, "cannot open the default web listener; set web.http and web.https to other ports");
             }
             Err(source) => return Err(StartError::Listen { address, source }),
@@ -145,12 +145,12 @@ fn is_ipv6_unavailable(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::AddrNotAvailable || error.raw_os_error() == Some(ADDRESS_FAMILY_NOT_SUPPORTED)
 }
 
-fn addresses(listeners: &[Listener]) -> Addresses {
+fn listen_addresses(listeners: &[Listener]) -> ListenAddresses {
     let addresses_of = |wanted| {
         let wanted = listeners.iter().filter(|listener| listener.protocol == wanted);
         wanted.filter_map(|listener| listener.address().ok()).collect()
     };
-    Addresses {
+    ListenAddresses {
         starttls: addresses_of(Protocol::Starttls),
         direct_tls: addresses_of(Protocol::DirectTls),
         http: addresses_of(Protocol::Web(Scheme::Http)),
@@ -161,14 +161,14 @@ fn addresses(listeners: &[Listener]) -> Addresses {
 /// A running connection manager. Stop it with [`Handle::drain`] or [`Handle::shutdown`].
 #[derive(Debug)]
 pub struct Handle {
-    shared: Arc<Shared>,
-    web: Arc<Web>,
+    shared: Arc<ManagerState>,
+    web: Arc<WebServer>,
     acme: Option<Arc<Acme>>,
-    addresses: Addresses,
+    addresses: ListenAddresses,
     /// Cancelled when no new clients should be routed to this manager.
-    draining: CancellationToken,
+    drain_started: CancellationToken,
     /// Cancelled when the manager stops accepting connections.
-    accepting: CancellationToken,
+    stop_accepting: CancellationToken,
     stop: CancellationToken,
     tasks: TaskTracker,
 }
@@ -176,7 +176,7 @@ pub struct Handle {
 impl Handle {
     fn spawn(&self, config: Config, listeners: Vec<Listener>) {
         for listener in listeners {
-            self.tasks.spawn(listener.run(self.web.clone(), self.accepting.clone()));
+            self.tasks.spawn(listener.run(self.web.clone(), self.stop_accepting.clone()));
         }
         self.web.start();
         self.tasks
@@ -188,50 +188,50 @@ impl Handle {
         self.tasks.spawn(sweeper::run(self.shared.clone(), config.liveness, self.stop.clone()));
         self.tasks.spawn(leaderless::run(self.shared.clone(), config.leader_timeout, self.stop.clone()));
         let certificates = self.shared.certificates.clone();
-        self.tasks.spawn(certificates.watch(config.tls.reload_every, self.stop.clone()));
+        self.tasks.spawn(certificates.watch(config.tls.reload_interval, self.stop.clone()));
     }
 
     /// The listen addresses.
-    pub fn addresses(&self) -> &Addresses {
+    pub fn addresses(&self) -> &ListenAddresses {
         &self.addresses
     }
 
     /// Returns the readiness check. The manager is ready if it is not draining and has links to the shards' leaders. At start-up it must
     /// reach the leaders of all shards. Afterwards a majority is enough, because a leaderless shard is equally unavailable from every other
     /// manager.
-    pub fn readiness(&self) -> impl Fn() -> bool + Send + Sync + 'static {
-        let (shared, draining, acme) = (self.shared.clone(), self.draining.clone(), self.acme.clone());
+    pub fn readiness_check(&self) -> impl Fn() -> bool + Send + Sync + 'static {
+        let (shared, draining, acme) = (self.shared.clone(), self.drain_started.clone(), self.acme.clone());
         let has_reached_all_leaders = AtomicBool::new(false);
         move || {
             if shared.uplink.reaches_all_leaders() {
                 has_reached_all_leaders.store(true, Ordering::Relaxed);
             }
             let is_linked = has_reached_all_leaders.load(Ordering::Relaxed) && shared.uplink.reaches_most_leaders();
-            !draining.is_cancelled() && is_linked && acme.as_ref().is_none_or(|acme| acme.has_loaded())
+            !draining.is_cancelled() && is_linked && acme.as_ref().is_none_or(|acme| acme.has_loaded_certificates())
         }
     }
 
     /// Waits until the leader of every shard is known and linked.
-    pub async fn ready(&self) {
+    pub async fn wait_until_ready(&self) {
         self.shared.uplink.wait_for_all_leaders().await;
     }
 
     /// Returns the interface for changing hosts and bans at run time.
-    pub fn control(&self) -> crate::Control {
-        crate::Control { shared: self.shared.clone(), acme: self.acme.clone() }
+    pub fn control(&self) -> crate::ManagerControl {
+        crate::ManagerControl { shared: self.shared.clone(), acme: self.acme.clone() }
     }
 
     /// The number of open connections.
-    pub fn connections(&self) -> usize {
-        self.shared.connections.len()
+    pub fn connection_count(&self) -> usize {
+        self.shared.connection_tasks.len()
     }
 
     /// Opens an in-memory connection that counts as plaintext from localhost. If it is not admitted, it is closed immediately.
     #[cfg(feature = "testing")]
-    pub fn connect(&self) -> tokio::io::DuplexStream {
+    pub fn connect_in_memory(&self) -> tokio::io::DuplexStream {
         /// The buffer size in each direction.
-        const PIPE_BYTES: usize = 1024 * 1024;
-        let (client_end, server_end) = tokio::io::duplex(PIPE_BYTES);
+        const PIPE_CAPACITY_BYTES: usize = 1024 * 1024;
+        let (client_end, server_end) = tokio::io::duplex(PIPE_CAPACITY_BYTES);
         let admitted = self.shared.admission.admit(
             [127, 0, 0, 1].into(),
             crate::metrics::TransportLabel::Starttls,
@@ -277,17 +277,17 @@ impl Handle {
 
     /// A function that counts the open connections.
     pub fn connection_counter(&self) -> impl Fn() -> usize + Send + Sync + 'static {
-        let connections = self.shared.connections.clone();
+        let connections = self.shared.connection_tasks.clone();
         move || connections.len()
     }
 
     /// Leaves the cluster: asks clients in waves to reconnect elsewhere, then shuts down.
     pub async fn drain(self, timing: DrainTiming) {
-        self.draining.cancel();
+        self.drain_started.cancel();
         self.shared.metrics.draining.set(1);
         let deadline = Instant::now() + timing.timeout;
         let drained = async {
-            drain::drain(&self.shared, &self.accepting, &timing).await;
+            drain::drain(&self.shared, &self.stop_accepting, &timing).await;
             self.web.finish_transfers(deadline - timing.timeout / 10).await;
             self.shutdown().await;
         };
@@ -298,8 +298,8 @@ impl Handle {
 
     /// Ends the remaining streams with `system-shutdown`, then closes the links to the routers.
     pub async fn shutdown(self) {
-        self.draining.cancel();
-        self.accepting.cancel();
+        self.drain_started.cancel();
+        self.stop_accepting.cancel();
         drain::shutdown(&self.shared).await;
         self.web.stop().await;
         self.stop.cancel();

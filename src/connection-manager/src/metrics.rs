@@ -7,21 +7,21 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use vesta_telemetry::{Histogram, Queue, Span, Trace, Value};
+use vesta_telemetry::{AttributeValue, Histogram, Queue, Span, Trace};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaType};
 
-pub(crate) static CLIENT_WINDOW: Queue =
+pub(crate) static CLIENT_WINDOW_QUEUE: Queue =
     Queue::new("client_window", "A client's stanzas that no router has accepted. When full, its socket is not read.");
-pub(crate) static CLIENT_OUTPUT: Queue =
+pub(crate) static CLIENT_OUTPUT_QUEUE: Queue =
     Queue::new("client_output", "Stanzas waiting to be written to a client. When full, its stream is closed.");
-pub(crate) static LOGIN: Queue =
+pub(crate) static LOGIN_QUEUE: Queue =
     Queue::new("login", "Logins waiting for admission. Clients that would wait too long are told to retry.");
-pub(crate) static ROUTER_LINK: Queue =
+pub(crate) static ROUTER_LINK_QUEUE: Queue =
     Queue::new("router_link", "Frames waiting to be sent to a router. When full, sessions wait.");
 
 /// The connection manager's bounded queues (P7).
-pub static QUEUES: [&Queue; 4] = [&CLIENT_WINDOW, &CLIENT_OUTPUT, &LOGIN, &ROUTER_LINK];
+pub static QUEUES: [&Queue; 4] = [&CLIENT_WINDOW_QUEUE, &CLIENT_OUTPUT_QUEUE, &LOGIN_QUEUE, &ROUTER_LINK_QUEUE];
 
 /// If a message's arrival time is this much earlier than its send time, the nodes' clocks count as skewed.
 const CLOCK_SKEW_MAX: Duration = Duration::from_millis(50);
@@ -34,22 +34,30 @@ type Labels<const N: usize> = [(&'static str, &'static str); N];
 struct StanzaMetrics {
     stanzas: Family<Labels<2>, Counter>,
     /// Stanzas read from clients, indexed in the order of [`STANZA_KINDS`].
-    read: [Counter; 3],
-    written: [Counter; 3],
-    delivery: Family<Labels<1>, Histogram>,
-    direct_delivery: Histogram,
-    room_delivery: Histogram,
+    read_by_kind: [Counter; 3],
+    written_by_kind: [Counter; 3],
+    delivery_latency: Family<Labels<1>, Histogram>,
+    direct_delivery_latency: Histogram,
+    room_delivery_latency: Histogram,
 }
 
 impl Default for StanzaMetrics {
     fn default() -> Self {
-        let (stanzas, delivery): (Family<Labels<2>, Counter>, Family<Labels<1>, Histogram>) = Default::default();
-        let [read, written] = ["in", "out"].map(|direction| {
+        let (stanzas, delivery_latency): (Family<Labels<2>, Counter>, Family<Labels<1>, Histogram>) =
+            Default::default();
+        let [read_by_kind, written_by_kind] = ["in", "out"].map(|direction| {
             STANZA_KINDS.map(|kind| stanzas.get_or_create_owned(&[("direction", direction), ("kind", kind)]))
         });
-        let [direct_delivery, room_delivery] =
-            ["direct", "room"].map(|kind| delivery.get_or_create_owned(&[("kind", kind)]));
-        Self { stanzas, read, written, delivery, direct_delivery, room_delivery }
+        let [direct_delivery_latency, room_delivery_latency] =
+            ["direct", "room"].map(|kind| delivery_latency.get_or_create_owned(&[("kind", kind)]));
+        Self {
+            stanzas,
+            read_by_kind,
+            written_by_kind,
+            delivery_latency,
+            direct_delivery_latency,
+            room_delivery_latency,
+        }
     }
 }
 
@@ -82,7 +90,7 @@ pub enum TransportLabel {
 
 /// The label set of connection metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct ByTransport {
+pub struct TransportLabelSet {
     /// How the client is connected.
     pub transport: TransportLabel,
 }
@@ -100,7 +108,7 @@ pub enum ResultLabel {
 
 /// The label set of handshake and authentication metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct ByResult {
+pub struct ResultLabelSet {
     /// The outcome.
     pub result: ResultLabel,
 }
@@ -142,14 +150,14 @@ pub enum LimitLabel {
 
 /// The label set of the limit metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct ByLimit {
+pub struct LimitLabelSet {
     /// The limit that was hit.
     pub limit: LimitLabel,
 }
 
 /// The label of refused resumptions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct ByReason {
+pub struct ReasonLabelSet {
     /// Why the resumption was refused.
     pub reason: &'static str,
 }
@@ -158,15 +166,15 @@ pub struct ByReason {
 #[derive(Clone, Debug, Default)]
 pub struct Metrics {
     /// Open connections.
-    pub connections: Family<ByTransport, Gauge>,
+    pub connections: Family<TransportLabelSet, Gauge>,
     /// Accepted connections.
-    pub connections_accepted: Family<ByTransport, Counter>,
+    pub connections_accepted: Family<TransportLabelSet, Counter>,
     /// Bound sessions.
     pub sessions: Gauge,
     /// TLS handshakes.
-    pub tls_handshakes: Family<ByResult, Counter>,
+    pub tls_handshakes: Family<ResultLabelSet, Counter>,
     /// Authentications.
-    pub authentications: Family<ByResult, Counter>,
+    pub authentications: Family<ResultLabelSet, Counter>,
     /// Stanzas from clients.
     pub stanzas_in: Counter,
     /// Stanzas to clients.
@@ -176,7 +184,7 @@ pub struct Metrics {
     /// Bytes to clients, before encryption.
     pub bytes_out: Counter,
     /// How often each limit was hit.
-    pub limits: Family<ByLimit, Counter>,
+    pub limit_hits: Family<LimitLabelSet, Counter>,
     /// Logins waiting for admission.
     pub logins_waiting: Gauge,
     /// The recent peak of logins waiting for admission.
@@ -184,7 +192,7 @@ pub struct Metrics {
     /// New sessions whose initial presence or room join waits for the login budget.
     pub session_starts_waiting: Gauge,
     /// 1 while limits are shared with the other connection managers.
-    pub limits_shared: Gauge,
+    pub shared_limits_available: Gauge,
     /// Stanzas from clients that no router has accepted yet.
     pub stanzas_unaccepted: Gauge,
     /// Bytes waiting to be written to clients.
@@ -192,7 +200,7 @@ pub struct Metrics {
     /// Detached sessions that this manager keeps for resumption.
     pub sessions_detached: Gauge,
     /// Resumptions refused without a router's decision.
-    pub resumptions_refused: Family<ByReason, Counter>,
+    pub resumptions_refused: Family<ReasonLabelSet, Counter>,
     /// Links to routers that are up.
     pub router_links: Gauge,
     /// Frames refused as outdated (older term), duplicate or out of order.
@@ -208,22 +216,22 @@ pub struct Metrics {
     /// Bytes of files, by direction.
     pub(crate) file_bytes: Family<Labels<1>, Counter>,
     /// ACME orders, by result.
-    pub(crate) acme_orders: Family<ByResult, Counter>,
-    per_stanza: StanzaMetrics,
+    pub(crate) acme_orders: Family<ResultLabelSet, Counter>,
+    stanza_metrics: StanzaMetrics,
     stanza_errors: Family<Labels<1>, Counter>,
     closed_streams: Family<Labels<1>, Counter>,
     logins: Family<Labels<2>, Counter>,
     login_duration: Family<Labels<1>, Histogram>,
-    clock_skew: Counter,
+    clock_skew_events: Counter,
 }
 
 impl Metrics {
     /// Counts a limit that was hit.
     pub(crate) fn record_limit(&self, limit: LimitLabel) {
-        self.limits.get_or_create(&ByLimit { limit }).inc();
+        self.limit_hits.get_or_create(&LimitLabelSet { limit }).inc();
         match limit {
-            LimitLabel::Outgoing => CLIENT_OUTPUT.record_overflow(),
-            LimitLabel::Logins => LOGIN.record_overflow(),
+            LimitLabel::Outgoing => CLIENT_OUTPUT_QUEUE.record_overflow(),
+            LimitLabel::Logins => LOGIN_QUEUE.record_overflow(),
             _ => {}
         }
     }
@@ -231,17 +239,17 @@ impl Metrics {
     /// Counts a stanza from a client.
     pub(crate) fn record_stanza_read(&self, kind: StanzaType) {
         self.stanzas_in.inc();
-        self.per_stanza.read[stanza_kind_index(kind)].inc();
+        self.stanza_metrics.read_by_kind[stanza_kind_index(kind)].inc();
     }
 
     /// Records a stanza that was queued for `recipients` clients.
     pub(crate) fn record_stanza_delivered(&self, stanza: &Envelope, recipients: u64, trace: Trace) {
         self.stanzas_out.inc_by(recipients);
-        self.per_stanza.written[stanza_kind_index(stanza.kind)].inc_by(recipients);
+        self.stanza_metrics.written_by_kind[stanza_kind_index(stanza.kind)].inc_by(recipients);
         let histogram = match stanza.kind {
             kind if kind.is_error() => return self.record_stanza_error(stanza, recipients),
-            StanzaType::Message(MessageType::Groupchat) => &self.per_stanza.room_delivery,
-            StanzaType::Message(_) => &self.per_stanza.direct_delivery,
+            StanzaType::Message(MessageType::Groupchat) => &self.stanza_metrics.room_delivery_latency,
+            StanzaType::Message(_) => &self.stanza_metrics.direct_delivery_latency,
             _ => return,
         };
         if !trace.is_some() {
@@ -249,10 +257,10 @@ impl Metrics {
         }
         let age = trace.age();
         if age.is_err_and(|early| early > CLOCK_SKEW_MAX) {
-            self.clock_skew.inc();
+            self.clock_skew_events.inc();
         }
         histogram.observe_trace(age.unwrap_or_default(), trace);
-        Span::child_of(trace).end("deliver", None, &[("xmpp.recipients", Value::Number(recipients))]);
+        Span::child_of(trace).end("deliver", None, &[("xmpp.recipients", AttributeValue::Number(recipients))]);
     }
 
     fn record_stanza_error(&self, stanza: &Envelope, recipients: u64) {
@@ -273,8 +281,10 @@ impl Metrics {
             let age = trace.age().unwrap_or_default();
             self.login_duration.get_or_create(&[("outcome", outcome)]).observe_trace(age, trace);
         }
-        let attributes =
-            [("xmpp.sasl.mechanism", Value::Text(mechanism)), ("xmpp.login.outcome", Value::Text(outcome))];
+        let attributes = [
+            ("xmpp.sasl.mechanism", AttributeValue::Text(mechanism)),
+            ("xmpp.login.outcome", AttributeValue::Text(outcome)),
+        ];
         Span::root(trace).end("login", (!is_ok).then_some(outcome), &attributes);
     }
 
@@ -282,20 +292,20 @@ impl Metrics {
     fn create_series(&self) {
         use TransportLabel::{Bosh, DirectTls, Http, Starttls, WebSocket};
         self.web_requests.get_or_create_owned(&[("route", "upload"), ("status", "5xx")]);
-        self.acme_orders.get_or_create_owned(&ByResult { result: ResultLabel::Failure });
+        self.acme_orders.get_or_create_owned(&ResultLabelSet { result: ResultLabel::Failure });
         for direction in ["in", "out"] {
             self.file_bytes.get_or_create_owned(&[("direction", direction)]);
         }
         for transport in [Starttls, DirectTls, WebSocket, Bosh, Http] {
-            self.connections.get_or_create_owned(&ByTransport { transport });
-            self.connections_accepted.get_or_create_owned(&ByTransport { transport });
+            self.connections.get_or_create_owned(&TransportLabelSet { transport });
+            self.connections_accepted.get_or_create_owned(&TransportLabelSet { transport });
         }
         for result in [ResultLabel::Success, ResultLabel::Failure, ResultLabel::Unavailable] {
-            self.tls_handshakes.get_or_create_owned(&ByResult { result });
-            self.authentications.get_or_create_owned(&ByResult { result });
+            self.tls_handshakes.get_or_create_owned(&ResultLabelSet { result });
+            self.authentications.get_or_create_owned(&ResultLabelSet { result });
         }
         for limit in [LimitLabel::Connections, LimitLabel::Banned, LimitLabel::Rate, LimitLabel::Window] {
-            self.limits.get_or_create_owned(&ByLimit { limit });
+            self.limit_hits.get_or_create_owned(&LimitLabelSet { limit });
         }
         for condition in [Condition::InternalServerError, Condition::ResourceConstraint] {
             self.stanza_errors.get_or_create_owned(&[("condition", condition.name())]);
@@ -305,23 +315,23 @@ impl Metrics {
             self.login_duration.get_or_create_owned(&[("outcome", outcome)]);
             self.closed_streams.get_or_create_owned(&[("reason", reason)]);
         }
-        self.resumptions_refused.get_or_create_owned(&ByReason { reason: "no_router" });
+        self.resumptions_refused.get_or_create_owned(&ReasonLabelSet { reason: "no_router" });
     }
 
     /// Logs and counts a resumption that this connection manager refuses by itself.
     pub(crate) fn record_resumption_refused(&self, account: &BareJid, reason: &'static str) {
         tracing::info!(%account, reason, "resumption refused");
-        self.resumptions_refused.get_or_create(&ByReason { reason }).inc();
+        self.resumptions_refused.get_or_create(&ReasonLabelSet { reason }).inc();
     }
 
     /// Counts a handshake.
     pub(crate) fn record_handshake(&self, result: ResultLabel) {
-        self.tls_handshakes.get_or_create(&ByResult { result }).inc();
+        self.tls_handshakes.get_or_create(&ResultLabelSet { result }).inc();
     }
 
     /// Counts an authentication.
     pub(crate) fn record_authentication(&self, result: ResultLabel) {
-        self.authentications.get_or_create(&ByResult { result }).inc();
+        self.authentications.get_or_create(&ResultLabelSet { result }).inc();
     }
 }
 
@@ -345,7 +355,7 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
         (
             "xmpp_server_limits_shared",
             "1 while limits are shared with other connection managers through Redis, 0 if not",
-            m.limits_shared,
+            m.shared_limits_available,
         ),
         ("xmpp_session_unaccepted", "Stanzas from clients that no router has accepted yet", m.stanzas_unaccepted),
         ("xmpp_session_outgoing_bytes", "Bytes waiting to be written to clients", m.outgoing_bytes),
@@ -368,7 +378,7 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
         (
             "vesta_uplink_clock_skew",
             "Messages that arrived over 50 ms before they were sent, by the nodes' clocks",
-            m.clock_skew,
+            m.clock_skew_events,
         ),
     ];
     counters.into_iter().for_each(|(name, help, counter)| registry.register(name, help, counter));
@@ -392,13 +402,13 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
         "Logins by SASL mechanism and outcome: bound, resumed, or the cause of the failure",
         m.logins,
     );
-    registry.register("limits", "Times that a limit refused, slowed or disconnected a client, by limit", m.limits);
-    registry.register("stanzas", "Stanzas from and to clients, by direction and kind", m.per_stanza.stanzas);
+    registry.register("limits", "Times that a limit refused, slowed or disconnected a client, by limit", m.limit_hits);
+    registry.register("stanzas", "Stanzas from and to clients, by direction and kind", m.stanza_metrics.stanzas);
     registry.register("stanza_errors", "Error stanzas sent to clients, by condition", m.stanza_errors);
     let help = "Time from a client's first SASL element to its bound or resumed session";
     registry.register("login_duration_seconds", help, m.login_duration);
     let help = "Time from reading a message to queuing it for a connected recipient, by kind (direct, room)";
-    registry.register("delivery_duration_seconds", help, m.per_stanza.delivery);
+    registry.register("delivery_duration_seconds", help, m.stanza_metrics.delivery_latency);
     let help = "Time from reading a message until it is stored or delivered and can be acknowledged";
     registry.register("ack_duration_seconds", help, m.ack_duration);
 }

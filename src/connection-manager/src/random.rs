@@ -1,7 +1,7 @@
 //! The connection manager's source of randomness. All random values are drawn here and passed to the code that needs them.
 
 /// A random 64-bit number.
-pub(crate) fn number() -> u64 {
+pub(crate) fn next_u64() -> u64 {
     u64::from_be_bytes(bytes())
 }
 
@@ -13,13 +13,13 @@ pub(crate) fn bytes<const N: usize>() -> [u8; N] {
 }
 
 /// Encodes bytes as lower-case hexadecimal, for random tokens and ids.
-pub(crate) fn hex(bytes: &[u8]) -> String {
+pub(crate) fn encode_hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// A random number between 0 and 1.
-pub(crate) fn fraction() -> f64 {
-    (number() >> 11) as f64 / (1u64 << 53) as f64
+pub(crate) fn next_fraction() -> f64 {
+    (next_u64() >> 11) as f64 / (1u64 << 53) as f64
 }
 
 /// Fills `bytes` from the operating system's generator.

@@ -4,19 +4,36 @@
 
 use std::hash::Hash;
 use std::sync::Arc;
+use std::time::Duration;
 
-use vesta_xmpp::{BareJid, Envelope, Jid, Secret};
+use bytes::Bytes;
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, Secret, StanzaError};
 
 use crate::data::entity::Outgoing;
 use crate::dedup::{DedupTable, KeyHash};
-use crate::hooks::{Context, Hooks, SessionAvailable};
+use crate::engine::Undelivered;
+use crate::hooks::{Activity, Context, Hook, Hooks, SessionAvailable, Timer};
+use crate::login::{AccessDenial, AccountAccess, CredentialGeneration, Identity, SessionLogin};
 use crate::message_store::StoredId;
 use crate::ports::OutcomeUnknown;
 use crate::roster::{Contacts, Roster};
 use crate::store::Credentials;
-use crate::{Account, Engine, Ports, Session, SessionKey, StoreError, Timestamp, WriteContinuation};
+use crate::{Account, DeliveryClass, Engine, Ports, Session, SessionKey, StoreError, Timestamp, WriteContinuation};
 
 impl Account {
+    /// The former name of [`Self::reset_after_panic`].
+    #[deprecated(note = "renamed to `reset_after_panic`")]
+    #[must_use]
+    pub fn after_panic(self) -> Self {
+        self.reset_after_panic()
+    }
+
+    /// The former name of [`Self::should_stay_cached`].
+    #[deprecated(note = "renamed to `should_stay_cached`")]
+    pub fn is_worth_keeping(&self) -> bool {
+        self.should_stay_cached()
+    }
+
     /// The former name of [`Account::keep_cached`].
     #[deprecated(note = "renamed to `keep_cached`")]
     pub fn linger(&mut self) {
@@ -25,6 +42,12 @@ impl Account {
 }
 
 impl Contacts<'_> {
+    /// The former name of [`Self::is_presence_subscriber`].
+    #[deprecated(note = "renamed to `is_presence_subscriber`")]
+    pub fn sees_presence(&self, entity: &Jid) -> bool {
+        self.is_presence_subscriber(entity)
+    }
+
     /// The former name of [`Contacts::contains`].
     #[deprecated(note = "renamed to `contains`")]
     pub fn lists(&self, entity: &Jid) -> bool {
@@ -39,6 +62,30 @@ impl Contacts<'_> {
 }
 
 impl Context<'_> {
+    /// The former name of [`Self::send_admin_iq`].
+    #[deprecated(note = "renamed to `send_admin_iq`")]
+    pub async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
+        self.send_admin_iq(entity, payload).await
+    }
+
+    /// The former name of [`Self::call_after`].
+    #[deprecated(note = "renamed to `call_after`")]
+    pub fn after(&mut self, delay: Duration, handler: Arc<dyn Hook<Timer>>) -> Result<(), StanzaError> {
+        self.call_after(delay, handler)
+    }
+
+    /// The former name of [`Self::store_and_send`].
+    #[deprecated(note = "renamed to `store_and_send`")]
+    pub async fn post(
+        &mut self,
+        cause: &Arc<Envelope>,
+        message: Envelope,
+        stored_form: &Envelope,
+        to: Vec<Jid>,
+    ) -> Result<Option<Arc<Envelope>>, StanzaError> {
+        self.store_and_send(cause, message, stored_form, to).await
+    }
+
     /// The former name of [`Context::wait_for_fence`].
     #[deprecated(note = "renamed to `wait_for_fence`")]
     pub async fn fence_off(&self) -> Result<(), StoreError> {
@@ -73,16 +120,22 @@ impl Credentials {
 }
 
 impl DedupTable {
+    /// The former name of [`Self::latest_number`].
+    #[deprecated(note = "renamed to `latest_number`")]
+    pub fn newest(&self, key: KeyHash) -> Option<u64> {
+        self.latest_number(key)
+    }
+
     /// The former name of [`DedupTable::hash_key`].
     #[deprecated(note = "renamed to `hash_key`")]
     pub fn name(&self, value: impl Hash) -> KeyHash {
         self.hash_key(value)
     }
 
-    /// The former name of [`DedupTable::record_latest`].
-    #[deprecated(note = "renamed to `record_latest`")]
+    /// The former name of [`DedupTable::record_latest_number`].
+    #[deprecated(note = "renamed to `record_latest_number`")]
     pub fn note(&self, key: KeyHash, number: u64) {
-        self.record_latest(key, number)
+        self.record_latest_number(key, number)
     }
 
     /// The former name of [`DedupTable::rotate`].
@@ -93,14 +146,68 @@ impl DedupTable {
 }
 
 impl Engine {
+    /// The former name of [`Self::handle_outbound`].
+    #[deprecated(note = "renamed to `handle_outbound`")]
+    pub async fn outbound(
+        &self,
+        account: &mut Account,
+        session: &Arc<Session>,
+        stanza: Arc<Envelope>,
+        ports: &dyn Ports,
+    ) {
+        self.handle_outbound(account, session, stanza, ports).await;
+    }
+
+    /// The former name of [`Self::handle_inbound`].
+    #[deprecated(note = "renamed to `handle_inbound`")]
+    pub async fn inbound(&self, account: &mut Account, stanza: Arc<Envelope>, ports: &dyn Ports) {
+        self.handle_inbound(account, stanza, ports).await;
+    }
+
+    /// The former name of [`Self::handle_activity_change`].
+    #[deprecated(note = "renamed to `handle_activity_change`")]
+    pub async fn activity(&self, account: &mut Account, session: Arc<Session>, activity: Activity, ports: &dyn Ports) {
+        self.handle_activity_change(account, session, activity, ports).await;
+    }
+
+    /// The former name of [`Self::handle_timer`].
+    #[deprecated(note = "renamed to `handle_timer`")]
+    pub async fn timer(&self, account: &mut Account, id: u64, ports: &dyn Ports) {
+        self.handle_timer(account, id, ports).await;
+    }
+
+    /// The former name of [`Self::resend_presence`].
+    #[deprecated(note = "renamed to `resend_presence`")]
+    pub async fn refresh(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
+        self.resend_presence(account, session, ports).await;
+    }
+
+    /// The former name of [`Self::handle_undelivered`].
+    #[deprecated(note = "renamed to `handle_undelivered`")]
+    pub async fn undelivered(&self, account: &mut Account, undelivered: Undelivered, ports: &dyn Ports) {
+        self.handle_undelivered(account, undelivered, ports).await;
+    }
+
+    /// The former name of [`Self::resend_stored_messages`].
+    #[deprecated(note = "renamed to `resend_stored_messages`")]
+    pub async fn send_again(
+        &self,
+        account: &mut Account,
+        session: SessionKey,
+        entries: &[StoredId],
+        ports: &dyn Ports,
+    ) -> Result<(), StoreError> {
+        self.resend_stored_messages(account, session, entries, ports).await
+    }
+
     /// The former name of [`Engine::accepts_invitations`].
     #[deprecated(note = "renamed to `accepts_invitations`")]
     pub fn takes_invitations(&self, domain: &str) -> bool {
         self.accepts_invitations(domain)
     }
 
-    /// The former name of [`Engine::write_completed`].
-    #[deprecated(note = "renamed to `write_completed`")]
+    /// The former name of [`Engine::handle_write_completed`].
+    #[deprecated(note = "renamed to `handle_write_completed`")]
     pub async fn logged(
         &self,
         account: &mut Account,
@@ -108,7 +215,7 @@ impl Engine {
         outcome: Result<(), StoreError>,
         ports: &dyn Ports,
     ) {
-        self.write_completed(account, continuation, outcome, ports).await
+        self.handle_write_completed(account, continuation, outcome, ports).await
     }
 
     /// The former name of [`Engine::session_ended`].
@@ -119,10 +226,10 @@ impl Engine {
 }
 
 impl Hooks {
-    /// The former name of [`Hooks::archive_retention`].
-    #[deprecated(note = "renamed to `archive_retention`")]
+    /// The former name of [`Hooks::archive_retention_ms`].
+    #[deprecated(note = "renamed to `archive_retention_ms`")]
     pub fn log_retention(&mut self, milliseconds: u64) {
-        self.archive_retention(milliseconds)
+        self.set_archive_retention(milliseconds)
     }
 }
 
@@ -157,6 +264,12 @@ impl SessionAvailable {
 }
 
 impl StoredId {
+    /// The former name of [`Self::first_at_or_after`].
+    #[deprecated(note = "renamed to `first_at_or_after`")]
+    pub fn first_of(time: Timestamp) -> Self {
+        Self::first_at_or_after(time)
+    }
+
     /// The former name of [`StoredId::arrival_time`].
     #[deprecated(note = "renamed to `arrival_time`")]
     pub fn at(self) -> Timestamp {
@@ -215,16 +328,16 @@ mod testing {
             self.plant_bug(bug)
         }
 
-        /// The former name of [`MemoryStore::discard_held_writes`].
-        #[deprecated(note = "renamed to `discard_held_writes`")]
+        /// The former name of [`MemoryStore::discard_paused_writes`].
+        #[deprecated(note = "renamed to `discard_paused_writes`")]
         pub fn lose(&self, is_lost: impl Fn(Fence) -> bool) {
-            self.discard_held_writes(is_lost)
+            self.discard_paused_writes(is_lost)
         }
 
-        /// The former name of [`MemoryStore::complete_next`].
-        #[deprecated(note = "renamed to `complete_next`")]
+        /// The former name of [`MemoryStore::complete_next_write`].
+        #[deprecated(note = "renamed to `complete_next_write`")]
         pub fn tell_next(&self) -> bool {
-            self.complete_next()
+            self.complete_next_write()
         }
 
         /// The former name of [`MemoryStore::stored_messages`].
@@ -252,5 +365,77 @@ mod testing {
         pub fn is_repaid(&self, entries: &[StoredId]) -> Result<(), StoreError> {
             self.resend_stored(entries)
         }
+    }
+}
+
+impl Context<'_> {
+    /// The former name of [`Self::offline_message_count`].
+    #[deprecated(note = "renamed to `offline_message_count`")]
+    pub async fn offline_messages(&mut self) -> Result<u64, StoreError> {
+        self.offline_message_count().await
+    }
+
+    /// The former name of [`Self::read_value`].
+    #[deprecated(note = "renamed to `read_value`")]
+    pub async fn data(&mut self, key: &str) -> Result<Option<Bytes>, StoreError> {
+        self.read_value(key).await
+    }
+
+    /// The former name of [`Self::count_event`].
+    #[deprecated(note = "renamed to `count_event`")]
+    pub fn count(&self, module: &'static str, event: &'static str, times: usize) {
+        self.count_event(module, event, times);
+    }
+
+    /// The former name of [`Self::unacked_stanzas`].
+    #[deprecated(note = "renamed to `unacked_stanzas`")]
+    pub fn unacked(&self, session: &Session) -> Vec<Arc<Envelope>> {
+        self.unacked_stanzas(session)
+    }
+
+    /// The former name of [`Self::raft_generation`].
+    #[deprecated(note = "renamed to `raft_generation`")]
+    pub fn generation(&self) -> u64 {
+        self.raft_generation()
+    }
+}
+
+impl AccountAccess {
+    /// The former name of [`Self::check_credential`].
+    #[deprecated(note = "renamed to `check_credential`")]
+    pub fn check(&self, issued: Option<CredentialGeneration>) -> Result<(), AccessDenial> {
+        self.check_credential(issued)
+    }
+}
+
+impl DeliveryClass {
+    /// The former name of [`Self::for_stanza`].
+    #[deprecated(note = "renamed to `for_stanza`")]
+    pub fn of(stanza: &Envelope) -> Self {
+        Self::for_stanza(stanza)
+    }
+}
+
+impl Identity {
+    /// The former name of [`Self::to_stored_bytes`].
+    #[deprecated(note = "renamed to `to_stored_bytes`")]
+    pub fn record(&self) -> Bytes {
+        self.to_stored_bytes()
+    }
+}
+
+impl WriteContinuation {
+    /// The former name of [`Self::inbound_stanza`].
+    #[deprecated(note = "renamed to `inbound_stanza`")]
+    pub fn inbound(&self) -> Option<&Arc<Envelope>> {
+        self.inbound_stanza()
+    }
+}
+
+impl<'a> SessionLogin<'a> {
+    /// The former name of [`Self::from_session`].
+    #[deprecated(note = "renamed to `from_session`")]
+    pub fn of(session: &'a Session) -> Self {
+        Self::from_session(session)
     }
 }

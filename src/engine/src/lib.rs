@@ -43,13 +43,17 @@ pub use rfc6121::accounts::{admin_requests, grants};
 
 /// Logins: identity providers, devices, and whether an account may be used.
 pub mod login {
-    pub use crate::data::access::{Access, Denial, Generation, INTERNAL, SELF_REGISTERED};
-    pub use crate::data::identity::{Identity, Lookup, identity_key};
+    pub use crate::data::access::{
+        AccessDenial, AccountAccess, CredentialGeneration, INTERNAL_PROVIDER, SELF_REGISTERED_KEY,
+    };
+    pub use crate::data::identity::{DirectoryLookup, Identity, identity_key};
     pub use crate::data::provider::{Authenticator, Outcome, PasswordRules, Policy, Provider};
     pub use crate::rfc6121::accounts::devices::{Device, SessionLogin};
     pub use crate::rfc6121::accounts::internal::verify_password;
-    pub use crate::rfc6121::accounts::revocation::Cause;
-    pub use crate::rfc6121::accounts::verification::{Verification, Verified};
+    pub use crate::rfc6121::accounts::revocation::RevocationCause;
+    #[allow(deprecated)]
+    pub use crate::rfc6121::accounts::verification::Verified;
+    pub use crate::rfc6121::accounts::verification::{Verification, VerifiedLogin};
 }
 
 /// Rosters (RFC 6121 §2), and the groups that are merged into them.

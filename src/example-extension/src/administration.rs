@@ -10,15 +10,21 @@ use vesta_server::extension::engine::store::Change;
 use vesta_server::extension::management::personal_data::{Export, ExportPart, PersonalData};
 use vesta_server::extension::management::request::{Request, Respond};
 use vesta_server::extension::management::types::OneDomain;
-use vesta_server::extension::management::{Call, Database, Declarations, Result, Role};
+use vesta_server::extension::management::{CommandContext, Database, Declarations, Result, Role};
 use vesta_server::extension::xmpp::{BareJid, Element};
 
-use crate::{DRAFT_KEY, Limit, NAMESPACE};
+use crate::{DRAFT_KEY, LengthLimit, NAMESPACE};
 
 pub fn declare(it: &mut Declarations) {
-    it.command("brevity.show", "GET /domains/{domain}/brevity", Role::Viewer, "Show the longest message", show);
-    it.job("brevity", Duration::from_secs(15), delete_drafts);
-    it.personal_data.push(Box::new(Drafts));
+    it.add_command(
+        "brevity.show",
+        "GET /domains/{domain}/brevity",
+        Role::Viewer,
+        "Show the longest message",
+        show_limit,
+    );
+    it.add_job("brevity", Duration::from_secs(15), delete_drafts);
+    it.personal_data.push(Box::new(DraftPersonalData));
 }
 
 /// Requests the limit from a host's instance of the module, which holds the configuration.
@@ -31,7 +37,7 @@ impl Request for GetLimit {
 }
 
 #[async_trait]
-impl Respond<GetLimit> for Limit {
+impl Respond<GetLimit> for LengthLimit {
     async fn respond(&self, _: &mut Context<'_>, _: GetLimit) -> Result<usize> {
         Ok(self.characters_max)
     }
@@ -42,7 +48,7 @@ struct Output {
     characters_max: usize,
 }
 
-async fn show(call: Call, OneDomain { domain }: OneDomain) -> Result<Output> {
+async fn show_limit(call: CommandContext, OneDomain { domain }: OneDomain) -> Result<Output> {
     call.check_host(domain.as_str())?;
     Ok(Output { characters_max: call.send(&domain, GetLimit).await? })
 }
@@ -57,13 +63,13 @@ impl Request for DeleteDraft {
 }
 
 #[async_trait]
-impl Respond<DeleteDraft> for Limit {
+impl Respond<DeleteDraft> for LengthLimit {
     async fn respond(&self, context: &mut Context<'_>, _: DeleteDraft) -> Result<()> {
         Ok(context.write(vec![Change::DataRemove { key: DRAFT_KEY.into() }]).await?)
     }
 }
 
-async fn delete_drafts(call: Call, host: BareJid) -> Result<()> {
+async fn delete_drafts(call: CommandContext, host: BareJid) -> Result<()> {
     for (account, _) in call.database().data_by_account(host.as_str(), DRAFT_KEY, None, 1_000).await? {
         call.send(&account, DeleteDraft).await?;
     }
@@ -71,10 +77,10 @@ async fn delete_drafts(call: Call, host: BareJid) -> Result<()> {
 }
 
 /// Exports an account's draft. No `erase` is needed, because an account's own values are deleted with the account.
-struct Drafts;
+struct DraftPersonalData;
 
 #[async_trait]
-impl PersonalData for Drafts {
+impl PersonalData for DraftPersonalData {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         let Some(draft) = database.data(account, DRAFT_KEY).await? else { return Ok(()) };
         export

@@ -26,12 +26,12 @@ const DRAFT_KEY: &str = "brevity:draft";
 static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> std::process::ExitCode {
-    Builder::default().with(Brevity::default()).run()
+    Builder::default().with(BrevityExtension::default()).run()
 }
 
 #[derive(Default)]
-struct Brevity {
-    refused: Counter,
+struct BrevityExtension {
+    refused_messages: Counter,
 }
 
 #[derive(Deserialize)]
@@ -40,12 +40,15 @@ struct Config {
     characters_max: Option<usize>,
 }
 
-impl Extension for Brevity {
+impl Extension for BrevityExtension {
     const NAME: &'static str = "brevity";
     type Config = Config;
 
     fn module(&self, config: Config, _: &Host) -> Arc<dyn Module> {
-        Arc::new(Limit { characters_max: config.characters_max.unwrap_or(280), refused: self.refused.clone() })
+        Arc::new(LengthLimit {
+            characters_max: config.characters_max.unwrap_or(280),
+            refused_messages: self.refused_messages.clone(),
+        })
     }
 
     fn declare(&self, declarations: &mut Declarations) {
@@ -53,18 +56,18 @@ impl Extension for Brevity {
     }
 
     fn metrics(&self, metrics: &mut Metrics) {
-        metrics.register("brevity_refused", "Messages that were too long", self.refused.clone());
+        metrics.register("brevity_refused", "Messages that were too long", self.refused_messages.clone());
     }
 }
 
-struct Limit {
+struct LengthLimit {
     characters_max: usize,
-    refused: Counter,
+    refused_messages: Counter,
 }
 
-impl Module for Limit {
+impl Module for LengthLimit {
     fn name(&self) -> &'static str {
-        Brevity::NAME
+        BrevityExtension::NAME
     }
 
     fn specs(&self) -> &'static [Spec] {
@@ -74,14 +77,14 @@ impl Module for Limit {
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         hooks.server.feature(NAMESPACE);
         hooks.outbound_message(Order::Filters, self.clone());
-        hooks.http_route("GET", "/brevity", self.clone());
+        hooks.add_http_route("GET", "/brevity", self.clone());
         request::register::<administration::GetLimit>(hooks, self.clone());
         request::register::<administration::DeleteDraft>(hooks, self);
     }
 }
 
 #[async_trait]
-impl Hook<OutboundMessage> for Limit {
+impl Hook<OutboundMessage> for LengthLimit {
     async fn on(&self, context: &mut Context<'_>, event: &mut OutboundMessage) -> Flow {
         let Some(body) = body_of(&event.stanza).filter(|body| body.chars().count() > self.characters_max) else {
             return Flow::Continue;
@@ -90,14 +93,14 @@ impl Hook<OutboundMessage> for Limit {
         if let Err(error) = context.write(vec![Change::DataPut { key: DRAFT_KEY.into(), value: draft.into() }]).await {
             return Flow::Reject(error.into());
         }
-        self.refused.inc();
+        self.refused_messages.inc();
         let text = format!("Write at most {} characters.", self.characters_max);
         Flow::Reject(StanzaError::new(Condition::PolicyViolation).with_text(text))
     }
 }
 
 #[async_trait]
-impl HttpHandler for Limit {
+impl HttpHandler for LengthLimit {
     async fn respond(&self, _: &mut Context<'_>, _: HttpRequest) -> Result<HttpResponse, StanzaError> {
         Ok(HttpResponse::new("text/plain; charset=utf-8", format!("At most {} characters.\n", self.characters_max)))
     }

@@ -33,7 +33,7 @@ pub struct Roles {
 
 impl Roles {
     /// Each role's name with its groups, the highest first.
-    pub fn by_rank(&self) -> [(&'static str, &[String]); 4] {
+    pub fn groups_by_role(&self) -> [(&'static str, &[String]); 4] {
         [
             ("administrator", &self.administrator),
             ("operator", &self.operator),
@@ -45,9 +45,9 @@ impl Roles {
 
 /// The results of a provider's connection test, one per step. The last step may have failed.
 #[derive(Debug, Default)]
-pub struct TestSteps(pub Vec<Result<String, String>>);
+pub struct DiagnosticSteps(pub Vec<Result<String, String>>);
 
-impl TestSteps {
+impl DiagnosticSteps {
     /// Records a step, and returns its value if it has succeeded.
     fn record<T>(&mut self, outcome: Result<T, String>, describe: impl FnOnce(&T) -> String) -> Option<T> {
         self.0.push(outcome.as_ref().map(describe).map_err(Clone::clone));

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use vesta_engine::login::Generation;
+use vesta_engine::login::CredentialGeneration;
 use vesta_engine::{Engine, Timestamp, admin_requests};
 use vesta_xmpp::{BareJid, Element};
 
 use crate::Database;
-use crate::error::{ErrorKind, Result, invalid, missing};
+use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
 use crate::types::Properties;
 
 /// A handler's interface to the router that runs it, including the identity of the caller.
@@ -24,10 +24,10 @@ pub trait Server: Send + Sync {
     fn now(&self) -> Timestamp;
 
     /// Whether the caller is `vesta ctl`, whose user has access to the server's own files or certificates.
-    fn is_ctl(&self) -> bool;
+    fn is_cli_caller(&self) -> bool;
 
     /// The caller's account and credential generation. Any credential that the caller issues must record them.
-    fn issuer(&self) -> Option<(&BareJid, Generation)>;
+    fn caller_identity(&self) -> Option<(&BareJid, CredentialGeneration)>;
 
     /// Fails if the account has more privileges than the caller, or would have them once it is created.
     async fn check_may_manage(&self, account: &BareJid) -> Result<()>;
@@ -45,9 +45,9 @@ pub trait Server: Send + Sync {
 
 /// The context that a handler receives along with its input.
 #[derive(Clone)]
-pub struct Call(pub Arc<dyn Server>);
+pub struct CommandContext(pub Arc<dyn Server>);
 
-impl std::ops::Deref for Call {
+impl std::ops::Deref for CommandContext {
     type Target = dyn Server;
 
     fn deref(&self) -> &Self::Target {
@@ -55,26 +55,26 @@ impl std::ops::Deref for Call {
     }
 }
 
-impl Call {
+impl CommandContext {
     /// Fails unless the domain is a virtual host.
     pub fn check_host(&self, domain: &str) -> Result<()> {
-        self.engine().routes().is_host(domain).then_some(()).ok_or_else(|| missing(format!("domain {domain}")))
+        self.engine().routes().is_host(domain).then_some(()).ok_or_else(|| not_found_error(format!("domain {domain}")))
     }
 
     /// Fails unless the account exists at a virtual host.
-    pub async fn check_account(&self, account: &BareJid) -> Result<()> {
+    pub async fn check_account_exists(&self, account: &BareJid) -> Result<()> {
         let exists = self.check_host(account.domain()).is_ok() && self.database().account_exists(account).await?;
-        exists.then_some(()).ok_or_else(|| missing(format!("account {account}")))
+        exists.then_some(()).ok_or_else(|| not_found_error(format!("account {account}")))
     }
 
     /// A module's services at a virtual host. `domain` is the host or any of its services. Empty if the module is disabled.
     pub fn services(&self, module: &str, domain: &str) -> Result<Vec<BareJid>> {
         let engine = self.engine();
-        let host = engine.host_of(domain).ok_or_else(|| missing(format!("domain {domain}")))?;
+        let host = engine.host_of(domain).ok_or_else(|| not_found_error(format!("domain {domain}")))?;
         Ok(engine.services_of(host, module).filter_map(|domain| BareJid::parse(domain).ok()).collect())
     }
 
-    /// A module's main service at a virtual host: the first of [`Call::services`]. Fails if the module is disabled.
+    /// A module's main service at a virtual host: the first of [`CommandContext::services`]. Fails if the module is disabled.
     pub fn service(&self, module: &str, domain: &str) -> Result<BareJid> {
         self.services(module, domain)?.into_iter().next().ok_or_else(|| {
             let host = self.engine().host_of(domain).unwrap_or(domain).to_owned();
@@ -90,13 +90,14 @@ impl Call {
     /// The administrators' notes on an account or entity.
     pub async fn properties(&self, owner: &BareJid) -> Result<Properties> {
         let text = self.database().properties(owner).await?.unwrap_or_else(|| "{}".into());
-        serde_json::from_str(&text).map_err(|error| invalid(format!("the stored properties are corrupt: {error}")))
+        serde_json::from_str(&text)
+            .map_err(|error| invalid_input(format!("the stored properties are corrupt: {error}")))
     }
 
     /// Replaces the administrators' notes on an account or entity.
     pub async fn set_properties(&self, owner: &BareJid, properties: &Properties) -> Result<()> {
         if let Some(malformed) = properties.properties.iter().find(|property| !property.contains('=')) {
-            return Err(invalid(format!("{malformed:?} is not in the form KEY=VALUE")));
+            return Err(invalid_input(format!("{malformed:?} is not in the form KEY=VALUE")));
         }
         Ok(self.database().put_properties(owner, &serde_json::json!(properties).to_string()).await?)
     }

@@ -10,8 +10,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use crate::error::{ErrorKind, Result, invalid};
-use crate::{Call, Declarations, Role};
+use crate::error::{ErrorKind, Result, invalid_input};
+use crate::{CommandContext, Declarations, Role};
 
 /// A command's input.
 pub type Input = Map<String, Value>;
@@ -79,7 +79,7 @@ impl<C: Send + 'static> DeclaredCommand<C> {
         };
         let handler: Handler<C> = Box::new(move |call, input| {
             Box::pin(async move {
-                let input = serde_json::from_value(input.into()).map_err(|error| invalid(error.to_string()))?;
+                let input = serde_json::from_value(input.into()).map_err(|error| invalid_input(error.to_string()))?;
                 let output = function(call, input).await?;
                 serde_json::to_value(output).map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))
             })
@@ -99,14 +99,14 @@ impl<C: Send + 'static> DeclaredCommand<C> {
 
 impl Declarations {
     /// Adds a [`DeclaredCommand`]. The server checks the caller's role and domain, and writes the audit entry, before `function` runs.
-    pub fn command<I, O, F>(
+    pub fn add_command<I, O, F>(
         &mut self,
         name: &'static str,
         route: &'static str,
         role: Role,
         description: &'static str,
-        function: fn(Call, I) -> F,
-    ) -> &mut DeclaredCommand<Call>
+        function: fn(CommandContext, I) -> F,
+    ) -> &mut DeclaredCommand<CommandContext>
     where
         I: DeserializeOwned + JsonSchema + Send + 'static,
         O: Serialize + JsonSchema,

@@ -44,7 +44,7 @@ pub trait Database: Store {
     ) -> Result<Vec<AccountValue>, StoreError>;
 
     /// The first account or entity after the address `after`, in any domain, that has a value under `key`, with that value.
-    async fn next_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError>;
+    async fn next_owner_with_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError>;
 
     /// All accounts and entities that have a value under `key`. Each comes with its value under `preferred`, or else the one under `key`.
     async fn owners_with_value(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError>;

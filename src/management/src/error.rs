@@ -46,17 +46,17 @@ impl ErrorKind {
 }
 
 /// An [`ErrorKind::Invalid`] error, for wrong input.
-pub fn invalid(detail: impl Into<String>) -> Error {
+pub fn invalid_input(detail: impl Into<String>) -> Error {
     ErrorKind::Invalid.with_detail(detail)
 }
 
 /// An [`ErrorKind::NotFound`] error with the text "there is no `subject`".
-pub fn missing(subject: impl std::fmt::Display) -> Error {
+pub fn not_found_error(subject: impl std::fmt::Display) -> Error {
     ErrorKind::NotFound.with_detail(format!("there is no {subject}"))
 }
 
 /// Turns "not found" into `None`.
-pub fn optional<T>(outcome: Result<T>) -> Result<Option<T>> {
+pub fn none_if_not_found<T>(outcome: Result<T>) -> Result<Option<T>> {
     match outcome {
         Err(Error { kind: ErrorKind::NotFound, .. }) => Ok(None),
         outcome => outcome.map(Some),

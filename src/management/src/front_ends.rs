@@ -9,7 +9,7 @@ use crate::{Error, ErrorKind};
 
 impl ErrorKind {
     /// The HTTP status for this kind of error.
-    pub fn status(self) -> StatusCode {
+    pub fn http_status(self) -> StatusCode {
         match self {
             ErrorKind::Invalid => StatusCode::BAD_REQUEST,
             ErrorKind::Unauthenticated => StatusCode::UNAUTHORIZED,
@@ -23,7 +23,7 @@ impl ErrorKind {
 }
 
 /// Builds an `application/problem+json` error response (RFC 9457).
-pub fn problem(status: StatusCode, detail: &str) -> Response {
+pub fn problem_response(status: StatusCode, detail: &str) -> Response {
     let body = json!({ "type": "about:blank", "title": status.canonical_reason(), "status": status.as_u16(), "detail": detail });
     let mut response = (status, [(header::CONTENT_TYPE, "application/problem+json")], body.to_string()).into_response();
     if status == StatusCode::UNAUTHORIZED {
@@ -34,7 +34,7 @@ pub fn problem(status: StatusCode, detail: &str) -> Response {
 
 impl IntoResponse for Error {
     fn into_response(self) -> Response {
-        problem(self.kind.status(), &self.detail)
+        problem_response(self.kind.http_status(), &self.detail)
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use vesta_xmpp::BareJid;
 
-use crate::{Call, Declarations, Result};
+use crate::{CommandContext, Declarations, Result};
 
 /// Work that a module repeats for each virtual host at which it is enabled.
 #[non_exhaustive]
@@ -15,13 +15,13 @@ pub struct Job {
     /// The pause before each run.
     pub interval: Duration,
     /// Runs the job for one virtual host.
-    pub run: Box<dyn Fn(Call, BareJid) -> BoxFuture<'static, Result<()>> + Send + Sync>,
+    pub run: Box<dyn Fn(CommandContext, BareJid) -> BoxFuture<'static, Result<()>> + Send + Sync>,
 }
 
 impl Declarations {
     /// Adds a job. It runs on the router that leads the host's shard. A change of that leader can skip or repeat a run, so the job must be
     /// idempotent.
-    pub fn job<F>(&mut self, module: &'static str, interval: Duration, run: fn(Call, BareJid) -> F)
+    pub fn add_job<F>(&mut self, module: &'static str, interval: Duration, run: fn(CommandContext, BareJid) -> F)
     where
         F: Future<Output = Result<()>> + Send + 'static,
     {

@@ -24,7 +24,7 @@ pub mod request;
 pub mod role;
 pub mod types;
 
-pub use call::Call;
+pub use call::CommandContext;
 pub use database::Database;
 pub use error::{Error, ErrorKind, Result};
 pub use role::Role;
@@ -32,9 +32,9 @@ pub use role::Role;
 /// The commands, jobs and personal data handlers that modules have declared.
 #[derive(Default)]
 pub struct Declarations {
-    /// The commands added with [`Declarations::command`].
-    pub commands: Vec<command::DeclaredCommand<Call>>,
-    /// The jobs added with [`Declarations::job`].
+    /// The commands added with [`Declarations::add_command`].
+    pub commands: Vec<command::DeclaredCommand<CommandContext>>,
+    /// The jobs added with [`Declarations::add_job`].
     pub jobs: Vec<job::Job>,
     /// The modules' personal data handlers. Export and erasure run them in this order.
     pub personal_data: Vec<Box<dyn personal_data::PersonalData>>,

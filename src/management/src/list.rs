@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::error::{Result, invalid};
+use crate::error::{Result, invalid_input};
 
 /// Which part of a list is wanted.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
@@ -62,7 +62,7 @@ impl Paging {
     }
 
     /// The cursor as a number, for a list that is sorted by a descending number. `u64::MAX` on the first page.
-    pub fn start_number(&self) -> Result<u64> {
+    pub fn descending_cursor(&self) -> Result<u64> {
         self.numeric_cursor().map(|number| number.unwrap_or(u64::MAX))
     }
 
@@ -72,11 +72,11 @@ impl Paging {
     }
 
     fn numeric_cursor(&self) -> Result<Option<u64>> {
-        self.cursor.as_deref().map(str::parse).transpose().map_err(|_| invalid("invalid cursor"))
+        self.cursor.as_deref().map(str::parse).transpose().map_err(|_| invalid_input("invalid cursor"))
     }
 
     /// Builds a page from items that start at the cursor.
-    pub fn page<T>(&self, mut items: Vec<T>, cursor_of: impl Fn(&T) -> String) -> Page<T> {
+    pub fn build_page<T>(&self, mut items: Vec<T>, cursor_of: impl Fn(&T) -> String) -> Page<T> {
         let length = self.fetch_limit() as usize - 1;
         let next = items.get(length).map(cursor_of);
         items.truncate(length);
@@ -86,16 +86,16 @@ impl Paging {
     /// Builds a page from items that start at [`Paging::offset`].
     pub fn page_at_offset<T>(&self, items: Vec<T>, total: u64) -> Result<Page<T>> {
         let next = self.offset()? + self.fetch_limit() - 1;
-        Ok(Page { total: Some(total), ..self.page(items, |_| next.to_string()) })
+        Ok(Page { total: Some(total), ..self.build_page(items, |_| next.to_string()) })
     }
 
     /// Sorts a whole list by `key`, and returns the requested page.
-    pub fn select<T>(&self, items: impl IntoIterator<Item = T>, key: impl Fn(&T) -> String) -> Page<T> {
+    pub fn sort_and_page<T>(&self, items: impl IntoIterator<Item = T>, key: impl Fn(&T) -> String) -> Page<T> {
         let mut items = Vec::from_iter(items);
         let total = Some(items.len() as u64);
         items.retain(|item| key(item).as_str() >= self.start_key());
         items.sort_by_cached_key(&key);
-        Page { total, ..self.page(items, key) }
+        Page { total, ..self.build_page(items, key) }
     }
 }
 
@@ -117,7 +117,7 @@ impl Listing {
     }
 
     /// Filters a whole list by the search term, and returns the requested page. `name` is the searched text and the default sort key.
-    pub fn select<T: Serialize + JsonSchema>(
+    pub fn search_and_page<T: Serialize + JsonSchema>(
         &self,
         items: impl IntoIterator<Item = T>,
         name: impl Fn(&T) -> String,
@@ -132,23 +132,27 @@ impl Listing {
         key: impl Fn(&T) -> String,
     ) -> Result<Page<T>> {
         if self.has_default_order() {
-            return Ok(self.paging.select(items, key));
+            return Ok(self.paging.sort_and_page(items, key));
         }
         let mut items = Vec::from_iter(items);
         items.sort_by_cached_key(key);
-        self.page_of(self.sorted(items)?)
+        self.paginate(self.sorted(items)?)
     }
 
-    /// Like [`Listing::select`], for a short list that keeps its own order by default. Without a `limit`, it returns a single page.
-    pub fn select_all<T: Serialize + JsonSchema>(&self, items: Vec<T>, name: impl Fn(&T) -> &str) -> Result<Page<T>> {
+    /// Like [`Listing::search_and_page`], for a short list that keeps its own order by default. Without a `limit`, it returns a single page.
+    pub fn search_and_page_short_list<T: Serialize + JsonSchema>(
+        &self,
+        items: Vec<T>,
+        name: impl Fn(&T) -> &str,
+    ) -> Result<Page<T>> {
         let items = self.sorted(items.into_iter().filter(|item| self.matches_search(name(item))).collect())?;
         match self.paging {
             Paging { cursor: None, limit: None } => Ok(Page::from_iter(items)),
-            _ => self.page_of(items),
+            _ => self.paginate(items),
         }
     }
 
-    fn page_of<T>(&self, items: Vec<T>) -> Result<Page<T>> {
+    fn paginate<T>(&self, items: Vec<T>) -> Result<Page<T>> {
         let total = items.len() as u64;
         self.paging.page_at_offset(items.into_iter().skip(self.paging.offset()? as usize).collect(), total)
     }
@@ -161,7 +165,7 @@ impl Listing {
         let names = Vec::from_iter(fields.into_iter().flat_map(|fields| fields.keys().map(String::as_str)));
         match names.contains(&field) {
             true => Ok(Some(field)),
-            false => Err(invalid(format!("cannot sort by {field:?}; the fields are {}", names.join(", ")))),
+            false => Err(invalid_input(format!("cannot sort by {field:?}; the fields are {}", names.join(", ")))),
         }
     }
 
@@ -203,16 +207,16 @@ mod tests {
         size: u64,
     }
 
-    fn select(input: &Value) -> Result<Page<Row>> {
+    fn select_page(input: &Value) -> Result<Page<Row>> {
         let rows = [("oak", 10), ("Cloak", 9), ("ash", 100), ("soak", 11)].map(|(name, size)| Row { name, size });
-        serde_json::from_value::<Listing>(input.clone()).unwrap().select(rows, |row| row.name.into())
+        serde_json::from_value::<Listing>(input.clone()).unwrap().search_and_page(rows, |row| row.name.into())
     }
 
     fn names_on_all_pages(mut input: Value) -> Vec<&'static str> {
         let mut names = Vec::new();
         input["limit"] = 2.into();
         loop {
-            let page = select(&input).unwrap();
+            let page = select_page(&input).unwrap();
             names.extend(page.items.iter().map(|row| row.name));
             match page.next {
                 Some(next) => input["cursor"] = next.into(),
@@ -230,12 +234,12 @@ mod tests {
 
     #[test]
     fn the_total_counts_all_matches_on_every_page() {
-        assert_eq!(select(&json!({ "search": "oak", "cursor": "soak", "limit": 1 })).unwrap().total, Some(3));
+        assert_eq!(select_page(&json!({ "search": "oak", "cursor": "soak", "limit": 1 })).unwrap().total, Some(3));
     }
 
     #[test]
     fn an_unknown_sort_field_is_refused() {
-        let error = select(&json!({ "sort": "age" })).unwrap_err();
+        let error = select_page(&json!({ "sort": "age" })).unwrap_err();
         assert_eq!(error.detail, "cannot sort by \"age\"; the fields are name, size");
     }
 }

@@ -9,8 +9,8 @@ use futures_util::{SinkExt, Stream, StreamExt, stream};
 use vesta_engine::message_store::StoredMessage;
 use vesta_xmpp::{BareJid, Element};
 
-use crate::error::{ErrorKind, Result, optional};
-use crate::{Call, Database, Declarations};
+use crate::error::{ErrorKind, Result, none_if_not_found};
+use crate::{CommandContext, Database, Declarations};
 
 /// Exports and erases a module's data about an account. The methods also run while the module is disabled.
 #[async_trait]
@@ -21,17 +21,22 @@ pub trait PersonalData: Send + Sync {
     }
 
     /// Runs before the account is removed.
-    async fn prepare_erasure(&self, _call: &Call, _erasure: &mut Erasure) -> Result<()> {
+    async fn prepare_erasure(&self, _call: &CommandContext, _erasure: &mut Erasure) -> Result<()> {
         Ok(())
     }
 
     /// Deletes the data, after the account was removed. It must be idempotent, because a second run completes an interrupted one.
-    async fn erase(&self, _call: &Call, _erasure: &mut Erasure) -> Result<()> {
+    async fn erase(&self, _call: &CommandContext, _erasure: &mut Erasure) -> Result<()> {
         Ok(())
     }
 
     /// Whether the module relayed this message, which is in another account's archive, on behalf of the erased account.
-    async fn has_relayed(&self, _call: &Call, _message: &Element, _account: &BareJid) -> Result<bool> {
+    async fn has_relayed_message(
+        &self,
+        _call: &CommandContext,
+        _message: &Element,
+        _account: &BareJid,
+    ) -> Result<bool> {
         Ok(false)
     }
 }
@@ -51,14 +56,14 @@ pub enum ExportPart {
     /// The account's message in another archive.
     Message {
         /// The archive's owner.
-        archive: BareJid,
+        archive_owner: BareJid,
         /// The message.
         message: StoredMessage,
     },
     /// A file in the file storage.
     File {
         /// The path segments of the file's name in the object store.
-        object: Vec<String>,
+        object_path: Vec<String>,
         /// The name that the user gave it, without path separators.
         name: String,
     },
@@ -119,29 +124,36 @@ pub struct Erasure {
     /// Whether other accounts, rooms and nodes keep the erased account's messages and items.
     pub keep_conversations: bool,
     /// The number of deleted files.
-    pub files: usize,
+    pub deleted_file_count: usize,
     /// The number of files left for the connection managers' periodic cleanup.
-    pub files_left: usize,
+    pub remaining_file_count: usize,
     /// The number of deleted messages.
-    pub messages: u64,
+    pub deleted_message_count: u64,
     /// The number of requests that a disabled module or an older router has refused.
-    pub refused: u64,
+    pub refused_request_count: u64,
 }
 
 impl Erasure {
     /// Starts an erasure with all counts at zero.
     pub fn new(account: BareJid, keep_conversations: bool) -> Self {
-        Self { account, keep_conversations, files: 0, files_left: 0, messages: 0, refused: 0 }
+        Self {
+            account,
+            keep_conversations,
+            deleted_file_count: 0,
+            remaining_file_count: 0,
+            deleted_message_count: 0,
+            refused_request_count: 0,
+        }
     }
 
     /// Records the outcome of a request that deletes data. A refusal does not stop the erasure, because it may be permanent: a disabled
     /// module refuses every request.
     pub fn record_outcome<T>(&mut self, to: &BareJid, outcome: Result<T>) -> Result<()> {
-        match optional(outcome) {
+        match none_if_not_found(outcome) {
             Err(error) if error.kind == ErrorKind::Unavailable => return Err(error),
             Err(error) => {
                 tracing::warn!(%to, %error, "cannot delete an erased account's data; enable the module or finish the upgrade");
-                self.refused += 1;
+                self.refused_request_count += 1;
             }
             Ok(_) => {}
         }

@@ -12,7 +12,7 @@ use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element};
 
-use crate::Call;
+use crate::CommandContext;
 use crate::error::{ErrorKind, Result};
 
 /// A typed request to a module on a shard. Routers of two versions exchange requests during an upgrade, so new fields need defaults.
@@ -37,7 +37,7 @@ fn encode(namespace: &str, value: &impl Serialize) -> Element {
     Element::new(namespace, "json").with_text(json)
 }
 
-impl Call {
+impl CommandContext {
     /// Sends a request to a virtual host, an account, a service or an entity.
     pub async fn send<R: Request>(&self, to: &BareJid, request: R) -> Result<R::Response> {
         let response = self.send_iq(to, true, encode(R::NAME, &request)).await?;

@@ -11,7 +11,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::{BareJid, Jid, Secret};
 
-use crate::error::{Result, invalid};
+use crate::error::{Result, invalid_input};
 
 /// Milliseconds per day.
 pub const DAY_MS: u64 = 24 * 3600 * 1000;
@@ -150,7 +150,7 @@ pub struct Done {
 }
 
 /// Returns a successful result with a message.
-pub fn done(message: impl Into<String>) -> Result<Done> {
+pub fn done_response(message: impl Into<String>) -> Result<Done> {
     Ok(Done { message: message.into() })
 }
 
@@ -165,7 +165,7 @@ pub struct Saved<T> {
 }
 
 /// Returns a successful result with a message and the created or updated object.
-pub fn saved<T>(message: impl Into<String>, object: T) -> Result<Saved<T>> {
+pub fn saved_response<T>(message: impl Into<String>, object: T) -> Result<Saved<T>> {
     Ok(Saved { message: message.into(), object })
 }
 
@@ -178,7 +178,7 @@ pub fn print_only_first_field(schema: &mut Schema) {
 }
 
 /// A schema transform that marks an input's fields as unchanged if omitted. Omitting one then differs from `""`, `[]` and `false`.
-pub fn keep_missing_fields(schema: &mut Schema) {
+pub fn mark_fields_unchanged_if_omitted(schema: &mut Schema) {
     let fields = schema.get_mut("properties").and_then(serde_json::Value::as_object_mut);
     for field in fields.into_iter().flat_map(|fields| fields.values_mut()).filter(|field| field.is_object()) {
         field["x-kept-if-missing"] = true.into();
@@ -189,5 +189,5 @@ pub fn keep_missing_fields(schema: &mut Schema) {
 pub fn parse_document(text: &str) -> Result<vesta_xmpp::Element> {
     let text = text.trim_start_matches('\u{feff}').trim();
     let text = text.strip_prefix("<?xml").and_then(|rest| rest.split_once("?>")).map_or(text, |(_, rest)| rest.trim());
-    vesta_xmpp::Element::parse(text.as_bytes()).map_err(|error| invalid(format!("invalid XML: {error}")))
+    vesta_xmpp::Element::parse(text.as_bytes()).map_err(|error| invalid_input(format!("invalid XML: {error}")))
 }

@@ -11,7 +11,7 @@ use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_engine::roster::RosterItem;
 use vesta_engine::store::{Change, Credentials};
 use vesta_engine::{Store, StoreError, Timestamp};
-use vesta_modules::stored::{self, WholeNode};
+use vesta_modules::stored::{self, NodeSnapshot};
 use vesta_storage::SqlStore;
 use vesta_storage::administration::values::AccountValue;
 use vesta_storage::import::{Row, UNFINISHED_IMPORT_KEY};
@@ -30,11 +30,11 @@ const DAY_MS: u64 = 24 * 3600 * 1000;
 
 /// A virtual host's services, as they are configured.
 #[derive(Clone, Debug)]
-pub struct Host {
+pub struct HostServices {
     /// The subdomains of its room services, beginning with the main one.
-    pub rooms: Vec<String>,
+    pub muc_subdomains: Vec<String>,
     /// The subdomain of its pubsub service.
-    pub pubsub: String,
+    pub pubsub_subdomain: String,
 }
 
 /// Reports the progress of an import or export.
@@ -48,17 +48,17 @@ pub trait Progress {
 /// The options of an import.
 pub struct Options {
     /// Identifies the input. An interrupted import resumes if this is unchanged.
-    pub source: String,
+    pub source_id: String,
     /// Reads and reports, but writes nothing.
     pub dry_run: bool,
     /// Replaces existing accounts.
     pub overwrite: bool,
     /// The virtual hosts by domain.
-    pub hosts: BTreeMap<String, Host>,
+    pub hosts: BTreeMap<String, HostServices>,
     /// The services for any virtual host that the import has to add.
-    pub new_host: Host,
+    pub new_host_services: HostServices,
     /// SCRAM iterations for plaintext passwords.
-    pub iterations: u32,
+    pub scram_iterations: u32,
     /// The current time.
     pub now: Timestamp,
 }
@@ -70,7 +70,7 @@ enum AccountState {
     /// An interrupted run of this import created the account, with this creation time.
     Unfinished(Timestamp),
     /// An interrupted import from another source created the account.
-    UnfinishedByOther,
+    UnfinishedFromOtherSource,
     /// This import is writing the account.
     Importing,
     /// This import has reported the account as skipped.
@@ -79,7 +79,7 @@ enum AccountState {
 
 /// The list that an imported message belongs to. Each list numbers its messages separately.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum MessageList {
+pub(crate) enum MessageCategory {
     Archive,
     Offline,
     RoomHistory,
@@ -99,11 +99,11 @@ pub struct Importer {
     accounts: HashMap<BareJid, AccountState>,
     batch: Batch,
     batch_bytes: usize,
-    passwords: Vec<(BareJid, Secret)>,
+    pending_passwords: Vec<(BareJid, Secret)>,
     writer_thread: Option<WriterHandle>,
     /// The run-time settings that the imported data needs, by domain and key.
     settings: BTreeMap<(String, &'static str), String>,
-    room_key: Secret,
+    room_secret_seed: Secret,
 }
 
 pub(crate) fn random_bytes<const N: usize>() -> [u8; N] {
@@ -120,13 +120,14 @@ impl Importer {
         options: Options,
         progress: Box<dyn Progress>,
     ) -> Result<Self> {
-        let (mut accounts, mut writer_thread, mut room_key) = (HashMap::new(), None, Secret::new(random_bytes::<32>()));
+        let (mut accounts, mut writer_thread, mut room_secret_seed) =
+            (HashMap::new(), None, Secret::new(random_bytes::<32>()));
         if let Some(store) = &store {
-            accounts = runtime.block_on(load_account_states(store, &options.source))?;
+            accounts = runtime.block_on(load_account_states(store, &options.source_id))?;
         }
         if let Some(store) = store.as_ref().filter(|_| !options.dry_run) {
-            room_key = runtime.block_on(store.deployment_secret("import", random_bytes()))?;
-            let writer = runtime.block_on(store.import_writer(options.source.clone(), options.now))?;
+            room_secret_seed = runtime.block_on(store.deployment_secret("import", random_bytes()))?;
+            let writer = runtime.block_on(store.import_writer(options.source_id.clone(), options.now))?;
             let batch_writer = BatchWriter {
                 runtime: runtime.clone(),
                 writer,
@@ -136,7 +137,7 @@ impl Importer {
             let (sender, batches) = sync_channel(1);
             writer_thread = Some((sender, std::thread::spawn(move || batch_writer.run(batches))));
         }
-        let (report, batch, batch_bytes, passwords, settings) = Default::default();
+        let (report, batch, batch_bytes, pending_passwords, settings) = Default::default();
         Ok(Self {
             options,
             report,
@@ -146,15 +147,21 @@ impl Importer {
             accounts,
             batch,
             batch_bytes,
-            passwords,
+            pending_passwords,
             writer_thread,
             settings,
-            room_key,
+            room_secret_seed,
         })
     }
 
     /// Creates an account or entity, and returns whether this import may write its data. `kind` is its category in the report.
-    pub(crate) fn create(&mut self, kind: &'static str, jid: &BareJid, name: &str, created: Timestamp) -> Result<bool> {
+    pub(crate) fn create_account_or_entity(
+        &mut self,
+        kind: &'static str,
+        jid: &BareJid,
+        name: &str,
+        created: Timestamp,
+    ) -> Result<bool> {
         let state = self.accounts.get(jid).copied();
         let refusal = match state {
             Some(AccountState::Importing | AccountState::Skipped) => Some("duplicate entry in the input"),
@@ -163,24 +170,24 @@ impl Importer {
             }
             _ if self.options.overwrite => None,
             Some(AccountState::Exists) => Some("already there; --overwrite replaces it"),
-            Some(AccountState::UnfinishedByOther) => {
+            Some(AccountState::UnfinishedFromOtherSource) => {
                 Some("another import of it was interrupted; run that again, or use --overwrite")
             }
             Some(AccountState::Unfinished(_)) | None => None,
         };
         if let Some(reason) = refusal {
-            self.report.skipped(kind, name, reason);
+            self.report.record_skipped(kind, name, reason);
             self.accounts.insert(
                 jid.clone(),
                 if state == Some(AccountState::Importing) { AccountState::Importing } else { AccountState::Skipped },
             );
             return Ok(false);
         }
-        let replaces = matches!(state, Some(AccountState::Exists | AccountState::UnfinishedByOther));
+        let replaces = matches!(state, Some(AccountState::Exists | AccountState::UnfinishedFromOtherSource));
         if replaces {
-            self.report.changed(kind, name, "replaced the existing one");
+            self.report.record_changed(kind, name, "replaced the existing one");
         }
-        self.report.imported(kind, 1);
+        self.report.record_imported(kind, 1);
         self.accounts.insert(jid.clone(), AccountState::Importing);
         if !matches!(state, Some(AccountState::Unfinished(_))) {
             self.add_row(jid, Row::Account { created, replaces })?;
@@ -213,9 +220,9 @@ impl Importer {
     }
 
     /// A virtual host's services. Adds the host if it is not configured.
-    pub(crate) fn ensure_host(&mut self, domain: &str) -> Host {
+    pub(crate) fn ensure_host(&mut self, domain: &str) -> HostServices {
         if !self.options.hosts.contains_key(domain) {
-            self.options.hosts.insert(domain.into(), self.options.new_host.clone());
+            self.options.hosts.insert(domain.into(), self.options.new_host_services.clone());
             self.settings.insert((domain.into(), "host"), String::new());
         }
         self.options.hosts[domain].clone()
@@ -224,16 +231,17 @@ impl Importer {
     /// Makes sure that the host has a room service at this subdomain.
     pub(crate) fn ensure_room_service(&mut self, domain: &str, subdomain: &str) {
         let mut host = self.ensure_host(domain);
-        if !host.rooms.iter().any(|known| known == subdomain) {
-            host.rooms.push(subdomain.into());
-            self.settings.insert((domain.into(), "modules.muc.additional_services"), host.rooms[1..].join(","));
+        if !host.muc_subdomains.iter().any(|known| known == subdomain) {
+            host.muc_subdomains.push(subdomain.into());
+            self.settings
+                .insert((domain.into(), "modules.muc.additional_services"), host.muc_subdomains[1..].join(","));
             self.options.hosts.insert(domain.into(), host);
         }
     }
 
     /// A room's secret, which is the same when the import is run again.
     pub(crate) fn room_secret(&self, room: &BareJid) -> String {
-        HEXLOWER.encode(&scram::server_signature(Hash::Sha256, &self.room_key, room.as_str().as_bytes()))
+        HEXLOWER.encode(&scram::server_signature(Hash::Sha256, &self.room_secret_seed, room.as_str().as_bytes()))
     }
 
     pub(crate) fn add_row(&mut self, jid: &BareJid, row: Row) -> Result<()> {
@@ -251,21 +259,21 @@ impl Importer {
     }
 
     pub(crate) fn add_password(&mut self, account: &BareJid, password: Secret) -> Result<()> {
-        self.passwords.push((account.clone(), password));
-        if self.passwords.len() >= BATCH_PASSWORDS_MAX { self.flush() } else { Ok(()) }
+        self.pending_passwords.push((account.clone(), password));
+        if self.pending_passwords.len() >= BATCH_PASSWORDS_MAX { self.flush() } else { Ok(()) }
     }
 
     pub(crate) fn add_verifiers(&mut self, account: &BareJid, credentials: Credentials) -> Result<()> {
         if credentials.verifiers.len() < 3 {
-            self.report.imported("accounts without all SCRAM verifiers", 1);
+            self.report.record_imported("accounts without all SCRAM verifiers", 1);
             self.settings.insert((account.domain().into(), "authentication.partial_verifiers"), "true".into());
         }
         self.add_row(account, Row::Credentials(credentials))
     }
 
     pub(crate) fn add_contact(&mut self, account: &BareJid, item: RosterItem) -> Result<()> {
-        self.report.imported("contacts", item.listed.into());
-        self.report.imported("subscription requests", item.pending_in.is_some().into());
+        self.report.record_imported("contacts", item.listed.into());
+        self.report.record_imported("subscription requests", item.pending_in.is_some().into());
         self.add_row(account, Row::Change(Change::RosterPut { version: 0, item }))
     }
 
@@ -273,32 +281,36 @@ impl Importer {
     pub(crate) fn add_privacy_list(&mut self, account: &BareJid, list: &Element, is_default: bool) -> Result<()> {
         let subject = format!("{account} {:?}", list.attribute("name").unwrap_or_default());
         if !is_default {
-            self.report.skipped("privacy lists", subject, "only the default list becomes the block list");
+            self.report.record_skipped("privacy lists", subject, "only the default list becomes the block list");
             return Ok(());
         }
         let (blocked, has_other_rules): (BTreeSet<_>, _) = xml::denied_addresses(list);
         if has_other_rules {
-            self.report.changed(
+            self.report.record_changed(
                 "privacy lists",
                 subject,
                 "denied addresses are blocked entirely, and other rules are dropped",
             );
         }
-        self.report.imported("blocked addresses", blocked.len());
-        self.add_changes(account, (!blocked.is_empty()).then(|| stored::block_list(&blocked)))
+        self.report.record_imported("blocked addresses", blocked.len());
+        self.add_changes(account, (!blocked.is_empty()).then(|| stored::put_block_list(&blocked)))
     }
 
     pub(crate) fn add_pep_nodes(
         &mut self,
         account: &BareJid,
-        nodes: Vec<WholeNode>,
+        nodes: Vec<NodeSnapshot>,
         private: Option<&Element>,
     ) -> Result<()> {
-        self.report.imported("PEP nodes", nodes.len());
-        self.report.imported("PEP items", nodes.iter().map(|node| node.items.len()).sum());
-        let (changes, invalid) = stored::personal_nodes(account, nodes, private);
+        self.report.record_imported("PEP nodes", nodes.len());
+        self.report.record_imported("PEP items", nodes.iter().map(|node| node.items.len()).sum());
+        let (changes, invalid) = stored::put_pep_nodes(account, nodes, private);
         for node in invalid {
-            self.report.changed("PEP nodes", format_args!("{account} {node}"), "an unsupported option has its default");
+            self.report.record_changed(
+                "PEP nodes",
+                format_args!("{account} {node}"),
+                "an unsupported option has its default",
+            );
         }
         self.add_changes(account, changes)
     }
@@ -306,7 +318,7 @@ impl Importer {
     /// The id of a message. It depends only on the input, so a message that is imported again is not duplicated.
     pub(crate) fn message_id(
         &self,
-        list: MessageList,
+        list: MessageCategory,
         at: Timestamp,
         number: u64,
     ) -> std::result::Result<StoredId, SkipReason> {
@@ -314,7 +326,7 @@ impl Importer {
         if at.0 > self.options.now.0 + DAY_MS {
             return Err("its time is in the future".into());
         }
-        Ok(StoredId(StoredId::first_of(at).0 | (list as u64) << 17 | (number & 0x1_ffff)).opaque())
+        Ok(StoredId(StoredId::first_at_or_after(at).0 | (list as u64) << 17 | (number & 0x1_ffff)).opaque())
     }
 
     /// Writes the remaining rows, and marks the accounts as complete.
@@ -343,11 +355,11 @@ impl Importer {
     }
 
     fn flush(&mut self) -> Result<()> {
-        let (mut batch, passwords) = (std::mem::take(&mut self.batch), std::mem::take(&mut self.passwords));
+        let (mut batch, passwords) = (std::mem::take(&mut self.batch), std::mem::take(&mut self.pending_passwords));
         self.batch_bytes = 0;
         self.save_settings()?;
         let Some((sender, _)) = &self.writer_thread else { return Ok(()) };
-        batch.extend(derive_credentials(&passwords, self.options.iterations));
+        batch.extend(derive_credentials(&passwords, self.options.scram_iterations));
         // Sending fails only if the writer thread has stopped with an error, so join the thread to get that error.
         if sender.send(batch).is_err() { self.join_writer().map(drop) } else { Ok(()) }
     }
@@ -369,7 +381,7 @@ pub(crate) fn message_entry(
     id: StoredId,
     mut message: Envelope,
     peer: Option<Jid>,
-    list: MessageList,
+    list: MessageCategory,
 ) -> std::result::Result<MessageEntry, SkipReason> {
     if !matches!(message.kind, StanzaType::Message(_)) {
         return Err("not a message".into());
@@ -378,9 +390,9 @@ pub(crate) fn message_entry(
     message.strip_impersonations(is_old_server).map_err(|error| format!("invalid XML: {error}"))?;
     // A stanza without an address is from or to the account itself.
     let is_sent = message.from.as_ref().is_none_or(|from| from.bare_str() == owner.as_str());
-    let other = if is_sent && list != MessageList::Offline { &message.to } else { &message.from };
+    let other = if is_sent && list != MessageCategory::Offline { &message.to } else { &message.from };
     let peer = peer.or_else(|| other.clone()).unwrap_or_else(|| owner.clone().into());
-    let (stanza, is_offline) = (xml::serialize(&message).into(), list == MessageList::Offline);
+    let (stanza, is_offline) = (xml::serialize(&message).into(), list == MessageCategory::Offline);
     Ok(MessageEntry { id, peer, ingress: None, origin: None, archived: !is_offline, waiting: is_offline, stanza })
 }
 
@@ -413,7 +425,7 @@ async fn load_account_states(
 ) -> std::result::Result<HashMap<BareJid, AccountState>, StoreError> {
     let (mut accounts, mut after) = (HashMap::new(), String::new());
     loop {
-        let rows = store.all_accounts_with(UNFINISHED_IMPORT_KEY, &after).await?;
+        let rows = store.all_account_values_after(UNFINISHED_IMPORT_KEY, &after).await?;
         if rows.is_empty() {
             break;
         }
@@ -422,7 +434,7 @@ async fn load_account_states(
             let state = match value {
                 other if other.is_empty() => AccountState::Exists,
                 own if own == source.as_bytes() => AccountState::Unfinished(Timestamp(created_at)),
-                _ => AccountState::UnfinishedByOther,
+                _ => AccountState::UnfinishedFromOtherSource,
             };
             accounts.insert(
                 BareJid::from_prepared(&after).map_err(|error| StoreError::Broken(format!("{after}: {error}")))?,

@@ -2,7 +2,7 @@
 //!
 //! | module | subject |
 //! |---|---|
-//! | [`openfire`] | the import from Openfire's database |
+//! | [`openfire_secret`] | the import from Openfire's database |
 //! | [`xep0227`] | the portable format of XEP-0227, in both directions |
 //! | [`users`] | users from a CSV file |
 //! | [`personal`] | one account's data and files as a ZIP archive |
@@ -22,7 +22,7 @@ mod xml;
 
 use std::path::Path;
 
-pub use importer::{Host, Importer, Options, Progress};
+pub use importer::{HostServices, Importer, Options, Progress};
 pub use report::{Line, Outcome, Report};
 
 /// Why an import or export has stopped.

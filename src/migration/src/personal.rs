@@ -21,10 +21,10 @@ use crate::Result;
 use crate::xep0227::{Exporter, NS_VESTA};
 
 /// The file storage, or why it cannot be used.
-pub type Files = std::result::Result<std::sync::Arc<dyn ObjectStore>, String>;
+pub type FileStoreResult = std::result::Result<std::sync::Arc<dyn ObjectStore>, String>;
 
 struct Upload {
-    object: Vec<String>,
+    object_path: Vec<String>,
     name: String,
 }
 
@@ -32,7 +32,7 @@ struct Upload {
 pub fn export(
     exporter: &Exporter<'_>,
     modules: &Declarations,
-    files: &Files,
+    files: &FileStoreResult,
     account: &BareJid,
     out: impl Write,
 ) -> Result<usize> {
@@ -57,7 +57,7 @@ pub fn export(
 /// Copies an uploaded file into the ZIP archive. Returns the reason if the file cannot be read.
 fn add_file(
     exporter: &Exporter<'_>,
-    files: &Files,
+    files: &FileStoreResult,
     upload: &Upload,
     zip: &mut ZipWriter<StreamWriter<impl Write>>,
     options: SimpleFileOptions,
@@ -65,14 +65,14 @@ fn add_file(
     let get = |store: std::sync::Arc<dyn ObjectStore>| {
         exporter
             .runtime
-            .block_on(store.get(&Path::from_iter(upload.object.iter().map(String::as_str))))
+            .block_on(store.get(&Path::from_iter(upload.object_path.iter().map(String::as_str))))
             .map_err(|error| error.to_string())
     };
     let mut parts = match files.clone().and_then(get) {
         Ok(object) => object.into_stream(),
         Err(reason) => return Ok(Some(reason)),
     };
-    let id = upload.object.last().map_or("", String::as_str);
+    let id = upload.object_path.last().map_or("", String::as_str);
     zip.start_file(format!("files/{id}/{}", upload.name.replace(['/', '\\'], "_")), options)
         .map_err(std::io::Error::other)?;
     while let Some(part) = exporter.runtime.block_on(parts.next()) {
@@ -95,10 +95,10 @@ fn write_module_data(
             ExportPart::Membership { kind, entity, details } => {
                 Element::new(NS_VESTA, "membership").with("kind", kind).with("in", entity).with_children(details)
             }
-            ExportPart::Message { archive, message } => Exporter::archive_result(&archive, &message)?,
+            ExportPart::Message { archive_owner, message } => Exporter::archive_result(&archive_owner, &message)?,
             ExportPart::Element(element) => element,
-            ExportPart::File { object, name } => {
-                uploads.push(Upload { object, name });
+            ExportPart::File { object_path, name } => {
+                uploads.push(Upload { object_path, name });
                 continue;
             }
         };

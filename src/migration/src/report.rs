@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 /// The maximum number of subjects listed for each reason. Further ones are only counted.
-const SUBJECTS_PER_LINE_MAX: usize = 100;
+const SUBJECTS_PER_REASON_MAX: usize = 100;
 /// The maximum number of distinct reasons. Further ones share one line.
 const REASONS_MAX: usize = 1_000;
 
@@ -44,19 +44,19 @@ pub struct Report(BTreeMap<(Outcome, &'static str, String), (u64, Vec<String>)>)
 
 impl Report {
     /// Counts `count` imported items of one kind.
-    pub fn imported(&mut self, kind: &'static str, count: usize) {
+    pub fn record_imported(&mut self, kind: &'static str, count: usize) {
         if count > 0 {
             self.0.entry((Outcome::Imported, kind, String::new())).or_default().0 += count as u64;
         }
     }
 
     /// Records an item that was imported with changes.
-    pub fn changed(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<String>) {
+    pub fn record_changed(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<String>) {
         self.record(Outcome::Changed, kind, &subject, reason.into());
     }
 
     /// Records an item that was not imported.
-    pub fn skipped(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<String>) {
+    pub fn record_skipped(&mut self, kind: &'static str, subject: impl Display, reason: impl Into<String>) {
         self.record(Outcome::Skipped, kind, &subject, reason.into());
     }
 
@@ -67,7 +67,7 @@ impl Report {
         }
         let (count, subjects) = self.0.entry(key).or_default();
         *count += 1;
-        if subjects.len() < SUBJECTS_PER_LINE_MAX {
+        if subjects.len() < SUBJECTS_PER_REASON_MAX {
             let subject = subject.to_string().chars().take(200).collect();
             if !subjects.contains(&subject) {
                 subjects.push(subject);
@@ -107,7 +107,7 @@ impl Report {
 }
 
 /// Escapes control characters, so that imported text cannot act on a terminal.
-fn printable(text: &str) -> String {
+fn to_printable(text: &str) -> String {
     text.chars().map(|it| if it.is_control() { it.escape_default().collect() } else { String::from(it) }).collect()
 }
 
@@ -121,9 +121,9 @@ impl Display for Report {
             if heading.replace(outcome) != Some(outcome) {
                 writeln!(out, "{outcome:?}:")?;
             }
-            writeln!(out, "{count:>9} {kind}{}{}", if reason.is_empty() { "" } else { ": " }, printable(&reason))?;
-            subjects.iter().try_for_each(|subject| writeln!(out, "{:12}{}", "", printable(subject)))?;
-            if subjects.len() == SUBJECTS_PER_LINE_MAX && count > SUBJECTS_PER_LINE_MAX as u64 {
+            writeln!(out, "{count:>9} {kind}{}{}", if reason.is_empty() { "" } else { ": " }, to_printable(&reason))?;
+            subjects.iter().try_for_each(|subject| writeln!(out, "{:12}{}", "", to_printable(subject)))?;
+            if subjects.len() == SUBJECTS_PER_REASON_MAX && count > SUBJECTS_PER_REASON_MAX as u64 {
                 writeln!(out, "{:12}and more", "")?;
             }
         }

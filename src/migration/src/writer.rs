@@ -42,7 +42,7 @@ impl BatchWriter {
         match &batch[..] {
             [] => return Err(StoreError::Broken(reason)),
             [(account, row)] => {
-                self.report.skipped("rows that are counted as imported", account, reason);
+                self.report.record_skipped("rows that are counted as imported", account, reason);
                 self.rejected_accounts.extend(matches!(row, Row::Account { .. }).then(|| account.clone()));
             }
             _ => {

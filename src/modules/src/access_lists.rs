@@ -56,7 +56,7 @@ fn entry_matches(entry: &str, jid: &Jid) -> bool {
 }
 
 impl AccessLists {
-    fn check(&self, context: &Context<'_>, stanza: &Envelope) -> Flow {
+    fn check_stanza(&self, context: &Context<'_>, stanza: &Envelope) -> Flow {
         let Config { blocked, allowed, .. } = &self.0;
         let is_allowed = |jid: &Jid| {
             let listed = |list: &[String]| list.iter().any(|entry| entry_matches(entry, jid));
@@ -76,7 +76,7 @@ macro_rules! impl_check_hooks {
         #[async_trait]
         impl Hook<$event> for AccessLists {
             async fn on(&self, context: &mut Context<'_>, event: &mut $event) -> Flow {
-                self.check(context, &event.stanza)
+                self.check_stanza(context, &event.stanza)
             }
         }
     )*};
@@ -92,7 +92,7 @@ mod tests {
     fn listed_addresses_are_blocked_in_both_directions() {
         let world = world("[access_lists]\nblocked = ['Tybalt@example.com']\nallowed = ['verona.example']");
         let [romeo, juliet, tybalt] = online_users(&world, ["romeo", "juliet", "tybalt"]);
-        world.remote_domain("mantua.example");
+        world.add_remote_domain("mantua.example");
         world.forget_received();
         for (sender, to) in
             [(&romeo, "tybalt@example.com"), (&tybalt, "romeo@example.com"), (&romeo, "a@mantua.example")]

@@ -61,7 +61,7 @@ impl Hook<SessionAvailable> for Announcements {
     }
 
     async fn on(&self, context: &mut Context<'_>, event: &mut SessionAvailable) -> Flow {
-        if let Err(error) = self.announce(context, event).await {
+        if let Err(error) = self.send_motd_if_unseen(context, event).await {
             tracing::warn!(%error, "cannot send the message of the day; will retry at the user's next login");
         }
         Flow::Continue
@@ -69,12 +69,12 @@ impl Hook<SessionAvailable> for Announcements {
 }
 
 impl Announcements {
-    async fn announce(&self, context: &mut Context<'_>, event: &SessionAvailable) -> Result<(), StoreError> {
-        let (last_hash, current) = (context.data(LAST_MOTD_KEY).await?, hash_name(&self.0.motd));
+    async fn send_motd_if_unseen(&self, context: &mut Context<'_>, event: &SessionAvailable) -> Result<(), StoreError> {
+        let (last_hash, current) = (context.read_value(LAST_MOTD_KEY).await?, hash_name(&self.0.motd));
         if last_hash.as_deref() == Some(current.as_bytes()) {
             return Ok(());
         }
-        let is_new = last_hash.is_none() && context.data(xep0012_last_activity::KEY).await?.is_none();
+        let is_new = last_hash.is_none() && context.read_value(xep0012_last_activity::STORAGE_KEY).await?.is_none();
         context.write(vec![Change::DataPut { key: LAST_MOTD_KEY.into(), value: current.into() }]).await?;
         for text in is_new.then_some(&self.0.welcome).into_iter().chain([&self.0.motd]).filter(|it| !it.is_empty()) {
             let mut message =
@@ -88,15 +88,15 @@ impl Announcements {
 
 #[cfg(test)]
 mod tests {
-    use crate::transcript::{received, world};
+    use crate::transcript::{take_received_xml, world};
 
     #[test]
-    fn each_text_is_sent_once() {
+    fn each_announcement_is_sent_once() {
         let world = world("[announcements]\nmotd = 'News'\nwelcome = 'Hello'");
         let texts = || {
             let romeo = world.connect("romeo@example.com/pc");
             romeo.sends("<presence/>");
-            let all = received(&romeo).concat();
+            let all = take_received_xml(&romeo).concat();
             romeo.disconnects();
             ["Hello", "News"].map(|text| all.matches(text).count())
         };

@@ -6,7 +6,7 @@ use proptest::test_runner::{Config, RngSeed};
 use vesta_engine::testing::{Actor, World};
 use vesta_xmpp::ns;
 
-use crate::transcript::{world, xml};
+use crate::transcript::{to_xml, world};
 
 /// The limits on peak memory and on each written or stored stanza, as (factor of the input size, constant in bytes).
 const PEAK_MEMORY_LIMIT: (u64, u64) = (150, 256 << 10);
@@ -72,9 +72,10 @@ fn stanzas_with_shape(StanzaShape { attributes, children }: &StanzaShape) -> [St
 
 /// Romeo and Juliet are in a room, and she is subscribed to his node. The nurse is offline.
 fn set_up(world: &World) -> [Actor<'_>; 2] {
-    let (romeo, juliet) = (world.online("romeo@example.com/r"), world.online("juliet@example.com/j"));
-    world.account("nurse@example.com");
-    world.remote_domain("elsewhere.example");
+    let (romeo, juliet) =
+        (world.connect_available("romeo@example.com/r"), world.connect_available("juliet@example.com/j"));
+    world.ensure_account("nurse@example.com");
+    world.add_remote_domain("elsewhere.example");
     let pubsub = |request: &str| {
         format!("<iq type='set' id='s' to='pubsub.example.com'><pubsub xmlns='{}'>{request}</pubsub></iq>", ns::PUBSUB)
     };
@@ -98,8 +99,9 @@ fn check_cost(world: &World, actors: &[Actor<'_>], size: u64, label: &str, step:
         "{label}: a peak of {} bytes for {size}",
         cost.bytes_max
     );
-    let received = actors.iter().flat_map(|actor| std::iter::from_fn(|| actor.takes()));
-    let written = Vec::from_iter(received.chain(std::iter::from_fn(|| world.remote_takes())).map(|it| xml(&it)));
+    let received = actors.iter().flat_map(|actor| std::iter::from_fn(|| actor.take_received()));
+    let written =
+        Vec::from_iter(received.chain(std::iter::from_fn(|| world.take_sent_to_remote())).map(|it| to_xml(&it)));
     for stanza in &written {
         assert!(
             stanza.len() as u64 <= OUTPUT_SIZE_LIMIT.0 * size + OUTPUT_SIZE_LIMIT.1,

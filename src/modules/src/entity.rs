@@ -13,11 +13,11 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 
 /// Hashes any name into a valid localpart or key: the first 128 bits of its SHA-256, in hexadecimal.
 pub(crate) fn hash_name(name: &str) -> String {
-    hex(&Hash::Sha256.of(name.as_bytes())[..16])
+    hex(&Hash::Sha256.compute_digest(name.as_bytes())[..16])
 }
 
 /// The address of a service, or of one of its entities.
-pub(crate) fn address(local: Option<&str>, subdomain: &str, host: &str) -> Option<BareJid> {
+pub(crate) fn service_address(local: Option<&str>, subdomain: &str, host: &str) -> Option<BareJid> {
     Jid::from_parts(local, &format!("{subdomain}.{host}"), None).ok()?.as_bare()
 }
 

@@ -3,7 +3,7 @@
 
 use vesta_engine::DomainKind;
 use vesta_management::personal_data::Erasure;
-use vesta_management::{Call, Result};
+use vesta_management::{CommandContext, Result};
 use vesta_xmpp::{BareJid, Element, Jid};
 
 use crate::entity::parse_stored_xml;
@@ -22,7 +22,7 @@ pub(crate) fn refers_to(element: &Element, attribute: &str, account: &BareJid) -
 
 /// Sends `eraser`'s request to each owner of a value under `key`, in all domains of the given `kind`.
 pub(crate) async fn erase_from_values(
-    call: &Call,
+    call: &CommandContext,
     erasure: &mut Erasure,
     kind: DomainKind,
     key: &str,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use vesta_management::error::{Result, invalid};
+use vesta_management::error::{Result, invalid_input};
 use vesta_management::list::Page;
 use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
 
@@ -19,7 +19,7 @@ pub(crate) struct Setting {
     values: Vec<String>,
 }
 
-pub(crate) fn settings(form: &Form, prefix: &str, with_password: bool) -> Page<Setting> {
+pub(crate) fn settings_from_form(form: &Form, prefix: &str, with_password: bool) -> Page<Setting> {
     let setting = |field: &Field| {
         let name = field.name.as_deref().filter(|name| *name != "FORM_TYPE")?;
         let choices: Vec<_> = field.options.iter().map(|option| option.value.as_str()).collect();
@@ -48,7 +48,7 @@ pub(crate) fn parse_setting_lines(form_type: &str, prefix: &str, lines: &[String
             || String::from_iter(line.chars().take_while(|it| it.is_alphanumeric() || "_#".contains(*it)));
         let (name, value) = line
             .split_once('=')
-            .ok_or_else(|| invalid(format!("{:?} is not in the form NAME=VALUE", safe_prefix())))?;
+            .ok_or_else(|| invalid_input(format!("{:?} is not in the form NAME=VALUE", safe_prefix())))?;
         fields.entry(if name.contains('#') { name.into() } else { [prefix, name].concat() }).or_default().push(value);
     }
     Ok(fields
@@ -64,15 +64,17 @@ pub(crate) fn setting_lines(name: &str, value: Option<&str>) -> Vec<String> {
 /// Rejects submitted field names that are not in the `offered` form, because services would silently ignore them.
 pub(crate) fn check_names(submitted: &Form, offered: &Form, prefix: &str) -> Result<()> {
     match submitted.fields.iter().filter_map(|field| field.name.as_deref()).find(|name| offered.field(name).is_none()) {
-        Some(name) => Err(invalid(format!("there is no setting {:?}", name.strip_prefix(prefix).unwrap_or(name)))),
+        Some(name) => {
+            Err(invalid_input(format!("there is no setting {:?}", name.strip_prefix(prefix).unwrap_or(name))))
+        }
         None => Ok(()),
     }
 }
 
 /// Adds the `typed` fields to a form that was built from `NAME=VALUE` lines. A field that is in both is an error.
-pub(crate) fn merge(form: Form, typed: Vec<Field>) -> Result<Form> {
+pub(crate) fn merge_fields(form: Form, typed: Vec<Field>) -> Result<Form> {
     match typed.iter().filter_map(|field| field.name.as_deref()).find(|name| form.field(name).is_some()) {
-        Some(name) => Err(invalid(format!("{name} is given twice: as a field, and in settings"))),
+        Some(name) => Err(invalid_input(format!("{name} is given twice: as a field, and in settings"))),
         None => Ok(typed.into_iter().fold(form, Form::with)),
     }
 }
@@ -128,7 +130,7 @@ impl FormValue for u32 {
 macro_rules! typed_form {
     ($name:ident { $($(#[$meta:meta])* $field:ident: $type:ty = $variable:literal,)* }) => {
         #[derive(Default, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
-        #[schemars(transform = vesta_management::types::keep_missing_fields)]
+        #[schemars(transform = vesta_management::types::mark_fields_unchanged_if_omitted)]
         pub(super) struct $name {
             $($(#[$meta])* pub(super) $field: Option<$type>,)*
         }

@@ -1,7 +1,7 @@
 //! The XEP modules, one per file, built on the engine's hooks.
 //!
 //! Each file is self-contained: it states which parts of its specification are implemented and omitted, and holds its configuration and
-//! limits, its handlers and its transcript tests. [`all`] is the only list of modules and defines their run order; no other code names a
+//! limits, its handlers and its transcript tests. [`enabled_modules`] is the only list of modules and defines their run order; no other code names a
 //! module. A module does all its I/O through [`vesta_engine::hooks::Context`].
 //!
 //! | module | subject | key under `modules` |
@@ -47,7 +47,7 @@
 //! | [`strangers`] | refuses messages from strangers, off by default | `strangers` |
 //!
 //! To add a module, add a file or folder named like `xepNNNN_name.rs`, a field of [`Config`], a line in the list below and, if needed, one
-//! in [`declare`]. Then run `VESTA_UPDATE=1 tests/run tidy` to update the manual's XEP table and `doap.xml`.
+//! in [`declare_commands`]. Then run `VESTA_UPDATE=1 tests/run tidy` to update the manual's XEP table and `doap.xml`.
 
 pub mod access_lists;
 mod account;
@@ -203,29 +203,29 @@ pub struct Config {
 }
 
 /// The modules that `config` enables, in run order. `started_at` is when this process started serving, for uptime queries.
-pub fn all(config: &Config, started_at: Timestamp) -> Vec<Arc<dyn Module>> {
+pub fn enabled_modules(config: &Config, started_at: Timestamp) -> Vec<Arc<dyn Module>> {
     all_with_enabled_flag(config, started_at)
         .into_iter()
         .filter_map(|(enabled, module)| enabled.then_some(module))
         .collect()
 }
 
-/// Returns one module that registers all modules that `config` disables with [`Hooks::disabled`].
-pub fn disabled(config: &Config) -> Arc<dyn Module> {
+/// Returns one module that registers all modules that `config` disables with [`Hooks::add_disabled_module`].
+pub fn disabled_modules(config: &Config) -> Arc<dyn Module> {
     let modules = all_with_enabled_flag(config, Timestamp::default()).into_iter();
     Arc::new(DisabledModules(modules.filter_map(|(enabled, module)| (!enabled).then_some(module)).collect()))
 }
 
 /// Declares the modules' admin commands, jobs and personal data.
 pub fn declare(declarations: &mut vesta_management::Declarations) {
-    xep0054_vcard::commands::declare(declarations);
-    xep0163_pep::commands::declare(declarations);
-    xep0363_upload::commands::declare(declarations);
+    xep0054_vcard::commands::declare_commands(declarations);
+    xep0163_pep::commands::declare_commands(declarations);
+    xep0363_upload::commands::declare_commands(declarations);
     groups::commands::declare(declarations);
-    xep0401_invitations::commands::declare(declarations);
-    xep0377_spam_reports::commands::declare(declarations);
+    xep0401_invitations::commands::declare_commands(declarations);
+    xep0377_spam_reports::commands::declare_commands(declarations);
     xep0313_archive::declare(declarations);
-    xep0060_pubsub::declare(declarations);
+    xep0060_pubsub::declare_commands(declarations);
     xep0045_muc::administration::declare(declarations);
     xep0175_anonymous::declare(declarations);
 }
@@ -242,12 +242,12 @@ impl Module for DisabledModules {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        self.0.iter().for_each(|module| hooks.disabled(module.clone()));
+        self.0.iter().for_each(|module| hooks.add_disabled_module(module.clone()));
     }
 }
 
 /// Every specification that this server implements, in modules or elsewhere, sorted by number.
-pub fn supported() -> Vec<Spec> {
+pub fn supported_specs() -> Vec<Spec> {
     let modules = all_with_enabled_flag(&Config::default(), Timestamp::default());
     let module_specs = modules.iter().flat_map(|(_, module)| module.specs());
     let mut specs: Vec<Spec> = module_specs.chain(core_specs::CORE_SPECS).copied().collect();
@@ -291,7 +291,7 @@ fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, A
         (config.version.enabled, Arc::new(xep0092_version::SoftwareVersion::new(&config.version))),
         (config.time.enabled, Arc::new(xep0202_time::Time)),
         (config.last_activity.enabled, Arc::new(last_activity)),
-        (config.muc.enabled, Arc::new(xep0045_muc::Rooms::new(&config.muc, &config.archive))),
+        (config.muc.enabled, Arc::new(xep0045_muc::MucService::new(&config.muc, &config.archive))),
         (config.private.enabled, Arc::new(private)),
         (config.vcard.enabled, Arc::new(vcards)),
         (
@@ -307,7 +307,7 @@ fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, A
         (with_pep(&config.avatars), avatars),
         (with_pep(&config.bookmarks), bookmarks),
         (with_pep(&config.vcard4), Arc::new(xep0292_vcard4::VCard4(pep.clone()))),
-        (with_pep(&config.displayed), Arc::new(xep0490_displayed::Displayed(pep))),
+        (with_pep(&config.displayed), Arc::new(xep0490_displayed::DisplayedSync(pep))),
         (config.push.enabled, Arc::new(xep0357_push::Push(config.push.clone()))),
         (
             config.external_services.enabled,
@@ -321,13 +321,13 @@ fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, A
         (config.search.enabled, search),
         (config.channel_search.enabled && config.muc.enabled, Arc::new(channel_search)),
         (config.spam_reports.enabled && config.blocking.enabled, reports),
-        (config.strangers.enabled, Arc::new(strangers::Strangers(config.strangers.clone()))),
+        (config.strangers.enabled, Arc::new(strangers::StrangerFilter(config.strangers.clone()))),
         (
             config.invitations.enabled,
             Arc::new(xep0401_invitations::Invitations::new(&config.invitations, &config.registration)),
         ),
         (config.components.enabled, Arc::new(xep0114_components::Components(config.components.external.clone()))),
-        (config.privilege.enabled, Arc::new(xep0356_privilege::Privilege(config.components.external.clone()))),
+        (config.privilege.enabled, Arc::new(xep0356_privilege::PrivilegedEntities(config.components.external.clone()))),
         (config.delegation.enabled, Arc::new(xep0355_delegation::Delegation::new(config.components.external.clone()))),
         (config.client_access.enabled, Arc::new(xep0494_client_access::ClientAccess)),
         (config.proxy.is_some(), Arc::new(xep0065_proxy::Proxy::new(config.proxy.clone().unwrap_or_default()))),

@@ -20,7 +20,7 @@ use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope};
 
-use crate::entity::{address, parse_stored_xml};
+use crate::entity::{parse_stored_xml, service_address};
 
 const SUBDOMAIN: &str = "shared-state";
 const NAMESPACE: &str = "urn:vesta:shared-state";
@@ -39,7 +39,7 @@ impl Module for SharedState {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        if let Some(service) = address(None, SUBDOMAIN, &hooks.host().domain) {
+        if let Some(service) = service_address(None, SUBDOMAIN, &hooks.host().domain) {
             hooks.service(service.domain().to_owned(), self);
         }
     }

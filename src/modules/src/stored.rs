@@ -7,40 +7,43 @@ use vesta_engine::store::Change;
 use vesta_xmpp::{BareJid, Element, ns};
 
 pub use crate::xep0060_pubsub::Item;
-pub use crate::xep0060_pubsub::stored::{WholeNode, read_nodes};
-use crate::xep0060_pubsub::{Limits, Profile, stored as nodes};
+pub use crate::xep0060_pubsub::stored::{NodeSnapshot, read_nodes};
+use crate::xep0060_pubsub::{Limits, ServiceProfile, stored as nodes};
 use crate::xep0163_pep::Conversions;
 use crate::xep0402_bookmarks::{LEGACY_NODE, NATIVE_NODE};
 use crate::{xep0012_last_activity, xep0049_private, xep0054_vcard, xep0191_blocking};
 
 /// The key of the `<vCard/>`.
-pub const VCARD: &str = xep0054_vcard::KEY;
+pub const VCARD_KEY: &str = xep0054_vcard::STORAGE_KEY;
 /// The key of the private XML's `<query/>`.
-pub const PRIVATE: &str = xep0049_private::KEY;
+pub const PRIVATE_XML_KEY: &str = xep0049_private::STORAGE_KEY;
 /// The key of the block list, which has one JID per line.
-pub const BLOCK_LIST: &str = xep0191_blocking::KEY;
+pub const BLOCK_LIST_KEY: &str = xep0191_blocking::STORAGE_KEY;
 
 /// Returns the change that stores a vCard or the private XML under `key`.
-pub fn element(key: &str, element: &Element) -> Change {
+pub fn put_element(key: &str, element: &Element) -> Change {
     Change::DataPut { key: key.into(), value: element.to_bytes(ns::CLIENT) }
 }
 
 /// Returns the change that stores a block list.
-pub fn block_list(jids: &BTreeSet<String>) -> Change {
-    Change::DataPut { key: BLOCK_LIST.into(), value: String::from_iter(jids.iter().flat_map(|jid| [jid, "\n"])).into() }
+pub fn put_block_list(jids: &BTreeSet<String>) -> Change {
+    Change::DataPut {
+        key: BLOCK_LIST_KEY.into(),
+        value: String::from_iter(jids.iter().flat_map(|jid| [jid, "\n"])).into(),
+    }
 }
 
 /// Returns the change that stores the time of the last logout.
-pub fn last_activity(at: Timestamp) -> Change {
-    Change::DataPut { key: xep0012_last_activity::KEY.into(), value: at.0.to_string().into() }
+pub fn put_last_activity(at: Timestamp) -> Change {
+    Change::DataPut { key: xep0012_last_activity::STORAGE_KEY.into(), value: at.0.to_string().into() }
 }
 
 /// Stores an account's personal nodes, with their bookmarks in both forms. Also returns the nodes that had an invalid option.
 ///
 /// An account without nodes needs no call: the server converts its private XML and vCard at their first use.
-pub fn personal_nodes(
+pub fn put_pep_nodes(
     account: &BareJid,
-    mut nodes: Vec<WholeNode>,
+    mut nodes: Vec<NodeSnapshot>,
     private: Option<&Element>,
 ) -> (Vec<Change>, Vec<String>) {
     let mut conversions = Conversions::default();
@@ -50,32 +53,32 @@ pub fn personal_nodes(
     let in_pep = in_pep.map(|storage| Element::new(ns::PRIVATE, "query").with_child(storage));
     let (source, has_legacy) =
         (in_pep.as_ref().or(private).filter(|_| items(NATIVE_NODE).is_empty()), in_pep.is_some());
-    let created = nodes.iter().map(|node| node.created).max().unwrap_or_default();
+    let created = nodes.iter().map(|node| node.created_at).max().unwrap_or_default();
     let publications = conversions.imports.iter().flat_map(|import| source.map(import.convert).unwrap_or_default());
     for publication in publications.filter(|it| it.node != LEGACY_NODE || !has_legacy) {
         if nodes.iter().all(|node| node.name != publication.node) {
-            nodes.push(WholeNode::new(publication.node, account.clone(), created));
+            nodes.push(NodeSnapshot::new(publication.node, account.clone(), created));
         }
         let item = Item {
             id: publication.id,
             payload: Some(publication.payload),
             publisher: account.to_string(),
-            published: created,
+            published_at: created,
         };
         nodes.iter_mut().filter(|node| node.name == publication.node).for_each(|node| node.items.push(item.clone()));
     }
     let Conversions { presets, .. } = conversions;
-    nodes::changes(
-        &Profile { limits: Limits::default(), is_personal: true, administrators: Vec::new(), presets },
+    nodes::store_changes_for_nodes(
+        &ServiceProfile { limits: Limits::default(), is_pep: true, administrators: Vec::new(), presets },
         account,
         nodes,
     )
 }
 
 /// Stores a node of a pubsub service in its entity. Also returns whether it had an invalid option.
-pub fn service_node(entity: &BareJid, node: WholeNode) -> (Vec<Change>, bool) {
+pub fn put_service_node(entity: &BareJid, node: NodeSnapshot) -> (Vec<Change>, bool) {
     let profile =
-        Profile { limits: Limits::default(), is_personal: false, administrators: Vec::new(), presets: Vec::new() };
-    let (changes, invalid) = nodes::changes(&profile, entity, vec![node]);
+        ServiceProfile { limits: Limits::default(), is_pep: false, administrators: Vec::new(), presets: Vec::new() };
+    let (changes, invalid) = nodes::store_changes_for_nodes(&profile, entity, vec![node]);
     (changes, !invalid.is_empty())
 }

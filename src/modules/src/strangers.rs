@@ -28,9 +28,9 @@ pub struct Config {
 }
 
 /// The module that rejects messages from strangers.
-pub struct Strangers(pub Config);
+pub struct StrangerFilter(pub Config);
 
-impl Module for Strangers {
+impl Module for StrangerFilter {
     fn name(&self) -> &'static str {
         "strangers"
     }
@@ -45,7 +45,7 @@ impl Module for Strangers {
     }
 }
 
-impl Strangers {
+impl StrangerFilter {
     async fn is_known_sender(&self, context: &mut Context<'_>, sender: &Jid) -> Result<bool, StoreError> {
         let is_own_server =
             sender.as_str() == context.host.domain || context.domain_kind(sender.domain()) == Some(DomainKind::Service);
@@ -84,7 +84,7 @@ impl Strangers {
             Ok(true) => Flow::Continue,
             Ok(false) if stanza.flags.is_chat_state_alone() || stanza.flags.has(Flags::MUC_USER) => Flow::Handled,
             Ok(false) => {
-                context.count("strangers", "refused", 1);
+                context.count_event("strangers", "refused", 1);
                 Flow::Reject(
                     StanzaError::new(Condition::PolicyViolation)
                         .with_text("This user accepts messages only from contacts. Send a contact request first."),
@@ -96,7 +96,7 @@ impl Strangers {
 }
 
 #[async_trait]
-impl Hook<InboundMessage> for Strangers {
+impl Hook<InboundMessage> for StrangerFilter {
     async fn on(&self, context: &mut Context<'_>, event: &mut InboundMessage) -> Flow {
         self.check_sender(context, &event.stanza).await
     }
@@ -104,7 +104,7 @@ impl Hook<InboundMessage> for Strangers {
 
 /// A nonexistent account rejects strangers like an existing one, so that they cannot tell the two apart (threat T14).
 #[async_trait]
-impl Hook<UndeliverableMessage> for Strangers {
+impl Hook<UndeliverableMessage> for StrangerFilter {
     fn applies(&self, event: &UndeliverableMessage) -> bool {
         !event.account_exists
     }
@@ -123,7 +123,7 @@ mod tests {
         let world = world("strangers = { enabled = true, allowed_domains = ['example.net'] }");
         world.befriend("juliet@example.com", "nurse@example.com");
         let ([juliet, romeo, nurse], allowed) =
-            (online_users(&world, ["juliet", "romeo", "nurse"]), world.online("friar@example.net/pc"));
+            (online_users(&world, ["juliet", "romeo", "nurse"]), world.connect_available("friar@example.net/pc"));
         for to in ["juliet@example.com", "juliet@example.com/pc", "nobody@example.com"] {
             send_chat(&romeo, to);
             assert_receives(&romeo, &["policy-violation"]);

@@ -15,18 +15,18 @@ pub(crate) fn iq_error(attributes: &str, payload: &str, kind: &str, condition: &
 
 /// Creates a test world with all modules. `config` is the TOML content of the table `[modules]`.
 pub(crate) fn world(config: &str) -> World {
-    World::new(crate::all(&toml::from_str(config).expect("the test's configuration"), Timestamp::default()))
+    World::new(crate::enabled_modules(&toml::from_str(config).expect("the test's configuration"), Timestamp::default()))
 }
 
-pub(crate) fn xml(stanza: &Envelope) -> String {
+pub(crate) fn to_xml(stanza: &Envelope) -> String {
     let mut xml = Vec::new();
     stanza.write(&mut xml, None);
     String::from_utf8(xml).expect("UTF-8").replace('"', "'")
 }
 
 /// The XML of everything that the actor has received.
-pub(crate) fn received(actor: &Actor<'_>) -> Vec<String> {
-    std::iter::from_fn(|| actor.takes()).map(|stanza| xml(&stanza)).collect()
+pub(crate) fn take_received_xml(actor: &Actor<'_>) -> Vec<String> {
+    std::iter::from_fn(|| actor.take_received()).map(|stanza| to_xml(&stanza)).collect()
 }
 
 /// Whether `text` contains each word of `pattern`, and none of those that start with `!`.
@@ -39,7 +39,7 @@ fn matches_pattern(text: &str, pattern: &str) -> bool {
 /// Asserts that the actor has received one stanza per pattern, and returns the last.
 #[track_caller]
 pub(crate) fn assert_receives(actor: &Actor<'_>, patterns: &[&str]) -> String {
-    let mut stanzas = received(actor);
+    let mut stanzas = take_received_xml(actor);
     let all_match = stanzas.iter().zip(patterns).all(|(stanza, pattern)| matches_pattern(stanza, pattern));
     assert!(stanzas.len() == patterns.len() && all_match, "expected {patterns:?}, got {stanzas:#?}");
     stanzas.pop().unwrap_or_default()
@@ -52,7 +52,7 @@ pub(crate) fn send_iq(actor: &Actor<'_>, kind: &str, to: &str, payload: &str) {
 }
 
 /// Builds a submitted data form from space-separated `name=value` pairs.
-pub(crate) fn form(prefix: &str, pairs: &str) -> String {
+pub(crate) fn form_xml(prefix: &str, pairs: &str) -> String {
     let field = |(name, value)| format!("<field var='{prefix}{name}'><value>{value}</value></field>");
     let fields: String = pairs.split_whitespace().filter_map(|pair| pair.split_once('=')).map(field).collect();
     format!("<x xmlns='jabber:x:data' type='submit'>{fields}</x>")
@@ -60,7 +60,7 @@ pub(crate) fn form(prefix: &str, pairs: &str) -> String {
 
 /// The text between `start` and the next `end`.
 #[track_caller]
-pub(crate) fn between<'a>(text: &'a str, start: &str, end: char) -> &'a str {
+pub(crate) fn text_between<'a>(text: &'a str, start: &str, end: char) -> &'a str {
     text.split_once(start)
         .and_then(|(_, rest)| rest.split(end).next())
         .unwrap_or_else(|| panic!("no {start} in {text}"))
@@ -75,7 +75,7 @@ pub(crate) fn assert_iq_response(actor: &Actor<'_>, kind: &str, to: &str, payloa
 
 /// Brings these users of example.com online, each with the resource `pc`.
 pub(crate) fn online_users<'w, const N: usize>(world: &'w World, names: [&str; N]) -> [Actor<'w>; N] {
-    names.map(|name| world.online(&format!("{name}@example.com/pc")))
+    names.map(|name| world.connect_available(&format!("{name}@example.com/pc")))
 }
 
 pub(crate) fn send_chat(actor: &Actor<'_>, to: &str) {
@@ -84,5 +84,5 @@ pub(crate) fn send_chat(actor: &Actor<'_>, to: &str) {
 
 /// Sends a request to a service's entity as a connection manager would, and returns the response's XML.
 pub(crate) fn call_service(world: &World, entity: &str, payload: &str) -> String {
-    xml(&world.register(entity, "example.com", &format!("<iq type='set' id='call'>{payload}</iq>")))
+    to_xml(&world.register(entity, "example.com", &format!("<iq type='set' id='call'>{payload}</iq>")))
 }

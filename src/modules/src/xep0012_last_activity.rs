@@ -33,7 +33,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// The key of an account's record in the store.
-pub(crate) const KEY: &str = "last_activity";
+pub(crate) const STORAGE_KEY: &str = "last_activity";
 
 /// Key `last_activity`. The module costs a small write whenever the last available resource of an account goes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -116,7 +116,7 @@ impl Hook<SessionUnavailable> for LastActivity {
         }
         let status = status_of(&event.stanza).map(|status| truncate(status, self.status_bytes_max));
         let record = ActivityRecord { last_active_at: context.now(), status };
-        let change = Change::DataPut { key: KEY.into(), value: record.to_bytes() };
+        let change = Change::DataPut { key: STORAGE_KEY.into(), value: record.to_bytes() };
         if let Err(error) = context.write(vec![change]).await {
             tracing::warn!(account = %context.account.jid, %error, "cannot record the last activity; check the database");
         }
@@ -129,7 +129,7 @@ async fn account_last_activity(context: &Context<'_>) -> Result<last_activity::L
     if is_available(context) {
         return Ok(last_activity::LastActivity { seconds: 0, status: None });
     }
-    let stored = context.store().data(&context.account.jid, KEY).await?;
+    let stored = context.store().data(&context.account.jid, STORAGE_KEY).await?;
     let record = stored.and_then(|bytes| ActivityRecord::from_bytes(&bytes)).ok_or(Condition::ItemNotFound)?;
     Ok(record.into_response(context.now()))
 }
@@ -202,7 +202,7 @@ mod tests {
     #[test]
     fn server_reports_its_uptime() {
         let world = world();
-        let romeo = world.online("romeo@example.net/orchard");
+        let romeo = world.connect_available("romeo@example.net/orchard");
         world.advance(123_456_000);
         romeo.sends(&query_iq("example.com"));
         romeo.receives(&result_iq("example.com", "<query xmlns='jabber:iq:last' seconds='123456'/>"));
@@ -213,9 +213,9 @@ mod tests {
     fn contact_gets_time_since_last_logout_and_status_text() {
         let world = world();
         world.befriend("romeo@example.net", "juliet@example.com");
-        let romeo = world.online("romeo@example.net/orchard");
-        let juliet = world.online("juliet@example.com/balcony");
-        let phone = world.online("juliet@example.com/phone");
+        let romeo = world.connect_available("romeo@example.net/orchard");
+        let juliet = world.connect_available("juliet@example.com/balcony");
+        let phone = world.connect_available("juliet@example.com/phone");
 
         juliet.sends("<presence type='unavailable'><status>Heading Home</status></presence>");
         world.forget_received();
@@ -236,7 +236,7 @@ mod tests {
     #[test]
     fn a_lost_session_counts_as_a_logout() {
         let world = world();
-        let juliet = world.online("juliet@example.com/balcony");
+        let juliet = world.connect_available("juliet@example.com/balcony");
         juliet.disconnects();
         world.advance(60_000);
         let juliet = world.connect("juliet@example.com/balcony");
@@ -248,7 +248,7 @@ mod tests {
     #[test]
     fn nothing_is_recorded_for_a_removed_account() {
         let world = world();
-        let _juliet = world.online("juliet@example.com/balcony");
+        let _juliet = world.connect_available("juliet@example.com/balcony");
         world.store().take_calls();
         assert_eq!(world.administer("juliet@example.com", AdminCommand::Remove), Ok(()));
         assert!(!world.store().take_calls().contains(&"write"));
@@ -258,8 +258,8 @@ mod tests {
     #[test]
     fn last_activity_does_not_reveal_account_existence_to_strangers() {
         let world = world();
-        let romeo = world.online("romeo@example.net/orchard");
-        world.online("juliet@example.com/balcony").disconnects();
+        let romeo = world.connect_available("romeo@example.net/orchard");
+        world.connect_available("juliet@example.com/balcony").disconnects();
         for to in ["juliet@example.com", "nobody@example.com"] {
             romeo.sends(&query_iq(to));
             romeo.receives(&iq_error(&format!("id='last1' from='{to}'"), QUERY, "cancel", "service-unavailable"));

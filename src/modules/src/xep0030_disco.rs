@@ -78,7 +78,7 @@ impl IqHandler for InfoHandler {
         if let NodeLookup::Unknown = node {
             return Err(Condition::ItemNotFound.into());
         }
-        Ok(Some(info(disco)))
+        Ok(Some(info_element(disco)))
     }
 }
 
@@ -127,7 +127,7 @@ async fn visible_disco<'a>(
     })
 }
 
-pub(crate) fn info(disco: &Disco) -> Element {
+pub(crate) fn info_element(disco: &Disco) -> Element {
     let identity = |it: &vesta_engine::hooks::Identity| disco::Identity {
         name: it.name.clone(),
         ..disco::Identity::new(it.category, it.kind)
@@ -205,7 +205,7 @@ mod tests {
     #[test]
     fn server_reports_its_identity_and_features() {
         let world = World::new(vec![Arc::new(ServiceDiscovery), Arc::new(crate::xep0202_time::Time)]);
-        let romeo = world.online("romeo@example.net/orchard");
+        let romeo = world.connect_available("romeo@example.net/orchard");
         romeo.sends(&query_iq("example.com", INFO_QUERY));
         romeo.receives(&result_iq(
             "example.com",
@@ -223,7 +223,7 @@ mod tests {
     #[test]
     fn an_unknown_node_is_not_found() {
         let world = world();
-        let romeo = world.online("romeo@example.net/orchard");
+        let romeo = world.connect_available("romeo@example.net/orchard");
         for namespace in ["http://jabber.org/protocol/disco#info", "http://jabber.org/protocol/disco#items"] {
             let payload = format!("<query xmlns='{namespace}' node='rooms'/>");
             romeo.sends(&query_iq("example.com", &payload));
@@ -235,7 +235,7 @@ mod tests {
     #[test]
     fn own_account_lists_available_resources_as_items() {
         let world = world();
-        let juliet = world.online("juliet@example.com/balcony");
+        let juliet = world.connect_available("juliet@example.com/balcony");
         world.connect("juliet@example.com/without-presence");
         juliet.sends(&query_iq("juliet@example.com", INFO_QUERY));
         juliet.receives(&result_iq("juliet@example.com", ACCOUNT_INFO));
@@ -251,7 +251,7 @@ mod tests {
     fn subscribed_contact_can_query_account_disco() {
         let world = world();
         world.befriend("romeo@example.net", "juliet@example.com");
-        let romeo = world.online("romeo@example.net/orchard");
+        let romeo = world.connect_available("romeo@example.net/orchard");
         romeo.sends(&query_iq("juliet@example.com", INFO_QUERY));
         romeo.receives(&result_iq("juliet@example.com", ACCOUNT_INFO));
         romeo.sends(&query_iq("juliet@example.com", ITEMS_QUERY));
@@ -262,8 +262,8 @@ mod tests {
     #[test]
     fn disco_does_not_reveal_account_existence_to_strangers() {
         let world = world();
-        let romeo = world.online("romeo@example.net/orchard");
-        world.online("juliet@example.com/balcony");
+        let romeo = world.connect_available("romeo@example.net/orchard");
+        world.connect_available("juliet@example.com/balcony");
         for to in ["juliet@example.com", "nobody@example.com"] {
             romeo.sends(&query_iq(to, ITEMS_QUERY));
             romeo.receives(&result_iq(to, ITEMS_QUERY));

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::store::Change;
-use vesta_xmpp::payload::private::Private;
+use vesta_xmpp::payload::private::PrivateXmlQuery;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, StanzaError, ns};
 
@@ -29,7 +29,7 @@ pub const SPEC: Spec = Spec {
 };
 
 /// The key of an account's elements in the store.
-pub(crate) const KEY: &str = "private";
+pub(crate) const STORAGE_KEY: &str = "private";
 
 /// Key `private`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -58,7 +58,7 @@ pub struct PrivateStorage {
 /// Another module that provides the content of one private element, such as bookmarks.
 #[async_trait]
 pub(crate) trait ElementProvider: Send + Sync {
-    fn covers(&self, element: &Element) -> bool;
+    fn handles_element(&self, element: &Element) -> bool;
 
     async fn get(&self, context: &mut Context<'_>) -> Result<Element, StanzaError>;
 
@@ -76,11 +76,13 @@ impl PrivateStorage {
     }
 
     /// The provider, if it is responsible for one of these elements.
-    fn provider_for(&self, private: &Private) -> Option<&Arc<dyn ElementProvider>> {
-        self.provider.as_ref().filter(|provider| private.elements.iter().any(|element| provider.covers(element)))
+    fn provider_for(&self, private: &PrivateXmlQuery) -> Option<&Arc<dyn ElementProvider>> {
+        self.provider
+            .as_ref()
+            .filter(|provider| private.elements.iter().any(|element| provider.handles_element(element)))
     }
 
-    async fn get(&self, context: &mut Context<'_>, requested: Private) -> IqAnswer {
+    async fn get(&self, context: &mut Context<'_>, requested: PrivateXmlQuery) -> IqAnswer {
         if requested.elements.len() > self.config.elements_max {
             let text = format!("A request may contain at most {} elements.", self.config.elements_max);
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
@@ -89,7 +91,7 @@ impl PrivateStorage {
         if requested.elements.windows(2).any(|pair| pair[0].namespace() != pair[1].namespace()) {
             return Err(Condition::BadRequest.into());
         }
-        let mut stored = load(context).await?;
+        let mut stored = load_private_xml(context).await?;
         if let Some(provider) = self.provider_for(&requested) {
             stored.elements.insert(0, provider.get(context).await?);
         }
@@ -101,18 +103,18 @@ impl PrivateStorage {
                 elements.push(found.unwrap_or_else(|| requested.without_content()));
             }
         }
-        Ok(Some(Private { elements }.to_element()))
+        Ok(Some(PrivateXmlQuery { elements }.to_element()))
     }
 
-    async fn set(&self, context: &mut Context<'_>, submitted: Private) -> IqAnswer {
+    async fn set(&self, context: &mut Context<'_>, submitted: PrivateXmlQuery) -> IqAnswer {
         if submitted.elements.len() > self.config.elements_max {
             return Err(too_large_error());
         }
-        let (mut stored, provider) = (load(context).await?, self.provider_for(&submitted));
+        let (mut stored, provider) = (load_private_xml(context).await?, self.provider_for(&submitted));
         let provided = submitted
             .elements
             .iter()
-            .rfind(|element| provider.is_some_and(|provider| provider.covers(element)))
+            .rfind(|element| provider.is_some_and(|provider| provider.handles_element(element)))
             .cloned();
         for element in submitted.elements {
             stored.elements.retain(|other| !has_same_name(other, &element));
@@ -123,7 +125,7 @@ impl PrivateStorage {
             stored.elements.push(element);
         }
         // A provider's element is stored here too, so that it counts towards the quota and survives if the provider is disabled.
-        let change = self.to_change(&stored)?;
+        let change = self.to_store_change(&stored)?;
         if let Some((provider, element)) = provider.zip(provided) {
             provider.set(context, element).await?;
         }
@@ -132,15 +134,15 @@ impl PrivateStorage {
     }
 
     /// The store change that writes `stored`. Fails if `stored` exceeds the quota.
-    fn to_change(&self, stored: &Private) -> Result<Change, StanzaError> {
+    fn to_store_change(&self, stored: &PrivateXmlQuery) -> Result<Change, StanzaError> {
         if stored.elements.is_empty() {
-            return Ok(Change::DataRemove { key: KEY.into() });
+            return Ok(Change::DataRemove { key: STORAGE_KEY.into() });
         }
         let value = stored.to_element().to_bytes(ns::CLIENT);
         if stored.elements.len() > self.config.elements_max || value.len() > self.config.bytes_max {
             return Err(too_large_error());
         }
-        Ok(Change::DataPut { key: KEY.into(), value })
+        Ok(Change::DataPut { key: STORAGE_KEY.into(), value })
     }
 }
 
@@ -168,7 +170,7 @@ impl Module for PrivateStorage {
 #[async_trait]
 impl IqHandler for PrivateStorage {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
-        let private = Private::parse(&request.payload()?)?;
+        let private = PrivateXmlQuery::parse(&request.payload()?)?;
         if private.elements.iter().any(|element| is_reserved(element.namespace())) {
             return Err(Condition::NotAcceptable.into());
         }
@@ -179,11 +181,11 @@ impl IqHandler for PrivateStorage {
     }
 }
 
-async fn load(context: &Context<'_>) -> Result<Private, StanzaError> {
-    let Some(bytes) = context.store().data(&context.account.jid, KEY).await? else {
-        return Ok(Private::default());
+async fn load_private_xml(context: &Context<'_>) -> Result<PrivateXmlQuery, StanzaError> {
+    let Some(bytes) = context.store().data(&context.account.jid, STORAGE_KEY).await? else {
+        return Ok(PrivateXmlQuery::default());
     };
-    let parsed = Element::parse(&bytes).ok().and_then(|element| Private::parse(&element).ok());
+    let parsed = Element::parse(&bytes).ok().and_then(|element| PrivateXmlQuery::parse(&element).ok());
     parsed.ok_or_else(|| {
         tracing::error!(account = %context.account.jid, "stored private XML is corrupt; the client has to store it again");
         Condition::InternalServerError.into()
@@ -222,7 +224,7 @@ mod tests {
         actor.receives("<iq type='result' id='s' from='hamlet@example.com'/>");
     }
 
-    fn assert_finds(actor: &Actor<'_>, requested: &str, expected: &str) {
+    fn assert_query_returns(actor: &Actor<'_>, requested: &str, expected: &str) {
         actor.sends(&format!("<iq type='get' id='g' to='hamlet@example.com'>{requested}</iq>"));
         actor.receives(&format!("<iq type='result' id='g' from='hamlet@example.com'>{expected}</iq>"));
     }
@@ -236,33 +238,33 @@ mod tests {
     #[test]
     fn stored_element_is_readable_by_all_resources_of_the_account() {
         let world = world(Config::default());
-        let denmark = world.online("hamlet@example.com/denmark");
-        assert_finds(&denmark, QUERY, QUERY);
+        let denmark = world.connect_available("hamlet@example.com/denmark");
+        assert_query_returns(&denmark, QUERY, QUERY);
         assert_stores(&denmark, PREFS);
         let england = world.connect("hamlet@example.com/england");
-        assert_finds(&england, QUERY, PREFS);
+        assert_query_returns(&england, QUERY, PREFS);
         let other = "<query xmlns='jabber:iq:private'><storage xmlns='storage:bookmarks'/></query>";
-        assert_finds(&england, other, other);
+        assert_query_returns(&england, other, other);
     }
 
     #[test]
     fn storing_replaces_the_same_named_element_and_an_empty_element_deletes_it() {
         let world = world(Config::default());
-        let hamlet = world.online("hamlet@example.com/denmark");
+        let hamlet = world.connect_available("hamlet@example.com/denmark");
         assert_stores(&hamlet, PREFS);
         let other = "<query xmlns='jabber:iq:private'><exodus xmlns='exodus:prefs'><a/></exodus></query>";
         assert_stores(&hamlet, other);
-        assert_finds(&hamlet, QUERY, other);
+        assert_query_returns(&hamlet, QUERY, other);
         assert_stores(&hamlet, QUERY);
-        assert_finds(&hamlet, QUERY, QUERY);
+        assert_query_returns(&hamlet, QUERY, QUERY);
     }
 
     /// §2.3: a user cannot read or write another account's storage, or learn whether the account exists.
     #[test]
     fn another_accounts_private_storage_is_inaccessible() {
         let world = world(Config::default());
-        assert_stores(&world.online("hamlet@example.com/denmark"), PREFS);
-        let macbeth = world.online("macbeth@example.com/scotland");
+        assert_stores(&world.connect_available("hamlet@example.com/denmark"), PREFS);
+        let macbeth = world.connect_available("macbeth@example.com/scotland");
         for to in ["hamlet@example.com", "nobody@example.com"] {
             for (kind, payload) in [("get", QUERY), ("set", PREFS)] {
                 macbeth.sends(&format!("<iq type='{kind}' id='x' to='{to}'>{payload}</iq>"));
@@ -275,7 +277,7 @@ mod tests {
     #[test]
     fn invalid_private_storage_requests_are_rejected() {
         let world = world(Config::default());
-        let hamlet = world.online("hamlet@example.com/denmark");
+        let hamlet = world.connect_available("hamlet@example.com/denmark");
         assert_refused(&hamlet, "get", "<query xmlns='jabber:iq:private'/>", "modify", "bad-request");
         for reserved in ["vcard-temp", "jabber:iq:roster", "http://jabber.org/protocol/muc", ""] {
             let payload = format!("<query xmlns='jabber:iq:private'><x xmlns='{reserved}'><y/></x></query>");
@@ -288,12 +290,12 @@ mod tests {
     #[test]
     fn element_requested_repeatedly_is_returned_once() {
         let world = world(Config::default());
-        let hamlet = world.online("hamlet@example.com/denmark");
+        let hamlet = world.connect_available("hamlet@example.com/denmark");
         let requested = |count| {
             format!("<query xmlns='jabber:iq:private'>{}</query>", "<exodus xmlns='exodus:prefs'/>".repeat(count))
         };
         assert_stores(&hamlet, PREFS);
-        assert_finds(&hamlet, &requested(100), PREFS);
+        assert_query_returns(&hamlet, &requested(100), PREFS);
         assert_refused(&hamlet, "get", &requested(101), "modify", "policy-violation");
     }
 
@@ -306,17 +308,17 @@ mod tests {
         );
         let too_many = "<query xmlns='jabber:iq:private'><b xmlns='b:b'><c/></b></query>";
         let world = world(Config { bytes_max: 300, elements_max: 1, ..Config::default() });
-        let hamlet = world.online("hamlet@example.com/denmark");
+        let hamlet = world.connect_available("hamlet@example.com/denmark");
         assert_stores(&hamlet, PREFS);
         assert_refused(&hamlet, "set", &too_long, "modify", "policy-violation");
         assert_refused(&hamlet, "set", too_many, "modify", "policy-violation");
-        assert_finds(&hamlet, QUERY, PREFS);
+        assert_query_returns(&hamlet, QUERY, PREFS);
     }
 
     #[test]
     fn unavailable_store_returns_a_wait_error() {
         let world = world(Config::default());
-        let hamlet = world.online("hamlet@example.com/denmark");
+        let hamlet = world.connect_available("hamlet@example.com/denmark");
         world.store().set_unavailable(true);
         assert_refused(&hamlet, "set", PREFS, "wait", "resource-constraint");
         world.store().set_unavailable(false);

@@ -1,6 +1,6 @@
 //! XEP-0055: Jabber Search (version 1.3), at `search.HOST`, for the host's own users. Off by default, because it lists accounts.
 //!
-//! The service searches user names and the vCard fields of `FIELDS`, by substring and ignoring case. It caches those fields, because vCards
+//! The service searches user names and the vCard fields of `SEARCH_FIELDS`, by substring and ignoring case. It caches those fields, because vCards
 //! with photos are expensive to read. When an account saves its vCard, it sends a signal that updates the cache.
 
 use std::collections::HashMap;
@@ -18,10 +18,10 @@ use vesta_xmpp::payload::disco::{Identity, Info};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, StanzaError, StanzaType, ns};
 
-use crate::entity::{address, parse_stored_xml};
+use crate::entity::{parse_stored_xml, service_address};
 use crate::paging;
 use crate::refusal::{Refusal, respond};
-use crate::xep0054_vcard::{self, Extension};
+use crate::xep0054_vcard::{self, VCardExtension};
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
@@ -38,7 +38,7 @@ const SUBDOMAIN: &str = "search";
 const CHANGE_SIGNAL: &str = "search";
 const VALUE_CHARS_MAX: usize = 128;
 /// The searchable fields: name, label, and path in a vCard. The last field is offered only in the data form.
-const FIELDS: [(&str, &str, &[&str]); 5] = [
+const SEARCH_FIELDS: [(&str, &str, &[&str]); 5] = [
     ("first", "Given name", &["N", "GIVEN"]),
     ("last", "Family name", &["N", "FAMILY"]),
     ("nick", "Nickname", &["NICKNAME"]),
@@ -68,7 +68,7 @@ pub struct UserSearch(pub Config);
 type SearchableValues = [String; 5];
 
 /// The searchable values of the accounts that have a vCard.
-struct Directory(HashMap<BareJid, SearchableValues>);
+struct UserDirectory(HashMap<BareJid, SearchableValues>);
 
 impl Module for UserSearch {
     fn name(&self) -> &'static str {
@@ -80,7 +80,7 @@ impl Module for UserSearch {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        if let Some(service) = address(None, SUBDOMAIN, &hooks.host().domain) {
+        if let Some(service) = service_address(None, SUBDOMAIN, &hooks.host().domain) {
             hooks.server.item(DiscoItem { jid: service.clone().into(), node: None, name: Some("User search".into()) });
             hooks.signal(CHANGE_SIGNAL, self.clone());
             hooks.service(service.domain().to_owned(), self);
@@ -91,7 +91,7 @@ impl Module for UserSearch {
 fn searchable_values(card: &Element) -> SearchableValues {
     let text =
         |path: &[&str]| path.iter().try_fold(card, |parent, name| parent.child(ns::VCARD, name)).map(Element::text);
-    FIELDS.map(|(.., path)| text(path).unwrap_or_default().trim().chars().take(VALUE_CHARS_MAX).collect())
+    SEARCH_FIELDS.map(|(.., path)| text(path).unwrap_or_default().trim().chars().take(VALUE_CHARS_MAX).collect())
 }
 
 fn signal_change(context: &Context<'_>, values: &SearchableValues) {
@@ -101,12 +101,12 @@ fn signal_change(context: &Context<'_>, values: &SearchableValues) {
         CHANGE_SIGNAL,
         "",
         body.to_bytes(""),
-        address(None, SUBDOMAIN, &context.host.domain).map(Into::into).as_slice(),
+        service_address(None, SUBDOMAIN, &context.host.domain).map(Into::into).as_slice(),
     );
 }
 
 #[async_trait]
-impl Extension for UserSearch {
+impl VCardExtension for UserSearch {
     async fn before_save(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError> {
         signal_change(context, &searchable_values(card));
         Ok(())
@@ -117,25 +117,27 @@ impl Extension for UserSearch {
 impl Hook<Signal> for UserSearch {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
         if let (Ok(body), Some(mut directory)) =
-            (parse_stored_xml(&signal.body), context.account.take_cached::<Directory>())
+            (parse_stored_xml(&signal.body), context.account.take_cached::<UserDirectory>())
         {
             let mut texts = body.children().map(Element::text);
-            directory.0.insert(signal.from.clone(), FIELDS.map(|_| texts.next().unwrap_or_default()));
+            directory.0.insert(signal.from.clone(), SEARCH_FIELDS.map(|_| texts.next().unwrap_or_default()));
             context.account.cache(directory);
         }
         Flow::Continue
     }
 }
 
-async fn load_directory(context: &mut Context<'_>) -> Result<Directory, StoreError> {
+async fn load_directory(context: &mut Context<'_>) -> Result<UserDirectory, StoreError> {
     if let Some(directory) = context.account.take_cached() {
         return Ok(directory);
     }
     let (mut directory, mut after) = (HashMap::new(), None);
     loop {
-        let page =
-            context.store().data_by_account(&context.host.domain, xep0054_vcard::KEY, after.as_ref(), 100).await?;
-        let Some((last, _)) = page.last() else { return Ok(Directory(directory)) };
+        let page = context
+            .store()
+            .data_by_account(&context.host.domain, xep0054_vcard::STORAGE_KEY, after.as_ref(), 100)
+            .await?;
+        let Some((last, _)) = page.last() else { return Ok(UserDirectory(directory)) };
         after = Some(last.clone());
         directory.extend(
             page.into_iter()
@@ -144,21 +146,24 @@ async fn load_directory(context: &mut Context<'_>) -> Result<Directory, StoreErr
     }
 }
 
-fn field(name: &str, kind: FieldKind, label: &str) -> Field {
+fn form_field(name: &str, kind: FieldKind, label: &str) -> Field {
     Field { kind: Some(kind), label: Some(label.into()), ..Field::new(name, [""; 0]) }
 }
 
 fn text_fields() -> impl Iterator<Item = Field> {
-    FIELDS.into_iter().map(|(name, label, _)| field(name, FieldKind::TextSingle, label))
+    SEARCH_FIELDS.into_iter().map(|(name, label, _)| form_field(name, FieldKind::TextSingle, label))
 }
 
 fn empty_query() -> Element {
-    let form =
-        Form::of_type(FormKind::Form, NAMESPACE).with(field("search", FieldKind::TextSingle, "User name or any field"));
+    let form = Form::of_type(FormKind::Form, NAMESPACE).with(form_field(
+        "search",
+        FieldKind::TextSingle,
+        "User name or any field",
+    ));
     let query = Element::new(NAMESPACE, "query")
         .with_child(Element::new(NAMESPACE, "instructions").with_text("Fill in one or more fields."));
     query
-        .with_children(FIELDS[..4].iter().map(|(name, ..)| Element::new(NAMESPACE, name)))
+        .with_children(SEARCH_FIELDS[..4].iter().map(|(name, ..)| Element::new(NAMESPACE, name)))
         .with_child(text_fields().fold(form, Form::with).to_element())
 }
 
@@ -172,7 +177,7 @@ impl UserSearch {
             );
             text.unwrap_or_default().trim().trim_matches('*').to_lowercase()
         };
-        let (any_field_term, terms) = (term("search"), FIELDS.map(|(name, ..)| term(name)));
+        let (any_field_term, terms) = (term("search"), SEARCH_FIELDS.map(|(name, ..)| term(name)));
         if any_field_term.is_empty() && terms.iter().all(String::is_empty) {
             return Err(Refusal::from(Condition::BadRequest).with_text("Fill in at least one field."));
         }
@@ -181,9 +186,10 @@ impl UserSearch {
                 (account.local().unwrap_or_default(), values.clone().map(|value| value.to_lowercase()));
             // The user name counts as a nickname.
             let in_field = |index: usize| {
-                values[index].contains(&terms[index]) || (FIELDS[index].0 == "nick" && name.contains(&terms[index]))
+                values[index].contains(&terms[index])
+                    || (SEARCH_FIELDS[index].0 == "nick" && name.contains(&terms[index]))
             };
-            (0..FIELDS.len()).all(in_field)
+            (0..SEARCH_FIELDS.len()).all(in_field)
                 && (name.contains(&any_field_term) || values.iter().any(|value| value.contains(&any_field_term)))
         };
         let (directory, empty_values) = (load_directory(context).await?, SearchableValues::default());
@@ -236,7 +242,7 @@ impl UserSearch {
 fn results_element(found: &[(BareJid, SearchableValues)], as_form: bool) -> Element {
     if !as_form {
         let item = |(account, values): &(BareJid, SearchableValues)| {
-            let fields = FIELDS[..4]
+            let fields = SEARCH_FIELDS[..4]
                 .iter()
                 .zip(values)
                 .map(|((name, ..), value)| Element::new(NAMESPACE, name).with_text(value));
@@ -245,10 +251,10 @@ fn results_element(found: &[(BareJid, SearchableValues)], as_form: bool) -> Elem
         return Element::new(NAMESPACE, "query").with_children(found.iter().map(item));
     }
     let row = |(account, values): &(BareJid, SearchableValues)| {
-        let fields = FIELDS.iter().zip(values).map(|((name, ..), value)| Field::new(name, [value]));
+        let fields = SEARCH_FIELDS.iter().zip(values).map(|((name, ..), value)| Field::new(name, [value]));
         [Field::new("jid", [account.as_str()])].into_iter().chain(fields).collect()
     };
-    let reported = [field("jid", FieldKind::JidSingle, "Address")].into_iter().chain(text_fields()).collect();
+    let reported = [form_field("jid", FieldKind::JidSingle, "Address")].into_iter().chain(text_fields()).collect();
     Element::new(NAMESPACE, "query").with_child(
         Form { reported, items: found.iter().map(row).collect(), ..Form::of_type(FormKind::Result, NAMESPACE) }
             .to_element(),
@@ -276,7 +282,7 @@ impl Service for UserSearch {
 
 #[cfg(test)]
 mod tests {
-    use crate::transcript::{assert_iq_response, form, online_users, world};
+    use crate::transcript::{assert_iq_response, form_xml, online_users, world};
 
     #[test]
     fn finds_user_names_and_current_vcards_only_when_enabled() {
@@ -297,7 +303,7 @@ mod tests {
         search(&romeo, "<last>CAPU*</last>", "jid='juliet@example.com' !jid='romeo");
         assert_iq_response(&juliet, "set", "", &card("Montague"), "result");
         search(&romeo, "<last>capu</last>", "result !<item");
-        search(&juliet, &form("", "search=rom"), "<reported <value>romeo@example.com");
+        search(&juliet, &form_xml("", "search=rom"), "<reported <value>romeo@example.com");
         search(&juliet, "<last>*</last>", "bad-request");
     }
 }

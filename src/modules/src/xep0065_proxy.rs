@@ -22,7 +22,7 @@ use vesta_xmpp::payload::disco::{Identity, Info, Items};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Jid, StanzaError, StanzaType, ns};
 
-use crate::entity::address;
+use crate::entity::service_address;
 use crate::refusal::respond;
 
 /// The XEP that this module implements.
@@ -51,7 +51,7 @@ pub struct Config {
 }
 
 struct Pairing {
-    first_connect: Element,
+    first_connect_request: Element,
     has_second_party: bool,
     is_active: bool,
     expires_at_ms: u64,
@@ -111,7 +111,7 @@ impl Proxy {
                 match self.pairings().get_mut(stream) {
                     Some(Pairing { has_second_party: true, is_active, .. }) => {
                         *is_active = true;
-                        context.count("proxy", "activated", 1);
+                        context.count_event("proxy", "activated", 1);
                         Ok(None)
                     }
                     Some(_) => Err(StanzaError::new(Condition::NotAllowed).with_text("Only one party is connected.")),
@@ -133,7 +133,7 @@ impl Module for Proxy {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        let Some(service) = address(None, "proxy", &self.config.domain) else { return };
+        let Some(service) = service_address(None, "proxy", &self.config.domain) else { return };
         hooks.server.item(DiscoItem {
             jid: service.clone().into(),
             node: None,
@@ -150,7 +150,7 @@ impl Service for Proxy {
     fn locate(&self, stanza: &Envelope) -> Option<String> {
         let query = stanza.payload.as_ref()?.is(NAMESPACE, "query").then(|| stanza.payload_element().ok())???;
         let target = Jid::parse(query.child(NAMESPACE, "activate")?.text().trim()).ok()?;
-        Some(bytestreams::address(query.attribute("sid")?, stanza.from.as_ref()?, &target))
+        Some(bytestreams::destination_address(query.attribute("sid")?, stanza.from.as_ref()?, &target))
     }
 
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
@@ -176,7 +176,7 @@ impl Service for Proxy {
                 pairings.insert(
                     stream.into(),
                     Pairing {
-                        first_connect: request.clone(),
+                        first_connect_request: request.clone(),
                         has_second_party: false,
                         is_active: false,
                         expires_at_ms: now + PAIRING_TIMEOUT_MS,
@@ -189,7 +189,7 @@ impl Service for Proxy {
                 Ok(Some(Element::new(request.namespace(), "second")))
             }
             ("poll", Some(Pairing { is_active: false, .. })) => Ok(None),
-            ("poll", Some(_)) => Ok(pairings.remove(stream).map(|it| it.first_connect)),
+            ("poll", Some(_)) => Ok(pairings.remove(stream).map(|it| it.first_connect_request)),
             _ => Err(Condition::NotAllowed.into()),
         }
     }

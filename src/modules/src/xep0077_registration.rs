@@ -230,7 +230,7 @@ mod tests {
     fn account_creation_can_be_disabled_separately() {
         assert!(world(true).engine().offers_registration("example.com"));
         assert!(!world(false).engine().offers_registration("example.com"));
-        let modules = crate::all(&crate::Config::default(), vesta_engine::Timestamp(0));
+        let modules = crate::enabled_modules(&crate::Config::default(), vesta_engine::Timestamp(0));
         assert!(!World::new(modules).engine().offers_registration("example.com"));
     }
 
@@ -238,7 +238,7 @@ mod tests {
     #[test]
     fn authenticated_query_returns_registered() {
         let world = world(true);
-        let juliet = world.online("juliet@example.com/balcony");
+        let juliet = world.connect_available("juliet@example.com/balcony");
         juliet.sends(&format!("<iq type='get' id='reg1' to='example.com'>{}</iq>", query("")));
         let fields = query("<registered/><username>juliet</username><password/>");
         juliet.receives(&format!("<iq type='result' id='reg1' from='example.com'>{fields}</iq>"));
@@ -248,12 +248,12 @@ mod tests {
     #[test]
     fn a_new_password_ends_the_other_sessions() {
         let world = world(true);
-        let juliet = world.online("juliet@example.com/balcony");
-        let phone = world.online("juliet@example.com/phone");
+        let juliet = world.connect_available("juliet@example.com/balcony");
+        let phone = world.connect_available("juliet@example.com/phone");
         world.forget_received();
         juliet.sends(&set_iq("<username>Juliet</username><password>nurse</password>"));
         assert!(phone.closed_with().is_some() && juliet.closed_with().is_none());
-        let answers = std::iter::from_fn(|| juliet.takes());
+        let answers = std::iter::from_fn(|| juliet.take_received());
         assert!(answers.into_iter().any(|it| it.kind == StanzaType::Iq(IqType::Result)));
     }
 
@@ -261,8 +261,8 @@ mod tests {
     #[test]
     fn another_accounts_password_cannot_be_changed() {
         let world = world(true);
-        let juliet = world.online("juliet@example.com/balcony");
-        world.account("romeo@example.com");
+        let juliet = world.connect_available("juliet@example.com/balcony");
+        world.ensure_account("romeo@example.com");
         for name in ["romeo", "nobody"] {
             let fields = format!("<username>{name}</username><password>x</password>");
             juliet.sends(&set_iq(&fields));
@@ -277,7 +277,7 @@ mod tests {
     #[test]
     fn users_of_other_hosts_are_refused() {
         let world = world(true);
-        let romeo = world.online("romeo@example.net/orchard");
+        let romeo = world.connect_available("romeo@example.net/orchard");
         romeo.sends(&set_iq("<remove/>"));
         romeo.receives(&iq_error("id='reg2' from='example.com'", &query("<remove/>"), "cancel", "not-allowed"));
         assert!(romeo.session().is_some());
@@ -287,7 +287,7 @@ mod tests {
     #[test]
     fn an_account_is_removed_by_its_owner() {
         let world = world(true);
-        let juliet = world.online("juliet@example.com/balcony");
+        let juliet = world.connect_available("juliet@example.com/balcony");
         // §3.2: `<remove/>` must be the only child. A client that sends more may have meant something else.
         juliet.sends(&set_iq("<remove/><username>juliet</username>"));
         assert!(juliet.closed_with().is_none());

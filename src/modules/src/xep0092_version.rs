@@ -35,14 +35,14 @@ impl Default for Config {
 
 /// The software version module.
 pub struct SoftwareVersion {
-    answer: Version,
+    version_response: Version,
 }
 
 impl SoftwareVersion {
     /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
         Self {
-            answer: Version {
+            version_response: Version {
                 name: "Vesta".into(),
                 version: env!("CARGO_PKG_VERSION").into(),
                 os: config.show_os.then(|| std::env::consts::OS.into()),
@@ -69,7 +69,7 @@ impl Module for SoftwareVersion {
 #[async_trait]
 impl IqHandler for SoftwareVersion {
     async fn answer(&self, _: &mut Context<'_>, _: &IqRequest<'_>) -> IqAnswer {
-        Ok(Some(self.answer.to_element()))
+        Ok(Some(self.version_response.to_element()))
     }
 }
 
@@ -88,7 +88,7 @@ mod tests {
         for show_os in [false, true] {
             let config = Config { show_os, ..Config::default() };
             let world = World::new(vec![Arc::new(SoftwareVersion::new(&config))]);
-            let romeo = world.online("romeo@example.net/orchard");
+            let romeo = world.connect_available("romeo@example.net/orchard");
             romeo.sends(VERSION_REQUEST);
             let os = if show_os { format!("<os>{}</os>", std::env::consts::OS) } else { String::new() };
             romeo.receives(&format!(

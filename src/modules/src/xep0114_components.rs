@@ -51,7 +51,7 @@ pub struct Component {
 
 /// Builds the messages from `host` that announce a component's privileges and delegations. `None` if `domain` is not one of this host's
 /// components.
-pub fn grant_messages(config: &crate::Config, host: &str, domain: &str) -> Option<Vec<Envelope>> {
+pub fn permission_announcements(config: &crate::Config, host: &str, domain: &str) -> Option<Vec<Envelope>> {
     let component = config.components.external.iter().find(|it| it.address.as_str() == domain)?;
     let host = Jid::parse(host).ok()?;
     let message = |grant: Element| {
@@ -98,6 +98,6 @@ pub(crate) fn inner_stanza(parent: &Element) -> Option<Envelope> {
     Envelope::read_standalone(&stanza.to_bytes("")).ok()
 }
 
-/// The former name of [`grant_messages`].
-#[deprecated(note = "renamed to `grant_messages`")]
-pub use grant_messages as greeting;
+/// The former name of [`permission_announcements`].
+#[deprecated(note = "renamed to `permission_announcements`")]
+pub use permission_announcements as greeting;

@@ -131,7 +131,7 @@ mod tests {
 
     fn assert_disco_info(config: &Config, expected: &str) {
         let world = World::new(vec![Arc::new(ServiceDiscovery), Arc::new(ContactAddresses::new(config))]);
-        let romeo = world.online("romeo@example.net/orchard");
+        let romeo = world.connect_available("romeo@example.net/orchard");
         romeo.sends(DISCO_REQUEST);
         romeo.receives(expected);
     }

@@ -1,7 +1,7 @@
 //! XEP-0175: Best Practices for Use of SASL ANONYMOUS (version 1.2).
 //!
 //! Runs on hosts whose provider is `anonymous`. A guest's account is removed with its session, and cannot exchange stanzas with other
-//! servers. A module must call `check_recipient` before it sends to an address that a user has supplied.
+//! servers. A module must call `check_guest_may_send_to` before it sends to an address that a user has supplied.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,8 +13,8 @@ use vesta_engine::hooks::{
 use vesta_engine::login::identity_key;
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::{DomainKind, RouteTable, StoreError, admin_requests};
-use vesta_management::error::optional;
-use vesta_management::{Call, Declarations};
+use vesta_management::error::none_if_not_found;
+use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError};
 
@@ -50,20 +50,20 @@ impl Module for Guests {
 }
 
 pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.job("anonymous", SWEEP_INTERVAL, remove_abandoned_guests);
+    declarations.add_job("anonymous", SWEEP_INTERVAL, remove_abandoned_guests);
 }
 
 /// Removes guest accounts that were left behind because the guest never bound a resource, or because the server was killed.
-async fn remove_abandoned_guests(call: Call, host: BareJid) -> vesta_management::Result<()> {
+async fn remove_abandoned_guests(call: CommandContext, host: BareJid) -> vesta_management::Result<()> {
     let created_before = call.now().0.saturating_sub(SWEEP_INTERVAL.as_millis() as u64);
     for account in
         call.database().accounts_created_before(host.as_str(), &identity_key("anonymous"), created_before).await?
     {
         // The account's own leader answers, so an unreachable router cannot make a guest look offline.
         let devices =
-            optional(call.send_iq(&account, false, Element::new(admin_requests::NAMESPACE, "devices")).await)?;
+            none_if_not_found(call.send_iq(&account, false, Element::new(admin_requests::NAMESPACE, "devices")).await)?;
         if devices.is_some_and(|it| it.attribute("sessions") == Some("0")) {
-            optional(call.remove_account(&account).await)?;
+            none_if_not_found(call.remove_account(&account).await)?;
         }
     }
     Ok(())
@@ -71,7 +71,7 @@ async fn remove_abandoned_guests(call: Call, host: BareJid) -> vesta_management:
 
 /// Removes a guest's account if it has no session. Accounts created before the host became anonymous are kept.
 async fn remove_guest(context: &mut Context<'_>) -> Result<(), AccountError> {
-    if context.session_count() == 0 && context.data(&identity_key("anonymous")).await?.is_some() {
+    if context.session_count() == 0 && context.read_value(&identity_key("anonymous")).await?.is_some() {
         context.remove_account().await?;
     }
     Ok(())
@@ -92,24 +92,28 @@ fn federation_error() -> StanzaError {
 }
 
 /// Refuses a guest's request that would make a module send to another server.
-pub(crate) fn check_recipient(context: &Context<'_>, requester: &Jid, recipient: &Jid) -> Result<(), StanzaError> {
+pub(crate) fn check_guest_may_send_to(
+    context: &Context<'_>,
+    requester: &Jid,
+    recipient: &Jid,
+) -> Result<(), StanzaError> {
     let is_remote = context.domain_kind(recipient.domain()) == Some(DomainKind::Remote);
     if is_remote && context.is_guest(requester) { Err(federation_error()) } else { Ok(()) }
 }
 
 #[derive(Debug)]
-struct LocalOnly(Arc<RouteTable>);
+struct LocalOnlyRules(Arc<RouteTable>);
 
 #[async_trait]
 impl Filter for Guests {
     async fn load(&self, context: &mut Context<'_>) -> Result<Option<Arc<dyn Rules>>, StoreError> {
         let is_needed = context.settings.peers.federation.is_some()
             && context.domain_kind(context.account.jid.domain()) == Some(DomainKind::Host);
-        Ok(is_needed.then(|| Arc::new(LocalOnly(context.routes.clone())) as _))
+        Ok(is_needed.then(|| Arc::new(LocalOnlyRules(context.routes.clone())) as _))
     }
 }
 
-impl Rules for LocalOnly {
+impl Rules for LocalOnlyRules {
     fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> FilterDecision {
         if self.0.kind(peer.domain()) != Some(DomainKind::Remote) {
             return FilterDecision::Pass;

@@ -41,10 +41,10 @@ pub const SPEC: Spec = Spec {
 
 const NAMESPACE: &str = "urn:xmpp:blocking";
 /// The list's key in the store. Its value has one prepared JID per line.
-pub(crate) const KEY: &str = "blocklist";
+pub(crate) const STORAGE_KEY: &str = "blocklist";
 const LIST_BYTES_MAX: usize = 256 * 1024;
 /// Set once a session has requested the list, and therefore gets pushes (§3.3).
-const LIST_REQUESTED: Slot = Slot(191);
+const LIST_REQUESTED_SLOT: Slot = Slot(191);
 
 // ANCHOR: config
 /// Key `blocking`.
@@ -97,7 +97,7 @@ impl BlockList {
         if let Some(list) = context.account.cached::<Arc<Self>>() {
             return Ok(list.clone());
         }
-        let Some(stored) = context.data(KEY).await? else { return Ok(Arc::default()) };
+        let Some(stored) = context.read_value(STORAGE_KEY).await? else { return Ok(Arc::default()) };
         let list = Arc::new(Self(String::from_utf8_lossy(&stored).lines().map(str::to_owned).collect()));
         context.account.cache(list.clone());
         Ok(list)
@@ -119,7 +119,7 @@ impl Filter for Blocking {
 }
 
 impl Rules for BlockList {
-    fn bytes(&self) -> usize {
+    fn size_bytes(&self) -> usize {
         self.0.iter().map(|jid| 2 * size_of::<String>() + jid.len()).sum()
     }
 
@@ -157,9 +157,9 @@ impl IqHandler for Blocking {
         let (payload, list) = (request.payload()?, BlockList::load(context).await?);
         if !request.is_set() {
             if let Some(session) = context.session {
-                context.set_slot(session, LIST_REQUESTED, Some(Default::default())).await?;
+                context.set_slot(session, LIST_REQUESTED_SLOT, Some(Default::default())).await?;
             }
-            return Ok(Some(with_items("blocklist", &list.0)));
+            return Ok(Some(element_with_jid_items("blocklist", &list.0)));
         }
         let items = parse_items(&payload)?;
         let changed = match (payload.name(), items.is_empty()) {
@@ -171,8 +171,10 @@ impl IqHandler for Blocking {
             (_, false) => &list.0 - &items,
         };
         self.save(context, &list, BlockList(changed)).await?;
-        let sessions = context.sessions().into_iter().filter(|session| session.slots.get(LIST_REQUESTED).is_some());
-        let push = Envelope::iq(IqType::Set, &context.random_id(), Some(&with_items(payload.name(), &items)));
+        let sessions =
+            context.sessions().into_iter().filter(|session| session.slots.get(LIST_REQUESTED_SLOT).is_some());
+        let push =
+            Envelope::iq(IqType::Set, &context.random_id(), Some(&element_with_jid_items(payload.name(), &items)));
         context.deliver_to_each(&sessions.map(|session| session.key).collect::<Vec<_>>(), push);
         context.reload_filters().await?;
         if let Some(reports) = self.1.as_ref().filter(|_| payload.name() == "block") {
@@ -190,7 +192,7 @@ impl Blocking {
             let text = format!("The block list is limited to {} addresses and 256 KiB.", self.0.items_max);
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
-        let key = KEY.to_owned();
+        let key = STORAGE_KEY.to_owned();
         let change =
             if value.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value: value.into() } };
         // Drop the cached list first, because a write that reports failure may still have been committed.
@@ -214,7 +216,7 @@ fn parse_items(payload: &Element) -> Result<BTreeSet<String>, StanzaError> {
     payload.children().map(parse).collect()
 }
 
-fn with_items(name: &str, jids: &BTreeSet<String>) -> Element {
+fn element_with_jid_items(name: &str, jids: &BTreeSet<String>) -> Element {
     jids.iter().fold(Element::new(NAMESPACE, name), |parent, jid| {
         parent.with_child(Element::new(NAMESPACE, "item").with("jid", jid))
     })
@@ -227,7 +229,7 @@ mod tests {
     use vesta_xmpp::ns;
 
     use super::*;
-    use crate::transcript::{assert_receives, received, send_chat};
+    use crate::transcript::{assert_receives, send_chat, take_received_xml};
 
     const JULIET: &str = "juliet@example.com";
     const TYBALT: &str = "tybalt@example.net";
@@ -235,11 +237,11 @@ mod tests {
 
     fn world() -> World {
         let config = crate::Config { blocking: Config { enabled: true, items_max: 3 }, ..Default::default() };
-        World::new(crate::all(&config, Timestamp::default()))
+        World::new(crate::enabled_modules(&config, Timestamp::default()))
     }
 
     fn log_in_both(world: &World) -> [Actor<'_>; 2] {
-        [JULIET, TYBALT].map(|account| world.online(&format!("{account}/pc")))
+        [JULIET, TYBALT].map(|account| world.connect_available(&format!("{account}/pc")))
     }
 
     fn send_list_change(actor: &Actor<'_>, command: &str, jids: &[&str]) {
@@ -255,7 +257,8 @@ mod tests {
     #[test]
     fn list_is_stored_and_pushed_only_to_sessions_that_requested_it() {
         let world = world();
-        let [phone, desktop] = ["phone", "desktop"].map(|resource| world.online(&format!("{JULIET}/{resource}")));
+        let [phone, desktop] =
+            ["phone", "desktop"].map(|resource| world.connect_available(&format!("{JULIET}/{resource}")));
         let request = format!("<iq type='get' id='g'><blocklist xmlns='{NAMESPACE}'/></iq>");
         desktop.sends(&request);
         assert_receives(&desktop, &["result <blocklist"]);
@@ -337,12 +340,12 @@ mod tests {
         leaving.sends("<presence/>");
         world.forget_caches();
         leaving.disconnects();
-        assert!([tybalt, probing].iter().flat_map(received).all(|it| !it.contains("juliet")));
-        assert!(received(&juliet).iter().all(|it| !it.contains("tybalt")));
+        assert!([tybalt, probing].iter().flat_map(take_received_xml).all(|it| !it.contains("juliet")));
+        assert!(take_received_xml(&juliet).iter().all(|it| !it.contains("tybalt")));
 
         send_list_change(&juliet, "unblock", &[TYBALT]);
         assert_receives(&tybalt, &["juliet@example.com/pc away"]);
-        assert!(received(&juliet).iter().any(|it| it.contains("dnd")));
+        assert!(take_received_xml(&juliet).iter().any(|it| it.contains("dnd")));
     }
 
     #[test]
@@ -351,11 +354,11 @@ mod tests {
         let [juliet, tybalt] = log_in_both(&world);
         tybalt.sends(&format!("<presence type='subscribe' to='{JULIET}'/>"));
         block(&world, &juliet, "example.net");
-        world.online("paris@example.net/pc").sends(&format!("<presence type='subscribe' to='{JULIET}'/>"));
+        world.connect_available("paris@example.net/pc").sends(&format!("<presence type='subscribe' to='{JULIET}'/>"));
         assert_receives(&juliet, &[]);
         let phone = world.connect(&format!("{JULIET}/phone"));
         phone.sends("<presence/>");
-        assert!(received(&phone).iter().all(|it| !it.contains("subscribe")));
+        assert!(take_received_xml(&phone).iter().all(|it| !it.contains("subscribe")));
     }
 
     #[test]
@@ -378,10 +381,10 @@ mod tests {
     #[test]
     fn offline_message_from_before_the_block_is_not_delivered() {
         let world = world();
-        world.account(JULIET);
+        world.ensure_account(JULIET);
         [TYBALT, "nurse@example.com"]
             .iter()
-            .for_each(|sender| send_chat(&world.online(&format!("{sender}/pc")), JULIET));
+            .for_each(|sender| send_chat(&world.connect_available(&format!("{sender}/pc")), JULIET));
         let juliet = world.connect(&format!("{JULIET}/pc"));
         block(&world, &juliet, TYBALT);
         juliet.sends("<presence/>");

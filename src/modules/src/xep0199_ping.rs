@@ -57,7 +57,7 @@ mod tests {
     #[test]
     fn ping_to_server_or_own_account_is_answered() {
         let world = World::new(vec![Arc::new(Ping)]);
-        let juliet = world.online("juliet@example.com/balcony");
+        let juliet = world.connect_available("juliet@example.com/balcony");
         juliet.sends(&format!("<iq type='get' id='c2s1' to='example.com'>{PING}</iq>"));
         juliet.receives("<iq type='result' id='c2s1' from='example.com'/>");
         juliet.sends(&format!("<iq type='get' id='c2s2' to='juliet@example.com'>{PING}</iq>"));
@@ -69,8 +69,8 @@ mod tests {
     #[test]
     fn ping_to_another_account_fails_whether_or_not_it_exists() {
         let world = World::new(vec![Arc::new(Ping)]);
-        let romeo = world.online("romeo@example.net/orchard");
-        world.account("juliet@example.com");
+        let romeo = world.connect_available("romeo@example.net/orchard");
+        world.ensure_account("juliet@example.com");
         for to in ["juliet@example.com", "nobody@example.com"] {
             romeo.sends(&format!("<iq type='get' id='p1' to='{to}'>{PING}</iq>"));
             romeo.receives(&iq_error(&format!("id='p1' from='{to}'"), PING, "cancel", "service-unavailable"));

@@ -63,7 +63,7 @@ mod tests {
     #[test]
     fn server_reports_its_time_in_utc() {
         let world = World::new(vec![Arc::new(Time)]);
-        let romeo = world.online("romeo@example.net/orchard");
+        let romeo = world.connect_available("romeo@example.net/orchard");
         world.advance(1_166_549_999_500);
         romeo.sends("<iq type='get' id='time_1' to='example.com'><time xmlns='urn:xmpp:time'/></iq>");
         romeo.receives(

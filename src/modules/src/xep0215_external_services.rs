@@ -217,7 +217,7 @@ impl IqHandler for ExternalServices {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transcript::{assert_iq_response, between, online_users, world};
+    use crate::transcript::{assert_iq_response, online_users, text_between, world};
 
     #[test]
     fn uris_are_parsed_with_their_defaults() {
@@ -245,7 +245,7 @@ mod tests {
         get("<services xmlns='~' type='stun'/>", "s.example !t.example !password");
         let answer =
             get("<credentials xmlns='~'><service host='t.example' type='turn'/></credentials>", "password= expires=");
-        assert!(!between(&answer, "username='", '\'').contains("juliet"));
+        assert!(!text_between(&answer, "username='", '\'').contains("juliet"));
         get("<credentials xmlns='~'><service host='other.example' type='turn'/></credentials>", "item-not-found");
         get("<credentials xmlns='~'/>", "bad-request");
     }

@@ -31,7 +31,7 @@ use vesta_engine::hooks::{
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::{DomainKind, Session, Slot};
 use vesta_xmpp::envelope::Name;
-use vesta_xmpp::payload::carbon::{Carbon, Direction, Switch};
+use vesta_xmpp::payload::carbon::{Carbon, Direction, ToggleRequest};
 use vesta_xmpp::payload::forwarded::Forwarded;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
@@ -67,8 +67,8 @@ impl Module for Carbons {
         for disco in [&mut hooks.server, &mut hooks.account] {
             disco.feature(ns::CARBONS).feature(ns::CARBONS_RULES);
         }
-        for switch in [Switch::Enable, Switch::Disable] {
-            hooks.iq_set(ns::CARBONS, switch.name(), Scope::OwnAccount, Arc::new(SwitchHandler(switch)));
+        for switch in [ToggleRequest::Enable, ToggleRequest::Disable] {
+            hooks.iq_set(ns::CARBONS, switch.name(), Scope::OwnAccount, Arc::new(EnableDisableHandler(switch)));
         }
         hooks.bind_features.push((ns::CARBONS, ENABLED_SLOT));
         hooks.outbound_message(Order::Copies, self.clone());
@@ -78,13 +78,13 @@ impl Module for Carbons {
 }
 
 /// Enables or disables carbons for the requesting session (§4, §5).
-struct SwitchHandler(Switch);
+struct EnableDisableHandler(ToggleRequest);
 
 #[async_trait]
-impl IqHandler for SwitchHandler {
+impl IqHandler for EnableDisableHandler {
     async fn answer(&self, context: &mut Context<'_>, _: &IqRequest<'_>) -> IqAnswer {
         let Some(session) = context.session else { return Err(Condition::NotAllowed.into()) };
-        context.set_slot(session, ENABLED_SLOT, (self.0 == Switch::Enable).then(Default::default)).await?;
+        context.set_slot(session, ENABLED_SLOT, (self.0 == ToggleRequest::Enable).then(Default::default)).await?;
         Ok(None)
     }
 }
@@ -140,14 +140,14 @@ fn peer(stanza: &Envelope, direction: Direction) -> Option<&Jid> {
 }
 
 /// The key that matches an error to its message: a digest of the peer's bare JID and the stanza id.
-fn exchange_key(context: &Context<'_>, stanza: &Envelope, direction: Direction) -> Option<dedup::KeyHash> {
+fn error_correlation_key(context: &Context<'_>, stanza: &Envelope, direction: Direction) -> Option<dedup::KeyHash> {
     Some(context.digest((peer(stanza, direction)?.bare_str(), stanza.id.as_ref()?)))
 }
 
 fn remember_eligible(context: &mut Context<'_>, stanza: &Envelope, direction: Direction) {
     if !stanza.kind.is_error()
         && is_eligible(stanza, direction)
-        && let Some(key) = exchange_key(context, stanza, direction)
+        && let Some(key) = error_correlation_key(context, stanza, direction)
     {
         let mut eligible = context.account.take_cached::<RecentEligibleMessages>().unwrap_or_default();
         eligible.0.truncate(RECENT_ELIGIBLE_MESSAGES_MAX - 1);
@@ -164,7 +164,8 @@ fn answers_eligible_message(context: &Context<'_>, error: &Envelope, direction: 
     // A room's error may echo a `groupchat` message.
     let is_room =
         peer(error, direction).is_some_and(|peer| context.domain_kind(peer.domain()) == Some(DomainKind::Service));
-    exchange_key(context, error, direction).is_some_and(is_remembered) || (!is_room && is_eligible(error, direction))
+    error_correlation_key(context, error, direction).is_some_and(is_remembered)
+        || (!is_room && is_eligible(error, direction))
 }
 
 /// Delivers copies to the sessions that have enabled carbons, except the sender and the sessions that have the original message.
@@ -191,11 +192,11 @@ fn send_copies(
         return;
     }
     let forwarded = Forwarded { delay: None, stanza: Envelope::clone(stanza) };
-    let mut content = Vec::with_capacity(stanza.weight() + 256);
+    let mut content = Vec::with_capacity(stanza.estimated_size() + 256);
     Carbon { direction, forwarded }.write(&mut content);
     let mut copy = Envelope::new(stanza.kind).with_from(context.account.jid.clone());
     copy.payload = Some(Name::new(ns::CARBONS, direction.name()));
-    copy.flags.set(Flags::COPY);
+    copy.flags.set(Flags::SESSION_COPY);
     // XEP-0352: like the chat state itself, its copy does not wake an inactive client.
     if stanza.flags.is_chat_state_alone() {
         copy.flags.set(Flags::CHAT_STATE);
@@ -216,7 +217,7 @@ fn send_copies(
 fn is_eligible(stanza: &Envelope, direction: Direction) -> bool {
     /// The payloads that make a `normal` message part of a conversation.
     const CONVERSATION_FLAGS: [Flags; 5] =
-        [Flags::BODY, Flags::CHAT_STATE, Flags::RECEIPT, Flags::MARKER, Flags::CONTENT];
+        [Flags::BODY, Flags::CHAT_STATE, Flags::RECEIPT, Flags::MARKER, Flags::VISIBLE_CONTENT];
     let flags = stanza.flags;
     if flags.has(Flags::PRIVATE) || flags.has(Flags::NO_COPY) {
         return false;
@@ -249,27 +250,27 @@ mod tests {
     use crate::xep0160_offline::{self, OfflineMessages};
     use crate::xep0313_archive::{self, Archive};
 
-    const ORCHARD: &str = "romeo@example.net/orchard";
-    const BALCONY: &str = "juliet@example.com/balcony";
+    const ROMEO_FULL_JID: &str = "romeo@example.net/orchard";
+    const JULIET_FULL_JID: &str = "juliet@example.com/balcony";
 
     fn world() -> World {
         World::new(vec![Arc::new(Carbons)])
     }
 
-    fn set_carbons(actor: &Actor<'_>, switch: Switch) {
+    fn set_carbons(actor: &Actor<'_>, switch: ToggleRequest) {
         actor.sends(&format!("<iq type='set' id='c'><{} xmlns='urn:xmpp:carbons:2'/></iq>", switch.name()));
         actor.receives("<iq type='result' id='c'/>");
     }
 
     /// Logs in a session and enables carbons for it.
     fn log_in_with_carbons<'w>(world: &'w World, jid: &str) -> Actor<'w> {
-        let actor = world.online(jid);
-        set_carbons(&actor, Switch::Enable);
+        let actor = world.connect_available(jid);
+        set_carbons(&actor, ToggleRequest::Enable);
         world.forget_received();
         actor
     }
 
-    fn carbon(owner: &str, kind: &str, direction: &str, attributes: &str, content: &str) -> String {
+    fn carbon_xml(owner: &str, kind: &str, direction: &str, attributes: &str, content: &str) -> String {
         format!(
             "<message type='{kind}' from='{owner}'><{direction} xmlns='urn:xmpp:carbons:2'>\
              <forwarded xmlns='urn:xmpp:forward:0'><message xmlns='jabber:client' {attributes}>{content}</message>\
@@ -281,18 +282,18 @@ mod tests {
     #[test]
     fn the_other_resources_of_both_sides_get_a_copy() {
         let world = world();
-        let romeo = log_in_with_carbons(&world, ORCHARD);
+        let romeo = log_in_with_carbons(&world, ROMEO_FULL_JID);
         let romeos_other = log_in_with_carbons(&world, "romeo@example.net/field");
-        let juliet = log_in_with_carbons(&world, BALCONY);
+        let juliet = log_in_with_carbons(&world, JULIET_FULL_JID);
         let juliets_other = log_in_with_carbons(&world, "juliet@example.com/chamber");
-        let without_carbons = world.online("juliet@example.com/attic");
+        let without_carbons = world.connect_available("juliet@example.com/attic");
         let body = "<body>Neither, fair saint</body>";
-        romeo.sends(&format!("<message type='chat' to='{BALCONY}'>{body}</message>"));
-        let attributes = format!("type='chat' from='{ORCHARD}' to='{BALCONY}'");
+        romeo.sends(&format!("<message type='chat' to='{JULIET_FULL_JID}'>{body}</message>"));
+        let attributes = format!("type='chat' from='{ROMEO_FULL_JID}' to='{JULIET_FULL_JID}'");
         juliet.receives(&format!("<message {attributes}>{body}</message>"));
-        let received = carbon("juliet@example.com", "chat", "received", &attributes, body);
+        let received = carbon_xml("juliet@example.com", "chat", "received", &attributes, body);
         juliets_other.receives(&received.replace("<message type", "<message to='juliet@example.com/chamber' type"));
-        romeos_other.receives(&carbon("romeo@example.net", "chat", "sent", &attributes, body));
+        romeos_other.receives(&carbon_xml("romeo@example.net", "chat", "sent", &attributes, body));
         without_carbons.receives_nothing();
         world.nobody_receives_anything();
     }
@@ -301,15 +302,15 @@ mod tests {
     #[test]
     fn bare_jid_message_is_copied_only_to_resources_that_do_not_receive_it() {
         let world = world();
-        let romeo = world.online(ORCHARD);
-        let juliet = log_in_with_carbons(&world, BALCONY);
+        let romeo = world.connect_available(ROMEO_FULL_JID);
+        let juliet = log_in_with_carbons(&world, JULIET_FULL_JID);
         let bot = log_in_with_carbons(&world, "juliet@example.com/bot");
         bot.sends("<presence><priority>-1</priority></presence>");
         world.forget_received();
         romeo.sends("<message type='chat' to='juliet@example.com'><body>Hi</body></message>");
-        let attributes = format!("type='chat' from='{ORCHARD}' to='juliet@example.com'");
+        let attributes = format!("type='chat' from='{ROMEO_FULL_JID}' to='juliet@example.com'");
         juliet.receives(&format!("<message {attributes}><body>Hi</body></message>"));
-        bot.receives(&carbon("juliet@example.com", "chat", "received", &attributes, "<body>Hi</body>"));
+        bot.receives(&carbon_xml("juliet@example.com", "chat", "received", &attributes, "<body>Hi</body>"));
         world.nobody_receives_anything();
     }
 
@@ -318,19 +319,19 @@ mod tests {
     fn offline_message_is_copied_to_negative_priority_resources() {
         let offline = OfflineMessages::new(&xep0160_offline::Config::default());
         let world = World::new(vec![Arc::new(Carbons), Arc::new(offline)]);
-        let romeo = world.online(ORCHARD);
+        let romeo = world.connect_available(ROMEO_FULL_JID);
         let bot = log_in_with_carbons(&world, "juliet@example.com/bot");
         bot.sends("<presence><priority>-1</priority></presence>");
-        let juliet = world.connect(BALCONY);
-        set_carbons(&juliet, Switch::Enable);
+        let juliet = world.connect(JULIET_FULL_JID);
+        set_carbons(&juliet, ToggleRequest::Enable);
         world.forget_received();
         romeo.sends("<message type='chat' to='juliet@example.com'><body>Hi</body></message>");
-        let attributes = format!("type='chat' from='{ORCHARD}' to='juliet@example.com'");
-        bot.receives(&carbon("juliet@example.com", "chat", "received", &attributes, "<body>Hi</body>"));
+        let attributes = format!("type='chat' from='{ROMEO_FULL_JID}' to='juliet@example.com'");
+        bot.receives(&carbon_xml("juliet@example.com", "chat", "received", &attributes, "<body>Hi</body>"));
         world.nobody_receives_anything();
         juliet.sends("<presence/>");
         let is_message = |stanza: &Envelope| matches!(stanza.kind, StanzaType::Message(_));
-        let messages = |actor: Actor<'_>| std::iter::from_fn(|| actor.takes()).filter(is_message).count();
+        let messages = |actor: Actor<'_>| std::iter::from_fn(|| actor.take_received()).filter(is_message).count();
         assert_eq!((messages(juliet), messages(bot)), (1, 0));
     }
 
@@ -338,10 +339,10 @@ mod tests {
     #[test]
     fn message_to_own_account_is_not_copied_to_the_sender() {
         let world = world();
-        let juliet = log_in_with_carbons(&world, BALCONY);
+        let juliet = log_in_with_carbons(&world, JULIET_FULL_JID);
         let chamber = log_in_with_carbons(&world, "juliet@example.com/chamber");
         juliet.sends("<message type='chat' to='juliet@example.com/chamber'><body>Hi</body></message>");
-        chamber.receives(&format!("<message type='chat' from='{BALCONY}'><body>Hi</body></message>"));
+        chamber.receives(&format!("<message type='chat' from='{JULIET_FULL_JID}'><body>Hi</body></message>"));
         world.nobody_receives_anything();
     }
 
@@ -349,15 +350,15 @@ mod tests {
     #[test]
     fn carbons_are_enabled_and_disabled_per_session() {
         let world = world();
-        let romeo = world.online(ORCHARD);
+        let romeo = world.connect_available(ROMEO_FULL_JID);
         let chamber = log_in_with_carbons(&world, "juliet@example.com/chamber");
-        world.online(BALCONY);
-        let message = format!("<message type='chat' to='{BALCONY}'><body>Hi</body></message>");
-        set_carbons(&chamber, Switch::Enable);
+        world.connect_available(JULIET_FULL_JID);
+        let message = format!("<message type='chat' to='{JULIET_FULL_JID}'><body>Hi</body></message>");
+        set_carbons(&chamber, ToggleRequest::Enable);
         romeo.sends(&message);
-        assert!(chamber.takes().is_some());
-        set_carbons(&chamber, Switch::Disable);
-        set_carbons(&chamber, Switch::Disable);
+        assert!(chamber.take_received().is_some());
+        set_carbons(&chamber, ToggleRequest::Disable);
+        set_carbons(&chamber, ToggleRequest::Disable);
         romeo.sends(&message);
         chamber.receives_nothing();
         for to in ["juliet@example.com", "nobody@example.com"] {
@@ -365,7 +366,7 @@ mod tests {
             romeo.sends(&format!("<iq type='set' id='c' to='{to}'>{enable}</iq>"));
             romeo.receives(&iq_error(&format!("id='c' from='{to}'"), enable, "cancel", "service-unavailable"));
         }
-        world.set_undecided(true);
+        world.set_commits_failing(true);
         let enable = "<enable xmlns='urn:xmpp:carbons:2'/>";
         chamber.sends(&format!("<iq type='set' id='c'>{enable}</iq>"));
         chamber.receives(&iq_error("id='c'", enable, "wait", "resource-constraint"));
@@ -398,13 +399,13 @@ mod tests {
     fn only_eligible_messages_are_carbon_copied() {
         for (kind, content, received, sent) in ELIGIBILITY_CASES {
             let world = world();
-            let romeo = world.online(ORCHARD);
+            let romeo = world.connect_available(ROMEO_FULL_JID);
             let field = log_in_with_carbons(&world, "romeo@example.net/field");
-            world.online(BALCONY);
+            world.connect_available(JULIET_FULL_JID);
             let chamber = log_in_with_carbons(&world, "juliet@example.com/chamber");
-            romeo.sends(&format!("<message type='{kind}' to='{BALCONY}'>{content}</message>"));
-            assert_eq!(chamber.takes().is_some(), *received, "received: {kind} {content}");
-            assert_eq!(field.takes().is_some(), *sent, "sent: {kind} {content}");
+            romeo.sends(&format!("<message type='{kind}' to='{JULIET_FULL_JID}'>{content}</message>"));
+            assert_eq!(chamber.take_received().is_some(), *received, "received: {kind} {content}");
+            assert_eq!(field.take_received().is_some(), *sent, "sent: {kind} {content}");
         }
     }
 
@@ -412,10 +413,10 @@ mod tests {
     #[test]
     fn the_recipient_gets_the_private_element() {
         let world = world();
-        let (romeo, juliet) = (world.online(ORCHARD), world.online(BALCONY));
+        let (romeo, juliet) = (world.connect_available(ROMEO_FULL_JID), world.connect_available(JULIET_FULL_JID));
         let content = "<body>Hi</body><private xmlns='urn:xmpp:carbons:2'/><no-copy xmlns='urn:xmpp:hints'/>";
-        romeo.sends(&format!("<message type='chat' to='{BALCONY}' id='m'>{content}</message>"));
-        juliet.receives(&format!("<message type='chat' from='{ORCHARD}' id='m'>{content}</message>"));
+        romeo.sends(&format!("<message type='chat' to='{JULIET_FULL_JID}' id='m'>{content}</message>"));
+        juliet.receives(&format!("<message type='chat' from='{ROMEO_FULL_JID}' id='m'>{content}</message>"));
     }
 
     /// §6.1: an error is matched to its message by peer and id.
@@ -429,18 +430,20 @@ mod tests {
             ("headline", "", "m", false),
         ] {
             let world = world();
-            let (romeo, juliet) = (world.online(ORCHARD), world.online(BALCONY));
+            let (romeo, juliet) = (world.connect_available(ROMEO_FULL_JID), world.connect_available(JULIET_FULL_JID));
             let field = log_in_with_carbons(&world, "romeo@example.net/field");
             let chamber = log_in_with_carbons(&world, "juliet@example.com/chamber");
-            romeo.sends(&format!("<message type='{kind}' id='m' to='{BALCONY}'><body>Hi</body>{extra}</message>"));
+            romeo.sends(&format!(
+                "<message type='{kind}' id='m' to='{JULIET_FULL_JID}'><body>Hi</body>{extra}</message>"
+            ));
             world.forget_received();
             let error = "<error type='cancel'/>";
-            juliet.sends(&format!("<message type='error' id='{error_id}' to='{ORCHARD}'>{error}</message>"));
-            let attributes = format!("type='error' id='{error_id}' from='{BALCONY}' to='{ORCHARD}'");
+            juliet.sends(&format!("<message type='error' id='{error_id}' to='{ROMEO_FULL_JID}'>{error}</message>"));
+            let attributes = format!("type='error' id='{error_id}' from='{JULIET_FULL_JID}' to='{ROMEO_FULL_JID}'");
             romeo.receives(&format!("<message {attributes}>{error}</message>"));
             if is_copied {
-                field.receives(&carbon("romeo@example.net", "error", "received", &attributes, error));
-                chamber.receives(&carbon("juliet@example.com", "error", "sent", &attributes, error));
+                field.receives(&carbon_xml("romeo@example.net", "error", "received", &attributes, error));
+                chamber.receives(&carbon_xml("juliet@example.com", "error", "sent", &attributes, error));
             }
             world.nobody_receives_anything();
         }
@@ -451,15 +454,15 @@ mod tests {
         for to in ["example.com", "example.net", "juliet@nowhere.example"] {
             let world =
                 World::new(vec![Arc::new(Archive::new(&xep0313_archive::Config::default())), Arc::new(Carbons)]);
-            let romeo = world.online(ORCHARD);
+            let romeo = world.connect_available(ROMEO_FULL_JID);
             let field = log_in_with_carbons(&world, "romeo@example.net/field");
-            world.hold_store();
+            world.pause_store_writes();
             // The body is too long for the error to echo it.
             romeo.sends(&format!("<message type='chat' id='m' to='{to}'><body>{}</body></message>", "x".repeat(5_000)));
-            world.release_store();
-            assert!(romeo.takes().is_some_and(|stanza| stanza.kind.is_error()), "{to}");
+            world.resume_store_writes();
+            assert!(romeo.take_received().is_some_and(|stanza| stanza.kind.is_error()), "{to}");
             let copies =
-                std::iter::from_fn(|| field.takes()).map(|copy| copy.payload.expect("a copy").name.to_string());
+                std::iter::from_fn(|| field.take_received()).map(|copy| copy.payload.expect("a copy").name.to_string());
             assert_eq!(copies.collect::<Vec<_>>(), ["sent", "received"], "{to}");
         }
     }
@@ -477,8 +480,8 @@ mod tests {
         assert_eq!(stanza.content, "<body>Hi</body>");
 
         let world = world();
-        let juliet = log_in_with_carbons(&world, BALCONY);
-        world.remote_domain("montague.example");
+        let juliet = log_in_with_carbons(&world, JULIET_FULL_JID);
+        world.add_remote_domain("montague.example");
         world.remote_sends(&format!(
             "<message type='chat' from='mallory@montague.example/x' to='juliet@example.com'>{forged}</message>"
         ));
@@ -493,15 +496,15 @@ mod tests {
             Arc::new(crate::xep0160_offline::OfflineMessages::new(&crate::xep0160_offline::Config::default())),
             Arc::new(Carbons),
         ]);
-        let romeo = world.online(ORCHARD);
-        let juliet = world.online(BALCONY);
+        let romeo = world.connect_available(ROMEO_FULL_JID);
+        let juliet = world.connect_available(JULIET_FULL_JID);
         let chamber = log_in_with_carbons(&world, "juliet@example.com/chamber");
-        romeo.sends(&format!("<message type='chat' to='{BALCONY}'><body>Hi</body></message>"));
-        juliet.takes().expect("the message");
+        romeo.sends(&format!("<message type='chat' to='{JULIET_FULL_JID}'><body>Hi</body></message>"));
+        juliet.take_received().expect("the message");
         chamber.sends("<message type='error' to='juliet@example.com'><error type='cancel'/></message>");
         juliet.disconnects();
         chamber.loses_connection();
-        world.online(BALCONY).receives_nothing();
+        world.connect_available(JULIET_FULL_JID).receives_nothing();
         world.nobody_receives_anything();
     }
 
@@ -510,27 +513,27 @@ mod tests {
     fn carbons_carry_the_stanza_id_of_their_owners_archive() {
         let config = xep0313_archive::Config::default();
         let world = World::new(vec![Arc::new(Archive::new(&config)), Arc::new(Carbons)]);
-        let romeo = world.online(ORCHARD);
+        let romeo = world.connect_available(ROMEO_FULL_JID);
         let field = log_in_with_carbons(&world, "romeo@example.net/field");
         let chamber = log_in_with_carbons(&world, "juliet@example.com/chamber");
-        let juliet = world.online(BALCONY);
-        world.hold_store();
-        romeo.sends(&format!("<message type='chat' to='{BALCONY}'><body>Hi</body></message>"));
+        let juliet = world.connect_available(JULIET_FULL_JID);
+        world.pause_store_writes();
+        romeo.sends(&format!("<message type='chat' to='{JULIET_FULL_JID}'><body>Hi</body></message>"));
         romeo.sends(&format!(
-            "<message type='chat' to='{BALCONY}'><gone xmlns='http://jabber.org/protocol/chatstates'/></message>"
+            "<message type='chat' to='{JULIET_FULL_JID}'><gone xmlns='http://jabber.org/protocol/chatstates'/></message>"
         ));
         world.nobody_receives_anything();
-        world.release_store();
-        juliet.takes().expect("the message");
-        juliet.takes().expect("the chat state");
-        let attributes = format!("type='chat' from='{ORCHARD}' to='{BALCONY}'");
+        world.resume_store_writes();
+        juliet.take_received().expect("the message");
+        juliet.take_received().expect("the chat state");
+        let attributes = format!("type='chat' from='{ROMEO_FULL_JID}' to='{JULIET_FULL_JID}'");
         for (other, owner, direction) in
             [(&field, "romeo@example.net", "sent"), (&chamber, "juliet@example.com", "received")]
         {
             let id = format!("<stanza-id xmlns='urn:xmpp:sid:0' by='{owner}' id='1'/>");
-            other.receives(&carbon(owner, "chat", direction, &attributes, &format!("<body>Hi</body>{id}")));
+            other.receives(&carbon_xml(owner, "chat", direction, &attributes, &format!("<body>Hi</body>{id}")));
             let gone = "<gone xmlns='http://jabber.org/protocol/chatstates'/>";
-            other.receives(&carbon(owner, "chat", direction, &attributes, gone));
+            other.receives(&carbon_xml(owner, "chat", direction, &attributes, gone));
         }
         world.nobody_receives_anything();
     }

@@ -50,7 +50,7 @@ impl Module for VCard4 {
 #[async_trait]
 impl IqHandler for VCard4 {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
-        let nodes = self.0.open(context).await?;
+        let nodes = self.0.open_transaction(context).await?;
         if request.is_set() {
             let publication =
                 Publication { node: NODE, options: &[], id: "current".into(), payload: request.payload()? };

@@ -33,7 +33,7 @@ const ID_PREFIX: &str = "delegated:";
 /// The namespace delegation module.
 pub struct Delegation {
     components: Vec<Component>,
-    key: OnceLock<Secret>,
+    signing_key: OnceLock<Secret>,
 }
 
 pub(crate) fn advertisement(component: &Component) -> Option<Element> {
@@ -72,7 +72,7 @@ impl Module for Delegation {
 
 impl Delegation {
     pub(crate) fn new(components: Vec<Component>) -> Self {
-        Self { components, key: OnceLock::new() }
+        Self { components, signing_key: OnceLock::new() }
     }
 
     /// The component that a request is delegated to. The component's own requests in that namespace are answered by the server.
@@ -84,11 +84,11 @@ impl Delegation {
     }
 
     async fn sign(&self, context: &Context<'_>, component: &Jid, fields: &str) -> Result<String, StanzaError> {
-        let key = match self.key.get() {
+        let key = match self.signing_key.get() {
             Some(key) => key,
             None => {
                 let key = context.deployment_secret("delegation").await?;
-                self.key.get_or_init(|| key)
+                self.signing_key.get_or_init(|| key)
             }
         };
         Ok(encode_base64(&scram::server_signature(Hash::Sha256, key, format!("{component} {fields}").as_bytes())))

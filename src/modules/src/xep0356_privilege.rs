@@ -29,7 +29,7 @@ pub const SPEC: Spec = Spec {
 
 const NAMESPACE: &str = "urn:xmpp:privilege:2";
 /// The signal that carries a privileged message from the host's shard to the shard of the account that it is sent from.
-const SEND_SIGNAL: &str = "privileged";
+const PRIVILEGED_MESSAGE_SIGNAL: &str = "privileged";
 const IQ_RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The IQ types that a privilege covers.
@@ -52,7 +52,7 @@ impl Access {
         ["none", "get", "set", "both"][self as usize]
     }
 
-    fn covers(self, kind: IqType) -> bool {
+    fn allows_iq_type(self, kind: IqType) -> bool {
         matches!((self, kind), (Access::Get | Access::Both, IqType::Get) | (Access::Set | Access::Both, IqType::Set))
     }
 }
@@ -89,9 +89,9 @@ impl Privileges {
 }
 
 /// The privileged entity module.
-pub struct Privilege(pub Vec<Component>);
+pub struct PrivilegedEntities(pub Vec<Component>);
 
-impl Module for Privilege {
+impl Module for PrivilegedEntities {
     fn name(&self) -> &'static str {
         "privilege"
     }
@@ -101,13 +101,13 @@ impl Module for Privilege {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        hooks.roster_observers.extend(self.components_with(|it| it.roster.covers(IqType::Get)));
+        hooks.roster_observers.extend(self.components_with(|it| it.roster.allows_iq_type(IqType::Get)));
         if !self.components_with(|it| it.presence).is_empty() {
             hooks.session_available(Order::Copies, self.clone());
             hooks.session_unavailable(Order::Copies, self.clone());
         }
         if !self.0.is_empty() {
-            hooks.signal(SEND_SIGNAL, self.clone());
+            hooks.signal(PRIVILEGED_MESSAGE_SIGNAL, self.clone());
             hooks.interceptors.push(self);
         }
     }
@@ -117,7 +117,7 @@ fn forbidden(text: &str) -> StanzaError {
     StanzaError::new(Condition::Forbidden).with_text(text)
 }
 
-impl Privilege {
+impl PrivilegedEntities {
     fn components_with(&self, predicate: impl Fn(&Privileges) -> bool) -> Vec<Jid> {
         self.0.iter().filter(|it| predicate(&it.privileges)).map(|it| it.address.clone()).collect()
     }
@@ -144,7 +144,7 @@ fn send_message(context: &Context<'_>, privileges: &Privileges, wrapper: &Elemen
     } else {
         let mut bytes = Vec::new();
         message.write_standalone(&mut bytes);
-        context.signal(SEND_SIGNAL, "", bytes.into(), &[from]);
+        context.signal(PRIVILEGED_MESSAGE_SIGNAL, "", bytes.into(), &[from]);
     }
     Ok(())
 }
@@ -168,7 +168,7 @@ async fn send_request(
         let access = privileges.iq.get(payload.namespace()).copied().unwrap_or_default();
         (access, inner.to.unwrap_or(account), payload, Some(inner.id.unwrap_or_default()))
     };
-    if !access.covers(kind) {
+    if !access.allows_iq_type(kind) {
         return Err(forbidden("The component does not have this privilege."));
     }
     if !context.account_exists().await? {
@@ -209,7 +209,7 @@ impl Hook<IqResponse> for ResponseForwarder {
 }
 
 #[async_trait]
-impl Interceptor for Privilege {
+impl Interceptor for PrivilegedEntities {
     fn applies(&self, context: &Context<'_>, stanza: &Envelope) -> bool {
         let is_for_host = context.account.jid.local().is_none();
         let is_privileged = match (stanza.kind, &stanza.payload) {
@@ -237,7 +237,7 @@ impl Interceptor for Privilege {
 }
 
 #[async_trait]
-impl Hook<Signal> for Privilege {
+impl Hook<Signal> for PrivilegedEntities {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
         match (Envelope::read_standalone(&signal.body), context.account_exists().await) {
             (Ok(message), Ok(true)) if signal.from.as_str() == context.host.domain => {
@@ -252,7 +252,7 @@ impl Hook<Signal> for Privilege {
 }
 
 #[async_trait]
-impl Hook<SessionAvailable> for Privilege {
+impl Hook<SessionAvailable> for PrivilegedEntities {
     async fn on(&self, context: &mut Context<'_>, event: &mut SessionAvailable) -> Flow {
         if let Some(available) = &event.session.available {
             context.send(
@@ -266,7 +266,7 @@ impl Hook<SessionAvailable> for Privilege {
 }
 
 #[async_trait]
-impl Hook<SessionUnavailable> for Privilege {
+impl Hook<SessionUnavailable> for PrivilegedEntities {
     async fn on(&self, context: &mut Context<'_>, event: &mut SessionUnavailable) -> Flow {
         context.send(
             DeliveryClass::BestEffort,

@@ -16,10 +16,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::extension::body_of;
 use vesta_engine::hooks::{
-    AccessEnded, Activity, Context, Flow, Hook, Hooks, IqAnswer, IqHandler, IqRequest, IqResponse, Order, Scope,
+    AccessRevoked, Activity, Context, Flow, Hook, Hooks, IqAnswer, IqHandler, IqRequest, IqResponse, Order, Scope,
     SessionActivity, Timer, Watcher,
 };
-use vesta_engine::login::{Generation, SessionLogin};
+use vesta_engine::login::{CredentialGeneration, SessionLogin};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::store::Change;
 use vesta_engine::{Session, Slot, StoreError};
@@ -38,7 +38,7 @@ pub const SPEC: Spec = Spec {
     since: "0.1.1",
     note: "the user's server; no message text by default",
 };
-const CALLS_SPEC: Spec = Spec {
+const JINGLE_MESSAGE_SPEC: Spec = Spec {
     number: 353,
     title: "Jingle Message Initiation",
     version: "0.8.0",
@@ -48,7 +48,7 @@ const CALLS_SPEC: Spec = Spec {
 };
 
 const NAMESPACE: &str = "urn:xmpp:push:0";
-pub(crate) const KEY: &str = "push";
+pub(crate) const STORAGE_KEY: &str = "push";
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(15);
 const REGISTRATION_BYTES_MAX: usize = 4_096;
 const BODY_CHARS_MAX: usize = 200;
@@ -96,7 +96,7 @@ impl Module for Push {
     }
 
     fn specs(&self) -> &'static [Spec] {
-        &[SPEC, CALLS_SPEC]
+        &[SPEC, JINGLE_MESSAGE_SPEC]
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
@@ -104,7 +104,7 @@ impl Module for Push {
         hooks.iq_set(NAMESPACE, "enable", Scope::OwnAccount, self.clone());
         hooks.iq_set(NAMESPACE, "disable", Scope::OwnAccount, self.clone());
         hooks.session_activity(Order::Copies, self.clone());
-        hooks.access_ended(Order::Changes, self.clone());
+        hooks.access_revoked(Order::Changes, self.clone());
         hooks.watcher(self);
     }
 }
@@ -122,9 +122,9 @@ struct Registration {
     resource: String,
     /// The id of the registering device, or empty without SASL2. Release 0.1.1 recorded neither this nor the generation.
     device: Option<String>,
-    generation: Option<Generation>,
+    generation: Option<CredentialGeneration>,
     /// The publish options, which usually hold a secret.
-    options: Option<Element>,
+    publish_options: Option<Element>,
     /// The number of permanent errors since the app server last accepted a notification.
     consecutive_errors: u32,
     /// The number of notifications in the current burst, including those that the rate limit suppressed.
@@ -144,8 +144,8 @@ impl Registration {
             target,
             resource: resource.to_owned(),
             device: element.attribute("device").map(str::to_owned),
-            generation: Generation::parse(element.attribute("generation")),
-            options: element.child(ns::DATA_FORMS, "x").cloned(),
+            generation: CredentialGeneration::parse(element.attribute("generation")),
+            publish_options: element.child(ns::DATA_FORMS, "x").cloned(),
             consecutive_errors: element.attribute("errors").and_then(|count| count.parse().ok()).unwrap_or(0),
             burst_count: 0,
         })
@@ -159,7 +159,7 @@ impl Registration {
         element
             .with_optional("generation", self.generation.map(|it| it.0.to_string()))
             .with_optional("errors", (self.consecutive_errors > 0).then(|| self.consecutive_errors.to_string()))
-            .with_children(self.options.clone())
+            .with_children(self.publish_options.clone())
     }
 }
 
@@ -168,7 +168,7 @@ async fn load_valid_registrations(context: &mut Context<'_>) -> Result<Registrat
     let mut all = load_all_registrations(context).await?;
     if !all.0.is_empty() {
         let access = context.access().await?;
-        all.0.retain(|it| access.as_ref().is_some_and(|access| access.check(it.generation).is_ok()));
+        all.0.retain(|it| access.as_ref().is_some_and(|access| access.check_credential(it.generation).is_ok()));
     }
     Ok(all)
 }
@@ -177,7 +177,7 @@ async fn load_all_registrations(context: &mut Context<'_>) -> Result<Registratio
     if let Some(cached) = context.account.cached::<Registrations>() {
         return Ok(cached.clone());
     }
-    let Some(value) = context.data(KEY).await? else { return Ok(Registrations::default()) };
+    let Some(value) = context.read_value(STORAGE_KEY).await? else { return Ok(Registrations::default()) };
     let all = parse_stored_xml(&value)?
         .children()
         .map(|it| Registration::parse(it, it.attribute("resource").unwrap_or_default()))
@@ -189,7 +189,7 @@ async fn load_all_registrations(context: &mut Context<'_>) -> Result<Registratio
 
 async fn save_registrations(context: &mut Context<'_>, all: Registrations) -> Result<(), StoreError> {
     let (key, value) = (
-        KEY.to_owned(),
+        STORAGE_KEY.to_owned(),
         Element::new("", "push").with_children(all.0.iter().map(Registration::to_element)).to_bytes(""),
     );
     context.account.forget_cached::<Registrations>();
@@ -209,7 +209,7 @@ async fn save_registrations(context: &mut Context<'_>, all: Registrations) -> Re
 async fn allow_hibernation(context: &Context<'_>, session: &Session, all: &Registrations) {
     let may_hibernate = all.0.iter().any(|it| it.resource == session.jid.resource()) && !context.is_guest(&session.jid);
     // Setting the slot fails only when the leadership ends. It is tried again when the session is detached.
-    if let Err(error) = context.set_slot(session, Slot::HIBERNATES, may_hibernate.then(Default::default)).await {
+    if let Err(error) = context.set_slot(session, Slot::WAKEABLE_BY_PUSH, may_hibernate.then(Default::default)).await {
         tracing::debug!(session = %session.jid, ?error, "cannot mark a session with push notifications");
     }
 }
@@ -222,18 +222,19 @@ impl IqHandler for Push {
             Registration::parse(&payload, request.from.resource().unwrap_or_default())?,
             load_valid_registrations(context).await?,
         );
-        requested.device = Some(context.session.map_or("", |session| SessionLogin::of(session).device).to_owned());
+        requested.device =
+            Some(context.session.map_or("", |session| SessionLogin::from_session(session).device).to_owned());
         requested.consecutive_errors = 0;
         requested.generation = context.access().await?.map(|access| access.generation);
         if payload.name() == "enable" {
-            crate::xep0175_anonymous::check_recipient(context, request.from, &requested.target.service)?;
+            crate::xep0175_anonymous::check_guest_may_send_to(context, request.from, &requested.target.service)?;
         }
         if payload.name() == "disable" {
             all.0.retain(|it| {
                 it.target.service != requested.target.service
                     || (requested.target.node.is_some() && it.target != requested.target)
             });
-        } else if request.stanza.size() > REGISTRATION_BYTES_MAX {
+        } else if request.stanza.content_size() > REGISTRATION_BYTES_MAX {
             return Err(
                 StanzaError::new(Condition::PolicyViolation).with_text("The push registration is larger than 4 KiB.")
             );
@@ -252,8 +253,8 @@ impl IqHandler for Push {
 }
 
 #[async_trait]
-impl Hook<AccessEnded> for Push {
-    async fn on(&self, context: &mut Context<'_>, event: &mut AccessEnded) -> Flow {
+impl Hook<AccessRevoked> for Push {
+    async fn on(&self, context: &mut Context<'_>, event: &mut AccessRevoked) -> Flow {
         revoke_registrations(context, event.device.as_deref())
             .await
             .map_or_else(|error| Flow::Reject(error.into()), |()| Flow::Continue)
@@ -267,7 +268,7 @@ async fn revoke_registrations(context: &mut Context<'_>, device: Option<&str>) -
         return Ok(());
     }
     let current_device =
-        context.session.map(|it| (it.jid.resource().to_owned(), SessionLogin::of(it).device.to_owned()));
+        context.session.map(|it| (it.jid.resource().to_owned(), SessionLogin::from_session(it).device.to_owned()));
     let is_current_device = |it: &Registration| {
         current_device.as_ref().is_some_and(|(resource, device)| {
             *resource == it.resource && it.device.as_ref().is_none_or(|id| id == device)
@@ -287,7 +288,7 @@ async fn revoke_registrations(context: &mut Context<'_>, device: Option<&str>) -
 /// Whether a stanza is a message that should trigger a push notification.
 fn is_notifiable(context: &Context<'_>, stanza: &Envelope) -> bool {
     let (flags, Some(from)) = (stanza.flags, &stanza.from) else { return false };
-    let has_content = flags.has(Flags::BODY) || flags.has(Flags::CONTENT);
+    let has_content = flags.has(Flags::BODY) || flags.has(Flags::VISIBLE_CONTENT);
     match stanza.kind {
         // Excludes a room's history and the echo of the user's own messages.
         StanzaType::Message(MessageType::Groupchat) => {
@@ -295,7 +296,7 @@ fn is_notifiable(context: &Context<'_>, stanza: &Envelope) -> bool {
                 && !flags.has(Flags::JOIN_RESPONSE)
                 && !context.sessions().iter().any(|session| session.directed.contains(from))
         }
-        StanzaType::Message(MessageType::Chat | MessageType::Normal) => has_content && !flags.has(Flags::COPY),
+        StanzaType::Message(MessageType::Chat | MessageType::Normal) => has_content && !flags.has(Flags::SESSION_COPY),
         _ => false,
     }
 }
@@ -335,9 +336,9 @@ impl Push {
         };
         for registration in all.0.iter_mut().filter(|it| is_selected(it)) {
             if registration.burst_count == 0
-                && context.after(PUBLISH_TIMEOUT, self.notification_handler(registration)).is_err()
+                && context.call_after(PUBLISH_TIMEOUT, self.notification_handler(registration)).is_err()
             {
-                context.count("push", "dropped", 1);
+                context.count_event("push", "dropped", 1);
                 continue;
             }
             registration.burst_count = registration.burst_count.saturating_add(1);
@@ -349,12 +350,13 @@ impl Push {
     }
 
     fn publish(&self, context: &mut Context<'_>, registration: &Registration, stanza: Option<&Envelope>) {
-        let (Registration { target, options, .. }, summary) = (registration, self.summary_form(stanza));
+        let (Registration { target, publish_options, .. }, summary) = (registration, self.summary_form(stanza));
         let item = Element::new(ns::PUBSUB, "item")
             .with_child(Element::new(NAMESPACE, "notification").with_child(summary.to_element()));
         let publish = Element::new(ns::PUBSUB, "publish").with_optional("node", target.node.as_ref()).with_child(item);
-        let options = options.clone().map(|form| Element::new(ns::PUBSUB, "publish-options").with_child(form));
-        let request = Element::new(ns::PUBSUB, "pubsub").with_child(publish).with_children(options);
+        let publish_options =
+            publish_options.clone().map(|form| Element::new(ns::PUBSUB, "publish-options").with_child(form));
+        let request = Element::new(ns::PUBSUB, "pubsub").with_child(publish).with_children(publish_options);
         let is_sent = context.domain_kind(target.service.domain()).is_some()
             && context
                 .request(
@@ -365,7 +367,7 @@ impl Push {
                     self.notification_handler(registration),
                 )
                 .is_ok();
-        context.count("push", if is_sent { "sent" } else { "dropped" }, 1);
+        context.count_event("push", if is_sent { "sent" } else { "dropped" }, 1);
     }
 }
 
@@ -411,7 +413,8 @@ impl Hook<SessionActivity> for Push {
         // Some clients register only once, and not in each session.
         allow_hibernation(context, session, &all).await;
         if *activity == Activity::Detached
-            && let Some(stanza) = context.unacked(session).into_iter().rfind(|stanza| is_notifiable(context, stanza))
+            && let Some(stanza) =
+                context.unacked_stanzas(session).into_iter().rfind(|stanza| is_notifiable(context, stanza))
         {
             self.notify(context, &stanza, |it| it.resource == session.jid.resource()).await;
         }
@@ -449,7 +452,7 @@ fn is_permanent_error(response: &Envelope) -> bool {
 impl Hook<IqResponse> for NotificationHandler {
     async fn on(&self, context: &mut Context<'_>, IqResponse { stanza }: &mut IqResponse) -> Flow {
         if stanza.as_ref().is_none_or(|response| response.kind.is_error()) {
-            context.count("push", "failed", 1);
+            context.count_event("push", "failed", 1);
         }
         if let Some(response) = stanza.as_deref().filter(|it| !it.kind.is_error() || is_permanent_error(it))
             && let Err(error) = self.update_error_count(context, response.kind.is_error()).await
@@ -468,7 +471,7 @@ impl NotificationHandler {
         registration.consecutive_errors = if is_error { registration.consecutive_errors.saturating_add(1) } else { 0 };
         if is_error && registration.consecutive_errors >= self.push.0.errors_max {
             all.0.retain(|it| it.target != self.target);
-            context.count("push", "unregistered", 1);
+            context.count_event("push", "unregistered", 1);
         }
         save_registrations(context, all).await
     }
@@ -480,7 +483,8 @@ mod tests {
 
     use super::*;
     use crate::transcript::{
-        assert_iq_response, assert_receives, between, form, online_users, received, send_chat, send_iq, world,
+        assert_iq_response, assert_receives, form_xml, online_users, send_chat, send_iq, take_received_xml,
+        text_between, world,
     };
 
     const JULIET: &str = "juliet@example.com";
@@ -490,7 +494,7 @@ mod tests {
         let actors = online_users(world, ["juliet", "app", "romeo"]);
         let enable = format!(
             "<enable xmlns='{NAMESPACE}' jid='app@example.com/pc' node='token'>{}</enable>",
-            form("", "secret=s3")
+            form_xml("", "secret=s3")
         );
         assert_iq_response(&actors[0], "set", "", &enable, "result");
         actors
@@ -530,7 +534,7 @@ mod tests {
         let [juliet, app, romeo] = set_up_push(&world);
         for (actor, nick) in [(&juliet, 'J'), (&romeo, 'R')] {
             actor.sends(&format!("<presence to='ball@rooms.example.com/{nick}'><x xmlns='{}'/></presence>", ns::MUC));
-            let open = format!("<query xmlns='{}'>{}</query>", ns::MUC_OWNER, form("", ""));
+            let open = format!("<query xmlns='{}'>{}</query>", ns::MUC_OWNER, form_xml("", ""));
             send_iq(&juliet, "set", "ball@rooms.example.com", &open);
         }
         juliet.set_activity(Activity::Inactive);
@@ -565,13 +569,13 @@ mod tests {
             });
             app.sends(&format!(
                 "<iq type='{kind}' id='{}' to='{JULIET}'>{error}</iq>",
-                between(&request, " id='", '\'')
+                text_between(&request, " id='", '\'')
             ));
         }
         world.forget_caches();
         send_chat(&romeo, JULIET);
         app.receives_nothing();
-        assert_eq!(world.count("push unregistered"), 1);
+        assert_eq!(world.counter_value("push unregistered"), 1);
     }
 
     #[test]
@@ -580,7 +584,7 @@ mod tests {
         let [juliet, app, romeo] = set_up_push(&world);
         juliet.set_activity(Activity::Inactive);
         (0..20).for_each(|_| send_chat(&romeo, JULIET));
-        assert_eq!(received(&app).len(), usize::from(NOTIFICATION_BURST_MAX));
+        assert_eq!(take_received_xml(&app).len(), usize::from(NOTIFICATION_BURST_MAX));
         world.advance(PUBLISH_TIMEOUT.as_millis() as u64);
         assert_receives(&app, &["<publish last-message-body"]);
         world.forget_received();

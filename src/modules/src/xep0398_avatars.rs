@@ -15,9 +15,9 @@ use vesta_xmpp::{Element, Flags, Jid, StanzaError, ns};
 
 use crate::entity::{hex, take_child};
 use crate::refusal::Refusal;
-use crate::xep0054_vcard::{self, Extension};
+use crate::xep0054_vcard::{self, VCardExtension};
 use crate::xep0060_pubsub::{Preset, Transaction};
-use crate::xep0163_pep::{Conversions, Import, Pep, Publication};
+use crate::xep0163_pep::{Conversions, LegacyImport, Pep, Publication};
 
 pub use crate::switch::Switch as Config;
 
@@ -52,7 +52,7 @@ pub struct Avatars(pub(crate) Arc<Pep>);
 
 pub(crate) fn add_conversions(conversions: &mut Conversions) {
     conversions.presets.push((DATA_NODE, &[("send_last_published_item", "on_sub")]));
-    conversions.imports.push(Import { key: xep0054_vcard::KEY, convert: publications });
+    conversions.imports.push(LegacyImport { storage_key: xep0054_vcard::STORAGE_KEY, convert: avatar_publications });
 }
 
 impl Module for Avatars {
@@ -71,12 +71,12 @@ impl Module for Avatars {
 }
 
 /// Converts a vCard's photo into the PEP avatar's data and metadata items. Empty if the vCard has no photo.
-fn publications(card: &Element) -> Vec<Publication> {
+fn avatar_publications(card: &Element) -> Vec<Publication> {
     let photo = card.child(ns::VCARD, "PHOTO");
     let text = |name| photo.and_then(|photo| photo.child(ns::VCARD, name)).map(Element::text);
     let image = text("BINVAL").and_then(|text| decode_base64(&text.split_whitespace().collect::<String>()).ok());
     let Some(image) = image.filter(|image| !image.is_empty()) else { return Vec::new() };
-    let (id, kind) = (hex(&Hash::Sha1.of(&image)), text("TYPE").filter(|kind| !kind.trim().is_empty()));
+    let (id, kind) = (hex(&Hash::Sha1.compute_digest(&image)), text("TYPE").filter(|kind| !kind.trim().is_empty()));
     let info = Element::new(METADATA_NODE, "info")
         .with("id", &id)
         .with("bytes", image.len().to_string())
@@ -94,7 +94,7 @@ fn publications(card: &Element) -> Vec<Publication> {
 /// The hash of the current avatar. `None` if the last item's id is not a hash, as for the item that disables the avatar.
 async fn current_hash(context: &Context<'_>, nodes: &mut Transaction<'_>) -> Result<Option<String>, Refusal> {
     Ok(nodes
-        .last_id(context, METADATA_NODE)
+        .last_item_id(context, METADATA_NODE)
         .await?
         .filter(|id| id.len() == 40 && id.bytes().all(|byte| byte.is_ascii_hexdigit())))
 }
@@ -119,7 +119,7 @@ async fn load_photo(
     let Some((id, kind)) = info.and_then(|info| info.attribute("id").zip(info.attribute("type"))) else {
         return Ok(None);
     };
-    let data = nodes.item(context, DATA_NODE, id).await?.and_then(|item| item.payload);
+    let data = nodes.load_item(context, DATA_NODE, id).await?.and_then(|item| item.payload);
     let field = |name, text: String| Element::new(ns::VCARD, name).with_text(text);
     Ok(data.map(|data| {
         Element::new(ns::VCARD, "PHOTO").with_child(field("TYPE", kind.into())).with_child(field("BINVAL", data.text()))
@@ -127,9 +127,9 @@ async fn load_photo(
 }
 
 #[async_trait]
-impl Extension for Avatars {
+impl VCardExtension for Avatars {
     async fn before_save(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError> {
-        let (mut nodes, mut publications) = (self.0.open(context).await?, publications(card));
+        let (mut nodes, mut publications) = (self.0.open_transaction(context).await?, avatar_publications(card));
         match (current_hash(context, &mut nodes).await?, publications.first()) {
             (Some(hash), Some(new)) if hash == new.id => publications.clear(),
             (Some(_), None) => publications.push(Publication {
@@ -144,10 +144,10 @@ impl Extension for Avatars {
     }
 
     async fn strip_derived_parts(&self, context: &mut Context<'_>, card: &mut Element) -> Result<(), StanzaError> {
-        let (mut nodes, owner) = (self.0.open(context).await?, context.account.jid.clone().into());
+        let (mut nodes, owner) = (self.0.open_transaction(context).await?, context.account.jid.clone().into());
         let avatar = Element::new(ns::VCARD, "vCard").with_children(load_photo(context, &mut nodes, &owner).await?);
         nodes.close(context);
-        let hash = |card: &Element| publications(card).pop().map(|it| it.id);
+        let hash = |card: &Element| avatar_publications(card).pop().map(|it| it.id);
         if hash(&avatar).is_some_and(|avatar| Some(avatar) == hash(card)) {
             card.retain_children(|child| !child.is(ns::VCARD, "PHOTO"));
         }
@@ -160,11 +160,11 @@ impl Extension for Avatars {
         reader: &Jid,
         card: &mut Option<Element>,
     ) -> Result<(), StanzaError> {
-        let mut nodes = self.0.open(context).await?;
+        let mut nodes = self.0.open_transaction(context).await?;
         if nodes.options(METADATA_NODE).is_some() {
             let photo = load_photo(context, &mut nodes, reader).await?;
             // A photo that is only a URL is not converted to an avatar, so it stays in the vCard.
-            if let Some(card) = card.as_mut().filter(|card| photo.is_some() || !publications(card).is_empty()) {
+            if let Some(card) = card.as_mut().filter(|card| photo.is_some() || !avatar_publications(card).is_empty()) {
                 card.retain_children(|child| !child.is(ns::VCARD, "PHOTO"));
             }
             if let Some(photo) = photo {
@@ -179,7 +179,7 @@ impl Extension for Avatars {
 impl Avatars {
     /// The hash to put into presence, broadcast or directed (§4).
     async fn presence_hash(&self, context: &mut Context<'_>) -> Result<Option<String>, Refusal> {
-        let mut nodes = self.0.open(context).await?;
+        let mut nodes = self.0.open_transaction(context).await?;
         let model = nodes.options(METADATA_NODE).map(|options| options.get("access_model"));
         let is_shown = matches!(model, Some("open" | "presence"));
         let hash = if is_shown { current_hash(context, &mut nodes).await? } else { None };

@@ -13,7 +13,7 @@ use vesta_xmpp::{BareJid, Element, StanzaError};
 
 use crate::xep0049_private::{self, ElementProvider};
 use crate::xep0060_pubsub::Item;
-use crate::xep0163_pep::{Conversions, Import, Mirror, Pep, Publication};
+use crate::xep0163_pep::{Conversions, LegacyImport, NodeMirror, Pep, Publication};
 
 pub use crate::switch::Switch as Config;
 
@@ -48,17 +48,19 @@ pub(crate) fn add_conversions(conversions: &mut Conversions) {
         &[("access_model", "whitelist"), ("max_items", "max"), ("send_last_published_item", "never")],
     ));
     conversions.presets.push((LEGACY_NODE, &[("access_model", "whitelist")]));
-    conversions.imports.push(Import { key: xep0049_private::KEY, convert: import });
+    conversions
+        .imports
+        .push(LegacyImport { storage_key: xep0049_private::STORAGE_KEY, convert: import_legacy_bookmarks });
     // Deleting the legacy node does not delete the native bookmarks.
-    conversions.mirrors.push(Mirror {
-        from: LEGACY_NODE,
-        to: NATIVE_NODE,
+    conversions.mirrors.push(NodeMirror {
+        source_node: LEGACY_NODE,
+        target_node: NATIVE_NODE,
         convert: |legacy, native| Some(to_native(legacy_storage_element(legacy)?, native)),
     });
     let convert = |native: &[Item], legacy: &[Item]| {
         Some(vec![(legacy.last().map_or(LEGACY_ITEM_ID, |item| &item.id).to_owned(), to_legacy(native, legacy))])
     };
-    conversions.mirrors.push(Mirror { from: NATIVE_NODE, to: LEGACY_NODE, convert });
+    conversions.mirrors.push(NodeMirror { source_node: NATIVE_NODE, target_node: LEGACY_NODE, convert });
 }
 
 impl Module for Bookmarks {
@@ -75,7 +77,7 @@ impl Module for Bookmarks {
     }
 }
 
-fn import(private: &Element) -> Vec<Publication> {
+fn import_legacy_bookmarks(private: &Element) -> Vec<Publication> {
     let Some(storage) = private.child(LEGACY_NODE, "storage") else { return Vec::new() };
     let native = to_native(storage, &[]).into_iter().map(|(id, payload)| Publication {
         node: NATIVE_NODE,
@@ -183,12 +185,12 @@ fn to_legacy(native: &[Item], legacy: &[Item]) -> Element {
 
 #[async_trait]
 impl ElementProvider for Bookmarks {
-    fn covers(&self, element: &Element) -> bool {
+    fn handles_element(&self, element: &Element) -> bool {
         element.is(LEGACY_NODE, "storage")
     }
 
     async fn get(&self, context: &mut Context<'_>) -> Result<Element, StanzaError> {
-        let nodes = self.0.open(context).await?;
+        let nodes = self.0.open_transaction(context).await?;
         let storage = to_legacy(
             &nodes.newest_items(context, NATIVE_NODE, u32::MAX).await?,
             &nodes.newest_items(context, LEGACY_NODE, 1).await?,
@@ -198,7 +200,7 @@ impl ElementProvider for Bookmarks {
     }
 
     async fn set(&self, context: &mut Context<'_>, payload: Element) -> Result<(), StanzaError> {
-        let nodes = self.0.open(context).await?;
+        let nodes = self.0.open_transaction(context).await?;
         Ok(self
             .0
             .publish(

@@ -11,10 +11,10 @@ use vesta_xmpp::payload::data_form::{Field, FieldKind, FieldOption, Form, FormKi
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{Element, StanzaError, ns};
 
-use crate::entity::{address, parse_boolean};
+use crate::entity::{parse_boolean, service_address};
 use crate::paging;
 use crate::refusal::{Refusal, respond};
-use crate::xep0045_muc::{Channel, channels};
+use crate::xep0045_muc::{Channel, find_public_channels};
 
 pub use crate::switch::Switch as Config;
 
@@ -51,7 +51,7 @@ impl Module for ChannelSearch {
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         let host = hooks.host().domain.clone();
-        for service in self.subdomains.iter().filter_map(|subdomain| address(None, subdomain, &host)) {
+        for service in self.subdomains.iter().filter_map(|subdomain| service_address(None, subdomain, &host)) {
             hooks.extend_service(service.domain().to_owned(), NAMESPACE, self.clone());
         }
     }
@@ -153,7 +153,7 @@ async fn search(context: &Context<'_>, request: &IqRequest<'_>) -> Result<Elemen
             .to_lowercase();
         wants_rooms && terms.iter().all(|term| text.contains(term))
     };
-    let found = channels(context, matches).await?;
+    let found = find_public_channels(context, matches).await?;
     let (range, set) = paging::select_page(&search, &found, |it| {
         (it.address.as_str(), 128 + paging::escaped_size([&*it.name, &it.description]))
     })?;
@@ -169,7 +169,7 @@ impl IqResponder for ChannelSearch {
 
 #[cfg(test)]
 mod tests {
-    use crate::transcript::{assert_iq_response, form, online_users, send_iq, world};
+    use crate::transcript::{assert_iq_response, form_xml, online_users, send_iq, world};
 
     #[test]
     fn finds_public_rooms_by_their_words() {
@@ -188,7 +188,7 @@ mod tests {
                 &room,
                 &format!(
                     "<query xmlns='http://jabber.org/protocol/muc#owner'>{}</query>",
-                    form("muc#roomconfig_", options)
+                    form_xml("muc#roomconfig_", options)
                 ),
             );
         }
@@ -205,7 +205,7 @@ mod tests {
                 &juliet,
                 "get",
                 "rooms.example.com",
-                &format!("<search xmlns='{}'>{}</search>", super::NAMESPACE, form("", fields)),
+                &format!("<search xmlns='{}'>{}</search>", super::NAMESPACE, form_xml("", fields)),
                 expected,
             );
         }

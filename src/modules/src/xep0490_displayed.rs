@@ -26,7 +26,7 @@ pub const SPEC: Spec = Spec {
 pub(crate) const NODE: &str = "urn:xmpp:mds:displayed:0";
 
 /// The module that synchronizes displayed markers between an account's clients.
-pub struct Displayed(pub(crate) Arc<Pep>);
+pub struct DisplayedSync(pub(crate) Arc<Pep>);
 
 pub(crate) fn add_conversions(conversions: &mut Conversions) {
     conversions
@@ -34,7 +34,7 @@ pub(crate) fn add_conversions(conversions: &mut Conversions) {
         .push((NODE, &[("access_model", "whitelist"), ("max_items", "max"), ("send_last_published_item", "never")]));
 }
 
-impl Module for Displayed {
+impl Module for DisplayedSync {
     fn name(&self) -> &'static str {
         "displayed"
     }
@@ -50,7 +50,7 @@ impl Module for Displayed {
 }
 
 #[async_trait]
-impl Hook<OutboundMessage> for Displayed {
+impl Hook<OutboundMessage> for DisplayedSync {
     fn applies(&self, OutboundMessage { stanza, .. }: &OutboundMessage) -> bool {
         stanza.flags.has(Flags::OTHER)
             && !stanza.kind.is_error()
@@ -62,7 +62,7 @@ impl Hook<OutboundMessage> for Displayed {
         let (Some(payload), Some(to)) = (payload, &stanza.to) else { return Flow::Continue };
         let publication = Publication { node: NODE, options: &[], id: to.to_string(), payload };
         let outcome = async {
-            let nodes = self.0.open(context).await?;
+            let nodes = self.0.open_transaction(context).await?;
             self.0.publish(context, nodes, vec![publication]).await
         };
         outcome.await.map_or_else(|refusal| Flow::Reject(refusal.into()), |()| Flow::Continue)

@@ -49,7 +49,7 @@ fn client_element(context: &Context<'_>, device: &Device) -> Element {
         Some(if device.provider == "oidc" { "grant" } else { "password" }),
         device.has_token(context.now()).then_some("fast"),
     ];
-    let is_connected = context.sessions().iter().any(|session| SessionLogin::of(session).device == device.id);
+    let is_connected = context.sessions().iter().any(|session| SessionLogin::from_session(session).device == device.id);
     element("client")
         .with("id", &device.id)
         .with("type", "session")

@@ -80,7 +80,7 @@ impl Default for Plugin {
     fn default() -> Self {
         let (name, url, secret, secret_file, on_failure, kinds, senders, recipients, namespaces, events) =
             Default::default();
-        let (enabled, timeout, authenticates) = (true, Period::seconds(1), false);
+        let (enabled, timeout, authenticates) = (true, Period::from_secs(1), false);
         Self {
             name,
             enabled,
@@ -128,7 +128,7 @@ impl Default for Webhook {
 
 impl Webhook {
     /// Whether this webhook receives events of this kind.
-    pub fn wants(&self, kind: EventKind) -> bool {
+    pub fn subscribes_to(&self, kind: EventKind) -> bool {
         self.enabled && (self.events.is_empty() || self.events.iter().any(|it| it == kind.name()))
     }
 }
@@ -212,7 +212,7 @@ fn check_endpoint(url: &str, events: &[String]) -> Result<url::Url, String> {
 }
 
 impl Plugin {
-    fn check(&self) -> Result<(), String> {
+    fn validate(&self) -> Result<(), String> {
         check_endpoint(&self.url, &self.events)?;
         if Selector::new(&self.kinds, &self.senders, &self.recipients)?.groups().next().is_some() {
             return Err("only rules can select by group".into());
@@ -232,7 +232,7 @@ impl Config {
         check_names("webhook", self.webhooks.iter().map(|it| &it.name))?;
         check_names("rule", self.rules.iter().map(|it| &it.name))?;
         for plugin in &self.grpc {
-            plugin.check().map_err(|reason| format!("the plug-in {}: {reason}", plugin.name))?;
+            plugin.validate().map_err(|reason| format!("the plug-in {}: {reason}", plugin.name))?;
         }
         for webhook in &self.webhooks {
             check_endpoint(&webhook.url, &webhook.events)
@@ -246,7 +246,7 @@ impl Config {
     }
 
     /// The groups that enabled rules name, as `NAME@DOMAIN`.
-    pub fn groups(&self) -> BTreeSet<String> {
+    pub fn referenced_groups(&self) -> BTreeSet<String> {
         let enabled = self.rules.iter().filter(|rule| rule.enabled);
         let selectors = enabled.filter_map(|rule| Selector::new(&[], &rule.senders, &rule.recipients).ok());
         selectors.flat_map(|selector| Vec::from_iter(selector.groups().map(str::to_owned))).collect()

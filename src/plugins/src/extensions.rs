@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use vesta_engine::extension::{
-    Decision, EventData, EventKind, Inspector, Observer, PendingDecision, address, relay_targets,
+    Decision, EventData, EventKind, Inspector, Observer, PendingDecision, format_optional_jid, relay_targets,
 };
 use vesta_engine::hooks::{Context, Flow, Hook, Hooks, InboundSubscription, Order};
 use vesta_engine::login::{Authenticator, Outcome};
@@ -12,7 +12,7 @@ use vesta_engine::module::{Module, Spec};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, IqType, Jid, PresenceType, Secret, StanzaError, StanzaType};
 
-use crate::Hub;
+use crate::PluginHub;
 use crate::config::{Action, Config};
 use crate::grpc::{AUTH_PROVIDER_NAME, Client};
 use crate::rewrite::{reject, reject_too_large};
@@ -23,10 +23,10 @@ use crate::rules::CompiledRule;
 pub struct Extensions {
     rules: Vec<CompiledRule>,
     plugins: Vec<Client>,
-    events: Vec<EventKind>,
+    subscribed_events: Vec<EventKind>,
     hosts: Vec<String>,
     stanza_bytes_max: usize,
-    hub: Arc<Hub>,
+    hub: Arc<PluginHub>,
 }
 
 impl Extensions {
@@ -39,11 +39,11 @@ impl Extensions {
         config: &Config,
         hosts: Vec<String>,
         stanza_bytes_max: usize,
-        hub: Arc<Hub>,
+        hub: Arc<PluginHub>,
     ) -> Result<Arc<Self>, String> {
         let enabled = || config.grpc.iter().filter(|it| it.enabled);
         let is_wanted = |kind: &EventKind| {
-            config.webhooks.iter().any(|it| it.wants(*kind))
+            config.webhooks.iter().any(|it| it.subscribes_to(*kind))
                 || enabled().any(|it| it.events.iter().any(|name| name == kind.name()))
         };
         Ok(Arc::new(Self {
@@ -51,7 +51,7 @@ impl Extensions {
             plugins: enabled()
                 .map(|it| Client::new(it, config.ca_file.as_deref(), hub.clone()))
                 .collect::<Result<_, _>>()?,
-            events: EventKind::ALL.into_iter().filter(is_wanted).collect(),
+            subscribed_events: EventKind::ALL.into_iter().filter(is_wanted).collect(),
             hosts,
             stanza_bytes_max,
             hub,
@@ -66,7 +66,7 @@ impl Extensions {
 
     /// The event observer, or `None` if no webhook or plug-in subscribes to events.
     pub fn observer(self: &Arc<Self>) -> Option<Arc<dyn Observer>> {
-        (!self.events.is_empty()).then(|| self.clone() as _)
+        (!self.subscribed_events.is_empty()).then(|| self.clone() as _)
     }
 
     /// The plug-in that answers a request to a virtual host, or to its sender's own account.
@@ -74,18 +74,20 @@ impl Extensions {
         let payload =
             stanza.payload.as_ref().filter(|_| matches!(stanza.kind, StanzaType::Iq(IqType::Get | IqType::Set)))?;
         let plugin = self.plugins.iter().find(|it| it.config.namespaces.iter().any(|it| **it == *payload.namespace))?;
-        let is_own =
-            |to: &str| stanza.from.as_ref().is_some_and(|from| from.bare_str() == to && self.is_host(from.domain()));
-        stanza.to.as_ref().is_none_or(|to| self.is_host(to.as_str()) || is_own(to.as_str())).then_some(plugin)
+        let is_own = |to: &str| {
+            stanza.from.as_ref().is_some_and(|from| from.bare_str() == to && self.is_local_host(from.domain()))
+        };
+        stanza.to.as_ref().is_none_or(|to| self.is_local_host(to.as_str()) || is_own(to.as_str())).then_some(plugin)
     }
 
-    fn is_host(&self, domain: &str) -> bool {
+    fn is_local_host(&self, domain: &str) -> bool {
         self.hosts.iter().any(|host| host == domain)
     }
 
     /// The key whose quota a stanza's plug-in calls count against: the sender's local account, or its whole remote domain.
     fn quota_key(&self, stanza: &Envelope) -> String {
-        let key_of = |from: &Jid| if self.is_host(from.domain()) { from.bare_str() } else { from.domain() }.to_owned();
+        let key_of =
+            |from: &Jid| if self.is_local_host(from.domain()) { from.bare_str() } else { from.domain() }.to_owned();
         stanza.from.as_ref().map(key_of).unwrap_or_default()
     }
 
@@ -124,7 +126,7 @@ impl Extensions {
                 Action::Allow | Action::AutoAccept => break,
                 _ if was_already_applied => {}
                 Action::Report => self.observe(EventKind::Report, &|| {
-                    let (rule, sender) = (rule.rule.name.clone(), address(&stanza.from));
+                    let (rule, sender) = (rule.rule.name.clone(), format_optional_jid(&stanza.from));
                     vec![("rule", rule), ("sender", sender), ("recipient", recipient.into()), ("body", matched.clone())]
                 }),
                 Action::Reject | Action::Drop | Action::Mask => match rule.apply(stanza, limit) {
@@ -138,7 +140,7 @@ impl Extensions {
 
     /// The users to whom a room may relay the stanza. Empty unless a plug-in or an `allow` rule may depend on them.
     fn relay_targets(&self, stanza: &Envelope) -> Vec<Jid> {
-        let may_be_room = stanza.to.as_ref().is_some_and(|to| to.local().is_some() && !self.is_host(to.domain()));
+        let may_be_room = stanza.to.as_ref().is_some_and(|to| to.local().is_some() && !self.is_local_host(to.domain()));
         let allow_rules =
             self.rules.iter().filter(|it| it.rule.action == Action::Allow && !it.rule.recipients.is_empty());
         let mut selectors = allow_rules.map(|it| &it.selector).chain(self.plugins.iter().map(|it| &it.selector));
@@ -150,7 +152,7 @@ impl Extensions {
 
     /// Resolves the stanza's relay targets to their real JIDs.
     async fn real_recipients(&self, stanza: &Envelope) -> Result<Vec<Jid>, String> {
-        match (self.relay_targets(stanza), &stanza.to, self.hub.rooms()) {
+        match (self.relay_targets(stanza), &stanza.to, self.hub.occupant_resolver()) {
             (targets, Some(to), Some(rooms)) if !targets.is_empty() => {
                 rooms.real_addresses(&to.to_bare(), targets).await
             }
@@ -158,9 +160,9 @@ impl Extensions {
         }
     }
 
-    async fn decide(self: Arc<Self>, stanza: Arc<Envelope>) -> Decision {
+    async fn apply_rules_and_plugins(self: Arc<Self>, stanza: Arc<Envelope>) -> Decision {
         // Another server may send larger stanzas than a client.
-        let limit = self.stanza_bytes_max.max(stanza.size());
+        let limit = self.stanza_bytes_max.max(stanza.content_size());
         let real_recipients = match self.real_recipients(&stanza).await {
             Ok(real) => real,
             // Reject the stanza, because it could otherwise bypass a plug-in.
@@ -176,8 +178,10 @@ impl Extensions {
             };
             decision = match decision {
                 Decision::Pass(stanza) if selects(&stanza) => {
-                    match Box::pin(plugin.filter(stanza.clone(), &real_recipients, self.quota_key(&stanza))).await {
-                        Decision::Pass(changed) if changed.size() > limit => reject_too_large(&stanza, limit),
+                    match Box::pin(plugin.filter_stanza(stanza.clone(), &real_recipients, self.quota_key(&stanza)))
+                        .await
+                    {
+                        Decision::Pass(changed) if changed.content_size() > limit => reject_too_large(&stanza, limit),
                         decision => decision,
                     }
                 }
@@ -186,7 +190,7 @@ impl Extensions {
         }
         match &decision {
             Decision::Pass(stanza) if let Some(plugin) = self.plugin_for_iq(stanza) => {
-                Box::pin(plugin.answer(stanza, self.quota_key(stanza))).await
+                Box::pin(plugin.answer_iq(stanza, self.quota_key(stanza))).await
             }
             _ => decision,
         }
@@ -199,18 +203,18 @@ impl Inspector for Extensions {
         let is_selected = selectors.any(|it| it.matches(stanza, &self.hub))
             || self.plugin_for_iq(stanza).is_some()
             || !self.relay_targets(stanza).is_empty();
-        is_selected.then(|| Box::pin(self.clone().decide(stanza.clone())) as _)
+        is_selected.then(|| Box::pin(self.clone().apply_rules_and_plugins(stanza.clone())) as _)
     }
 
     fn inspect_relayed(&self, stanza: Arc<Envelope>, recipient: &Jid) -> Decision {
-        let limit = self.stanza_bytes_max.max(stanza.size());
+        let limit = self.stanza_bytes_max.max(stanza.content_size());
         self.apply_rules(stanza, Some(recipient), &[], limit)
     }
 }
 
 impl Observer for Extensions {
     fn observe(&self, kind: EventKind, data: &dyn Fn() -> EventData) {
-        if self.events.contains(&kind) {
+        if self.subscribed_events.contains(&kind) {
             let plugins = self.plugins.iter().filter(|it| it.config.events.iter().any(|name| name == kind.name()));
             self.hub.publish(kind, data(), plugins.map(|it| it.config.name.as_str()));
         }
@@ -267,7 +271,7 @@ impl Hook<InboundSubscription> for Extensions {
 
     /// Approves the request in advance (RFC 6121 §3.4), so that the engine answers it.
     async fn on(&self, context: &mut Context<'_>, event: &mut InboundSubscription) -> Flow {
-        let approved = match (context.account_exists().await, event.stanza.from_bare()) {
+        let approved = match (context.account_exists().await, event.stanza.sender_bare_jid()) {
             (Ok(true), Some(contact)) => context.send_subscription(PresenceType::Subscribed, &contact, None).await,
             (Err(error), _) => Err(error.into()),
             _ => Ok(()),

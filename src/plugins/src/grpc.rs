@@ -11,7 +11,7 @@ use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint};
 use tonic::{Code, Request, Response, Status};
 use vesta_common::pool::{Budget, Pool};
-use vesta_engine::extension::{Decision, address, body_of};
+use vesta_engine::extension::{Decision, body_of, format_optional_jid};
 use vesta_engine::login::{Identity, Outcome};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, Secret, StanzaError};
@@ -21,8 +21,8 @@ use crate::config::{OnFailure, Plugin};
 use crate::edits::EditedText;
 use crate::rewrite::{TextChange, reject, rewrite_texts, with_content};
 use crate::selector::Selector;
-use crate::visible::{normalized, texts};
-use crate::{Hub, metrics};
+use crate::visible::{normalized, visible_texts};
+use crate::{PluginHub, metrics};
 
 #[allow(missing_docs, clippy::all, reason = "generated")]
 mod proto {
@@ -32,7 +32,7 @@ mod proto {
 /// The provider's name in `authentication.providers`.
 pub(crate) const AUTH_PROVIDER_NAME: &str = "plugin";
 /// The limit on concurrent calls per plug-in and router, in total and per sender. Further calls fail immediately.
-const CALL_BUDGET: Budget = Budget { capacity: 4_096, share: 1_024 };
+const CALL_BUDGET: Budget = Budget { capacity: 4_096, per_party_max: 1_024 };
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 /// The keep-alive interval. gRPC servers close a connection that is pinged more often than every five minutes.
@@ -47,13 +47,13 @@ pub struct Client {
     channel: OnceLock<Channel>,
     token: Option<MetadataValue<Ascii>>,
     /// The calls in progress, by sender. All logins share the empty key.
-    calls: Pool<String>,
-    hub: Arc<Hub>,
+    call_permits: Pool<String>,
+    hub: Arc<PluginHub>,
 }
 
 fn describe_status(status: &Status) -> String {
     match std::error::Error::source(status) {
-        Some(_) => vesta_common::http::describe(status),
+        Some(_) => vesta_common::http::format_error_chain(status),
         None => format!("{:?}: {}", status.code(), status.message().chars().take(300).collect::<String>()),
     }
 }
@@ -61,28 +61,28 @@ fn describe_status(status: &Status) -> String {
 fn to_proto(stanza: &Envelope) -> proto::Stanza {
     let mut xml = Vec::new();
     stanza.write_standalone(&mut xml);
-    let texts = stanza.to_element().as_ref().map(texts).unwrap_or_default();
+    let texts = stanza.to_element().as_ref().map(visible_texts).unwrap_or_default();
     proto::Stanza {
         normalized_texts: texts.iter().map(|text| normalized(text).into()).collect(),
         texts,
         real_recipients: Vec::new(),
-        kind: stanza.kind.element().into(),
+        kind: stanza.kind.element_name().into(),
         r#type: stanza.kind.attribute().unwrap_or_default().into(),
-        sender: address(&stanza.from),
-        recipient: address(&stanza.to),
+        sender: format_optional_jid(&stanza.from),
+        recipient: format_optional_jid(&stanza.to),
         body: body_of(stanza).unwrap_or_default(),
         xml: String::from_utf8_lossy(&xml).into(),
     }
 }
 
-fn checked_text(text: String) -> Result<String, String> {
+fn validate_xml_text(text: String) -> Result<String, String> {
     let is_valid = text.chars().all(vesta_common::text::is_xml_char);
     is_valid.then_some(text).ok_or_else(|| "the plug-in's text has a character that XML forbids".into())
 }
 
 fn stanza_error(error: proto::Error) -> Result<StanzaError, String> {
     let stanza_error = StanzaError::new(Condition::from_name(&error.condition).unwrap_or(Condition::PolicyViolation));
-    Ok(if error.text.is_empty() { stanza_error } else { stanza_error.with_text(checked_text(error.text)?) })
+    Ok(if error.text.is_empty() { stanza_error } else { stanza_error.with_text(validate_xml_text(error.text)?) })
 }
 
 /// Parses a stanza from a plug-in, which may omit the namespace `jabber:client`.
@@ -114,7 +114,7 @@ fn apply_decision(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<D
         Some(Action::Reject(error)) => return Ok(reject(stanza, &stanza_error(error)?)),
         Some(Action::Body(_)) if !stanza.flags.has(Flags::BODY) => return Ok(Decision::Pass(stanza.clone())),
         Some(Action::Body(body)) => {
-            let mut body = Some(checked_text(body)?);
+            let mut body = Some(validate_xml_text(body)?);
             rewrite_texts(stanza, |element, old| match element.is(vesta_xmpp::ns::CLIENT, "body") {
                 true => {
                     body.take().map_or(TextChange::Remove, |new| TextChange::Replace(EditedText::from_diff(old, new)))
@@ -123,11 +123,11 @@ fn apply_decision(stanza: &Arc<Envelope>, decision: proto::Decision) -> Result<D
             })?
         }
         Some(Action::Texts(proto::Texts { texts: new })) => {
-            let count = stanza.to_element().as_ref().map(texts).unwrap_or_default().len();
+            let count = stanza.to_element().as_ref().map(visible_texts).unwrap_or_default().len();
             if new.len() != count {
                 return Err(format!("the plug-in returned {} texts instead of {count}", new.len()));
             }
-            let mut new = new.into_iter().map(checked_text).collect::<Result<Vec<_>, _>>()?.into_iter();
+            let mut new = new.into_iter().map(validate_xml_text).collect::<Result<Vec<_>, _>>()?.into_iter();
             rewrite_texts(stanza, |_, old| {
                 new.next()
                     .filter(|new| new != old)
@@ -146,7 +146,7 @@ impl Client {
     ///
     /// # Errors
     /// The URL, the secret or the CA is unusable.
-    pub fn new(config: &Plugin, ca: Option<&Path>, hub: Arc<Hub>) -> Result<Self, String> {
+    pub fn new(config: &Plugin, ca: Option<&Path>, hub: Arc<PluginHub>) -> Result<Self, String> {
         let failed = |reason: String| format!("the plug-in {}: {reason}", config.name);
         let endpoint = Endpoint::from_shared(config.url.clone()).map_err(|error| failed(error.to_string()))?;
         let mut endpoint = endpoint.connect_timeout(config.timeout.0).http2_keep_alive_interval(PING_INTERVAL);
@@ -160,7 +160,8 @@ impl Client {
             } else {
                 tls.with_native_roots()
             };
-            endpoint = endpoint.tls_config(tls).map_err(|error| failed(vesta_common::http::describe(&error)))?;
+            endpoint =
+                endpoint.tls_config(tls).map_err(|error| failed(vesta_common::http::format_error_chain(&error)))?;
         }
         let secret =
             vesta_common::secret::resolve(config.secret.as_ref(), config.secret_file.as_deref()).map_err(failed)?;
@@ -174,7 +175,7 @@ impl Client {
             endpoint,
             channel: OnceLock::new(),
             token,
-            calls: Pool::new(CALL_BUDGET),
+            call_permits: Pool::new(CALL_BUDGET),
             hub,
         })
     }
@@ -211,8 +212,13 @@ impl Client {
 
     /// Asks the plug-in to filter a stanza. A sender over its quota is rejected regardless of `on_failure`, or a flood would bypass the
     /// filter.
-    pub(crate) async fn filter(&self, stanza: Arc<Envelope>, real_recipients: &[Jid], quota_key: String) -> Decision {
-        let Some(_permit) = self.calls.try_take(Some(quota_key), 1) else { return reject_over_quota(&stanza) };
+    pub(crate) async fn filter_stanza(
+        &self,
+        stanza: Arc<Envelope>,
+        real_recipients: &[Jid],
+        quota_key: String,
+    ) -> Decision {
+        let Some(_permit) = self.call_permits.try_take(Some(quota_key), 1) else { return reject_over_quota(&stanza) };
         let real_recipients = real_recipients.iter().map(Jid::to_string).collect();
         let (mut stub, request) = (self.stub(), self.request(proto::Stanza { real_recipients, ..to_proto(&stanza) }));
         let decision = self.call("filter", stub.filter(request), |decision| apply_decision(&stanza, decision)).await;
@@ -222,9 +228,9 @@ impl Client {
         })
     }
 
-    pub(crate) async fn answer(&self, iq: &Envelope, quota_key: String) -> Decision {
+    pub(crate) async fn answer_iq(&self, iq: &Envelope, quota_key: String) -> Decision {
         use proto::iq_answer::Outcome;
-        let Some(_permit) = self.calls.try_take(Some(quota_key), 1) else { return reject_over_quota(iq) };
+        let Some(_permit) = self.call_permits.try_take(Some(quota_key), 1) else { return reject_over_quota(iq) };
         let result = |payload: Option<&Element>| Decision::Stop(Some(iq.result(payload).into()));
         let read = |answer: proto::IqAnswer| match answer.outcome {
             None => Ok(result(None)),
@@ -241,7 +247,7 @@ impl Client {
 
     pub(crate) async fn authenticate(&self, account: &BareJid, password: &Secret) -> Outcome {
         use proto::authentication::Outcome as Answer;
-        let Some(_permit) = self.calls.try_take(Some(String::new()), 1) else { return Outcome::Unavailable };
+        let Some(_permit) = self.call_permits.try_take(Some(String::new()), 1) else { return Outcome::Unavailable };
         let credentials = proto::Credentials {
             account: account.to_string(),
             password: String::from_utf8_lossy(password.expose()).into(),
@@ -276,14 +282,14 @@ impl Client {
         let channel = self.endpoint.connect().await.map_err(|error| Status::from_error(error.into()))?;
         // Some servers send their response headers only with the first message.
         self.hub.record_outcome(&self.config.name, false, None);
-        let ((sender, receiver), queue) = (mpsc::channel(1), self.hub.queue(&self.config.name));
+        let ((sender, receiver), queue) = (mpsc::channel(1), self.hub.queue_for_plugin(&self.config.name));
         let (mut sent, mut is_last_event_unread) = (0, false);
         let send = async {
             while let Ok(slot) = sender.reserve().await {
                 is_last_event_unread = false;
                 let event = queue.next().await;
                 let data = event.data.into_iter().map(|(name, value)| (name.into(), value)).collect();
-                slot.send(proto::Event { r#type: event.kind.name().into(), time: event.time, data });
+                slot.send(proto::Event { r#type: event.kind.name().into(), time: event.timestamp_ms, data });
                 (sent, is_last_event_unread) = (sent + 1, true);
             }
             // Wait for `receive`, which returns the reason why the stream ended.

@@ -20,7 +20,7 @@ pub struct Event {
     /// The kind of event.
     pub kind: EventKind,
     /// The time of the event, in milliseconds since 1970.
-    pub time: u64,
+    pub timestamp_ms: u64,
     /// The event's fields.
     pub data: EventData,
 }
@@ -71,28 +71,29 @@ pub struct PluginStatus {
 
 /// The queues and statuses of a process's plug-ins, webhooks and rules. They outlive changes of the configuration.
 #[derive(Debug)]
-pub struct Hub {
+pub struct PluginHub {
     /// Each plug-in's pending events. They are queued even while its stream is not connected.
     queues: Mutex<HashMap<String, Arc<Queue>>>,
-    events: broadcast::Sender<Event>,
-    stanzas: mpsc::Sender<Envelope>,
-    outbox: Mutex<Option<mpsc::Receiver<Envelope>>>,
-    groups: RwLock<HashMap<String, HashSet<String>>>,
+    event_sender: broadcast::Sender<Event>,
+    outbox_sender: mpsc::Sender<Envelope>,
+    outbox_receiver: Mutex<Option<mpsc::Receiver<Envelope>>>,
+    group_members: RwLock<HashMap<String, HashSet<String>>>,
     statuses: Mutex<BTreeMap<String, PluginStatus>>,
-    rooms: OnceLock<Box<dyn OccupantResolver>>,
+    occupant_resolver: OnceLock<Box<dyn OccupantResolver>>,
 }
 
-impl Default for Hub {
+impl Default for PluginHub {
     fn default() -> Self {
-        let ((stanzas, outbox), (queues, groups, statuses)) = (mpsc::channel(QUEUE_CAPACITY), Default::default());
+        let ((outbox_sender, outbox), (queues, group_members, statuses)) =
+            (mpsc::channel(QUEUE_CAPACITY), Default::default());
         Self {
-            events: broadcast::Sender::new(QUEUE_CAPACITY),
-            stanzas,
-            outbox: Mutex::new(Some(outbox)),
+            event_sender: broadcast::Sender::new(QUEUE_CAPACITY),
+            outbox_sender,
+            outbox_receiver: Mutex::new(Some(outbox)),
             queues,
-            groups,
+            group_members,
             statuses,
-            rooms: OnceLock::new(),
+            occupant_resolver: OnceLock::new(),
         }
     }
 }
@@ -132,9 +133,9 @@ impl Queue {
 }
 
 /// A subscription to all events.
-pub struct Events(broadcast::Receiver<Event>);
+pub struct EventSubscription(broadcast::Receiver<Event>);
 
-impl Events {
+impl EventSubscription {
     /// The next event. A receiver that falls too far behind loses the oldest ones.
     pub async fn next(&mut self) -> Option<Event> {
         loop {
@@ -151,13 +152,13 @@ impl Events {
     }
 }
 
-impl Hub {
+impl PluginHub {
     /// Subscribes to all future events.
-    pub fn events(&self) -> Events {
-        Events(self.events.subscribe())
+    pub fn subscribe(&self) -> EventSubscription {
+        EventSubscription(self.event_sender.subscribe())
     }
 
-    pub(crate) fn queue(&self, plugin: &str) -> Arc<Queue> {
+    pub(crate) fn queue_for_plugin(&self, plugin: &str) -> Arc<Queue> {
         self.queues.lock().entry(plugin.to_owned()).or_default().clone()
     }
 
@@ -173,44 +174,44 @@ impl Hub {
     pub(crate) fn publish<'a>(&self, kind: EventKind, data: EventData, plugins: impl Iterator<Item = &'a str>) {
         let time =
             std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).map_or(0, |it| it.as_millis() as u64);
-        let event = Event { kind, time, data };
-        plugins.for_each(|plugin| self.queue(plugin).push(event.clone()));
-        if self.events.send(event).is_err() {
+        let event = Event { kind, timestamp_ms: time, data };
+        plugins.for_each(|plugin| self.queue_for_plugin(plugin).push(event.clone()));
+        if self.event_sender.send(event).is_err() {
             metrics::count_dropped("event", 1);
         }
     }
 
     /// Takes the receiver of the stanzas that rules and plug-ins send. Later calls return `None`.
     pub fn take_outbox(&self) -> Option<mpsc::Receiver<Envelope>> {
-        self.outbox.lock().take()
+        self.outbox_receiver.lock().take()
     }
 
     pub(crate) fn send(&self, stanza: Envelope) {
-        if self.stanzas.try_send(stanza).is_err() {
+        if self.outbox_sender.try_send(stanza).is_err() {
             metrics::count_dropped("stanza", 1);
         }
     }
 
     pub(crate) async fn send_or_wait(&self, stanza: Envelope) -> Result<(), String> {
-        self.stanzas.send(stanza).await.map_err(|_| "the router is stopping".into())
+        self.outbox_sender.send(stanza).await.map_err(|_| "the router is stopping".into())
     }
 
     /// Sets the resolver for room occupants' real JIDs. Later calls have no effect.
-    pub fn set_rooms(&self, rooms: Box<dyn OccupantResolver>) {
-        self.rooms.get_or_init(|| rooms);
+    pub fn set_occupant_resolver(&self, rooms: Box<dyn OccupantResolver>) {
+        self.occupant_resolver.get_or_init(|| rooms);
     }
 
-    pub(crate) fn rooms(&self) -> Option<&dyn OccupantResolver> {
-        self.rooms.get().map(Box::as_ref)
+    pub(crate) fn occupant_resolver(&self) -> Option<&dyn OccupantResolver> {
+        self.occupant_resolver.get().map(Box::as_ref)
     }
 
     /// Replaces the members of the groups that rules name.
     pub fn set_groups(&self, groups: HashMap<String, HashSet<String>>) {
-        *self.groups.write() = groups;
+        *self.group_members.write() = groups;
     }
 
     pub(crate) fn is_member(&self, group: &str, account: &str) -> bool {
-        self.groups.read().get(group).is_some_and(|members| members.contains(account))
+        self.group_members.read().get(group).is_some_and(|members| members.contains(account))
     }
 
     /// Each plug-in's call statistics on this router.
@@ -242,7 +243,7 @@ mod tests {
     fn event_flood_from_one_account_does_not_evict_other_accounts_events() {
         let (queue, event) = (Queue::default(), |sender: String| Event {
             kind: EventKind::OfflineMessage,
-            time: 0,
+            timestamp_ms: 0,
             data: vec![("sender", sender)],
         });
         queue.push(event("first@example.com".into()));

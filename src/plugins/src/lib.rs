@@ -25,4 +25,4 @@ pub mod webhook;
 
 pub use config::Config;
 pub use extensions::Extensions;
-pub use hub::Hub;
+pub use hub::PluginHub;

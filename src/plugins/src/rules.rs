@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use regex::{Regex, RegexBuilder};
-use vesta_engine::extension::{Decision, address, body_of};
+use vesta_engine::extension::{Decision, body_of, format_optional_jid};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, MessageType, StanzaError, StanzaType, ns};
 
@@ -13,8 +13,8 @@ use crate::config::{Action, Rule};
 use crate::edits::EditedText;
 use crate::rewrite::{TextChange, reject, reject_too_large, rewrite_texts};
 use crate::selector::Selector;
-use crate::visible::{normalized, original_ranges, texts};
-use crate::{Hub, metrics};
+use crate::visible::{normalized, original_ranges, visible_texts};
+use crate::{PluginHub, metrics};
 
 /// The memory limit for one compiled pattern.
 const PATTERN_BYTES_MAX: usize = 4 << 20;
@@ -41,7 +41,7 @@ pub(crate) struct CompiledRule {
     pub(crate) rule: Rule,
     pub(crate) selector: Selector,
     pattern: Option<Regex>,
-    notify: Vec<BareJid>,
+    notify_jids: Vec<BareJid>,
 }
 
 impl CompiledRule {
@@ -68,35 +68,35 @@ impl CompiledRule {
             }
             _ => {}
         }
-        let notify =
+        let notify_jids =
             rule.notify.iter().map(|it| BareJid::parse(it.trim()).map_err(|_| format!("{it:?} is not an account")));
-        let (selector, notify) =
-            (Selector::new(kinds, &rule.senders, &rule.recipients)?, notify.collect::<Result<_, _>>()?);
-        Ok(Self { rule: rule.clone(), selector, pattern, notify })
+        let (selector, notify_jids) =
+            (Selector::new(kinds, &rule.senders, &rule.recipients)?, notify_jids.collect::<Result<_, _>>()?);
+        Ok(Self { rule: rule.clone(), selector, pattern, notify_jids })
     }
 
     /// The first text that the pattern matches, or `None` if it matches none. A rule without a pattern returns the first body.
     pub(crate) fn matched_text(&self, stanza: &Envelope) -> Option<String> {
         let Some(pattern) = &self.pattern else { return Some(body_of(stanza).unwrap_or_default()) };
         match stanza.to_element() {
-            Ok(element) => {
-                texts(&element).into_iter().find(|text| pattern.is_match(text) || pattern.is_match(&normalized(text)))
-            }
+            Ok(element) => visible_texts(&element)
+                .into_iter()
+                .find(|text| pattern.is_match(text) || pattern.is_match(&normalized(text))),
             // A stanza that cannot be read counts as a match, so that it cannot evade the rule.
             Err(_) => matches!(self.rule.action, Action::Reject | Action::Drop | Action::Mask).then(String::new),
         }
     }
 
-    pub(crate) fn matches(&self, stanza: &Envelope, hub: &Hub) -> bool {
+    pub(crate) fn matches(&self, stanza: &Envelope, hub: &PluginHub) -> bool {
         self.selector.matches(stanza, hub) && self.matched_text(stanza).is_some()
     }
 
     /// Counts a match, and notifies the accounts in the rule's `notify` list.
-    pub(crate) fn record_match(&self, stanza: &Envelope, to: &str, matched: &str, hub: &Hub) {
+    pub(crate) fn record_match(&self, stanza: &Envelope, to: &str, matched: &str, hub: &PluginHub) {
         metrics::count_rule_match(&self.rule.name);
-        for account in &self.notify {
+        for account in &self.notify_jids {
             let quoted: String = matched.chars().take(QUOTED_CHARS_MAX).collect();
-            let from = address(&stanza.from);
+            let from = format_optional_jid(&stanza.from);
             let text = format!("The rule {} has matched a stanza from {from} to {to}: {quoted:?}", self.rule.name);
             let mut message = Envelope { flags: Flags::BODY, ..Envelope::new(StanzaType::Message(MessageType::Chat)) };
             message.append(&Element::new(ns::CLIENT, "body").with_text(text));
@@ -122,7 +122,9 @@ impl CompiledRule {
                     edited.map_or(TextChange::Keep, TextChange::Replace)
                 });
                 match masked {
-                    Ok(masked) if bytes_left.is_some() && masked.size() <= limit => Decision::Pass(masked.into()),
+                    Ok(masked) if bytes_left.is_some() && masked.content_size() <= limit => {
+                        Decision::Pass(masked.into())
+                    }
                     Ok(_) => reject_too_large(&stanza, limit),
                     Err(reason) => reject(&stanza, &refusal.with_text(reason)),
                 }
@@ -147,7 +149,7 @@ mod tests {
         let xml = "<message xmlns='jabber:client' id='1' to='a@b'><body>PLAGUE</body><body xml:lang='de'>&#112;lague!</body>\
                    <html xmlns='http://jabber.org/protocol/xhtml-im'>plague</html><x xmlns='urn:x'/></message>";
         let (rule, stanza) = (CompiledRule::new(&rule).unwrap(), Envelope::read_standalone(xml.as_bytes()).unwrap());
-        assert!(rule.matches(&stanza, &Hub::default()));
+        assert!(rule.matches(&stanza, &PluginHub::default()));
         let Decision::Pass(masked) = rule.apply(stanza.into(), 1_000) else { panic!("stopped") };
         let content = String::from_utf8_lossy(&masked.content).replace('"', "'");
         assert_eq!(content, "<body>$0&lt;</body><body xml:lang='de'>$0&lt;!</body><x xmlns='urn:x'/>");
@@ -155,7 +157,7 @@ mod tests {
     }
 
     /// Applies the manual's rule for masking card numbers. Returns the new content if the rule matches.
-    fn masked(children: &str) -> Option<String> {
+    fn apply_mask_rule(children: &str) -> Option<String> {
         let (pattern, text) = (Some(r"\d([ -]*\d){15}".into()), Some("[card]".into()));
         let rule = CompiledRule::new(&Rule { action: Action::Mask, pattern, text, ..Rule::default() }).unwrap();
         let stanza =
@@ -183,7 +185,11 @@ mod tests {
         for separator in [" ", "\u{a0}", "\u{2009}", "\u{200b} ", "\u{2011}", "  ", "\u{3164}", "\u{2800}", "\u{61c}"] {
             let number = ["4111", "１１１１", "1111", "1111"].join(separator);
             for place in places {
-                assert_eq!(masked(&place.replace('N', &number)), Some(place.replace('N', "[card]")), "{separator:?}");
+                assert_eq!(
+                    apply_mask_rule(&place.replace('N', &number)),
+                    Some(place.replace('N', "[card]")),
+                    "{separator:?}"
+                );
             }
         }
         for html in [
@@ -195,9 +201,13 @@ mod tests {
             let html = format!(
                 "<html xmlns='http://jabber.org/protocol/xhtml-im'><body xmlns='http://www.w3.org/1999/xhtml'>{html}</body></html>"
             );
-            assert_eq!(masked(&format!("<body>Hi</body>{html}")).as_deref(), Some("<body>Hi</body>"), "{html}");
+            assert_eq!(
+                apply_mask_rule(&format!("<body>Hi</body>{html}")).as_deref(),
+                Some("<body>Hi</body>"),
+                "{html}"
+            );
         }
-        assert_eq!(masked("<thread>4111111111111111</thread>"), None);
+        assert_eq!(apply_mask_rule("<thread>4111111111111111</thread>"), None);
     }
 
     #[test]
@@ -207,6 +217,6 @@ mod tests {
                 "<fallback xmlns='urn:xmpp:fallback:0'><body start='0' end='{end}'/></fallback><body>&gt; {number}&#10;Do not</body>"
             )
         };
-        assert_eq!(masked(&reply("4111 1111 1111 1111", 22)), Some(reply("[card]", 9)));
+        assert_eq!(apply_mask_rule(&reply("4111 1111 1111 1111", 22)), Some(reply("[card]", 9)));
     }
 }

@@ -3,11 +3,11 @@
 use vesta_engine::is_within;
 use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, PresenceType, StanzaType};
 
-use crate::Hub;
+use crate::PluginHub;
 
 type KindPredicate = fn(StanzaType) -> bool;
 
-const KINDS: [(&str, KindPredicate); 6] = [
+const STANZA_KINDS: [(&str, KindPredicate); 6] = [
     ("message", |it| matches!(it, StanzaType::Message(_))),
     ("chat", |it| matches!(it, StanzaType::Message(MessageType::Chat | MessageType::Normal))),
     ("groupchat", |it| it == StanzaType::Message(MessageType::Groupchat)),
@@ -40,7 +40,7 @@ impl AddressPattern {
         }
     }
 
-    fn matches(&self, jid: &Jid, hub: &Hub) -> bool {
+    fn matches(&self, jid: &Jid, hub: &PluginHub) -> bool {
         match self {
             Self::Account(account) => jid.bare_str() == account.as_str(),
             Self::Domain(domain) => jid.domain() == domain.as_str(),
@@ -50,7 +50,7 @@ impl AddressPattern {
     }
 }
 
-fn matches_any(patterns: &[AddressPattern], jid: Option<&Jid>, hub: &Hub) -> bool {
+fn matches_any(patterns: &[AddressPattern], jid: Option<&Jid>, hub: &PluginHub) -> bool {
     patterns.is_empty() || jid.is_some_and(|jid| patterns.iter().any(|pattern| pattern.matches(jid, hub)))
 }
 
@@ -64,9 +64,9 @@ pub(crate) struct Selector {
 impl Selector {
     pub(crate) fn new(kinds: &[String], senders: &[String], recipients: &[String]) -> Result<Self, String> {
         let kind = |name: &String| {
-            let known = KINDS.iter().find(|(it, _)| it.eq_ignore_ascii_case(name.trim())).map(|(_, test)| *test);
+            let known = STANZA_KINDS.iter().find(|(it, _)| it.eq_ignore_ascii_case(name.trim())).map(|(_, test)| *test);
             known.ok_or_else(|| {
-                format!("{name:?} is not a kind of stanza; the kinds are {}", KINDS.map(|it| it.0).join(", "))
+                format!("{name:?} is not a kind of stanza; the kinds are {}", STANZA_KINDS.map(|it| it.0).join(", "))
             })
         };
         let parse_patterns =
@@ -86,17 +86,17 @@ impl Selector {
     }
 
     /// Whether the stanza's kind, sender and recipient match. A stanza without `to` matches only if there are no recipient patterns.
-    pub(crate) fn matches(&self, stanza: &Envelope, hub: &Hub) -> bool {
+    pub(crate) fn matches(&self, stanza: &Envelope, hub: &PluginHub) -> bool {
         self.matches_with_recipient(stanza, stanza.to.as_ref(), hub)
     }
 
     /// Whether the stanza's kind and sender match, ignoring the recipient.
-    pub(crate) fn matches_sender(&self, stanza: &Envelope, hub: &Hub) -> bool {
+    pub(crate) fn matches_sender(&self, stanza: &Envelope, hub: &PluginHub) -> bool {
         self.kinds.iter().any(|test| test(stanza.kind)) && matches_any(&self.senders, stanza.from.as_ref(), hub)
     }
 
     /// Whether the stanza matches with `recipient` in place of its `to` address.
-    pub(crate) fn matches_with_recipient(&self, stanza: &Envelope, recipient: Option<&Jid>, hub: &Hub) -> bool {
+    pub(crate) fn matches_with_recipient(&self, stanza: &Envelope, recipient: Option<&Jid>, hub: &PluginHub) -> bool {
         self.matches_sender(stanza, hub) && matches_any(&self.recipients, recipient, hub)
     }
 }

@@ -91,11 +91,11 @@ pub(crate) fn xhtml_texts(html: &Element) -> [String; 2] {
 }
 
 /// All visible texts, in document order.
-pub(crate) fn texts(stanza: &Element) -> Vec<String> {
+pub(crate) fn visible_texts(stanza: &Element) -> Vec<String> {
     let of_child = |child: &Element| match child {
         _ if is_xhtml(child) => xhtml_texts(child).into(),
         _ if is_text_element(stanza, child) => vec![all_text(child)],
-        _ => text_attribute(child).map(|(_, text)| text.to_owned()).into_iter().chain(texts(child)).collect(),
+        _ => text_attribute(child).map(|(_, text)| text.to_owned()).into_iter().chain(visible_texts(child)).collect(),
     };
     stanza.children().flat_map(of_child).collect()
 }

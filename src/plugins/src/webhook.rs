@@ -7,14 +7,14 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use reqwest::Method;
 use serde_json::{Map, json};
-use vesta_common::http::{self, Allowed};
+use vesta_common::http::{self, AllowList};
 use vesta_xmpp::payload::date_time::DateTime;
 
 use crate::config::{Config, Webhook};
 use crate::hub::Event;
 
 /// How long a receiver has to respond.
-pub const TIMEOUT: Duration = Duration::from_secs(10);
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The prefix of a secret whose remainder is the key in base64.
 const SECRET_PREFIX: &str = "whsec_";
 const FIELD_BYTES_MAX: usize = 8_192;
@@ -27,12 +27,12 @@ pub fn new_secret() -> String {
 }
 
 /// The request's body for an event.
-pub fn body(webhook: &Webhook, event: &Event) -> String {
+pub fn request_body(webhook: &Webhook, event: &Event) -> String {
     let fields = event.data.iter().filter(|(name, _)| webhook.include_body || *name != "body");
     let data: Map<_, _> = fields
         .map(|(name, value)| (name.to_string(), vesta_common::text::truncated(value, FIELD_BYTES_MAX).into()))
         .collect();
-    json!({ "type": event.kind.name(), "timestamp": DateTime::from_unix_ms(event.time).to_string(), "data": data })
+    json!({ "type": event.kind.name(), "timestamp": DateTime::from_unix_ms(event.timestamp_ms).to_string(), "data": data })
         .to_string()
 }
 
@@ -57,8 +57,8 @@ impl Sender {
                 .map_err(|_| format!("the part of the secret after {SECRET_PREFIX} is not base64"))?,
             None => secret.into_bytes(),
         };
-        let allowed = Allowed { ranges: config.private_ranges.iter().map(|it| it.0).collect(), host: None };
-        let client = http::Client::new(allowed, config.ca_file.as_deref(), TIMEOUT)?;
+        let allowed = AllowList { ranges: config.private_ranges.iter().map(|it| it.0).collect(), host: None };
+        let client = http::Client::new(allowed, config.ca_file.as_deref(), REQUEST_TIMEOUT)?;
         drop(
             client
                 .request(Method::POST, &webhook.url)
@@ -81,8 +81,12 @@ impl Sender {
             .header("webhook-id", id);
         let request =
             request.header("webhook-timestamp", timestamp).header("webhook-signature", format!("v1,{signature}"));
-        let status =
-            request.body(body.to_owned()).send().await.map_err(|error| http::describe(&error.without_url()))?.status();
+        let status = request
+            .body(body.to_owned())
+            .send()
+            .await
+            .map_err(|error| http::format_error_chain(&error.without_url()))?
+            .status();
         if status.is_success() { Ok(format!("HTTP {status}")) } else { Err(format!("HTTP {status}")) }
     }
 }

@@ -6,11 +6,11 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 use tracing::instrument;
 use vesta_wire::administration::{
-    AccountCommand, Administration, AdministrationError, ClusterCommand, ClusterStatus, DatabaseStatus, GroupStatus,
-    ManagerStatus, Outcome, RouterStatus, SessionRecord, UserRecord,
+    AccountCommand, Administration, AdministrationError, ClusterCommand, ClusterStatus, CommandOutcome, DatabaseStatus,
+    GroupStatus, ManagerStatus, RouterStatus, SessionRecord, UserRecord,
 };
 use vesta_wire::attach::{Leader, RouterInfo};
-use vesta_wire::cluster::{Admission, AdmitRequest, ClusterAcceptor, Identity, SessionHandOver, ShardChange};
+use vesta_wire::cluster::{Admission, AdmitRequest, ClusterAcceptor, RouterIdentity, SessionHandOver, ShardChange};
 use vesta_wire::{ShardId, Term};
 use vesta_xmpp::BareJid;
 
@@ -18,9 +18,9 @@ use crate::clock;
 use crate::meta::state::{MemberStatus, MetaCommand, MetaOutcome, Placement, RouterEntry};
 use crate::raft::{Group, Machine, ProposeError};
 use crate::router::Router;
-use crate::routing::commands::{LEADER_POLL_INTERVAL, LEADER_TIMEOUT, unavailable};
-use crate::shard::state::term_of;
-use crate::start::Acceptor;
+use crate::routing::commands::{LEADER_POLL_INTERVAL, LEADER_TIMEOUT, unavailable_error};
+use crate::shard::state::term_in_generation;
+use crate::start::LinkAcceptor;
 use crate::{cluster, meta};
 
 /// The maximum number of rows that one query returns.
@@ -37,7 +37,7 @@ impl Router {
     fn local_sessions(&self, host: Option<&str>, limit: u32) -> Vec<SessionRecord> {
         let limit = limit.min(ROWS_PER_QUERY_MAX) as usize;
         let mut rows = Vec::new();
-        for leading in self.led_shards() {
+        for leading in self.active_shard_leaders() {
             leading.state.read(|state| {
                 let wanted = state.all_records().filter(|it| host.is_none_or(|host| it.session.jid.domain() == host));
                 rows.extend(wanted.take(limit - rows.len()).map(|record| SessionRecord {
@@ -53,8 +53,8 @@ impl Router {
     }
 
     /// Executes a cluster command if this node leads `meta`.
-    async fn run_local_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
-        let meta = self.meta().ok_or(AdministrationError::NoLeader)?;
+    async fn run_local_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome, AdministrationError> {
+        let meta = self.meta_group().ok_or(AdministrationError::NoLeader)?;
         let command = match command {
             ClusterCommand::Decommission { router } => {
                 let named = meta.read(|machine| machine.0.routers().find(|it| *it.name == router).map(|it| it.node));
@@ -69,11 +69,11 @@ impl Router {
             ClusterCommand::Resize { size } => MetaCommand::Resize(size),
         };
         match meta::propose(meta, &command).await {
-            Ok(MetaOutcome::Done) => Ok(Outcome::Done),
+            Ok(MetaOutcome::Done) => Ok(CommandOutcome::Done),
             Ok(_) => Err(AdministrationError::Invalid("the last router can't leave: stop it instead".into())),
             Err(ProposeError::NotLeader(_)) => Err(AdministrationError::NoLeader),
-            Err(ProposeError::Undecided) => {
-                Err(unavailable("the routers have no quorum; the command may or may not have been applied"))
+            Err(ProposeError::OutcomeUnknown) => {
+                Err(unavailable_error("the routers have no quorum; the command may or may not have been applied"))
             }
         }
     }
@@ -81,25 +81,25 @@ impl Router {
     fn group_status<M: Machine>(group: &Group<M>, shard: Option<ShardId>, sessions: Option<u64>) -> GroupStatus {
         let status = group.status();
         let (leader, term, voters) = (status.leader, status.term, status.voters);
-        GroupStatus { shard, leader, term, voters, sessions, next_voters: Vec::new() }
+        GroupStatus { shard, leader, term, voters, session_count: sessions, next_voters: Vec::new() }
     }
 
     fn shard_status(&self, shard: ShardId, placement: &Placement) -> GroupStatus {
-        let next_voters = placement.next.clone();
-        if let Some(group) = self.group(shard) {
+        let next_voters = placement.target_voters.clone();
+        if let Some(group) = self.shard_group(shard) {
             let sessions = group.read(|machine| machine.0.len() as u64);
             return GroupStatus { next_voters, ..Self::group_status(&group, Some(shard), Some(sessions)) };
         }
         let Leader { node, term, .. } = self.leader(shard);
-        let term = Term(term.0 - term_of(placement.generation, 0).0.min(term.0));
+        let term = Term(term.0 - term_in_generation(placement.generation, 0).0.min(term.0));
         let voters = placement.voters.clone();
-        GroupStatus { shard: Some(shard), leader: node, term, voters, sessions: None, next_voters }
+        GroupStatus { shard: Some(shard), leader: node, term, voters, session_count: None, next_voters }
     }
 
     /// Whether another router is reachable from this one, and why it is not ready.
-    pub(crate) async fn check_peer(&self, peer: &RouterInfo) -> (bool, Option<String>) {
+    pub(crate) async fn probe_peer_readiness(&self, peer: &RouterInfo) -> (bool, Option<String>) {
         match self.dialers.cluster.identify(&peer.address).await {
-            Ok(identity) if identity.member.is_some_and(|(_, node)| node == peer.node) => (true, identity.problem),
+            Ok(identity) if identity.membership.is_some_and(|(_, node)| node == peer.node) => (true, identity.problem),
             Ok(identity) if identity.name == *peer.name => (false, Some("running without its Raft data".into())),
             Ok(identity) => (false, Some(format!("{} now belongs to {}", peer.address, identity.name))),
             Err(error) => (false, Some(error.to_string())),
@@ -111,14 +111,14 @@ impl Router {
             .managers
             .links()
             .iter()
-            .map(|link| ManagerStatus { name: link.name.name.to_string(), sessions: 0 })
+            .map(|link| ManagerStatus { name: link.name.name.to_string(), session_count: 0 })
             .collect();
         managers.sort_by(|a, b| a.name.cmp(&b.name));
-        for group in (0..self.shards()).filter_map(|shard| self.group(ShardId(shard))) {
+        for group in (0..self.shard_count()).filter_map(|shard| self.shard_group(ShardId(shard))) {
             group.read(|machine| {
-                for (name, count) in machine.0.managers() {
+                for (name, count) in machine.0.session_counts_by_manager() {
                     if let Some(manager) = managers.iter_mut().find(|manager| *manager.name == *name.name) {
-                        manager.sessions += count;
+                        manager.session_count += count;
                     }
                 }
             });
@@ -130,8 +130,8 @@ impl Router {
 #[async_trait]
 impl Administration for RouterAdministration {
     #[instrument(name = "administration", skip_all, fields(rpc.method = command.action.name()))]
-    async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError> {
-        self.router.administer(command).await
+    async fn run_account_command(&self, command: AccountCommand) -> Result<CommandOutcome, AdministrationError> {
+        self.router.run_account_command(command).await
     }
 
     #[instrument(name = "administration", skip_all, fields(rpc.method = "list users"))]
@@ -145,7 +145,7 @@ impl Administration for RouterAdministration {
             return Err(AdministrationError::Invalid(format!("the domain {host} is not served here")));
         }
         let rows = self.router.store.accounts(host, after, limit.min(ROWS_PER_QUERY_MAX)).await;
-        let rows = rows.map_err(|error| unavailable(error.to_string()))?;
+        let rows = rows.map_err(|error| unavailable_error(error.to_string()))?;
         let record = |row: vesta_engine::store::AccountRecord| UserRecord {
             account: row.account,
             created_at_ms: row.created_at.0,
@@ -173,17 +173,19 @@ impl Administration for RouterAdministration {
     #[instrument(name = "administration", skip_all, fields(rpc.method = "cluster status"))]
     async fn cluster_status(&self) -> Result<ClusterStatus, AdministrationError> {
         let router = &self.router;
-        let (Some((cluster, own_node)), Some(meta)) = (router.member(), router.meta()) else {
-            return Err(unavailable("this router has not joined a cluster yet; it is waiting for the other routers"));
+        let (Some((cluster, own_node)), Some(meta)) = (router.cluster_and_node_id(), router.meta_group()) else {
+            return Err(unavailable_error(
+                "this router has not joined a cluster yet; it is waiting for the other routers",
+            ));
         };
         let state = meta.read(|machine| machine.0.clone());
-        let routers = join_all(state.entries().map(async |RouterEntry { info, zone, status, .. }| {
+        let routers = join_all(state.router_entries().map(async |RouterEntry { info, zone, status, .. }| {
             let (reachable, problem) = match status {
                 MemberStatus::Replaced => {
                     (false, Some("replaced by a router with the same name and a new disk".into()))
                 }
                 _ if info.node == own_node => (true, router.not_ready_reason()),
-                _ => router.check_peer(info).await,
+                _ => router.probe_peer_readiness(info).await,
             };
             RouterStatus {
                 node: info.node,
@@ -210,29 +212,30 @@ impl Administration for RouterAdministration {
                 reachable: router.store.ping().await.is_ok(),
                 description: (self.database_description)(),
             },
-            unsettled_shards: meta::plan::count_unsettled_shards(&view),
-            max_routers: state.size(),
+            rebalancing_shards: meta::plan::count_unconverged_shards(&view),
+            max_routers: state.desired_router_count(),
             feature_level: state.feature_level(),
         })
     }
 
     #[instrument(name = "administration", skip_all, fields(rpc.method = "order"))]
-    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
-        let (router, deadline) = (&self.router, clock::instant() + LEADER_TIMEOUT);
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome, AdministrationError> {
+        let (router, deadline) = (&self.router, clock::monotonic_now() + LEADER_TIMEOUT);
         loop {
-            let leader = router.meta().and_then(|meta| meta.status().leader).filter(|node| *node != router.node());
-            let outcome = match leader.and_then(|node| router.router(node)) {
+            let leader =
+                router.meta_group().and_then(|meta| meta.status().leader).filter(|node| *node != router.node_id());
+            let outcome = match leader.and_then(|node| router.router_info(node)) {
                 Some(leader) => router.dialers.cluster.run_cluster_command(&leader.address, command.clone()).await,
                 None => Ok(router.run_local_cluster_command(command.clone()).await),
             };
             match outcome {
                 // An unreachable leader may have just died. Commands are idempotent, so a retry is safe.
-                Err(_) | Ok(Err(AdministrationError::NoLeader)) if clock::instant() < deadline => {
+                Err(_) | Ok(Err(AdministrationError::NoLeader)) if clock::monotonic_now() < deadline => {
                     tokio::time::sleep(LEADER_POLL_INTERVAL).await;
                 }
-                Err(error) => return Err(unavailable(error.to_string())),
+                Err(error) => return Err(unavailable_error(error.to_string())),
                 Ok(Err(AdministrationError::NoLeader)) => {
-                    return Err(unavailable("the routers have no quorum: see `vesta ctl cluster status`"));
+                    return Err(unavailable_error("the routers have no quorum: see `vesta ctl cluster status`"));
                 }
                 Ok(outcome) => return outcome,
             }
@@ -241,8 +244,8 @@ impl Administration for RouterAdministration {
 }
 
 #[async_trait]
-impl ClusterAcceptor for Acceptor {
-    async fn identify(&self) -> Identity {
+impl ClusterAcceptor for LinkAcceptor {
+    async fn identify(&self) -> RouterIdentity {
         self.0.readiness.record_probe();
         self.0.identity().await
     }
@@ -253,27 +256,32 @@ impl ClusterAcceptor for Acceptor {
 
     async fn exchange_leaders(&self, leaders: Vec<Leader>) -> Vec<Leader> {
         leaders.into_iter().for_each(|leader| self.0.learn_leader(leader));
-        cluster::leaders::own_leaders(&self.0)
+        cluster::leaders::local_leaderships(&self.0)
     }
 
-    async fn change_shard(&self, change: ShardChange) -> Result<Outcome, AdministrationError> {
+    async fn change_shard(&self, change: ShardChange) -> Result<CommandOutcome, AdministrationError> {
         cluster::shards::change_shard(&self.0, change).await
     }
 
-    async fn hand_over(&self, sessions: SessionHandOver) -> Result<Outcome, AdministrationError> {
+    async fn hand_over_sessions(&self, sessions: SessionHandOver) -> Result<CommandOutcome, AdministrationError> {
         self.0.accept_hand_over(sessions)
     }
 
-    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome, AdministrationError> {
         self.0.run_local_cluster_command(command).await
     }
 
-    async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError> {
-        self.0.administer_locally(command).await
+    async fn run_account_command(&self, command: AccountCommand) -> Result<CommandOutcome, AdministrationError> {
+        self.0.run_account_command_locally(command).await
     }
 
-    async fn call(&self, request: bytes::Bytes) -> Result<bytes::Bytes, AdministrationError> {
-        self.0.inspection.handler().ok_or_else(|| unavailable("the router is starting"))?.peer_call(request).await
+    async fn handle_peer_call(&self, request: bytes::Bytes) -> Result<bytes::Bytes, AdministrationError> {
+        self.0
+            .inspection
+            .handler()
+            .ok_or_else(|| unavailable_error("the router is starting"))?
+            .handle_peer_call(request)
+            .await
     }
 
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Vec<SessionRecord> {

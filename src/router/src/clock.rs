@@ -6,36 +6,36 @@ use vesta_engine::Timestamp;
 
 /// The wall clock. It only provides human-readable timestamps, and correctness never depends on it.
 pub fn now() -> Timestamp {
-    Timestamp(source::since_1970().as_millis() as u64)
+    Timestamp(source::since_unix_epoch().as_millis() as u64)
 }
 
 /// The monotonic clock, for deadlines. It is Tokio's clock, which tests can advance.
-pub fn instant() -> Instant {
+pub fn monotonic_now() -> Instant {
     tokio::time::Instant::now().into_std()
 }
 
 /// Random bytes from the operating system's generator (T16).
-pub fn random<const N: usize>() -> [u8; N] {
+pub fn random_bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
-    source::fill(&mut bytes);
+    source::fill_random(&mut bytes);
     bytes
 }
 
 /// A random duration between `shortest` and `longest`.
 pub fn random_duration(shortest: Duration, longest: Duration) -> Duration {
-    let fraction = f64::from(u32::from_le_bytes(random())) / f64::from(u32::MAX);
+    let fraction = f64::from(u32::from_le_bytes(random_bytes())) / f64::from(u32::MAX);
     shortest + longest.saturating_sub(shortest).mul_f64(fraction)
 }
 
 /// A random identifier of 128 bit, as 26 letters and digits.
 pub fn random_id() -> String {
     const BASE32_ALPHABET: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
-    let number = u128::from_be_bytes(random());
+    let number = u128::from_be_bytes(random_bytes());
     (0..26).map(|at| BASE32_ALPHABET[(number >> (at * 5)) as usize & 31] as char).collect()
 }
 
 #[cfg(test)]
-pub(crate) use source::jump;
+pub(crate) use source::shift_wall_clock;
 
 /// The operating system's wall clock and random generator.
 #[cfg(not(test))]
@@ -45,11 +45,11 @@ mod source {
     use aws_lc_rs::rand;
 
     #[allow(clippy::disallowed_methods, reason = "this is where time comes in")]
-    pub(super) fn since_1970() -> Duration {
+    pub(super) fn since_unix_epoch() -> Duration {
         SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
     }
 
-    pub(super) fn fill(bytes: &mut [u8]) {
+    pub(super) fn fill_random(bytes: &mut [u8]) {
         // aws-lc's generator seeds itself from the kernel and aborts rather than fail.
         rand::fill(bytes).expect("the operating system gives random bytes");
     }
@@ -67,19 +67,19 @@ mod source {
     static START_SECONDS: AtomicU64 = AtomicU64::new(1_800_000_000);
 
     /// The simulated wall clock, which advances with the timers.
-    pub(super) fn since_1970() -> Duration {
-        static STARTED_AT: LazyLock<Instant> = LazyLock::new(crate::clock::instant);
+    pub(super) fn since_unix_epoch() -> Duration {
+        static STARTED_AT: LazyLock<Instant> = LazyLock::new(crate::clock::monotonic_now);
         Duration::from_secs(START_SECONDS.load(Ordering::Relaxed))
-            + crate::clock::instant().saturating_duration_since(*STARTED_AT)
+            + crate::clock::monotonic_now().saturating_duration_since(*STARTED_AT)
     }
 
     /// Moves the wall clock forward, or backward if `seconds` is negative.
-    pub(crate) fn jump(seconds: i64) {
+    pub(crate) fn shift_wall_clock(seconds: i64) {
         // Only one thread at a time moves the clock, so the update need not be atomic.
         START_SECONDS.store(START_SECONDS.load(Ordering::Relaxed).saturating_add_signed(seconds), Ordering::Relaxed);
     }
 
-    pub(super) fn fill(bytes: &mut [u8]) {
+    pub(super) fn fill_random(bytes: &mut [u8]) {
         bytes.fill_with(|| RandomState::new().hash_one(()) as u8);
     }
 }

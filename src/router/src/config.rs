@@ -12,16 +12,16 @@ pub struct RouterConfig {
     pub address: String,
     /// Addresses of the other routers: the `host:port` of any of them, or a name that resolves to all. If empty, this process is the whole
     /// cluster.
-    pub join: Vec<String>,
+    pub join_addresses: Vec<String>,
     /// The router's zone, or empty for none. A shard's voters are distributed across zones.
     pub zone: String,
     /// The number of shards of a new cluster. Ignored after bootstrap.
-    pub shards: u32,
+    pub shard_count: u32,
     /// Where Raft keeps its log.
-    pub log: LogLocation,
+    pub raft_log_location: LogLocation,
     /// How long a connection manager may be disconnected before its sessions end.
     pub manager_grace: Duration,
-    /// How long a session with [`Slot::HIBERNATES`](vesta_engine::Slot::HIBERNATES) may stay detached.
+    /// How long a session with [`Slot::WAKEABLE_BY_PUSH`](vesta_engine::Slot::WAKEABLE_BY_PUSH) may stay detached.
     pub hibernation_timeout: Duration,
     /// How long a shard may be without a leader before quorum recovery starts.
     pub quorum_recovery_after: Duration,
@@ -32,7 +32,7 @@ pub struct RouterConfig {
 impl RouterConfig {
     /// Whether this process is the whole cluster.
     pub fn is_single_node(&self) -> bool {
-        self.join.is_empty()
+        self.join_addresses.is_empty()
     }
 }
 

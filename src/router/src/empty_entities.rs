@@ -1,11 +1,11 @@
-//! Removes temporary entities ([`UNTIL_EMPTY`]), such as rooms, that are empty because the whole cluster went down and lost their
+//! Removes temporary entities ([`REMOVE_WHEN_EMPTY_KEY`]), such as rooms, that are empty because the whole cluster went down and lost their
 //! replicated records. The check runs once for each new shard leadership.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use vesta_engine::service::UNTIL_EMPTY;
+use vesta_engine::service::REMOVE_WHEN_EMPTY_KEY;
 use vesta_engine::{DomainKind, StoreError};
 use vesta_wire::ids::shard_of;
 use vesta_wire::{ShardId, Term};
@@ -28,7 +28,7 @@ pub async fn run(router: Arc<Router>) {
     let mut checked: BTreeMap<ShardId, Term> = BTreeMap::new();
     loop {
         tick.tick().await;
-        let led_terms = router.led_shards().into_iter().map(|leader| (leader.shard, leader.state.term()));
+        let led_terms = router.active_shard_leaders().into_iter().map(|leader| (leader.shard, leader.state.term()));
         let new: BTreeMap<_, _> = led_terms.filter(|(shard, term)| checked.get(shard) != Some(term)).collect();
         if new.is_empty() {
             continue;
@@ -45,7 +45,8 @@ async fn probe_empty_entities(router: &Arc<Router>, shards: &BTreeMap<ShardId, T
     for domain in router.engine().routes().domains(DomainKind::Service) {
         let mut after: Option<BareJid> = None;
         loop {
-            let page = router.store.data_by_account(domain, UNTIL_EMPTY, after.as_ref(), ENTITIES_PER_BATCH).await?;
+            let page =
+                router.store.data_by_account(domain, REMOVE_WHEN_EMPTY_KEY, after.as_ref(), ENTITIES_PER_BATCH).await?;
             let is_last = page.len() < ENTITIES_PER_BATCH as usize;
             for (entity, _) in page {
                 if has_no_records(router, shards, &entity) {
@@ -63,7 +64,7 @@ async fn probe_empty_entities(router: &Arc<Router>, shards: &BTreeMap<ShardId, T
 }
 
 fn has_no_records(router: &Router, shards: &BTreeMap<ShardId, Term>, entity: &BareJid) -> bool {
-    let shard = shard_of(entity.as_str(), router.shards());
+    let shard = shard_of(entity.as_str(), router.shard_count());
     // If this router no longer leads the shard, the next leader checks the entity.
     let leader = router.active_shard_leader(shard).filter(|_| shards.contains_key(&shard));
     leader.is_some_and(|leader| !leader.state.read(|state| state.entities().contains(entity)))

@@ -45,4 +45,4 @@ pub use config::{LogLocation, RouterConfig};
 pub use metrics::RouterMetrics;
 pub use router::Router;
 pub use routing::{Dialers, RouterCore, RouterParts};
-pub use start::Acceptor;
+pub use start::LinkAcceptor;

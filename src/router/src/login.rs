@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use vesta_engine::login::Verification;
-use vesta_telemetry::{QueueLevel, Span, Trace, Value};
+use vesta_telemetry::{AttributeValue, QueueLevel, Span, Trace};
 use vesta_wire::attach::{RequestId, ToManager};
 use vesta_xmpp::sasl::login::{Attempt, Verdict};
-use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
+use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery, SaslCondition};
 
 use crate::metrics::queues;
 use crate::router::{Router, SASL_PENDING_MAX};
 use crate::routing::TEMPORARY_AUTH_FAILURE;
 use crate::routing::managers::ManagerHandle;
-use crate::shard::leader::{ShardLeader, ShardPorts, Work, catch_panic, run_inline};
+use crate::shard::leader::{AccountEvent, ShardLeader, ShardPorts, catch_panic, run_inline};
 
 impl Router {
     /// Answers a SASL step. Runs concurrently with the account's other events, because key derivation takes milliseconds.
@@ -21,14 +21,14 @@ impl Router {
         leader: Arc<ShardLeader>,
         manager: Arc<ManagerHandle>,
         request: RequestId,
-        question: Question,
+        question: CredentialQuery,
         trace: Trace,
     ) {
         let Ok(permit) = self.sasl_pending_permits.clone().try_acquire_owned() else {
             self.metrics.count_authentication("overloaded");
-            queues::AUTHENTICATION.record_overflow();
-            let answer = Answer::Denied(SaslCondition::TemporaryAuthFailure);
-            return manager.send(ToManager::Answered { request, answer, generation: None });
+            queues::AUTHENTICATION_QUEUE.record_overflow();
+            let answer = CredentialAnswer::Denied(SaslCondition::TemporaryAuthFailure);
+            return manager.send(ToManager::Answered { request, answer, credential_generation: None });
         };
         let (router, span, step) = (self.clone(), Span::child_of(trace), question.name());
         let work = Box::pin(async move {
@@ -36,15 +36,16 @@ impl Router {
             let _running_permit = router.sasl_running_permits.acquire().await;
             let ports = ShardPorts::new(&leader);
             let answer = catch_panic("a step of SASL", router.engine().authenticate_stream(question, &ports)).await;
-            let (answer, generation) = answer.unwrap_or((Answer::Denied(SaslCondition::TemporaryAuthFailure), None));
+            let (answer, generation) =
+                answer.unwrap_or((CredentialAnswer::Denied(SaslCondition::TemporaryAuthFailure), None));
             router.metrics.count_authentication(match &answer {
-                Answer::Salt { .. } => "salt",
-                Answer::Accepted { .. } => "accepted",
-                Answer::Denied(condition) => condition.name(),
+                CredentialAnswer::Salt { .. } => "salt",
+                CredentialAnswer::Accepted { .. } => "accepted",
+                CredentialAnswer::Denied(condition) => condition.name(),
             });
-            let error = if let Answer::Denied(condition) = &answer { Some(condition.name()) } else { None };
-            span.end("authenticate", error, &[("xmpp.sasl.step", Value::Text(step))]);
-            manager.send(ToManager::Answered { request, answer, generation: generation.map(|it| it.0) });
+            let error = if let CredentialAnswer::Denied(condition) = &answer { Some(condition.name()) } else { None };
+            span.end("authenticate", error, &[("xmpp.sasl.step", AttributeValue::Text(step))]);
+            manager.send(ToManager::Answered { request, answer, credential_generation: generation.map(|it| it.0) });
             drop(permit);
         });
         if let Some(rest) = run_inline(work) {
@@ -53,8 +54,8 @@ impl Router {
     }
 
     /// The fill level of the queue of SASL steps, counting those that wait and those in progress.
-    pub fn authentication_level(&self) -> QueueLevel {
-        QueueLevel::of(SASL_PENDING_MAX - self.sasl_pending_permits.available_permits(), SASL_PENDING_MAX)
+    pub fn authentication_queue_level(&self) -> QueueLevel {
+        QueueLevel::new(SASL_PENDING_MAX - self.sasl_pending_permits.available_permits(), SASL_PENDING_MAX)
     }
 
     /// Verifies a login attempt, then queues the admission step on the account's queue. Identity providers limit their own concurrency.
@@ -67,7 +68,7 @@ impl Router {
         trace: Trace,
     ) {
         let Ok(permit) = self.sasl_pending_permits.clone().try_acquire_owned() else {
-            queues::AUTHENTICATION.record_overflow();
+            queues::AUTHENTICATION_QUEUE.record_overflow();
             return self.send_login_verdict(&manager, request, TEMPORARY_AUTH_FAILURE, None);
         };
         let (router, span) = (self.clone(), Span::child_of(trace));
@@ -80,11 +81,13 @@ impl Router {
             } else {
                 None
             };
-            span.end("authenticate", error, &[("xmpp.sasl.step", Value::Text("login"))]);
+            span.end("authenticate", error, &[("xmpp.sasl.step", AttributeValue::Text("login"))]);
             match verification {
                 Verification::Decided(verdict) => router.send_login_verdict(&manager, request, verdict, None),
-                Verification::Pending(verified) => leader
-                    .submit_or_refuse(&verified.account().clone(), Work::AdmitLogin { manager, request, verified }),
+                Verification::Pending(verified_login) => leader.submit_or_refuse(
+                    &verified_login.account().clone(),
+                    AccountEvent::AdmitLogin { manager, request, verified_login },
+                ),
             }
             drop(permit);
         });

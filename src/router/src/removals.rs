@@ -11,7 +11,7 @@ use vesta_wire::ids::shard_of;
 use vesta_xmpp::BareJid;
 
 use crate::router::Router;
-use crate::shard::leader::Work;
+use crate::shard::leader::AccountEvent;
 
 const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Accounts per query.
@@ -47,9 +47,9 @@ async fn finish_pending_removals(router: &Arc<Router>) -> Result<(), StoreError>
 
 /// Completes one account's removal. If that fails, the removal stays pending for the next round, here or on the shard's next leader.
 async fn finish_removal(router: &Arc<Router>, account: &BareJid) {
-    let Some(leader) = router.active_shard_leader(shard_of(account.as_str(), router.shards())) else { return };
+    let Some(leader) = router.active_shard_leader(shard_of(account.as_str(), router.shard_count())) else { return };
     let (reply, outcome) = oneshot::channel();
-    if leader.submit(account, Work::Administer { command: AdminCommand::FinishRemoval, reply }).is_ok()
+    if leader.submit(account, AccountEvent::Administer { command: AdminCommand::FinishRemoval, reply }).is_ok()
         && let Ok(Err(error)) = outcome.await
     {
         tracing::warn!(%account, %error, "could not complete an account's removal; will retry");

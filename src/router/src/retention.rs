@@ -29,7 +29,7 @@ pub async fn run(router: Arc<Router>) {
 }
 
 async fn prune_archives(router: &Router, domain: &str) {
-    let is_leader = || router.active_shard_leader(shard_of(domain, router.shards())).is_some();
+    let is_leader = || router.active_shard_leader(shard_of(domain, router.shard_count())).is_some();
     while is_leader() {
         match router.engine().prune(domain, &*router.store, clock::now(), PRUNE_BATCH_SIZE).await {
             Ok(deleted) => {

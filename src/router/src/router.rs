@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Semaphore, watch};
-use vesta_wire::cluster::Identity;
+use vesta_wire::cluster::RouterIdentity;
 use vesta_wire::{NodeId, ShardId};
 
 use crate::clock;
-use crate::meta::addresses::Announcements;
+use crate::meta::addresses::AnnouncedAddresses;
 use crate::raft::Group;
 pub use crate::routing::SHARDS_MAX;
 use crate::routing::{LocalLeader, RouterCore, RouterParts};
@@ -33,9 +33,9 @@ pub struct Router {
     pub(crate) core: Arc<RouterCore>,
     /// The shards of which this node has a replica.
     replicas: RwLock<BTreeMap<u32, Group<ShardMachine>>>,
-    status: MembershipState,
+    membership_state: MembershipState,
     /// New addresses of other routers that `meta` has not committed yet.
-    pub announcements: Announcements,
+    pub announcements: AnnouncedAddresses,
     /// The state from which [`Router::not_ready_reason`] determines readiness.
     pub readiness: Readiness,
     pub(crate) sasl_pending_permits: Arc<Semaphore>,
@@ -48,7 +48,7 @@ struct MembershipState {
     /// Whether this node knows that the cluster is bootstrapped.
     bootstrapped: watch::Sender<bool>,
     /// The unreachable routers, while this node leads `meta`.
-    lost: RwLock<BTreeSet<NodeId>>,
+    lost_routers: RwLock<BTreeSet<NodeId>>,
     /// Whether this node is about to stop, and so should get no new leaderships.
     is_stopping: AtomicBool,
     /// Whether the cluster has removed this node.
@@ -58,7 +58,7 @@ struct MembershipState {
 /// The state from which [`Router::not_ready_reason`] determines whether the router is ready.
 #[derive(Default)]
 pub struct Readiness {
-    last_probe: Mutex<Option<Instant>>,
+    last_probed_at: Mutex<Option<Instant>>,
     /// Whether the replicas have caught up once. It is never cleared, because a replica added later does not vote until it has caught up.
     pub(crate) has_caught_up: AtomicBool,
 }
@@ -66,11 +66,11 @@ pub struct Readiness {
 impl Readiness {
     /// Records that another router has called this one.
     pub fn record_probe(&self) {
-        *self.last_probe.lock() = Some(clock::instant());
+        *self.last_probed_at.lock() = Some(clock::monotonic_now());
     }
 
     pub(crate) fn was_probed_recently(&self) -> bool {
-        self.last_probe.lock().is_some_and(|last| clock::instant() < last + UNREACHABLE_AFTER)
+        self.last_probed_at.lock().is_some_and(|last| clock::monotonic_now() < last + UNREACHABLE_AFTER)
     }
 }
 
@@ -83,19 +83,19 @@ impl std::ops::Deref for Router {
 }
 
 /// Downcasts a local leader. This always succeeds, because only [`Router::set_shard_leader`] registers local leaders.
-fn shard_leader(leader: Arc<dyn LocalLeader>) -> Option<Arc<ShardLeader>> {
+fn downcast_to_shard_leader(leader: Arc<dyn LocalLeader>) -> Option<Arc<ShardLeader>> {
     (leader as Arc<dyn Any + Send + Sync>).downcast().ok()
 }
 
 impl Router {
     pub(crate) fn without_tasks(parts: RouterParts) -> Self {
-        let (replicas, status, announcements, readiness) = Default::default();
+        let (replicas, membership_state, announcements, readiness) = Default::default();
         let (sasl_pending_permits, sasl_running_permits) =
             (Arc::new(Semaphore::new(SASL_PENDING_MAX)), Semaphore::new(SASL_CONCURRENCY));
         Self {
             core: RouterCore::new(parts),
             replicas,
-            status,
+            membership_state,
             announcements,
             readiness,
             sasl_pending_permits,
@@ -114,7 +114,7 @@ impl Router {
     }
 
     /// The replica of a shard, if this node has one.
-    pub fn group(&self, shard: ShardId) -> Option<Group<ShardMachine>> {
+    pub fn shard_group(&self, shard: ShardId) -> Option<Group<ShardMachine>> {
         self.replicas.read().get(&shard.0).cloned()
     }
 
@@ -125,22 +125,22 @@ impl Router {
 
     /// This node's leader for a shard, if it leads the shard and is not suspended.
     pub fn active_shard_leader(&self, shard: ShardId) -> Option<Arc<ShardLeader>> {
-        shard_leader(self.local_leader(shard, true)?)
+        downcast_to_shard_leader(self.local_leader(shard, true)?)
     }
 
     /// This node's leader for a shard, even while its leadership is suspended or ending.
-    pub fn any_shard_leader(&self, shard: ShardId) -> Option<Arc<ShardLeader>> {
-        shard_leader(self.local_leader(shard, false)?)
+    pub fn shard_leader_in_any_phase(&self, shard: ShardId) -> Option<Arc<ShardLeader>> {
+        downcast_to_shard_leader(self.local_leader(shard, false)?)
     }
 
     /// Every shard that this node leads.
-    pub fn led_shards(&self) -> Vec<Arc<ShardLeader>> {
-        self.local_leaders(true).into_iter().filter_map(shard_leader).collect()
+    pub fn active_shard_leaders(&self) -> Vec<Arc<ShardLeader>> {
+        self.local_leaders(true).into_iter().filter_map(downcast_to_shard_leader).collect()
     }
 
     /// Every leadership of this node, including suspended ones.
     pub fn all_shard_leaders(&self) -> Vec<Arc<ShardLeader>> {
-        self.local_leaders(false).into_iter().filter_map(shard_leader).collect()
+        self.local_leaders(false).into_iter().filter_map(downcast_to_shard_leader).collect()
     }
 
     /// Drops the caches of offline accounts, and those of other accounts when they go offline. Call it after their stored data has changed
@@ -158,70 +158,70 @@ impl Router {
     /// Forgets an unreachable router as the leader of shards without a local replica, so that another router is asked.
     pub fn forget_leader(&self, node: NodeId) {
         let replicated = BTreeSet::from_iter(self.replicas.read().keys().copied());
-        self.forget_leader_of(node, |shard| !replicated.contains(&shard.0));
+        self.forget_leaderships_of(node, |shard| !replicated.contains(&shard.0));
     }
 
     /// This router's identity. Waits until the disk has been read. Otherwise a starting router would look like a new one, and a
     /// bootstrapping router that has lost its own disk would bootstrap a second cluster.
-    pub async fn identity(&self) -> Identity {
-        let member = self.wait_for_stored_membership().await;
-        Identity {
+    pub async fn identity(&self) -> RouterIdentity {
+        let membership = self.wait_for_stored_membership().await;
+        RouterIdentity {
             name: self.config.name.clone(),
-            member,
-            is_stopping: self.status.is_stopping.load(Ordering::Relaxed),
+            membership,
+            is_stopping: self.membership_state.is_stopping.load(Ordering::Relaxed),
             problem: self.not_ready_reason(),
         }
     }
 
     /// Records that this node is about to stop.
     pub fn set_stopping(&self) {
-        self.status.is_stopping.store(true, Ordering::Relaxed);
+        self.membership_state.is_stopping.store(true, Ordering::Relaxed);
     }
 
     /// Shuts this node down because the cluster has removed it.
     pub fn stop_as_removed(&self) {
-        self.status.is_removed.store(true, Ordering::Relaxed);
+        self.membership_state.is_removed.store(true, Ordering::Relaxed);
         self.cancel.cancel();
     }
 
     /// Whether the cluster has removed this node.
     pub fn is_removed(&self) -> bool {
-        self.status.is_removed.load(Ordering::Relaxed)
+        self.membership_state.is_removed.load(Ordering::Relaxed)
     }
 
     /// Records the routers that don't answer this node, the leader of `meta`.
     pub fn set_lost_routers(&self, lost: BTreeSet<NodeId>) {
-        *self.status.lost.write() = lost;
+        *self.membership_state.lost_routers.write() = lost;
     }
 
     /// Whether a router has long been unreachable from this node, the leader of `meta`.
     pub fn is_lost(&self, node: NodeId) -> bool {
-        self.status.lost.read().contains(&node)
+        self.membership_state.lost_routers.read().contains(&node)
     }
 
     /// Whether this router is being decommissioned and still belongs to the cluster.
     pub fn is_leaving(&self) -> bool {
-        let own = self.node();
-        self.meta()
+        let own = self.node_id();
+        self.meta_group()
             .is_some_and(|meta| meta.read(|machine| machine.0.router(own).is_some() && !machine.0.is_staying(own)))
     }
 
     /// Records that the cluster is bootstrapped, so its number of shards is known.
     pub fn set_bootstrapped(&self) {
-        self.status.bootstrapped.send_replace(true);
+        self.membership_state.bootstrapped.send_replace(true);
     }
 
     /// Waits until the cluster is bootstrapped.
     pub async fn wait_until_bootstrapped(&self) {
         // The sender lives as long as the router.
-        let _ = self.status.bootstrapped.subscribe().wait_for(|is_bootstrapped| *is_bootstrapped).await;
+        let _ = self.membership_state.bootstrapped.subscribe().wait_for(|is_bootstrapped| *is_bootstrapped).await;
     }
 
     /// In a single-process cluster, whose sessions end with the process, stores the messages queued for detached sessions as offline
     /// messages.
     pub async fn store_queued_messages(&self) {
         const TIMEOUT: Duration = Duration::from_secs(10);
-        let shards = if self.config.is_single_node() { self.led_shards() } else { Vec::new() };
+        let shards = if self.config.is_single_node() { self.active_shard_leaders() } else { Vec::new() };
         let ended = futures_util::future::join_all(shards.iter().map(ShardLeader::end_detached_sessions));
         if tokio::time::timeout(TIMEOUT, ended).await.is_err() {
             tracing::warn!(
@@ -236,7 +236,7 @@ impl Router {
         let _ = tokio::time::timeout(STOP_TIMEOUT, self.lanes.wait_until_drained()).await;
         self.cancel.cancel();
         for leader in self.all_shard_leaders() {
-            leader.end().await;
+            leader.end_leadership().await;
             self.set_shard_leader(leader.shard, None);
         }
         self.tasks.close();

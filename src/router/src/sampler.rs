@@ -8,7 +8,7 @@ use vesta_engine::DomainKind;
 use vesta_telemetry::QueueLevel;
 use vesta_wire::{NodeId, ShardId};
 
-use crate::metrics::cache::CACHE;
+use crate::metrics::cache::CACHE_METRICS;
 use crate::metrics::queues;
 use crate::raft::{Group, Machine};
 use crate::router::Router;
@@ -24,8 +24,8 @@ pub async fn run(router: Arc<Router>) {
         loop {
             sample_queues(&router);
             sample_shards(&router);
-            CACHE.bytes.set(router.rebalance_caches() as i64);
-            CACHE.limit_bytes.set(router.config.cache_bytes as i64);
+            CACHE_METRICS.used_bytes.set(router.rebalance_caches() as i64);
+            CACHE_METRICS.limit_bytes.set(router.config.cache_bytes as i64);
             tokio::time::sleep(SAMPLE_INTERVAL).await;
         }
     };
@@ -40,38 +40,43 @@ pub async fn run(router: Arc<Router>) {
 
 fn sample_queues(router: &Router) {
     let leaders = router.all_shard_leaders();
-    queues::ACCOUNT.report(leaders.iter().map(|leader| leader.queue_level()).collect());
+    queues::ACCOUNT_QUEUE.report_level(leaders.iter().map(|leader| leader.queue_level()).collect());
     let (outboxes, buffers): (Vec<_>, Vec<_>) = leaders.iter().map(|leader| leader.delivery.queue_levels()).unzip();
-    queues::OUTBOX.report(outboxes.into_iter().collect());
-    queues::CSI_BUFFER.report(buffers.into_iter().collect());
+    queues::OUTBOX_QUEUE.report_level(outboxes.into_iter().collect());
+    queues::CSI_BUFFER.report_level(buffers.into_iter().collect());
     let (stanzas, probes) = router.lanes.queue_levels();
-    queues::FORWARD.report(stanzas);
-    queues::PRESENCE_PROBE.report(probes);
-    queues::MANAGER_LINK.report(router.managers.links().iter().map(|link| link.queue_level()).collect());
-    queues::AUTHENTICATION.report(router.authentication_level());
+    queues::FORWARD_QUEUE.report_level(stanzas);
+    queues::PRESENCE_PROBE_QUEUE.report_level(probes);
+    queues::MANAGER_LINK_QUEUE.report_level(router.managers.links().iter().map(|link| link.queue_level()).collect());
+    queues::AUTHENTICATION_QUEUE.report_level(router.authentication_queue_level());
 }
 
 fn sample_shards(router: &Router) {
     let gauges = &router.metrics.health_gauges;
-    let (mut leaderless, mut lag, mut proposals) = (0, router.meta().map_or(0, apply_lag), QueueLevel::default());
-    for shard in (0..router.shards()).map(ShardId) {
-        let Some(group) = router.group(shard) else {
+    let (mut leaderless, mut lag, mut proposals) = (0, router.meta_group().map_or(0, apply_lag), QueueLevel::default());
+    for shard in (0..router.shard_count()).map(ShardId) {
+        let Some(group) = router.shard_group(shard) else {
             leaderless += i64::from(router.leader(shard).node.is_none());
             continue;
         };
         leaderless += i64::from(!group.is_leader_now() && !group.had_leader_contact_within(LEADERLESS_AFTER));
         lag = lag.max(apply_lag(&group));
-        proposals = proposals.merge(group.proposal_level());
+        proposals = proposals.merge(group.proposal_queue_level());
     }
-    queues::RAFT_PROPOSAL.report(proposals);
-    gauges.shards.set(router.shards().into());
-    gauges.leaderless.set(leaderless);
+    queues::RAFT_PROPOSAL_QUEUE.report_level(proposals);
+    gauges.shards.set(router.shard_count().into());
+    gauges.leaderless_shards.set(leaderless);
     gauges.apply_lag.set(lag as i64);
-    let peers = Vec::from_iter(router.peers().into_iter().map(|(_, it)| (it.state, it.messages, it.oldest)));
+    let peers = Vec::from_iter(
+        router.peer_statuses().into_iter().map(|(_, it)| (it.state, it.stored_message_count, it.oldest_queued_at)),
+    );
     router.metrics.peers.update_gauges(&peers, router.engine().settings().peers.queue_messages as usize);
     for service in router.engine().routes().domains(DomainKind::Service) {
-        let counts: Vec<_> =
-            router.led_shards().iter().map(|it| it.state.read(|state| state.entities().counts(service))).collect();
+        let counts: Vec<_> = router
+            .active_shard_leaders()
+            .iter()
+            .map(|it| it.state.read(|state| state.entities().entity_and_record_counts(service)))
+            .collect();
         router.metrics.set_service_counts(
             service,
             counts.iter().map(|it| it.0).sum(),
@@ -82,13 +87,13 @@ fn sample_shards(router: &Router) {
 
 fn apply_lag<M: Machine>(group: &Group<M>) -> u64 {
     let status = group.status();
-    status.last_log.unwrap_or(0).saturating_sub(status.applied.unwrap_or(0))
+    status.last_log_index.unwrap_or(0).saturating_sub(status.applied_index.unwrap_or(0))
 }
 
 async fn sample_members(router: &Router) {
-    let Some(meta) = router.meta() else { return };
+    let Some(meta) = router.meta_group() else { return };
     let others = router.other_routers();
-    let probes = join_all(others.iter().map(async |peer| (peer.node, router.check_peer(peer).await.0))).await;
+    let probes = join_all(others.iter().map(async |peer| (peer.node, router.probe_peer_readiness(peer).await.0))).await;
     let unreachable: Vec<NodeId> = probes.into_iter().filter(|(_, is_up)| !is_up).map(|(node, _)| node).collect();
     let gauges = &router.metrics.health_gauges;
     meta.read(|machine| {
@@ -97,7 +102,7 @@ async fn sample_members(router: &Router) {
             state.routers().map(|it| it.node).partition(|it| state.is_staying(*it));
         let down = staying.iter().filter(|node| unreachable.contains(node)).count();
         gauges.set_members(staying.len() - down, down, leaving.len());
-        gauges.desired_members.set(state.size().map_or(staying.len() as i64, i64::from));
+        gauges.desired_members.set(state.desired_router_count().map_or(staying.len() as i64, i64::from));
         let is_at_risk = |voters: &[NodeId]| {
             let up = voters.iter().filter(|node| !unreachable.contains(node)).count();
             up < voters.len() && up == voters.len() / 2 + 1

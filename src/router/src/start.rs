@@ -22,15 +22,15 @@ impl Router {
 }
 
 /// Accepts a router's incoming links.
-pub struct Acceptor(pub Arc<Router>);
+pub struct LinkAcceptor(pub Arc<Router>);
 
-impl AttachAcceptor for Acceptor {
+impl AttachAcceptor for LinkAcceptor {
     fn accept(&self, link: RouterLink, peer: Option<String>) {
         self.0.spawn(attach::serve(self.0.clone(), link, peer));
     }
 }
 
-impl ForwardAcceptor for Acceptor {
+impl ForwardAcceptor for LinkAcceptor {
     fn accept(&self, link: OwnerLink, peer: Option<String>) {
         self.0.spawn(owner::serve(self.0.clone(), link, peer));
     }

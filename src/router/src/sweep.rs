@@ -14,13 +14,15 @@ pub async fn run(router: Arc<Router>) {
     let mut tick = tokio::time::interval(SWEEP_INTERVAL);
     for round in 0_u64.. {
         tick.tick().await;
-        let now = clock::instant();
+        let now = clock::monotonic_now();
         let is_full_scan = round.is_multiple_of(SWEEPS_PER_FULL_SCAN);
         let (mut sessions, mut detached, mut hibernating) = (0, 0, 0);
-        for leader in router.led_shards() {
+        for leader in router.active_shard_leaders() {
             sessions += leader.state.read(|state| state.len());
             if is_full_scan {
-                detached += leader.state.read(|state| state.all_records().filter(|it| it.detached().is_some()).count());
+                detached += leader
+                    .state
+                    .read(|state| state.all_records().filter(|it| it.resumption_if_detached().is_some()).count());
                 hibernating += leader.delivery.hibernating_count();
             }
             leader.failover.sweep(now, is_full_scan);

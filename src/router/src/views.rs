@@ -9,7 +9,7 @@ use vesta_xmpp::BareJid;
 
 pub use crate::federation::PeerStatus;
 use crate::router::Router;
-use crate::shard::state::Record;
+use crate::shard::state::ReplicatedSession;
 
 /// A session of a shard that this router leads.
 pub struct SessionView<'a> {
@@ -29,21 +29,23 @@ impl Router {
     /// Visits the sessions of the shards that this router leads, or those of one account. Each shard is locked while it is visited.
     pub fn visit_sessions(&self, account: Option<&BareJid>, mut visit: impl FnMut(SessionView<'_>)) {
         let leaders = match account {
-            Some(account) => self.active_shard_leader(shard_of(account.as_str(), self.shards())).into_iter().collect(),
-            None => self.led_shards(),
+            Some(account) => {
+                self.active_shard_leader(shard_of(account.as_str(), self.shard_count())).into_iter().collect()
+            }
+            None => self.active_shard_leaders(),
         };
         for leader in leaders {
-            let view = |record: &Record| {
+            let view = |record: &ReplicatedSession| {
                 visit(SessionView {
                     session: &record.session,
                     manager: &record.manager.name,
                     shard: leader.shard,
                     is_resumable: record.resumption.is_some(),
-                    is_detached: record.detached().is_some(),
+                    is_detached: record.resumption_if_detached().is_some(),
                 });
             };
             leader.state.read(|state| match account {
-                Some(account) => state.records(account).for_each(view),
+                Some(account) => state.records_of_account(account).for_each(view),
                 None => state.all_records().for_each(view),
             });
         }
@@ -51,24 +53,24 @@ impl Router {
 
     /// Whether this router leads an address's shard.
     pub fn leads_shard_of(&self, address: &BareJid) -> bool {
-        self.shards() > 0 && self.active_shard_leader(shard_of(address.as_str(), self.shards())).is_some()
+        self.shard_count() > 0 && self.active_shard_leader(shard_of(address.as_str(), self.shard_count())).is_some()
     }
 
     /// The queues for other servers and components, in the shards that this router leads.
-    pub fn peers(&self) -> Vec<(BareJid, PeerStatus)> {
-        self.led_shards().iter().flat_map(|leader| leader.peers.statuses()).collect()
+    pub fn peer_statuses(&self) -> Vec<(BareJid, PeerStatus)> {
+        self.active_shard_leaders().iter().flat_map(|leader| leader.peers.statuses()).collect()
     }
 
     /// Connects at once to the server or component of an outbound queue, if this router leads the queue's shard and the queue has no
     /// stream.
     pub fn dial_peer(&self, queue: &BareJid) {
-        if let Some(leader) = self.active_shard_leader(shard_of(queue.as_str(), self.shards())) {
-            leader.federation().dial(queue);
+        if let Some(leader) = self.active_shard_leader(shard_of(queue.as_str(), self.shard_count())) {
+            leader.as_federation_leadership().dial(queue);
         }
     }
 
-    /// Sends a request to the [`Handler`](crate::inspection::Handler) of every other router, and returns the responses of those that answer.
-    pub async fn call_peers(&self, request: Bytes) -> Vec<Bytes> {
+    /// Sends a request to the [`InspectionHandler`](crate::inspection::InspectionHandler) of every other router, and returns the responses of those that answer.
+    pub async fn call_other_routers(&self, request: Bytes) -> Vec<Bytes> {
         let others = self.other_routers();
         let calls = others.iter().map(|other| self.dialers.cluster.call_peer(&other.address, request.clone()));
         let failed = |error: &_| tracing::debug!(%error, "a router did not answer an administrative request");

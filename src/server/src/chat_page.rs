@@ -40,7 +40,7 @@ impl Release {
         fetch.await.map_err(io::Error::other)
     }
 
-    pub fn read(path: &Path) -> io::Result<Vec<u8>> {
+    pub fn read_archive(path: &Path) -> io::Result<Vec<u8>> {
         let mut archive = Vec::new();
         std::fs::File::open(path)?.take(ARCHIVE_BYTES_MAX as u64).read_to_end(&mut archive)?;
         Ok(archive)

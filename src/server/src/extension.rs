@@ -34,7 +34,7 @@ pub trait Extension: Send + Sync + 'static {
     /// Declares the module's commands, periodic jobs and personal data, as a built-in module does.
     fn declare(&self, _declarations: &mut Declarations) {}
 
-    /// Adds low-level admin commands, whose handlers take a `vesta_admin` `Call` directly. Prefer [`Extension::declare`].
+    /// Adds low-level admin commands, whose handlers take a `vesta_admin` `CommandInvocation` directly. Prefer [`Extension::declare`].
     fn commands(&self, _commands: &mut Commands) {}
 
     /// Adds metrics to the routers' `/metrics`.
@@ -81,7 +81,7 @@ impl<E: Extension> DynExtension for E {
 
 static INSTALLED_EXTENSIONS: OnceLock<Vec<Box<dyn DynExtension>>> = OnceLock::new();
 
-fn installed() -> &'static [Box<dyn DynExtension>] {
+fn installed_extensions() -> &'static [Box<dyn DynExtension>] {
     INSTALLED_EXTENSIONS.get().map_or(&[], Vec::as_slice)
 }
 
@@ -105,9 +105,11 @@ impl Builder {
             eprintln!("vesta: the server, or a TLS provider, was set up twice in this process");
             return ExitCode::FAILURE;
         }
-        vesta_admin::registry::extend(|commands| installed().iter().for_each(|it| it.add_commands(commands)));
+        vesta_admin::registry::extend(|commands| {
+            installed_extensions().iter().for_each(|it| it.add_commands(commands))
+        });
         vesta_admin::registry::extend_modules(|declarations| {
-            installed().iter().for_each(|it| it.add_declarations(declarations))
+            installed_extensions().iter().for_each(|it| it.add_declarations(declarations))
         });
         match Command::run_from_arguments() {
             Ok(()) => ExitCode::SUCCESS,
@@ -120,20 +122,22 @@ impl Builder {
 }
 
 /// Checks that each table in `[extensions]` names an installed extension, and that each extension's configuration parses.
-pub(crate) fn check(settings: &Settings) -> Result<(), ConfigError> {
-    if let Some(name) = settings.extensions.keys().find(|name| installed().iter().all(|it| it.name() != *name)) {
+pub(crate) fn validate_config(settings: &Settings) -> Result<(), ConfigError> {
+    if let Some(name) =
+        settings.extensions.keys().find(|name| installed_extensions().iter().all(|it| it.name() != *name))
+    {
         return Err(ConfigError::Invalid {
             key: "extensions",
             reason: format!("this binary has no extension {name:?}"),
         });
     }
-    installed().iter().try_for_each(|it| it.load(settings, None).map(drop))
+    installed_extensions().iter().try_for_each(|it| it.load(settings, None).map(drop))
 }
 
-pub(crate) fn modules(settings: &Settings, host: &Host) -> Result<Vec<Arc<dyn Module>>, ConfigError> {
-    installed().iter().filter_map(|it| it.load(settings, Some(host)).transpose()).collect()
+pub(crate) fn load_modules(settings: &Settings, host: &Host) -> Result<Vec<Arc<dyn Module>>, ConfigError> {
+    installed_extensions().iter().filter_map(|it| it.load(settings, Some(host)).transpose()).collect()
 }
 
 pub(crate) fn register_metrics(metrics: &mut Metrics) {
-    installed().iter().for_each(|it| it.add_metrics(metrics));
+    installed_extensions().iter().for_each(|it| it.add_metrics(metrics));
 }

@@ -15,6 +15,7 @@ mod clock;
 pub mod command;
 pub mod compose;
 pub mod config;
+mod deprecated;
 pub mod extension;
 mod kubernetes;
 mod signals;

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
-fn vesta(arguments: &[&str]) -> Output {
+fn run_vesta(arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_vesta"));
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("VESTA_")) {
         command.env_remove(name);
@@ -11,11 +11,11 @@ fn vesta(arguments: &[&str]) -> Output {
     command.args(arguments).output().expect("vesta starts")
 }
 
-fn text(bytes: &[u8]) -> String {
+fn to_text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-fn write(file: &Path, content: &str) -> String {
+fn write_file(file: &Path, content: &str) -> String {
     std::fs::write(file, content).expect("a writable directory");
     file.to_str().expect("a plain path").to_owned()
 }
@@ -30,8 +30,8 @@ fn configuration_errors_state_the_remedy() {
         ("[[hosts]]\ndomian = \"a.example\"", "domain"),
         ("this is not TOML", "not valid TOML"),
     ] {
-        let refused = vesta(&["config", "check", &write(&file, content)]);
-        let errors = text(&refused.stderr);
+        let refused = run_vesta(&["config", "check", &write_file(&file, content)]);
+        let errors = to_text(&refused.stderr);
         assert_eq!(refused.status.code(), Some(78), "{content}: {errors}");
         assert!(errors.starts_with("vesta: ") && errors.contains(expected), "{content}: {errors}");
     }
@@ -41,15 +41,15 @@ fn configuration_errors_state_the_remedy() {
 fn config_check_takes_the_config_flag_and_reports_missing_certificate_files() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = directory.path().join("vesta.toml");
-    let good = vesta(&["config", "check", "--config", &write(&file, "clients.resume_within = '5m'")]);
-    assert_eq!(good.status.code(), Some(0), "{}", text(&good.stderr));
+    let good = run_vesta(&["config", "check", "--config", &write_file(&file, "clients.resume_within = '5m'")]);
+    assert_eq!(good.status.code(), Some(0), "{}", to_text(&good.stderr));
     for (content, key) in [
         ("[[hosts]]\ncertificate = '/missing/a.pem'\nkey = '/missing/a.key'", "hosts.certificate"),
         ("cluster.authority = '/missing/a.pem'", "cluster.ca"),
         ("storage.password_file = '/missing/a.pem'", "storage.password_file"),
     ] {
-        let refused = vesta(&["config", "check", "--config", &write(&file, content)]);
-        let errors = text(&refused.stderr);
+        let refused = run_vesta(&["config", "check", "--config", &write_file(&file, content)]);
+        let errors = to_text(&refused.stderr);
         assert_eq!(refused.status.code(), Some(78), "{errors}");
         assert!(errors.contains(key) && errors.contains("/missing/a.pem"), "{errors}");
     }
@@ -58,8 +58,8 @@ fn config_check_takes_the_config_flag_and_reports_missing_certificate_files() {
 #[test]
 fn ctl_asks_for_a_domain_when_an_account_has_none() {
     for action in ["add", "passwd", "remove"] {
-        let refused = vesta(&["ctl", "user", action, "juliet"]);
-        let errors = text(&refused.stderr);
+        let refused = run_vesta(&["ctl", "user", action, "juliet"]);
+        let errors = to_text(&refused.stderr);
         assert_eq!(refused.status.code(), Some(64), "{errors}");
         assert!(errors.contains("user@domain"), "{errors}");
     }
@@ -68,20 +68,20 @@ fn ctl_asks_for_a_domain_when_an_account_has_none() {
 #[test]
 fn printed_default_passes_config_check() {
     let directory = tempfile::tempdir().expect("a directory");
-    let default = text(&vesta(&["config", "print-default"]).stdout);
-    let checked = vesta(&["config", "check", &write(&directory.path().join("vesta.toml"), &default)]);
-    assert_eq!(checked.status.code(), Some(0), "{}", text(&checked.stderr));
+    let default = to_text(&run_vesta(&["config", "print-default"]).stdout);
+    let checked = run_vesta(&["config", "check", &write_file(&directory.path().join("vesta.toml"), &default)]);
+    assert_eq!(checked.status.code(), Some(0), "{}", to_text(&checked.stderr));
 }
 
 #[test]
 fn cluster_role_reports_its_missing_configuration_key() {
     let directory = tempfile::tempdir().expect("a directory");
-    let config = write(&directory.path().join("vesta.toml"), "administration.http = \"127.0.0.1:0\"");
+    let config = write_file(&directory.path().join("vesta.toml"), "administration.http = \"127.0.0.1:0\"");
     let data = directory.path().join("data");
     let data = data.to_str().expect("a plain path");
     for role in ["session-router", "connection-manager"] {
-        let refused = vesta(&[role, "--data", data, "--config", &config]);
-        let errors = text(&refused.stderr);
+        let refused = run_vesta(&[role, "--data", data, "--config", &config]);
+        let errors = to_text(&refused.stderr);
         assert_eq!(refused.status.code(), Some(78), "{errors}");
         assert!(errors.contains("vesta: cluster."), "{errors}");
     }
@@ -91,8 +91,8 @@ fn cluster_role_reports_its_missing_configuration_key() {
 fn ctl_error_says_where_it_looked_for_the_server() {
     let directory = tempfile::tempdir().expect("a directory");
     let refused =
-        vesta(&["ctl", "--data", directory.path().to_str().expect("a plain path"), "user", "list", "a.example"]);
-    let errors = text(&refused.stderr);
+        run_vesta(&["ctl", "--data", directory.path().to_str().expect("a plain path"), "user", "list", "a.example"]);
+    let errors = to_text(&refused.stderr);
     assert_eq!(refused.status.code(), Some(1), "{errors}");
     assert!(errors.contains("--data") && errors.contains("--address"), "{errors}");
 }
@@ -103,14 +103,14 @@ fn certificates_are_issued_by_a_ca_and_never_overwritten() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().to_str().expect("a plain path");
     let create_ca = ["certificates", "authority", "--out", path];
-    assert_eq!(vesta(&create_ca).status.code(), Some(0));
-    assert_ne!(vesta(&create_ca).status.code(), Some(0), "the CA was overwritten");
+    assert_eq!(run_vesta(&create_ca).status.code(), Some(0));
+    assert_ne!(run_vesta(&create_ca).status.code(), Some(0), "the CA was overwritten");
     let issue =
         ["certificates", "issue", "--role", "session-router", "--name", "r1", "--authority", path, "--out", path];
-    assert_eq!(vesta(&issue).status.code(), Some(0));
+    assert_eq!(run_vesta(&issue).status.code(), Some(0));
     let certificate = || std::fs::read(directory.path().join("r1.pem")).expect("a certificate");
     let first = certificate();
-    assert_eq!(vesta(&[&issue[..], &["--if-missing"]].concat()).status.code(), Some(0));
+    assert_eq!(run_vesta(&[&issue[..], &["--if-missing"]].concat()).status.code(), Some(0));
     assert_eq!(certificate(), first);
     let key = std::fs::metadata(directory.path().join("r1.key")).expect("a key");
     assert_eq!(key.permissions().mode() & 0o777, 0o600);

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, TcpListener};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use vesta_connection_manager::reputation::{Failures, LocalReputation, ReputationStore};
+use vesta_connection_manager::reputation::{LocalReputation, LoginFailureCounts, ReputationStore};
 use vesta_server::compose::RedisReputation;
 use vesta_server::config::secrets::Credentials;
 use vesta_xmpp::BareJid;
@@ -49,7 +49,7 @@ async fn eventually(description: &str, mut condition: impl AsyncFnMut() -> bool)
 async fn connect(url: &str, manager: &str, failure_ttl: Duration) -> RedisReputation {
     let reputation =
         RedisReputation::new(&Credentials { url: url.into(), password: None }, manager, failure_ttl).expect("a URL");
-    eventually("Redis to answer", async || reputation.exchange(&[]).await.is_ok()).await;
+    eventually("Redis to answer", async || reputation.sync_connection_counts(&[]).await.is_ok()).await;
     reputation
 }
 
@@ -68,14 +68,14 @@ impl Redis {
         Self { process, url: format!("redis://127.0.0.1:{port}"), port, _directory: directory }
     }
 
-    fn cli(&self, command: &str) -> String {
+    fn run_cli(&self, command: &str) -> String {
         let output = Command::new("redis-cli").args(["-p", &self.port]).args(command.split(' ')).output();
         String::from_utf8_lossy(&output.expect("redis-cli runs").stdout).into_owned()
     }
 
     /// Repeats a command until its answer contains `wanted`.
     async fn wait_for_reply(&self, command: &str, wanted: &str) {
-        eventually(command, async || self.cli(command).contains(wanted)).await;
+        eventually(command, async || self.run_cli(command).contains(wanted)).await;
     }
 
     /// A primary and a replica that is in sync.
@@ -87,7 +87,7 @@ impl Redis {
     }
 
     /// Connects a connection manager's reputation store, and waits until Redis answers.
-    async fn reputation(&self, manager: &str, failure_ttl: Duration) -> RedisReputation {
+    async fn connect_reputation_store(&self, manager: &str, failure_ttl: Duration) -> RedisReputation {
         connect(&self.url, manager, failure_ttl).await
     }
 }
@@ -102,24 +102,24 @@ impl Drop for Redis {
 
 async fn assert_counts_failures(reputation: &dyn ReputationStore) {
     let (juliet, nurse) = (account("juliet"), account("nurse"));
-    assert_eq!(reputation.failures(ADDRESS, &juliet).await, Ok(Failures::default()));
+    assert_eq!(reputation.failures(ADDRESS, &juliet).await, Ok(LoginFailureCounts::default()));
     for times in 1..=3 {
         assert_eq!(
             reputation.record_failure(ADDRESS, &juliet).await,
-            Ok(Failures { per_account: times, per_address: times })
+            Ok(LoginFailureCounts { per_account: times, per_address: times })
         );
     }
-    assert_eq!(reputation.failures(ADDRESS, &nurse).await, Ok(Failures { per_account: 0, per_address: 3 }));
-    assert_eq!(reputation.failures(OTHER_ADDRESS, &juliet).await, Ok(Failures::default()));
+    assert_eq!(reputation.failures(ADDRESS, &nurse).await, Ok(LoginFailureCounts { per_account: 0, per_address: 3 }));
+    assert_eq!(reputation.failures(OTHER_ADDRESS, &juliet).await, Ok(LoginFailureCounts::default()));
     reputation.record_success(ADDRESS, &juliet).await.expect("the store responds");
-    assert_eq!(reputation.failures(ADDRESS, &juliet).await, Ok(Failures { per_account: 0, per_address: 3 }));
+    assert_eq!(reputation.failures(ADDRESS, &juliet).await, Ok(LoginFailureCounts { per_account: 0, per_address: 3 }));
 }
 
 /// Checks that failed logins expire. `reputation` must have a short expiry time.
 async fn assert_failures_expire(reputation: &dyn ReputationStore) {
     let juliet = account("juliet");
     reputation.record_failure(OTHER_ADDRESS, &juliet).await.expect("the store responds");
-    while reputation.failures(OTHER_ADDRESS, &juliet).await != Ok(Failures::default()) {
+    while reputation.failures(OTHER_ADDRESS, &juliet).await != Ok(LoginFailureCounts::default()) {
         tokio::time::sleep(SHORT_TTL / 10).await;
     }
 }
@@ -127,7 +127,7 @@ async fn assert_failures_expire(reputation: &dyn ReputationStore) {
 async fn assert_bans_are_stored_and_expire(reputation: &dyn ReputationStore) {
     reputation.ban(ADDRESS, HOUR).await.expect("the store responds");
     reputation.ban(OTHER_ADDRESS, SHORT_TTL).await.expect("the store responds");
-    let bans = async || reputation.exchange(&[]).await.expect("the store responds").bans;
+    let bans = async || reputation.sync_connection_counts(&[]).await.expect("the store responds").bans;
     assert!(bans().await.get(&ADDRESS).is_some_and(|remaining| (HOUR / 2..=HOUR).contains(remaining)));
     while bans().await.contains_key(&OTHER_ADDRESS) {
         tokio::time::sleep(SHORT_TTL / 10).await;
@@ -146,28 +146,31 @@ async fn in_memory_reputation_tracks_failures_and_bans() {
 #[tokio::test]
 async fn redis_reputation_tracks_failures_and_bans() {
     let redis = Redis::start();
-    let reputation = redis.reputation("cm-1", HOUR).await;
+    let reputation = redis.connect_reputation_store("cm-1", HOUR).await;
     assert_counts_failures(&reputation).await;
     assert_bans_are_stored_and_expire(&reputation).await;
-    assert_failures_expire(&redis.reputation("cm-2", SHORT_TTL).await).await;
+    assert_failures_expire(&redis.connect_reputation_store("cm-2", SHORT_TTL).await).await;
 }
 
 #[tokio::test]
 async fn connection_managers_share_reputation_through_redis() {
     let redis = Redis::start();
-    let (one, two, three) =
-        tokio::join!(redis.reputation("cm-1", HOUR), redis.reputation("cm-2", HOUR), redis.reputation("cm-3", HOUR));
+    let (one, two, three) = tokio::join!(
+        redis.connect_reputation_store("cm-1", HOUR),
+        redis.connect_reputation_store("cm-2", HOUR),
+        redis.connect_reputation_store("cm-3", HOUR)
+    );
     one.record_failure(ADDRESS, &account("juliet")).await.expect("the store responds");
     assert_eq!(two.record_failure(ADDRESS, &account("juliet")).await.map(|failures| failures.per_account), Ok(2));
 
-    one.exchange(&[(ADDRESS, 40), (OTHER_ADDRESS, 1)]).await.expect("the store responds");
-    two.exchange(&[(ADDRESS, 2)]).await.expect("the store responds");
-    let shared = three.exchange(&[(ADDRESS, 500)]).await.expect("the store responds");
-    assert_eq!(shared.connections, [(ADDRESS, 42), (OTHER_ADDRESS, 1)].into());
+    one.sync_connection_counts(&[(ADDRESS, 40), (OTHER_ADDRESS, 1)]).await.expect("the store responds");
+    two.sync_connection_counts(&[(ADDRESS, 2)]).await.expect("the store responds");
+    let shared = three.sync_connection_counts(&[(ADDRESS, 500)]).await.expect("the store responds");
+    assert_eq!(shared.connection_counts, [(ADDRESS, 42), (OTHER_ADDRESS, 1)].into());
     // A connection manager's report replaces its previous one.
-    one.exchange(&[]).await.expect("the store responds");
-    let shared = three.exchange(&[(ADDRESS, 500)]).await.expect("the store responds");
-    assert_eq!(shared.connections, [(ADDRESS, 2)].into());
+    one.sync_connection_counts(&[]).await.expect("the store responds");
+    let shared = three.sync_connection_counts(&[(ADDRESS, 500)]).await.expect("the store responds");
+    assert_eq!(shared.connection_counts, [(ADDRESS, 2)].into());
 }
 
 /// A TCP proxy simulates a managed service's DNS name: new connections reach the current primary, and open ones stay at the old one.
@@ -187,11 +190,11 @@ async fn reconnects_to_new_primary_after_demotion() {
         }
     });
     let reputation = connect(&url, "cm-1", HOUR).await;
-    new.cli("REPLICAOF NO ONE");
-    old.cli(&format!("REPLICAOF 127.0.0.1 {}", new.port));
+    new.run_cli("REPLICAOF NO ONE");
+    old.run_cli(&format!("REPLICAOF 127.0.0.1 {}", new.port));
     primary.send_replace(new.port.clone());
     eventually("a ban to be stored", async || reputation.ban(ADDRESS, HOUR).await.is_ok()).await;
-    assert_eq!(new.cli("ZCARD vesta:bans"), "1\n");
+    assert_eq!(new.run_cli("ZCARD vesta:bans"), "1\n");
 }
 
 #[tokio::test]
@@ -206,7 +209,7 @@ async fn sentinel_finds_the_primary_before_and_after_failover() {
     assert_counts_failures(&reputation).await;
     drop(old);
     eventually("a ban to be stored", async || reputation.ban(ADDRESS, HOUR).await.is_ok()).await;
-    assert_eq!(new.cli("ZCARD vesta:bans"), "1\n");
+    assert_eq!(new.run_cli("ZCARD vesta:bans"), "1\n");
 
     let misconfigured =
         RedisReputation::new(&Credentials { url: sentinel.url.clone(), password: None }, "cm-1", HOUR).unwrap();
@@ -223,20 +226,22 @@ async fn redis_cluster_is_detected_and_survives_the_loss_of_the_listed_node() {
         node.wait_for_reply("PING", "PONG").await;
     }
     let addresses: Vec<_> = nodes.iter().map(|node| format!("127.0.0.1:{}", node.port)).collect();
-    nodes[0].cli(&format!("--cluster create {} --cluster-replicas 1 --cluster-yes", addresses.join(" ")));
+    nodes[0].run_cli(&format!("--cluster create {} --cluster-replicas 1 --cluster-yes", addresses.join(" ")));
     for node in &nodes {
         node.wait_for_reply("CLUSTER INFO", "cluster_state:ok").await;
     }
     for replica in &nodes[3..] {
         replica.wait_for_reply("INFO replication", "master_link_status:up").await;
     }
-    let owner = nodes.iter().position(|node| node.cli("ZCARD {vesta}:bans") == "0\n").expect("one node has the slot");
-    let reputation = nodes[owner].reputation("cm-1", HOUR).await;
+    let owner =
+        nodes.iter().position(|node| node.run_cli("ZCARD {vesta}:bans") == "0\n").expect("one node has the slot");
+    let reputation = nodes[owner].connect_reputation_store("cm-1", HOUR).await;
     assert_counts_failures(&reputation).await;
     assert_bans_are_stored_and_expire(&reputation).await;
     drop(nodes.remove(owner));
     eventually("a ban to be stored", async || reputation.ban(ADDRESS, HOUR).await.is_ok()).await;
     // A pipeline can still be redirected while the nodes agree on the new primary.
-    let banned = async || reputation.exchange(&[]).await.is_ok_and(|shared| shared.bans.contains_key(&ADDRESS));
+    let banned =
+        async || reputation.sync_connection_counts(&[]).await.is_ok_and(|shared| shared.bans.contains_key(&ADDRESS));
     eventually("the ban to be read", banned).await;
 }

@@ -104,24 +104,27 @@ impl DatabaseLocation {
 /// CPU time of this process and of PostgreSQL's, in seconds.
 #[derive(Clone, Copy)]
 struct CpuTimes {
-    this_process: f64,
-    database: f64,
+    this_process_seconds: f64,
+    database_seconds: f64,
 }
 
 impl CpuTimes {
     fn now() -> Self {
-        let mut database = 0.0;
+        let mut database_seconds = 0.0;
         for process in std::fs::read_dir("/proc").expect("Linux").flatten() {
             let directory = process.path();
             if std::fs::read_to_string(directory.join("comm")).is_ok_and(|name| name.trim() == "postgres") {
-                database += Self::seconds_of_process(&directory).unwrap_or(0.0);
+                database_seconds += Self::process_cpu_seconds(&directory).unwrap_or(0.0);
             }
         }
-        Self { this_process: Self::seconds_of_process("/proc/self".as_ref()).expect("Linux"), database }
+        Self {
+            this_process_seconds: Self::process_cpu_seconds("/proc/self".as_ref()).expect("Linux"),
+            database_seconds,
+        }
     }
 
     /// A process's CPU time in seconds, summed over its threads' counters. The per-process counter only resolves hundredths of a second.
-    fn seconds_of_process(directory: &std::path::Path) -> Option<f64> {
+    fn process_cpu_seconds(directory: &std::path::Path) -> Option<f64> {
         let threads = std::fs::read_dir(directory.join("task")).ok()?;
         let nanoseconds = threads.flatten().filter_map(|thread| {
             let schedule = std::fs::read_to_string(thread.path().join("schedstat")).ok()?;
@@ -220,8 +223,8 @@ async fn bench_append(
     println!(
         "{rows} rows in {:.1?}: {:.1} + {:.1} µs of CPU and {} bytes written for each; durable after {:.1?} (median), {:.1?} (99 %)",
         started.elapsed(),
-        per_row(after.this_process - cpu.this_process),
-        per_row(after.database - cpu.database),
+        per_row(after.this_process_seconds - cpu.this_process_seconds),
+        per_row(after.database_seconds - cpu.database_seconds),
         written / rows,
         quantile(0.5),
         quantile(0.99),
@@ -275,8 +278,10 @@ async fn bench_paging(location: &DatabaseLocation, store: Arc<SqlStore>, rows: u
         }
         let after = CpuTimes::now();
         let per_page = |seconds: f64| seconds * 1e6 / f64::from(times);
-        let (this_process, database) =
-            (per_page(after.this_process - cpu.this_process), per_page(after.database - cpu.database));
+        let (this_process, database) = (
+            per_page(after.this_process_seconds - cpu.this_process_seconds),
+            per_page(after.database_seconds - cpu.database_seconds),
+        );
         println!("{name}: {found} entries, {this_process:.0} + {database:.0} µs of CPU");
     }
     bench_prune(&store, id_at(rows / 2)).await;
@@ -290,8 +295,10 @@ async fn bench_prune(store: &SqlStore, before: StoredId) {
     }
     let after = CpuTimes::now();
     let per_entry = |seconds: f64| seconds * 1e6 / pruned as f64;
-    let (this_process, database) =
-        (per_entry(after.this_process - cpu.this_process), per_entry(after.database - cpu.database));
+    let (this_process, database) = (
+        per_entry(after.this_process_seconds - cpu.this_process_seconds),
+        per_entry(after.database_seconds - cpu.database_seconds),
+    );
     println!("{pruned} entries pruned, {this_process:.1} + {database:.1} µs of CPU for each");
 }
 

@@ -1,13 +1,13 @@
 //! The SQL for an account's access: its credential generation, its lock, its links to providers and its roles.
 
 use vesta_engine::StoreError;
-use vesta_engine::login::{Access, Generation};
+use vesta_engine::login::{AccountAccess, CredentialGeneration};
 use vesta_engine::store::AccessChange;
 use vesta_xmpp::BareJid;
 
 use crate::SqlStore;
 use crate::database::{Connection, Row, Value};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 use crate::reader::Reader;
 use crate::store::read_account_jid;
 
@@ -30,73 +30,73 @@ macro_rules! select_access {
 const INCREMENT_GENERATION: &str = "UPDATE accounts SET generation = generation + 1 WHERE account = $1";
 const DELETE_TOKENS: &str = "DELETE FROM admin_tokens WHERE account = $1";
 
-fn read_access_rows(rows: &[Row]) -> Result<Vec<(BareJid, Access)>, Fault> {
-    let mut all: Vec<(BareJid, Access)> = Vec::new();
+fn read_access_rows(rows: &[Row]) -> Result<Vec<(BareJid, AccountAccess)>, DatabaseFault> {
+    let mut all: Vec<(BareJid, AccountAccess)> = Vec::new();
     for row in rows {
         let account = read_account_jid(row)?;
         let access = match all.last_mut().filter(|(last, _)| *last == account) {
             Some((_, access)) => access,
-            None => &mut all.push_mut((account, Access::default())).1,
+            None => &mut all.push_mut((account, AccountAccess::default())).1,
         };
-        access.generation = Generation(row.number("generation")?);
+        access.generation = CredentialGeneration(row.get_u64("generation")?);
         (access.is_locked, access.has_password) = (row.get("is_locked")?, row.get("has_password")?);
         access.has_role = row.get("has_role")?;
         if let Some(key) = row.get::<Option<String>>("key")? {
-            access.links.push((key, row.get::<Vec<u8>>("value")?.into()));
+            access.provider_links.push((key, row.get::<Vec<u8>>("value")?.into()));
         }
     }
     Ok(all)
 }
 
-pub(crate) async fn load(reader: &Reader, account: &BareJid) -> Result<Option<Access>, StoreError> {
-    let rows = reader.rows(select_access!("accounts", "WHERE a.account = $1"), &[Value::Jid(account)]).await?;
+pub(crate) async fn load(reader: &Reader, account: &BareJid) -> Result<Option<AccountAccess>, StoreError> {
+    let rows = reader.fetch_rows(select_access!("accounts", "WHERE a.account = $1"), &[Value::Jid(account)]).await?;
     Ok(read_access_rows(&rows)?.pop().map(|(_, access)| access))
 }
 
 /// Increments the credential generation, deletes the account's tokens, and writes the change's audit entry. The caller stores the verifiers
 /// and values. Returns `false` if the account does not exist.
-pub(crate) async fn raise_generation(
+pub(crate) async fn increment_generation(
     connection: &mut Connection,
     account: &BareJid,
     change: &AccessChange,
-) -> Result<bool, Fault> {
+) -> Result<bool, DatabaseFault> {
     let key = [Value::Text(account.as_str())];
     if connection.execute(INCREMENT_GENERATION, &key).await? == 0 {
         return Ok(false);
     }
     connection.execute(DELETE_TOKENS, &key).await?;
-    if let Some((provider, now)) = &change.audit {
+    if let Some((provider, now)) = &change.takeover_audit_entry {
         let sql = "INSERT INTO audit_log (at, actor, via, command, domain, input, outcome) \
                    VALUES ($1, $2, 'server', 'user.set-provider', $3, $4, 'done')";
         let actor = format!("provider {provider}");
         let input = serde_json::json!({ "account": account.as_str(), "provider": provider }).to_string();
-        let values = [Value::number(now.0), Value::Text(&actor), Value::Text(account.domain()), Value::Text(&input)];
+        let values = [Value::from_u64(now.0), Value::Text(&actor), Value::Text(account.domain()), Value::Text(&input)];
         connection.execute(sql, &values).await?;
     }
     Ok(true)
 }
 
 impl SqlStore {
-    /// Lists the [`Access`] records of at most `limit` accounts of a host, in JID order, starting after `after`.
+    /// Lists the [`AccountAccess`] records of at most `limit` accounts of a host, in JID order, starting after `after`.
     pub async fn access_by_account(
         &self,
         host: &str,
         after: Option<&BareJid>,
         limit: u32,
-    ) -> Result<Vec<(BareJid, Access)>, StoreError> {
+    ) -> Result<Vec<(BareJid, AccountAccess)>, StoreError> {
         let sql = select_access!(
             "(SELECT account, generation FROM accounts WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $3)",
             "ORDER BY a.account"
         );
         let values = [Value::Text(host), Value::Text(after.map_or("", |it| it.as_str())), Value::Integer(limit.into())];
-        Ok(read_access_rows(&self.reader.rows(sql, &values).await?)?)
+        Ok(read_access_rows(&self.reader.fetch_rows(sql, &values).await?)?)
     }
 
     /// Increments an account's credential generation, and deletes its console sessions and API tokens. Any router may call this, and
     /// must then notify the leader of the account's shard.
-    pub async fn end_generation(&self, account: &BareJid) -> Result<(), StoreError> {
+    pub async fn revoke_derived_credentials(&self, account: &BareJid) -> Result<(), StoreError> {
         for sql in [INCREMENT_GENERATION, DELETE_TOKENS] {
-            self.reader.rows(sql, &[Value::Jid(account)]).await?;
+            self.reader.fetch_rows(sql, &[Value::Jid(account)]).await?;
         }
         Ok(())
     }
@@ -107,6 +107,6 @@ impl SqlStore {
             true => "INSERT INTO account_locks (account) VALUES ($1) ON CONFLICT DO NOTHING",
             false => "DELETE FROM account_locks WHERE account = $1",
         };
-        self.reader.rows(sql, &[Value::Jid(account)]).await.map(drop)
+        self.reader.fetch_rows(sql, &[Value::Jid(account)]).await.map(drop)
     }
 }

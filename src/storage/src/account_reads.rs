@@ -9,23 +9,23 @@ use vesta_engine::store::{ItemEntry, StoredRoster};
 use vesta_telemetry::QueueLevel;
 use vesta_xmpp::{BareJid, Jid};
 
-use crate::batched::{BatchedRead, statement};
+use crate::batched::{BatchedRead, batched_read_statement};
 use crate::database::{BulkStatement, Row};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 use crate::operation::subscription_name;
 
 /// One statement, so that the version and the items come from one snapshot.
 pub(crate) static SELECT_ROSTER: LazyLock<BulkStatement> = LazyLock::new(|| {
-    statement(
+    batched_read_statement(
         "COALESCE(a.roster_version, 0) AS roster_version, i.contact, i.name, i.item_groups, i.subscription, \
          i.pending_out, i.pending_in, i.approved, i.listed",
         "LEFT JOIN accounts a ON a.account = rows.account LEFT JOIN roster_items i ON i.account = rows.account",
     )
 });
 pub(crate) static SELECT_DATA_KEYS: LazyLock<BulkStatement> =
-    LazyLock::new(|| statement("d.key", "LEFT JOIN account_data d ON d.account = rows.account"));
+    LazyLock::new(|| batched_read_statement("d.key", "LEFT JOIN account_data d ON d.account = rows.account"));
 pub(crate) static SELECT_DATA_VALUE: LazyLock<BulkStatement> = LazyLock::new(|| {
-    statement(
+    batched_read_statement(
         "(SELECT value FROM account_data d WHERE d.account = rows.account AND d.key = rows.argument) AS value",
         "",
     )
@@ -37,7 +37,7 @@ pub(crate) static SELECT_LAST_ITEM: LazyLock<BulkStatement> = LazyLock::new(|| {
              ORDER BY place DESC LIMIT 1) AS {column}"
         )
     };
-    statement(&["key", "place", "value"].map(of_last_item).join(", "), "")
+    batched_read_statement(&["key", "place", "value"].map(of_last_item).join(", "), "")
 });
 
 /// One queue for each kind of read.
@@ -63,19 +63,23 @@ impl AccountReads {
     }
 
     pub(crate) async fn roster(&self, account: &BareJid) -> Result<StoredRoster, StoreError> {
-        let rows = self.rosters.rows(account, "").await?;
-        let version = rows.first().map_or(Ok(0), |row| row.number("roster_version"))?;
-        let items = rows.iter().filter_map(|row| read_roster_item(row).transpose()).collect::<Result<_, Fault>>()?;
+        let rows = self.rosters.fetch_rows(account, "").await?;
+        let version = rows.first().map_or(Ok(0), |row| row.get_u64("roster_version"))?;
+        let items =
+            rows.iter().filter_map(|row| read_roster_item(row).transpose()).collect::<Result<_, DatabaseFault>>()?;
         Ok(StoredRoster { version, items })
     }
 
     pub(crate) async fn keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {
-        let rows = self.keys.rows(account, "").await?;
-        Ok(rows.iter().filter_map(|row| row.get::<Option<String>>("key").transpose()).collect::<Result<_, Fault>>()?)
+        let rows = self.keys.fetch_rows(account, "").await?;
+        Ok(rows
+            .iter()
+            .filter_map(|row| row.get::<Option<String>>("key").transpose())
+            .collect::<Result<_, DatabaseFault>>()?)
     }
 
     pub(crate) async fn value(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {
-        let Some(row) = self.values.rows(account, key).await?.pop() else { return Ok(None) };
+        let Some(row) = self.values.fetch_rows(account, key).await?.pop() else { return Ok(None) };
         Ok(row.get::<Option<Vec<u8>>>("value")?.map(Bytes::from))
     }
 
@@ -85,22 +89,22 @@ impl AccountReads {
         account: &BareJid,
         collection: &str,
     ) -> Result<Option<(ItemEntry, Bytes)>, StoreError> {
-        let Some(row) = self.last_items.rows(account, collection).await?.pop() else { return Ok(None) };
+        let Some(row) = self.last_items.fetch_rows(account, collection).await?.pop() else { return Ok(None) };
         let Some(key) = row.get::<Option<String>>("key")? else { return Ok(None) };
         let value: Vec<u8> = row.get("value")?;
-        Ok(Some((ItemEntry { key, position: row.number("place")?, bytes: value.len() as u64 }, value.into())))
+        Ok(Some((ItemEntry { key, position: row.get_u64("place")?, bytes: value.len() as u64 }, value.into())))
     }
 }
 
 /// Reads a roster item. Returns `None` for the single row without a contact that an empty roster yields.
-fn read_roster_item(row: &Row) -> Result<Option<RosterItem>, Fault> {
+fn read_roster_item(row: &Row) -> Result<Option<RosterItem>, DatabaseFault> {
     let Some(contact) = row.get::<Option<String>>("contact")? else { return Ok(None) };
     let groups: String = row.get("item_groups")?;
     Ok(Some(RosterItem {
-        contact: Jid::parse(&contact).map_err(|error| Fault::Broken(format!("contact {contact}: {error}")))?,
+        contact: Jid::parse(&contact).map_err(|error| DatabaseFault::Broken(format!("contact {contact}: {error}")))?,
         name: row.get("name")?,
         groups: serde_json::from_str(&groups)
-            .map_err(|error| Fault::Broken(format!("groups of a contact: {error}")))?,
+            .map_err(|error| DatabaseFault::Broken(format!("groups of a contact: {error}")))?,
         subscription: read_subscription(&row.get::<String>("subscription")?)?,
         pending_out: row.get("pending_out")?,
         pending_in: row.get::<Option<Vec<u8>>>("pending_in")?.map(Bytes::from),
@@ -109,9 +113,9 @@ fn read_roster_item(row: &Row) -> Result<Option<RosterItem>, Fault> {
     }))
 }
 
-fn read_subscription(name: &str) -> Result<Subscription, Fault> {
+fn read_subscription(name: &str) -> Result<Subscription, DatabaseFault> {
     let all = [Subscription::None, Subscription::To, Subscription::From, Subscription::Both];
     all.into_iter()
         .find(|subscription| subscription_name(*subscription) == name)
-        .ok_or_else(|| Fault::Broken(format!("a contact has the subscription {name}")))
+        .ok_or_else(|| DatabaseFault::Broken(format!("a contact has the subscription {name}")))
 }

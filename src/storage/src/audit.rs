@@ -5,7 +5,7 @@ use vesta_xmpp::BareJid;
 
 use crate::SqlStore;
 use crate::database::{Row, Value};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 use crate::sql::Record;
 
 /// The number of entries that one statement of a search scans.
@@ -25,7 +25,7 @@ pub struct Entry {
     /// The outcome of the audited action.
     pub outcome: String,
     /// The accounts that the entry mentions, as JSON. `None` if they were not recorded when the entry was written.
-    pub subjects: Option<String>,
+    pub mentioned_accounts: Option<String>,
 }
 
 /// An audit log entry as [`SqlStore::audit_page`] returns it.
@@ -34,11 +34,11 @@ pub struct ListedEntry {
     /// The entry's id. Later entries have higher ids.
     pub id: u64,
     /// The entry's time, in milliseconds since the Unix epoch.
-    pub at: u64,
+    pub recorded_at: u64,
     /// As [`Entry::actor`].
     pub actor: String,
     /// The interface through which the command was run.
-    pub via: String,
+    pub interface: String,
     /// As [`Entry::command`].
     pub command: String,
     /// As [`Entry::input`].
@@ -47,16 +47,16 @@ pub struct ListedEntry {
     pub outcome: String,
 }
 
-fn read_entry(row: &Row) -> Result<(u64, Entry), Fault> {
+fn read_entry(row: &Row) -> Result<(u64, Entry), DatabaseFault> {
     let entry = Entry {
         actor: row.get("actor")?,
         command: row.get("command")?,
         domain: row.get("domain")?,
         input: row.get("input")?,
         outcome: row.get("outcome")?,
-        subjects: row.get("subjects")?,
+        mentioned_accounts: row.get("subjects")?,
     };
-    Ok((row.number("id")?, entry))
+    Ok((row.get_u64("id")?, entry))
 }
 
 impl SqlStore {
@@ -84,9 +84,9 @@ impl SqlStore {
                 ["actor", "via", "command", "input", "outcome"].map(|it| row.text(it));
             Ok(ListedEntry {
                 id: row.number("id")?,
-                at: row.number("at")?,
+                recorded_at: row.number("at")?,
                 actor: actor?,
-                via: via?,
+                interface: via?,
                 command: command?,
                 input: input?,
                 outcome: outcome?,
@@ -104,19 +104,19 @@ impl SqlStore {
         let sql = "INSERT INTO audit_log (at, actor, via, command, domain, input, outcome, subjects) \
                    VALUES ($1, $2, $3, $4, $5, $6, $7, $8) RETURNING id";
         let values = [
-            Value::number(at),
+            Value::from_u64(at),
             Value::Text(&entry.actor),
             Value::Text(via),
             Value::Text(&entry.command),
             Value::Text(&entry.domain),
             Value::Text(&entry.input),
             Value::Text(&entry.outcome),
-            Value::OptionalText(entry.subjects.as_deref()),
+            Value::OptionalText(entry.mentioned_accounts.as_deref()),
         ];
-        let row = self.reader.ready_database()?.row(sql, &values).await?;
+        let row = self.reader.ready_database()?.fetch_optional_row(sql, &values).await?;
         Ok(row
             .ok_or_else(|| StoreError::Broken("the database returned no id for the audit entry".into()))?
-            .number("id")?)
+            .get_u64("id")?)
     }
 
     /// Sets an entry's outcome to `outcome`, or to `if_erased` if an erasure has changed its `subjects` since it was appended.
@@ -128,8 +128,8 @@ impl SqlStore {
         if_erased: &str,
     ) -> Result<(), StoreError> {
         let sql = "UPDATE audit_log SET outcome = CASE WHEN subjects = $2 THEN $3 ELSE $4 END WHERE id = $1";
-        let values = [Value::number(id), Value::Text(subjects), Value::Text(outcome), Value::Text(if_erased)];
-        self.reader.ready_database()?.rows(sql, &values).await?;
+        let values = [Value::from_u64(id), Value::Text(subjects), Value::Text(outcome), Value::Text(if_erased)];
+        self.reader.ready_database()?.fetch_rows(sql, &values).await?;
         Ok(())
     }
 
@@ -141,13 +141,14 @@ impl SqlStore {
         after: u64,
     ) -> Result<(Vec<(u64, Entry)>, Option<u64>), StoreError> {
         let sql = "SELECT id FROM audit_log WHERE id > $1 ORDER BY id LIMIT 1 OFFSET $2";
-        let end = self.reader.row(sql, &[Value::number(after), Value::number(SCAN_BATCH_SIZE)]).await?;
-        let end = end.map(|row| row.number("id")).transpose()?;
+        let end =
+            self.reader.fetch_optional_row(sql, &[Value::from_u64(after), Value::from_u64(SCAN_BATCH_SIZE)]).await?;
+        let end = end.map(|row| row.get_u64("id")).transpose()?;
         let sql = "SELECT id, actor, command, domain, input, outcome, subjects FROM audit_log WHERE id > $1 AND id <= $2 \
                    AND (subjects IS NULL OR replace(subjects, $3, '') <> subjects) ORDER BY id";
         let quoted = serde_json::json!(account.as_str()).to_string();
-        let values = [Value::number(after), Value::number(end.unwrap_or(u64::MAX)), Value::Text(&quoted)];
-        let rows = self.reader.rows(sql, &values).await?;
+        let values = [Value::from_u64(after), Value::from_u64(end.unwrap_or(u64::MAX)), Value::Text(&quoted)];
+        let rows = self.reader.fetch_rows(sql, &values).await?;
         Ok((rows.iter().map(read_entry).collect::<Result<_, _>>()?, end))
     }
 
@@ -156,27 +157,27 @@ impl SqlStore {
         let sql = "UPDATE audit_log SET actor = $2, input = $3, outcome = $4, subjects = $5 \
                    WHERE id = $1 AND actor = $6 AND input = $7 AND outcome = $8 RETURNING id";
         let values = [
-            Value::number(id),
+            Value::from_u64(id),
             Value::Text(&new.actor),
             Value::Text(&new.input),
             Value::Text(&new.outcome),
-            Value::OptionalText(new.subjects.as_deref()),
+            Value::OptionalText(new.mentioned_accounts.as_deref()),
             Value::Text(&old.actor),
             Value::Text(&old.input),
             Value::Text(&old.outcome),
         ];
-        Ok(self.reader.row(sql, &values).await?.is_some())
+        Ok(self.reader.fetch_optional_row(sql, &values).await?.is_some())
     }
 
     /// Deletes at most `limit` entries from before a time, oldest first. Returns how many it deleted.
     pub async fn expire_audit_entries(&self, before: u64, limit: u64) -> Result<u64, StoreError> {
         let sql = "DELETE FROM audit_log WHERE id IN (SELECT id FROM audit_log WHERE at < $1 ORDER BY at LIMIT $2) RETURNING id";
-        let values = [Value::number(before), Value::number(limit)];
-        let deleted = self.reader.rows(sql, &values).await?.len() as u64;
+        let values = [Value::from_u64(before), Value::from_u64(limit)];
+        let deleted = self.reader.fetch_rows(sql, &values).await?.len() as u64;
         if deleted < limit {
             // Also delete the pending erasures from before that time: the audit entries that they could not rewrite have now expired.
             let sql = "DELETE FROM pending_erasures WHERE account IN (SELECT account FROM pending_erasures WHERE tried_at < $1 LIMIT $2)";
-            self.reader.rows(sql, &values).await?;
+            self.reader.fetch_rows(sql, &values).await?;
         }
         Ok(deleted)
     }
@@ -185,7 +186,10 @@ impl SqlStore {
     pub async fn begin_erasure(&self, account: &BareJid, new_pseudonym: &str, now: u64) -> Result<String, StoreError> {
         let sql = "INSERT INTO pending_erasures (account, pseudonym, tried_at) VALUES ($1, $2, $3) \
                    ON CONFLICT (account) DO UPDATE SET tried_at = excluded.tried_at RETURNING pseudonym";
-        let row = self.reader.row(sql, &[Value::Jid(account), Value::Text(new_pseudonym), Value::number(now)]).await?;
+        let row = self
+            .reader
+            .fetch_optional_row(sql, &[Value::Jid(account), Value::Text(new_pseudonym), Value::from_u64(now)])
+            .await?;
         Ok(row
             .ok_or_else(|| StoreError::Broken("the database returned no pseudonym for the erasure".into()))?
             .get("pseudonym")?)
@@ -193,6 +197,9 @@ impl SqlStore {
 
     /// Completes an erasure by deleting its pending record, which is the only link between the account and its pseudonym.
     pub async fn finish_erasure(&self, account: &BareJid) -> Result<(), StoreError> {
-        self.reader.rows("DELETE FROM pending_erasures WHERE account = $1", &[Value::Jid(account)]).await.map(drop)
+        self.reader
+            .fetch_rows("DELETE FROM pending_erasures WHERE account = $1", &[Value::Jid(account)])
+            .await
+            .map(drop)
     }
 }

@@ -23,8 +23,8 @@ const QUEUED_READS_MAX: usize = 8_192;
 const READS_PER_BATCH_MAX: usize = 32;
 
 /// Builds a statement that reads `columns` for each request. `joins` follows `FROM rows`, whose columns `account` and `argument` are those
-/// of [`BatchedRead::rows`]. Outer joins make both planners start from the requests, whatever their statistics say.
-pub(crate) fn statement(columns: &str, joins: &str) -> BulkStatement {
+/// of [`BatchedRead::fetch_rows`]. Outer joins make both planners start from the requests, whatever their statistics say.
+pub(crate) fn batched_read_statement(columns: &str, joins: &str) -> BulkStatement {
     let request = [("request", ColumnType::Integer), ("account", ColumnType::Text), ("argument", ColumnType::Text)];
     BulkStatement::new(
         &request,
@@ -42,7 +42,7 @@ struct Request {
 pub(crate) struct BatchedRead(mpsc::Sender<Request>);
 
 impl BatchedRead {
-    /// Starts the task that runs a [`statement`] until `stop` is cancelled. Reads that are still queued then fail.
+    /// Starts the task that runs a [`batched_read_statement`] until `stop` is cancelled. Reads that are still queued then fail.
     pub(crate) fn start(
         statement: &'static LazyLock<BulkStatement>,
         reader: Reader,
@@ -50,12 +50,12 @@ impl BatchedRead {
         stop: CancellationToken,
     ) -> Self {
         let (sender, requests) = mpsc::channel(QUEUED_READS_MAX);
-        tasks.spawn(stop.run_until_cancelled_owned(serve(statement, reader, requests)));
+        tasks.spawn(stop.run_until_cancelled_owned(serve_reads(statement, reader, requests)));
         Self(sender)
     }
 
     /// The statement's rows for one account. The caller decodes them, so an unreadable row fails only its own account.
-    pub(crate) async fn rows(&self, account: &BareJid, argument: &str) -> Result<Vec<Row>, StoreError> {
+    pub(crate) async fn fetch_rows(&self, account: &BareJid, argument: &str) -> Result<Vec<Row>, StoreError> {
         let closed = || StoreError::Unavailable("the store is closed".into());
         let (reply, answer) = oneshot::channel();
         self.0
@@ -70,15 +70,15 @@ impl BatchedRead {
     }
 
     pub(crate) fn queue_level(&self) -> QueueLevel {
-        QueueLevel::of(QUEUED_READS_MAX - self.0.capacity(), QUEUED_READS_MAX)
+        QueueLevel::new(QUEUED_READS_MAX - self.0.capacity(), QUEUED_READS_MAX)
     }
 }
 
-async fn serve(statement: &'static BulkStatement, reader: Reader, mut requests: mpsc::Receiver<Request>) {
+async fn serve_reads(statement: &'static BulkStatement, reader: Reader, mut requests: mpsc::Receiver<Request>) {
     let mut batch = Vec::new();
     while requests.recv_many(&mut batch, READS_PER_BATCH_MAX).await > 0 {
         METRICS.batched_reads.inc_by(batch.len() as u64);
-        let mut found = read(statement, &reader, &batch).await;
+        let mut found = read_batch(statement, &reader, &batch).await;
         for (number, request) in batch.drain(..).enumerate() {
             let rows = found.as_mut().map(|found| std::mem::take(&mut found[number])).map_err(|error| error.clone());
             // The caller may have stopped waiting.
@@ -88,7 +88,7 @@ async fn serve(statement: &'static BulkStatement, reader: Reader, mut requests: 
 }
 
 /// Returns the rows of each request, in the order of the batch.
-async fn read(
+async fn read_batch(
     statement: &'static BulkStatement,
     reader: &Reader,
     batch: &[Request],
@@ -100,8 +100,8 @@ async fn read(
         .flat_map(|(number, it)| [Value::Integer(number), Value::Jid(&it.account), Value::Text(&it.argument)])
         .collect();
     let mut found: Vec<_> = batch.iter().map(|_| Vec::new()).collect();
-    for row in reader.bulk_rows(statement, &values).await? {
-        let rows = found.get_mut(row.number("request")? as usize);
+    for row in reader.fetch_bulk_rows(statement, &values).await? {
+        let rows = found.get_mut(row.get_u64("request")? as usize);
         rows.ok_or_else(|| StoreError::Broken("a row belongs to no request of its batch".into()))?.push(row);
     }
     Ok(found)

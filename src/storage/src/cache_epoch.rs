@@ -16,7 +16,7 @@ impl SqlStore {
     }
 
     /// Makes all routers drop their caches of offline accounts.
-    pub async fn raise_cache_epoch(&self) -> Result<(), StoreError> {
-        self.reader.rows(INCREMENT_EPOCH, &[]).await.map(drop)
+    pub async fn increment_cache_epoch(&self) -> Result<(), StoreError> {
+        self.reader.fetch_rows(INCREMENT_EPOCH, &[]).await.map(drop)
     }
 }

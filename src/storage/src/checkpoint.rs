@@ -32,7 +32,7 @@ pub(crate) async fn run(database: Arc<Database>, due: Arc<Notify>, stop: Cancell
             None => database.connect().await,
         };
         let checkpointed = match open {
-            Ok(mut open) => open.rows("PRAGMA wal_checkpoint(PASSIVE)", &[]).await.map(|_| open),
+            Ok(mut open) => open.fetch_rows("PRAGMA wal_checkpoint(PASSIVE)", &[]).await.map(|_| open),
             Err(fault) => Err(fault),
         };
         match checkpointed {

@@ -8,11 +8,11 @@ use sqlx::sqlite::{SqliteConnectOptions, SqliteRow};
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, PgConnection, Row, SqliteConnection};
 
 use crate::database::Database;
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 use crate::{OpenError, SqlStore};
 
 /// The tables to copy, in an order that satisfies their foreign keys. `fences` is left out, because it belongs to one cluster's leaders.
-const TABLES: [&str; 24] = [
+const COPIED_TABLES: [&str; 24] = [
     "accounts",
     "credentials",
     "roster_items",
@@ -61,8 +61,8 @@ pub enum CopyError {
     NotEmpty,
 }
 
-impl From<Fault> for CopyError {
-    fn from(fault: Fault) -> Self {
+impl From<DatabaseFault> for CopyError {
+    fn from(fault: DatabaseFault) -> Self {
         Self::Open(fault.into())
     }
 }
@@ -90,7 +90,7 @@ impl SqliteCopy {
             .bind(CLUSTER_SECRET_NAME)
             .execute(&mut source)
             .await?;
-        for table in TABLES {
+        for table in COPIED_TABLES {
             let count: i64 =
                 source.fetch_one(AssertSqlSafe(format!("SELECT COUNT(*) FROM {table}"))).await?.try_get(0)?;
             tables.push((table, count.unsigned_abs()));
@@ -113,13 +113,13 @@ impl SqliteCopy {
         }
         if !dry_run {
             let truncated_tables =
-                Vec::from_iter(TABLES.into_iter().filter(|table| *table != "deployment_secrets")).join(", ");
+                Vec::from_iter(COPIED_TABLES.into_iter().filter(|table| *table != "deployment_secrets")).join(", ");
             target.execute(AssertSqlSafe(format!("BEGIN; TRUNCATE {truncated_tables}"))).await?;
             sqlx::query("DELETE FROM deployment_secrets WHERE name <> $1")
                 .bind(CLUSTER_SECRET_NAME)
                 .execute(&mut target)
                 .await?;
-            for table in TABLES {
+            for table in COPIED_TABLES {
                 copy_table(&mut self.source, &mut target, table, progress).await?;
             }
             // Temporary rooms record the generation that they were created in, so the cluster must continue with a higher one.
@@ -202,7 +202,7 @@ mod tests {
         let mut copy = SqliteCopy::open(&directory.path().join("vesta.db")).await.unwrap();
         let sql = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE '%sql%' AND name NOT LIKE 'search_words%' ORDER BY name";
         let mut tables: Vec<String> = sqlx::query_scalar(sql).fetch_all(&mut copy.source).await.unwrap();
-        tables.retain(|table| !TABLES.contains(&table.as_str()));
+        tables.retain(|table| !COPIED_TABLES.contains(&table.as_str()));
         assert_eq!(tables, ["deployment_counters", "fences"]);
     }
 }

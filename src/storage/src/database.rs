@@ -8,7 +8,7 @@
 
 mod bulk;
 pub(crate) mod postgres;
-mod postgres_url;
+pub(crate) mod postgres_url;
 
 use std::fs::File;
 use std::future::Future;
@@ -28,9 +28,9 @@ use vesta_xmpp::Jid;
 
 pub(crate) use bulk::{BulkStatement, ColumnType};
 
-use crate::fault::{Fault, OpenError};
+use crate::fault::{DatabaseFault, OpenError};
 use crate::metrics::METRICS;
-use crate::{PostgresOptions, SQLITE_READERS};
+use crate::{PostgresOptions, SQLITE_READER_COUNT};
 
 static SQLITE_MIGRATIONS: Migrator = sqlx::migrate!("migrations/sqlite");
 
@@ -67,12 +67,12 @@ pub(crate) enum Value<'a> {
 
 impl Value<'_> {
     /// Converts to an SQL integer, saturating at 2^63−1. Larger numbers occur only as "no upper bound".
-    pub(crate) fn number(number: u64) -> Self {
+    pub(crate) fn from_u64(number: u64) -> Self {
         Value::Integer(i64::try_from(number).unwrap_or(i64::MAX))
     }
 
     /// The value's approximate encoded size in bytes.
-    fn size(&self) -> usize {
+    fn size_bytes(&self) -> usize {
         let text = match self {
             Value::Integer(_) | Value::Boolean(_) => 0,
             Value::Jid(jid) => jid.as_str().len(),
@@ -93,7 +93,7 @@ pub(crate) enum Row {
 
 impl Row {
     /// The value of a column.
-    pub(crate) fn get<T>(&self, column: &'static str) -> Result<T, Fault>
+    pub(crate) fn get<T>(&self, column: &'static str) -> Result<T, DatabaseFault>
     where
         T: Type<Sqlite> + Type<Postgres>,
         T: for<'r> Decode<'r, Sqlite> + for<'r> Decode<'r, Postgres>,
@@ -105,9 +105,10 @@ impl Row {
     }
 
     /// The value of a non-negative integer column.
-    pub(crate) fn number(&self, column: &'static str) -> Result<u64, Fault> {
+    pub(crate) fn get_u64(&self, column: &'static str) -> Result<u64, DatabaseFault> {
         let number: i64 = self.get(column)?;
-        u64::try_from(number).map_err(|_| Fault::Broken(format!("the column {column} holds the number {number}")))
+        u64::try_from(number)
+            .map_err(|_| DatabaseFault::Broken(format!("the column {column} holds the number {number}")))
     }
 }
 
@@ -138,7 +139,7 @@ impl Database {
             // above 64 KiB, which costs a quarter of a busy writer's CPU. See also `BulkStatement::new`.
             .pragma("temp_store", "MEMORY");
         let pool = SqlitePoolOptions::new()
-            .max_connections(SQLITE_READERS)
+            .max_connections(SQLITE_READER_COUNT)
             .test_before_acquire(false)
             .connect_lazy_with(readers);
         Database::Sqlite { options: Box::new(options), pool, file: SyncHandle::default() }
@@ -151,7 +152,7 @@ impl Database {
 
     /// Migrates the schema to this version. Several nodes may do so at once: on PostgreSQL an advisory lock serializes them. Migrations
     /// applied by a newer version are ignored, so that old and new nodes can run together.
-    pub(crate) async fn migrate(&self) -> Result<(), Fault> {
+    pub(crate) async fn migrate(&self) -> Result<(), DatabaseFault> {
         match self {
             Database::Sqlite { options, .. } => {
                 // A migration may sort a large archive, so keep temporary data in files.
@@ -164,7 +165,7 @@ impl Database {
     }
 
     /// Opens a connection for a writer.
-    pub(crate) async fn connect(&self) -> Result<Connection, Fault> {
+    pub(crate) async fn connect(&self) -> Result<Connection, DatabaseFault> {
         match self {
             Database::Sqlite { options, .. } => Ok(Connection::Sqlite(Box::new(options.connect().await?))),
             Database::Postgres(server) => Ok(Connection::Postgres(Box::new(server.connect().await?))),
@@ -172,7 +173,7 @@ impl Database {
     }
 
     /// Runs a statement in its own transaction and returns all rows.
-    pub(crate) async fn rows(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, Fault> {
+    pub(crate) async fn fetch_rows(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, DatabaseFault> {
         Ok(match self {
             Database::Sqlite { pool, .. } => {
                 let rows = fetch_on_pooled_connection(pool.acquire().await?, bind::<Sqlite>(sql, values)?).await?;
@@ -186,8 +187,12 @@ impl Database {
     }
 
     /// Runs a statement in its own transaction and returns the first row.
-    pub(crate) async fn row(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Option<Row>, Fault> {
-        Ok(self.rows(sql, values).await?.into_iter().next())
+    pub(crate) async fn fetch_optional_row(
+        &self,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> Result<Option<Row>, DatabaseFault> {
+        Ok(self.fetch_rows(sql, values).await?.into_iter().next())
     }
 
     /// Syncs the SQLite file to disk. This call blocks.
@@ -231,7 +236,7 @@ pub(crate) enum Connection {
 
 impl Connection {
     /// Begins a transaction. On SQLite it takes the write lock immediately, because its reads could otherwise become stale.
-    pub(crate) async fn begin(&mut self) -> Result<(), Fault> {
+    pub(crate) async fn begin(&mut self) -> Result<(), DatabaseFault> {
         METRICS.statements.inc();
         match self {
             Connection::Sqlite(connection) => connection.execute("BEGIN IMMEDIATE").await.map(drop)?,
@@ -241,7 +246,7 @@ impl Connection {
     }
 
     /// Commits. After an error, it is unknown whether the commit took effect.
-    pub(crate) async fn commit(&mut self) -> Result<(), Fault> {
+    pub(crate) async fn commit(&mut self) -> Result<(), DatabaseFault> {
         METRICS.statements.inc();
         match self {
             Connection::Sqlite(connection) => connection.execute("COMMIT").await.map(drop)?,
@@ -251,12 +256,12 @@ impl Connection {
     }
 
     /// Rolls back after a refused statement, so that the connection can be used again.
-    pub(crate) async fn rollback(&mut self) -> Result<(), Fault> {
+    pub(crate) async fn rollback(&mut self) -> Result<(), DatabaseFault> {
         self.execute("ROLLBACK", &[]).await.map(drop)
     }
 
     /// Runs a statement and returns the number of changed rows.
-    pub(crate) async fn execute(&mut self, sql: &'static str, values: &[Value<'_>]) -> Result<u64, Fault> {
+    pub(crate) async fn execute(&mut self, sql: &'static str, values: &[Value<'_>]) -> Result<u64, DatabaseFault> {
         Ok(match self {
             Connection::Sqlite(connection) => {
                 bind::<Sqlite>(sql, values)?.execute(&mut **connection).await?.rows_affected()
@@ -268,7 +273,11 @@ impl Connection {
     }
 
     /// Runs a statement and returns all rows.
-    pub(crate) async fn rows(&mut self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, Fault> {
+    pub(crate) async fn fetch_rows(
+        &mut self,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> Result<Vec<Row>, DatabaseFault> {
         Ok(match self {
             Connection::Sqlite(connection) => {
                 let rows = bind::<Sqlite>(sql, values)?.fetch_all(&mut **connection).await?;
@@ -296,7 +305,7 @@ impl Connection {
 async fn fetch_on_pooled_connection<DB>(
     mut connection: PoolConnection<DB>,
     query: Query<'_, DB, DB::Arguments>,
-) -> Result<Vec<DB::Row>, Fault>
+) -> Result<Vec<DB::Row>, DatabaseFault>
 where
     DB: sqlx::Database,
     DB::Arguments: sqlx::IntoArguments<DB>,
@@ -307,7 +316,7 @@ where
         Ok(rows) => Ok(rows?),
         Err(_) => {
             connection.close_on_drop();
-            Err(Fault::timed_out("a query"))
+            Err(DatabaseFault::timed_out("a query"))
         }
     }
 }
@@ -327,7 +336,7 @@ where
 {
     METRICS.statements.inc();
     let mut arguments = DB::Arguments::default();
-    Arguments::reserve(&mut arguments, values.len(), values.iter().map(Value::size).sum());
+    Arguments::reserve(&mut arguments, values.len(), values.iter().map(Value::size_bytes).sum());
     let mut query = sqlx::query_with::<DB, _>(sql, arguments);
     for value in values {
         let bound = match *value {
@@ -348,10 +357,10 @@ async fn with_timeout<T>(
     limit: Duration,
     operation_name: &str,
     operation: impl Future<Output = Result<T, sqlx::Error>>,
-) -> Result<T, Fault> {
+) -> Result<T, DatabaseFault> {
     match timeout(limit, operation).await {
         Ok(outcome) => Ok(outcome?),
-        Err(_) => Err(Fault::timed_out(operation_name)),
+        Err(_) => Err(DatabaseFault::timed_out(operation_name)),
     }
 }
 
@@ -361,11 +370,11 @@ fn ignoring_unknown_migrations(migrations: &Migrator) -> Migrator {
     migrations
 }
 
-impl From<MigrateError> for Fault {
+impl From<MigrateError> for DatabaseFault {
     fn from(error: MigrateError) -> Self {
         match error {
             MigrateError::Execute(error) | MigrateError::ExecuteMigration(error, _) => error.into(),
-            other => Fault::Broken(other.to_string()),
+            other => DatabaseFault::Broken(other.to_string()),
         }
     }
 }

@@ -17,7 +17,7 @@ pub struct Durability {
 }
 
 /// Queries the database's durability settings. Call this periodically, because the settings can change at run time.
-pub(crate) async fn check(database: &Database) -> Result<Durability, StoreError> {
+pub(crate) async fn query_durability(database: &Database) -> Result<Durability, StoreError> {
     match database {
         Database::Sqlite { .. } => Ok(Durability {
             crash: true,
@@ -42,7 +42,7 @@ async fn read_settings(database: &Database) -> Result<Settings, StoreError> {
     let sql = "SELECT name, setting FROM pg_catalog.pg_settings WHERE name IN \
                ('synchronous_commit', 'fsync', 'full_page_writes', 'data_sync_retry', 'synchronous_standby_names')";
     let mut settings = Settings::default();
-    for row in database.rows(sql, &[]).await? {
+    for row in database.fetch_rows(sql, &[]).await? {
         let value = row.get("setting")?;
         match row.get::<String>("name")?.as_str() {
             "synchronous_commit" => settings.synchronous_commit = value,
@@ -100,7 +100,7 @@ mod tests {
         }
     }
 
-    fn crash_and_failover(
+    fn survives_crash_and_failover(
         synchronous_commit: &str,
         fsync: &str,
         full_page_writes: &str,
@@ -112,12 +112,12 @@ mod tests {
 
     #[test]
     fn postgres_settings_determine_commit_durability() {
-        assert_eq!(crash_and_failover("on", "on", "on", ""), (true, false));
-        assert_eq!(crash_and_failover("on", "on", "on", "FIRST 1 (b)"), (true, true));
-        assert_eq!(crash_and_failover("local", "on", "on", "FIRST 1 (b)"), (true, false));
-        assert_eq!(crash_and_failover("off", "on", "on", "FIRST 1 (b)"), (false, false));
-        assert_eq!(crash_and_failover("on", "off", "on", ""), (false, false));
-        assert_eq!(crash_and_failover("on", "on", "off", ""), (false, false));
+        assert_eq!(survives_crash_and_failover("on", "on", "on", ""), (true, false));
+        assert_eq!(survives_crash_and_failover("on", "on", "on", "FIRST 1 (b)"), (true, true));
+        assert_eq!(survives_crash_and_failover("local", "on", "on", "FIRST 1 (b)"), (true, false));
+        assert_eq!(survives_crash_and_failover("off", "on", "on", "FIRST 1 (b)"), (false, false));
+        assert_eq!(survives_crash_and_failover("on", "off", "on", ""), (false, false));
+        assert_eq!(survives_crash_and_failover("on", "on", "off", ""), (false, false));
         let with_sync_retry = Settings { data_sync_retry: "on".into(), ..settings("on", "on", "on", "") };
         assert!(!assess_durability(&with_sync_retry).crash);
     }

@@ -13,14 +13,17 @@ const BATCH_SIZE: u64 = 2_000;
 
 impl SqlStore {
     /// Splits the message store ids (the column `logs.number`, one per account) into inclusive ranges of [`BATCH_SIZE`].
-    async fn store_number_ranges(&self) -> Result<impl Iterator<Item = [Value<'static>; 2]> + use<>, StoreError> {
-        let row = self.reader.row("SELECT CAST(COALESCE(MAX(number), 0) AS BIGINT) AS last FROM logs", &[]).await?;
-        let last = row.map_or(Ok(0), |row| row.number("last"))?;
-        Ok((0..=last / BATCH_SIZE).map(|step| [step * BATCH_SIZE, (step + 1) * BATCH_SIZE - 1].map(Value::number)))
+    async fn message_store_id_ranges(&self) -> Result<impl Iterator<Item = [Value<'static>; 2]> + use<>, StoreError> {
+        let row = self
+            .reader
+            .fetch_optional_row("SELECT CAST(COALESCE(MAX(number), 0) AS BIGINT) AS last FROM logs", &[])
+            .await?;
+        let last = row.map_or(Ok(0), |row| row.get_u64("last"))?;
+        Ok((0..=last / BATCH_SIZE).map(|step| [step * BATCH_SIZE, (step + 1) * BATCH_SIZE - 1].map(Value::from_u64)))
     }
 
     /// The accounts that have `contact` in their rosters.
-    pub async fn roster_holders(&self, contact: &BareJid) -> Result<Vec<String>, StoreError> {
+    pub async fn accounts_with_roster_contact(&self, contact: &BareJid) -> Result<Vec<String>, StoreError> {
         let entries = self.roster_entries_for(contact).await?.into_iter();
         Ok(entries.filter(|(_, jid)| jid == contact.as_str()).map(|(holder, _)| holder).collect())
     }
@@ -31,8 +34,8 @@ impl SqlStore {
                    AND r.account = l.account AND r.contact >= $3 AND r.contact < $3 || '0' \
                    AND (r.contact = $3 OR r.contact >= $3 || '/') AND r.listed";
         let mut entries = Vec::new();
-        for [first, last] in self.store_number_ranges().await? {
-            for row in self.reader.rows(sql, &[first, last, Value::Jid(contact)]).await? {
+        for [first, last] in self.message_store_id_ranges().await? {
+            for row in self.reader.fetch_rows(sql, &[first, last, Value::Jid(contact)]).await? {
                 entries.push((row.get("account")?, row.get("contact")?));
             }
         }
@@ -44,13 +47,13 @@ impl SqlStore {
         let sql = "SELECT CAST(l.number AS BIGINT) AS owner, e.id FROM logs l CROSS JOIN log_entries e WHERE l.number BETWEEN $1 AND $2 \
                    AND e.owner = l.number AND e.peer_hash = $3 AND (e.peer = $4 OR (e.peer >= $4 || '/' AND e.peer < $4 || '0')) LIMIT $5";
         let mut count = 0;
-        for [first, last] in self.store_number_ranges().await? {
+        for [first, last] in self.message_store_id_ranges().await? {
             let values =
-                [first, last, Value::Integer(peer::hash(account)), Value::Jid(account), Value::number(BATCH_SIZE)];
+                [first, last, Value::Integer(peer::hash(account)), Value::Jid(account), Value::from_u64(BATCH_SIZE)];
             loop {
-                let rows = self.reader.rows(sql, &values).await?;
+                let rows = self.reader.fetch_rows(sql, &values).await?;
                 let entries: Result<Vec<_>, StoreError> =
-                    rows.iter().map(|row| Ok((row.number("owner")?, row.number("id")?))).collect();
+                    rows.iter().map(|row| Ok((row.get_u64("owner")?, row.get_u64("id")?))).collect();
                 count += self.delete_entries(&entries?).await?;
                 if (rows.len() as u64) < BATCH_SIZE {
                     break;
@@ -68,8 +71,11 @@ impl SqlStore {
         after: StoredId,
     ) -> Result<(Vec<StoredMessage>, Option<StoredId>), StoreError> {
         let sql = "SELECT id FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id > $2 ORDER BY id LIMIT 1 OFFSET $3";
-        let end = self.reader.row(sql, &[Value::Jid(owner), Value::number(after.0), Value::number(BATCH_SIZE)]).await?;
-        let end = end.map(|row| row.number("id")).transpose()?;
+        let end = self
+            .reader
+            .fetch_optional_row(sql, &[Value::Jid(owner), Value::from_u64(after.0), Value::from_u64(BATCH_SIZE)])
+            .await?;
+        let end = end.map(|row| row.get_u64("id")).transpose()?;
         macro_rules! select_containing {
             ($position:literal) => {
                 concat!("SELECT id, archived, stanza FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) ",
@@ -80,13 +86,13 @@ impl SqlStore {
             self.for_dialect(select_containing!("position($4 IN stanza)"), select_containing!("instr(stanza, $4)"));
         let values = [
             Value::Jid(owner),
-            Value::number(after.0),
-            Value::number(end.unwrap_or(u64::MAX)),
+            Value::from_u64(after.0),
+            Value::from_u64(end.unwrap_or(u64::MAX)),
             Value::Bytes(text.as_bytes()),
         ];
         let mut found = Vec::new();
-        for row in self.reader.rows(sql, &values).await? {
-            let (id, stanza) = (StoredId(row.number("id")?), row.get::<Vec<u8>>("stanza")?.into());
+        for row in self.reader.fetch_rows(sql, &values).await? {
+            let (id, stanza) = (StoredId(row.get_u64("id")?), row.get::<Vec<u8>>("stanza")?.into());
             found.push(StoredMessage { id, archived: row.get("archived")?, stanza });
         }
         Ok((found, end.map(StoredId)))
@@ -95,8 +101,8 @@ impl SqlStore {
     /// Deletes entries from a message store and from the search index.
     pub async fn delete_messages(&self, owner: &BareJid, ids: &[StoredId]) -> Result<u64, StoreError> {
         let sql = "SELECT CAST(number AS BIGINT) AS number FROM logs WHERE account = $1";
-        let Some(row) = self.reader.row(sql, &[Value::Jid(owner)]).await? else { return Ok(0) };
-        let number = row.number("number")?;
+        let Some(row) = self.reader.fetch_optional_row(sql, &[Value::Jid(owner)]).await? else { return Ok(0) };
+        let number = row.get_u64("number")?;
         self.delete_entries(&Vec::from_iter(ids.iter().map(|id| (number, id.0)))).await
     }
 
@@ -113,7 +119,7 @@ impl SqlStore {
             let list = serde_json::json!(entries).to_string();
             // Delete from the index first. Otherwise an interruption would leave index entries that a retry can no longer find.
             for sql in [delete_from!("search_entries"), delete_from!("log_entries")] {
-                self.reader.rows(sql, &[Value::Text(&list)]).await?;
+                self.reader.fetch_rows(sql, &[Value::Text(&list)]).await?;
             }
         }
         Ok(entries.len() as u64)

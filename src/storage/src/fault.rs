@@ -8,7 +8,9 @@ use vesta_engine::StoreError;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
     /// The URL cannot be parsed.
-    #[error("the database URL can't be used: {0}. It should look like postgres://user:password@host:5432/database")]
+    #[error(
+        "the database URL can't be used: {0}. `storage.url` should look like postgres://user:password@host:5432/database"
+    )]
     Url(String),
     /// The connection was refused: a wrong user, password or database name, a missing permission, or a TLS error.
     #[error("cannot use the database: {0}. Check the user, password, database name and TLS settings in its URL")]
@@ -34,7 +36,7 @@ pub enum OpenError {
 
 /// A database error, classified by how to handle it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Fault {
+pub(crate) enum DatabaseFault {
     /// The connection failed or was lost. Retry on a new connection.
     #[error("{0}")]
     Unavailable(String),
@@ -52,86 +54,86 @@ pub(crate) enum Fault {
     Broken(String),
 }
 
-impl Fault {
+impl DatabaseFault {
     /// The error for an operation that timed out.
     pub(crate) fn timed_out(operation: &str) -> Self {
-        Fault::Unavailable(format!("{operation} took too long"))
+        DatabaseFault::Unavailable(format!("{operation} took too long"))
     }
 }
 
-impl From<Fault> for OpenError {
-    fn from(fault: Fault) -> Self {
+impl From<DatabaseFault> for OpenError {
+    fn from(fault: DatabaseFault) -> Self {
         match fault {
-            Fault::Unavailable(reason) | Fault::Contended(reason) => OpenError::Unavailable(reason),
-            Fault::Refused(reason) => OpenError::Refused(reason),
-            Fault::Unsuitable(reason) => OpenError::Unsuitable(reason),
-            Fault::Broken(reason) => OpenError::Migration(reason),
+            DatabaseFault::Unavailable(reason) | DatabaseFault::Contended(reason) => OpenError::Unavailable(reason),
+            DatabaseFault::Refused(reason) => OpenError::Refused(reason),
+            DatabaseFault::Unsuitable(reason) => OpenError::Unsuitable(reason),
+            DatabaseFault::Broken(reason) => OpenError::Migration(reason),
         }
     }
 }
 
-impl From<Fault> for StoreError {
-    fn from(fault: Fault) -> Self {
+impl From<DatabaseFault> for StoreError {
+    fn from(fault: DatabaseFault) -> Self {
         match fault {
-            Fault::Unavailable(reason)
-            | Fault::Refused(reason)
-            | Fault::Unsuitable(reason)
-            | Fault::Contended(reason) => StoreError::Unavailable(reason),
-            Fault::Broken(reason) => StoreError::Broken(reason),
+            DatabaseFault::Unavailable(reason)
+            | DatabaseFault::Refused(reason)
+            | DatabaseFault::Unsuitable(reason)
+            | DatabaseFault::Contended(reason) => StoreError::Unavailable(reason),
+            DatabaseFault::Broken(reason) => StoreError::Broken(reason),
         }
     }
 }
 
-impl From<sqlx::Error> for Fault {
+impl From<sqlx::Error> for DatabaseFault {
     fn from(error: sqlx::Error) -> Self {
         let reason = error.to_string();
         match &error {
             // rustls reports a rejected certificate as an I/O error.
             sqlx::Error::Io(io) if io.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()) => {
-                Fault::Refused(format!("TLS error: {io}"))
+                DatabaseFault::Refused(format!("TLS error: {io}"))
             }
             sqlx::Error::Io(_)
             | sqlx::Error::Protocol(_)
             | sqlx::Error::PoolTimedOut
             | sqlx::Error::PoolClosed
             | sqlx::Error::WorkerCrashed
-            | sqlx::Error::BeginFailed => Fault::Unavailable(reason),
-            sqlx::Error::Tls(tls) => Fault::Refused(format!("TLS error: {tls}")),
-            sqlx::Error::Configuration(_) => Fault::Refused(reason),
+            | sqlx::Error::BeginFailed => DatabaseFault::Unavailable(reason),
+            sqlx::Error::Tls(tls) => DatabaseFault::Refused(format!("TLS error: {tls}")),
+            sqlx::Error::Configuration(_) => DatabaseFault::Refused(reason),
             sqlx::Error::Database(database) => match database.code() {
-                Some(code) => from_code(&code, reason),
-                None => Fault::Broken(reason),
+                Some(code) => fault_from_code(&code, reason),
+                None => DatabaseFault::Broken(reason),
             },
-            _ => Fault::Broken(reason),
+            _ => DatabaseFault::Broken(reason),
         }
     }
 }
 
 /// Classifies an error code. PostgreSQL's codes have five characters (appendix A of its manual). SQLite's are numbers whose low byte is
 /// the primary result code.
-fn from_code(code: &str, reason: String) -> Fault {
+fn fault_from_code(code: &str, reason: String) -> DatabaseFault {
     if code.len() != 5 {
-        return from_sqlite_code(code.parse().unwrap_or(0), reason);
+        return fault_from_sqlite_code(code.parse().unwrap_or(0), reason);
     }
     match (code.get(..2).unwrap_or_default(), code) {
         // Serialization failure, deadlock; lock timeout; statement timeout.
-        ("40", _) | (_, "55P03" | "57014") => Fault::Contended(reason),
+        ("40", _) | (_, "55P03" | "57014") => DatabaseFault::Contended(reason),
         // Connection lost; out of disk, memory or connections; shutting down or starting; I/O error; idle-in-transaction timeout; read-only
         // standby, as after a failover.
-        ("08" | "53" | "57" | "58", _) | (_, "25P03" | "25006") => Fault::Unavailable(reason),
+        ("08" | "53" | "57" | "58", _) | (_, "25P03" | "25006") => DatabaseFault::Unavailable(reason),
         // Wrong user or password; no such database; no permission.
-        ("28" | "3D", _) | (_, "42501") => Fault::Refused(reason),
-        _ => Fault::Broken(reason),
+        ("28" | "3D", _) | (_, "42501") => DatabaseFault::Refused(reason),
+        _ => DatabaseFault::Broken(reason),
     }
 }
 
-fn from_sqlite_code(code: u32, reason: String) -> Fault {
+fn fault_from_sqlite_code(code: u32, reason: String) -> DatabaseFault {
     match code & 0xFF {
         // BUSY, LOCKED.
-        5 | 6 => Fault::Contended(reason),
+        5 | 6 => DatabaseFault::Contended(reason),
         // IOERR, FULL, CANTOPEN.
-        10 | 13 | 14 => Fault::Unavailable(reason),
-        _ => Fault::Broken(reason),
+        10 | 13 | 14 => DatabaseFault::Unavailable(reason),
+        _ => DatabaseFault::Broken(reason),
     }
 }
 
@@ -141,11 +143,11 @@ mod tests {
 
     #[test]
     fn sqlstate_codes_map_to_fault_kinds() {
-        let kind = |code: &str| match from_code(code, String::new()) {
-            Fault::Unavailable(_) => "unavailable",
-            Fault::Refused(_) | Fault::Unsuitable(_) => "refused",
-            Fault::Contended(_) => "contended",
-            Fault::Broken(_) => "broken",
+        let kind = |code: &str| match fault_from_code(code, String::new()) {
+            DatabaseFault::Unavailable(_) => "unavailable",
+            DatabaseFault::Refused(_) | DatabaseFault::Unsuitable(_) => "refused",
+            DatabaseFault::Contended(_) => "contended",
+            DatabaseFault::Broken(_) => "broken",
         };
         for (code, expected) in [
             ("40001", "contended"),

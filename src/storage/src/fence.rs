@@ -8,14 +8,14 @@ use vesta_engine::Fence;
 use vesta_xmpp::hash::HashMap;
 
 use crate::database::{BulkStatement, ColumnType, Connection, Value};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 
 /// A fence as input columns of a bulk statement.
 pub(crate) const FENCE_COLUMNS: [(&str, ColumnType); 3] =
     [("shard", ColumnType::Integer), ("generation", ColumnType::Integer), ("term", ColumnType::Integer)];
 
 pub(crate) fn fence_values<'a>(fence: &Fence) -> [Value<'a>; 3] {
-    [Value::Integer(fence.shard.into()), Value::number(fence.generation), Value::number(fence.term)]
+    [Value::Integer(fence.shard.into()), Value::from_u64(fence.generation), Value::from_u64(fence.term)]
 }
 
 static ADVANCE_FENCES: LazyLock<BulkStatement> = LazyLock::new(|| {
@@ -33,7 +33,10 @@ pub(crate) struct FenceChecks {
 
 impl FenceChecks {
     /// Checks and advances the fence of each shard in `fences`, using the shard's first fence. Runs one statement, in shard order.
-    pub(crate) async fn check(connection: &mut Connection, fences: impl Iterator<Item = Fence>) -> Result<Self, Fault> {
+    pub(crate) async fn check(
+        connection: &mut Connection,
+        fences: impl Iterator<Item = Fence>,
+    ) -> Result<Self, DatabaseFault> {
         let mut first_fence_by_shard = BTreeMap::new();
         for fence in fences {
             first_fence_by_shard.entry(fence.shard).or_insert(fence);
@@ -45,7 +48,7 @@ impl FenceChecks {
 
     /// Whether a write with this fence may proceed. If a transaction has writes from several leaders of one shard, their fences are
     /// checked in order.
-    pub(crate) async fn allows(&mut self, connection: &mut Connection, fence: Fence) -> Result<bool, Fault> {
+    pub(crate) async fn allows(&mut self, connection: &mut Connection, fence: Fence) -> Result<bool, DatabaseFault> {
         if self.outcome(fence).is_none() {
             self.advance_all(connection, vec![fence]).await?;
         }
@@ -59,10 +62,10 @@ impl FenceChecks {
             .map(|(_, passed)| *passed)
     }
 
-    async fn advance_all(&mut self, connection: &mut Connection, fences: Vec<Fence>) -> Result<(), Fault> {
+    async fn advance_all(&mut self, connection: &mut Connection, fences: Vec<Fence>) -> Result<(), DatabaseFault> {
         let values: Vec<_> = fences.iter().flat_map(fence_values).collect();
         let rows = connection.query_bulk(&ADVANCE_FENCES, &values).await?;
-        let passed = rows.iter().map(|row| row.number("shard")).collect::<Result<Vec<_>, _>>()?;
+        let passed = rows.iter().map(|row| row.get_u64("shard")).collect::<Result<Vec<_>, _>>()?;
         for fence in fences {
             self.outcomes_by_shard.insert(fence.shard, (fence, passed.contains(&fence.shard.into())));
         }

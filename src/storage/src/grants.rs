@@ -35,7 +35,7 @@ pub(crate) async fn find_for_grantee(
     let suffix = Value::Text(account.as_str().rsplit(':').next().unwrap_or_default());
     let (mut after, limit) = (after.map_or_else(String::new, BareJid::to_string), limit as usize);
     loop {
-        let (from, count) = (Value::Text(&after), Value::number(limit as u64));
+        let (from, count) = (Value::Text(&after), Value::from_u64(limit as u64));
         let rosters =
             query_accounts(reader, SELECT_ACCOUNTS_WITH_CONTACT, &[Value::Text(account.as_str()), from, count]).await?;
         let values = query_accounts(reader, SELECT_GRANTING_ACCOUNTS, &[suffix, from, count]).await?;
@@ -44,15 +44,15 @@ pub(crate) async fn find_for_grantee(
         let last = || rosters.iter().chain(&values).map(|holder| holder.as_str()).max();
         let Some(end) = ends.map(|holder| holder.as_str()).min().or_else(last) else { return Ok(Vec::new()) };
         let in_page = rosters.iter().filter(|holder| holder.as_str() <= end);
-        let mut grants = Vec::from_iter(in_page.map(|holder| Grant { holder: holder.clone(), value: None }));
-        for row in reader.rows(SELECT_GRANTED_VALUES, &[suffix, from, Value::Text(end)]).await? {
+        let mut grants = Vec::from_iter(in_page.map(|holder| Grant { grantor: holder.clone(), value: None }));
+        for row in reader.fetch_rows(SELECT_GRANTED_VALUES, &[suffix, from, Value::Text(end)]).await? {
             let (key, value) = (row.get::<String>("key")?, row.get::<Vec<u8>>("value")?.into());
             if is_granted_to(&key, account) {
-                grants.push(Grant { holder: read_account_jid(&row)?, value: Some((key, value)) });
+                grants.push(Grant { grantor: read_account_jid(&row)?, value: Some((key, value)) });
             }
         }
         if !grants.is_empty() {
-            grants.sort_by(|one, other| one.holder.as_str().cmp(other.holder.as_str()));
+            grants.sort_by(|one, other| one.grantor.as_str().cmp(other.grantor.as_str()));
             return Ok(grants);
         }
         after = end.to_owned();
@@ -60,7 +60,7 @@ pub(crate) async fn find_for_grantee(
 }
 
 async fn query_accounts(reader: &Reader, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<BareJid>, StoreError> {
-    Ok(reader.rows(sql, values).await?.iter().map(read_account_jid).collect::<Result<_, _>>()?)
+    Ok(reader.fetch_rows(sql, values).await?.iter().map(read_account_jid).collect::<Result<_, _>>()?)
 }
 
 impl SqlStore {
@@ -68,6 +68,6 @@ impl SqlStore {
     pub async fn mark_removal_pending(&self, account: &BareJid) -> Result<(), StoreError> {
         let sql = "INSERT INTO pending_removals (account) SELECT $1 \
                    WHERE NOT EXISTS (SELECT 1 FROM accounts WHERE account = $1) ON CONFLICT DO NOTHING";
-        self.reader.rows(sql, &[Value::Jid(account)]).await.map(drop)
+        self.reader.fetch_rows(sql, &[Value::Jid(account)]).await.map(drop)
     }
 }

@@ -15,7 +15,7 @@ impl SqlStore {
             "DELETE FROM admin_tokens WHERE domain = $1",
             "DELETE FROM runtime_settings WHERE scope = $1 AND key <> 'ban'",
         ] {
-            self.reader.rows(sql, &[Value::Text(host)]).await?;
+            self.reader.fetch_rows(sql, &[Value::Text(host)]).await?;
         }
         Ok(())
     }

@@ -11,7 +11,7 @@ use vesta_xmpp::BareJid;
 
 use crate::SqlStore;
 use crate::database::{BulkStatement, ColumnType, Connection, Value};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 use crate::message_store::append::PendingEntries;
 use crate::operation::{hash_name, subscription_name};
 use crate::verifiers::encode_keys;
@@ -55,10 +55,10 @@ pub enum WriteError {
     Store(StoreError),
 }
 
-impl From<Fault> for WriteError {
-    fn from(fault: Fault) -> Self {
+impl From<DatabaseFault> for WriteError {
+    fn from(fault: DatabaseFault) -> Self {
         match fault {
-            Fault::Broken(reason) => Self::Rejected(reason),
+            DatabaseFault::Broken(reason) => Self::Rejected(reason),
             fault => Self::Store(fault.into()),
         }
     }
@@ -70,12 +70,12 @@ enum Statement {
     Delete,
     Account,
     MessageStore,
-    Created,
+    CreatedAt,
     Verifier,
     Lock,
     Role,
     Properties,
-    Seen,
+    LastSeen,
     Contact,
     Value,
     Item,
@@ -150,7 +150,7 @@ impl SqlStore {
     }
 
     /// Whether another Vesta process uses this PostgreSQL database. Always `false` on SQLite.
-    pub async fn has_other_users(&self) -> Result<bool, StoreError> {
+    pub async fn is_used_by_other_processes(&self) -> Result<bool, StoreError> {
         // This process has just started, so any connection older than it belongs to a running server.
         let postgres = "SELECT CAST(COUNT(*) AS BIGINT) AS count FROM pg_stat_activity WHERE datname = current_database() \
                         AND application_name = 'vesta' AND backend_start < now() - $1 * interval '1 millisecond'";
@@ -166,12 +166,14 @@ impl Writer {
         self.connection.begin().await?;
         match self.insert(rows).await {
             Ok(()) => Ok(self.connection.commit().await?),
-            Err(fault @ Fault::Broken(_)) => Err(self.connection.rollback().await.err().unwrap_or(fault).into()),
+            Err(fault @ DatabaseFault::Broken(_)) => {
+                Err(self.connection.rollback().await.err().unwrap_or(fault).into())
+            }
             Err(fault) => Err(fault.into()),
         }
     }
 
-    async fn insert(&mut self, rows: &[(BareJid, Row)]) -> Result<(), Fault> {
+    async fn insert(&mut self, rows: &[(BareJid, Row)]) -> Result<(), DatabaseFault> {
         // Encode the roster groups and keys first, because the values below borrow them.
         let encode = |(_, row): &(BareJid, Row)| match row {
             Row::Change(Change::RosterPut { item, .. }) => (serde_json::json!(item.groups).to_string(), Vec::new()),
@@ -194,11 +196,11 @@ impl Writer {
                     if *replaces {
                         add_row!(Delete);
                     }
-                    add_row!(Account, domain, Value::number(created.0), Value::number(self.roster_version));
+                    add_row!(Account, domain, Value::from_u64(created.0), Value::from_u64(self.roster_version));
                     add_row!(MessageStore);
                     add_row!(Value, Value::Text(UNFINISHED_IMPORT_KEY), Value::Bytes(self.source.as_bytes()));
                 }
-                Row::Created(at) => add_row!(Created, Value::number(at.0)),
+                Row::Created(at) => add_row!(CreatedAt, Value::from_u64(at.0)),
                 Row::Credentials(credentials) => {
                     for ((hash, it), alternatives) in credentials.verifiers.iter().zip(alternatives) {
                         let [stored, server] = [&it.stored_key, &it.server_key].map(|key| Value::Bytes(key.expose()));
@@ -218,7 +220,7 @@ impl Writer {
                 Row::Locked => add_row!(Lock),
                 Row::Role(role, scope) => add_row!(Role, Value::Text(role), Value::Text(scope)),
                 Row::Properties(json) => add_row!(Properties, Value::Text(json)),
-                Row::Seen(at) => add_row!(Seen, domain, Value::number(at.0), Value::Text("")),
+                Row::Seen(at) => add_row!(LastSeen, domain, Value::from_u64(at.0), Value::Text("")),
                 Row::Change(Change::RosterPut { item, .. }) => {
                     let [pending_out, approved, listed] =
                         [item.pending_out, item.approved, item.listed].map(Value::Boolean);
@@ -243,12 +245,12 @@ impl Writer {
                         Item,
                         Value::Text(collection),
                         Value::Text(key),
-                        Value::number(*position),
+                        Value::from_u64(*position),
                         Value::Bytes(value)
                     );
                 }
                 Row::Change(Change::Log(entry)) => messages.push(account, entry),
-                Row::Change(_) => return Err(Fault::Broken("an import can only add data".into())),
+                Row::Change(_) => return Err(DatabaseFault::Broken("an import can only add data".into())),
             }
         }
         for (statement, values) in STATEMENTS.iter().zip(&values).filter(|(_, values)| !values.is_empty()) {

@@ -87,13 +87,13 @@ use batched::BatchedRead;
 pub use copy::{CopyError, SqliteCopy, snapshot};
 use database::Database;
 pub use durability::Durability;
-use fault::Fault;
+use fault::DatabaseFault;
 pub use fault::OpenError;
 use message_store::prune::Pruner;
-use queue::{ByteBudget, Queue};
+use queue::{ByteBudget, WriteQueue};
 use reader::Reader;
 use retry::RetryPolicy;
-use verifiers::Verifiers;
+use verifiers::VerifierReader;
 use writer::Writer;
 
 #[cfg(doc)]
@@ -125,9 +125,9 @@ impl Default for PostgresOptions {
 
 /// The number of writers on PostgreSQL. Two writers overlap their round trips. Four gave no more throughput under load, and used 50% more
 /// CPU at 2,000 messages per second, in smaller transactions. SQLite allows only one writer.
-const POSTGRES_WRITERS: usize = 2;
+const POSTGRES_WRITER_COUNT: usize = 2;
 /// The size of the read connection pool on SQLite.
-const SQLITE_READERS: u32 = 4;
+const SQLITE_READER_COUNT: u32 = 4;
 /// How long SQLite operations are retried. It is short, because a full or failing disk seldom recovers by itself.
 const SQLITE_RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long [`SqlStore::open_postgres`] waits for the first connection before it returns a store that is not ready yet.
@@ -139,12 +139,12 @@ const STARTUP_BACKOFF: (Duration, Duration) = (Duration::from_millis(100), Durat
 pub struct SqlStore {
     database: Arc<Database>,
     reader: Reader,
-    verifiers: Verifiers,
-    reads: AccountReads,
+    verifiers: VerifierReader,
+    account_reads: AccountReads,
     pruner: Pruner,
     /// Whether new archive entries are indexed. The writers share it.
     has_search_index: Arc<AtomicBool>,
-    writers: Vec<Queue>,
+    writers: Vec<WriteQueue>,
     readiness: watch::Receiver<Readiness>,
     opened_at: tokio::time::Instant,
     tasks: TaskTracker,
@@ -157,7 +157,7 @@ enum Readiness {
     /// The first migration attempt is running.
     Starting,
     /// The last attempt failed with this error.
-    Failed(Fault),
+    Failed(DatabaseFault),
     /// The schema is migrated. This state is final.
     Ready,
 }
@@ -171,7 +171,9 @@ impl SqlStore {
         let store = Self::start(Database::sqlite(path), 1, SQLITE_RETRY_TIMEOUT);
         match store.wait_for_first_migration().await {
             Readiness::Ready => Ok(store),
-            Readiness::Failed(Fault::Broken(reason)) => Err(store.close_with_error(OpenError::Migration(reason)).await),
+            Readiness::Failed(DatabaseFault::Broken(reason)) => {
+                Err(store.close_with_error(OpenError::Migration(reason)).await)
+            }
             Readiness::Failed(fault) => {
                 Err(store.close_with_error(OpenError::File { path: path.into(), reason: fault.to_string() }).await)
             }
@@ -188,10 +190,10 @@ impl SqlStore {
     /// # Errors
     /// Failures that waiting cannot fix: a bad URL, wrong credentials or a failed migration.
     pub async fn open_postgres(url: &str, options: PostgresOptions) -> Result<Self, OpenError> {
-        let store = Self::start(Database::postgres(url, &options)?, POSTGRES_WRITERS, options.patience);
+        let store = Self::start(Database::postgres(url, &options)?, POSTGRES_WRITER_COUNT, options.patience);
         match store.wait_for_first_migration().await {
             Readiness::Ready => Ok(store),
-            Readiness::Failed(Fault::Unavailable(reason) | Fault::Contended(reason)) => {
+            Readiness::Failed(DatabaseFault::Unavailable(reason) | DatabaseFault::Contended(reason)) => {
                 warn!(reason, "the database is unavailable; waiting for it");
                 Ok(store)
             }
@@ -209,6 +211,14 @@ impl SqlStore {
     /// As [`SqlStore::open_postgres`], and [`OpenError::Unavailable`].
     pub async fn migrate_postgres(url: &str, options: &PostgresOptions) -> Result<(), OpenError> {
         Ok(Database::postgres(url, options)?.migrate().await?)
+    }
+
+    /// Parses a PostgreSQL URL without connecting.
+    ///
+    /// # Errors
+    /// The URL is invalid.
+    pub fn validate_postgres_url(url: &str) -> Result<(), OpenError> {
+        database::postgres_url::parse(url, None).map(drop)
     }
 
     /// Uses another URL and password for new connections to PostgreSQL. Open connections stay. Does nothing on SQLite.
@@ -243,13 +253,13 @@ impl SqlStore {
             .collect();
         let reader = Reader::new(database.clone(), retry, readiness.clone());
         let start = |statement| BatchedRead::start(statement, reader.clone(), &tasks, stop.clone());
-        let (verifiers, reads) = (Verifiers(start(&verifiers::SELECT_VERIFIER)), AccountReads::new(start));
+        let (verifiers, account_reads) = (VerifierReader(start(&verifiers::SELECT_VERIFIER)), AccountReads::new(start));
         let opened_at = tokio::time::Instant::now();
         Self {
             database,
             reader,
             verifiers,
-            reads,
+            account_reads,
             pruner: Pruner::default(),
             has_search_index,
             writers,
@@ -275,20 +285,20 @@ impl SqlStore {
     }
 
     /// The queue of a shard's writer. A shard always uses the same writer, which preserves write order.
-    fn writer(&self, shard: u32) -> &Queue {
+    fn write_queue_for(&self, shard: u32) -> &WriteQueue {
         &self.writers[shard as usize % self.writers.len()]
     }
 
     /// The number of writes awaiting commit, for the metric. The limit is 65,536 per writer. SQLite has one writer and PostgreSQL two.
     pub fn queued_writes(&self) -> usize {
-        self.writers.iter().map(Queue::queued_writes).sum()
+        self.writers.iter().map(WriteQueue::queued_writes).sum()
     }
 
     /// Samples the queues and the connection pool for the metrics.
     pub fn report_load(&self) {
-        metrics::WRITES.report(self.writers.iter().map(Queue::queue_level).collect());
-        metrics::LOGIN_READS.report(self.verifiers.0.queue_level());
-        metrics::ACCOUNT_READS.report(self.reads.queue_level());
+        metrics::WRITE_QUEUE.report_level(self.writers.iter().map(WriteQueue::queue_level).collect());
+        metrics::LOGIN_READ_QUEUE.report_level(self.verifiers.0.queue_level());
+        metrics::ACCOUNT_READ_QUEUE.report_level(self.account_reads.queue_level());
         match &*self.database {
             Database::Postgres(server) => metrics::METRICS.record_pool(&server.pool),
             Database::Sqlite { pool, .. } => metrics::METRICS.record_pool(pool),
@@ -299,8 +309,8 @@ impl SqlStore {
     ///
     /// # Errors
     /// The database is unavailable.
-    pub async fn durability_note(&self) -> Result<Durability, StoreError> {
-        durability::check(self.reader.ready_database()?).await
+    pub async fn check_durability(&self) -> Result<Durability, StoreError> {
+        durability::query_durability(self.reader.ready_database()?).await
     }
 
     /// Stops accepting writes, finishes the queued ones, and closes all connections.

@@ -9,26 +9,26 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use vesta_telemetry::{Histogram, Queue};
 
-pub(crate) static WRITES: Queue =
+pub(crate) static WRITE_QUEUE: Queue =
     Queue::new("database_write", "Writes waiting for their commit. When full, further writes fail.");
-pub(crate) static LOGIN_READS: Queue = Queue::new(
+pub(crate) static LOGIN_READ_QUEUE: Queue = Queue::new(
     "database_login_read",
     "Credential lookups waiting for the database. When full, logins fail temporarily.",
 );
-pub(crate) static ACCOUNT_READS: Queue = Queue::new(
+pub(crate) static ACCOUNT_READ_QUEUE: Queue = Queue::new(
     "database_account_read",
     "Reads of rosters, values and last items waiting for their batch. When full, further reads wait.",
 );
 
 /// The store's bounded queues.
-pub static QUEUES: [&Queue; 3] = [&WRITES, &LOGIN_READS, &ACCOUNT_READS];
+pub static QUEUES: [&Queue; 3] = [&WRITE_QUEUE, &LOGIN_READ_QUEUE, &ACCOUNT_READ_QUEUE];
 
 type Label = [(&'static str, &'static str); 1];
 
 #[derive(Default)]
 pub(crate) struct Metrics {
-    pub(crate) up: Gauge,
-    durations: Family<Label, Histogram>,
+    pub(crate) database_up: Gauge,
+    operation_durations: Family<Label, Histogram>,
     errors: Family<Label, Counter>,
     pub(crate) writes: Counter,
     pub(crate) statements: Counter,
@@ -43,7 +43,7 @@ pub(crate) static METRICS: LazyLock<Metrics> = LazyLock::new(Metrics::default);
 impl Metrics {
     /// Records one attempt at a `read` statement or a `write` transaction.
     pub(crate) fn record_operation(&self, operation: &'static str, duration: Duration, is_ok: bool) {
-        self.durations.get_or_create(&[("operation", operation)]).observe(duration);
+        self.operation_durations.get_or_create(&[("operation", operation)]).observe(duration);
         if !is_ok {
             self.errors.get_or_create(&[("operation", operation)]).inc();
         }
@@ -70,15 +70,15 @@ impl Metrics {
 pub fn register(registry: &mut Registry) {
     let metrics = &*METRICS;
     for operation in ["read", "write"] {
-        metrics.durations.get_or_create_owned(&[("operation", operation)]);
+        metrics.operation_durations.get_or_create_owned(&[("operation", operation)]);
         metrics.errors.get_or_create_owned(&[("operation", operation)]);
     }
     metrics.record_messages(0, 0);
     metrics.record_connections(0, 0);
     let registry = registry.sub_registry_with_prefix("vesta_database");
-    registry.register("up", "1 if the database answered the last health check, 0 if not", metrics.up.clone());
+    registry.register("up", "1 if the database answered the last health check, 0 if not", metrics.database_up.clone());
     let help = "Duration of a read statement, including the wait for a connection, or of a write transaction";
-    registry.register("operation_duration_seconds", help, metrics.durations.clone());
+    registry.register("operation_duration_seconds", help, metrics.operation_durations.clone());
     registry.register("errors", "Failed attempts at a read statement or a write transaction", metrics.errors.clone());
     registry.register("writes", "Writes committed. One transaction holds many", metrics.writes.clone());
     registry.register("statements", "SQL statements sent, including BEGIN and COMMIT", metrics.statements.clone());

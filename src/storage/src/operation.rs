@@ -3,7 +3,7 @@
 
 use crate::{access, collections};
 use vesta_engine::Timestamp;
-use vesta_engine::login::Generation;
+use vesta_engine::login::CredentialGeneration;
 use vesta_engine::message_store::MessageStoreState;
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{AccessChange, Change, Credentials};
@@ -11,7 +11,7 @@ use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Jid};
 
 use crate::database::{Connection, Value};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 use crate::message_store::append::{self, PendingEntries};
 use crate::verifiers::encode_keys;
 
@@ -22,7 +22,7 @@ pub(crate) enum Operation {
     /// Replaces the verifiers: `false` if there is no account.
     SetCredentials(Credentials),
     /// Increments the credential generation and stores an access change: `false` if there is no account.
-    RaiseGeneration(Box<AccessChange>),
+    IncrementGeneration(Box<AccessChange>),
     /// Removes the account and all its data: `false` if there is no account.
     Remove,
     /// Like [`Operation::Remove`], and records the removal as pending.
@@ -50,7 +50,7 @@ impl Operation {
     pub(crate) fn is_idempotent(&self) -> bool {
         match self {
             Operation::SetCredentials(_)
-            | Operation::RaiseGeneration(_)
+            | Operation::IncrementGeneration(_)
             | Operation::FinishRemoval
             | Operation::Change(_)
             | Operation::ReadMessageStoreState(_) => true,
@@ -70,7 +70,7 @@ impl Operation {
     }
 
     /// The operation's approximate size in bytes while it is queued.
-    pub(crate) fn size(&self) -> usize {
+    pub(crate) fn size_bytes(&self) -> usize {
         let payload_size = |change: &Change| match change {
             Change::Log(entry) => entry.stanza.len(),
             Change::DataPut { value, .. }
@@ -96,22 +96,22 @@ impl Operation {
         account: &'a BareJid,
         connection: &mut Connection,
         pending: &mut PendingEntries<'a>,
-    ) -> Result<OperationOutput, Fault> {
+    ) -> Result<OperationOutput, DatabaseFault> {
         match self {
             Operation::Create { credentials, now } => {
-                create(connection, account, credentials, *now).await.map(OperationOutput::Done)
+                create_account(connection, account, credentials, *now).await.map(OperationOutput::Done)
             }
             Operation::SetCredentials(credentials) => {
                 set_credentials(connection, account, credentials).await.map(OperationOutput::Done)
             }
-            Operation::RaiseGeneration(access_change) => {
-                if !access::raise_generation(connection, account, access_change).await? {
+            Operation::IncrementGeneration(access_change) => {
+                if !access::increment_generation(connection, account, access_change).await? {
                     return Ok(OperationOutput::Done(false));
                 }
                 if let Some(credentials) = &access_change.credentials {
                     set_credentials(connection, account, credentials).await?;
                 }
-                for data_change in &access_change.values {
+                for data_change in &access_change.value_changes {
                     apply_change(connection, account, data_change, pending).await?;
                 }
                 Ok(OperationOutput::Done(true))
@@ -144,19 +144,19 @@ impl Operation {
     }
 }
 
-async fn create(
+async fn create_account(
     connection: &mut Connection,
     account: &BareJid,
     credentials: &Credentials,
     now: Timestamp,
-) -> Result<bool, Fault> {
+) -> Result<bool, DatabaseFault> {
     let sql =
         "INSERT INTO accounts (account, domain, created_at, generation) VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING";
     let values = [
         Value::Text(account.as_str()),
         Value::Text(account.domain()),
-        Value::number(now.0),
-        Value::number(Generation::first(now).0),
+        Value::from_u64(now.0),
+        Value::from_u64(CredentialGeneration::for_new_account(now).0),
     ];
     if connection.execute(sql, &values).await? == 0 {
         return Ok(false);
@@ -170,7 +170,7 @@ async fn set_credentials(
     connection: &mut Connection,
     account: &BareJid,
     credentials: &Credentials,
-) -> Result<bool, Fault> {
+) -> Result<bool, DatabaseFault> {
     let key = [Value::Text(account.as_str())];
     // This no-op update checks that the account exists and locks its row until the transaction ends.
     if connection.execute("UPDATE accounts SET domain = domain WHERE account = $1", &key).await? == 0 {
@@ -185,7 +185,7 @@ async fn put_credentials(
     connection: &mut Connection,
     account: &BareJid,
     credentials: &Credentials,
-) -> Result<(), Fault> {
+) -> Result<(), DatabaseFault> {
     let sql = "INSERT INTO credentials (account, hash, salt, iterations, stored_key, server_key, alternative_keys) \
                VALUES ($1, $2, $3, $4, $5, $6, $7)";
     for (hash, verifier) in &credentials.verifiers {
@@ -209,7 +209,7 @@ async fn apply_change<'a>(
     account: &'a BareJid,
     change: &'a Change,
     pending: &mut PendingEntries<'a>,
-) -> Result<(), Fault> {
+) -> Result<(), DatabaseFault> {
     match change {
         Change::RosterPut { version, item } => {
             raise_roster_version(connection, account, *version).await?;
@@ -225,7 +225,7 @@ async fn apply_change<'a>(
         }
         Change::LogReplace { id, stanza } => {
             pending.flush_if_contains(account, connection).await?;
-            append::replace(connection, account, *id, stanza).await
+            append::replace_stanza(connection, account, *id, stanza).await
         }
         Change::LogWait(id) => {
             pending.flush_if_contains(account, connection).await?;
@@ -242,10 +242,10 @@ async fn apply_change<'a>(
             connection.execute(sql, &values).await.map(drop)
         }
         Change::ItemPut { collection, key, position, value } => {
-            collections::put(connection, account, collection, key, *position, value).await
+            collections::put_item(connection, account, collection, key, *position, value).await
         }
         Change::ItemsRemove { collection, positions } => {
-            collections::remove(connection, account, collection, positions).await
+            collections::remove_items(connection, account, collection, positions).await
         }
         Change::DataRemove { key } => {
             let sql = "DELETE FROM account_data WHERE account = $1 AND key = $2";
@@ -254,12 +254,20 @@ async fn apply_change<'a>(
     }
 }
 
-async fn raise_roster_version(connection: &mut Connection, account: &BareJid, version: u64) -> Result<(), Fault> {
+async fn raise_roster_version(
+    connection: &mut Connection,
+    account: &BareJid,
+    version: u64,
+) -> Result<(), DatabaseFault> {
     let sql = "UPDATE accounts SET roster_version = $2 WHERE account = $1 AND roster_version < $2";
-    connection.execute(sql, &[Value::Text(account.as_str()), Value::number(version)]).await.map(drop)
+    connection.execute(sql, &[Value::Text(account.as_str()), Value::from_u64(version)]).await.map(drop)
 }
 
-async fn put_roster_item(connection: &mut Connection, account: &BareJid, item: &RosterItem) -> Result<(), Fault> {
+async fn put_roster_item(
+    connection: &mut Connection,
+    account: &BareJid,
+    item: &RosterItem,
+) -> Result<(), DatabaseFault> {
     let sql = "INSERT INTO roster_items \
                (account, contact, name, item_groups, subscription, pending_out, pending_in, approved, listed) \
                VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) \
@@ -267,7 +275,7 @@ async fn put_roster_item(connection: &mut Connection, account: &BareJid, item: &
                name = excluded.name, item_groups = excluded.item_groups, subscription = excluded.subscription, \
                pending_out = excluded.pending_out, pending_in = excluded.pending_in, \
                approved = excluded.approved, listed = excluded.listed";
-    let groups = serde_json::to_string(&item.groups).map_err(|error| Fault::Broken(error.to_string()))?;
+    let groups = serde_json::to_string(&item.groups).map_err(|error| DatabaseFault::Broken(error.to_string()))?;
     let values = [
         Value::Text(account.as_str()),
         Value::Text(item.contact.as_str()),
@@ -282,7 +290,11 @@ async fn put_roster_item(connection: &mut Connection, account: &BareJid, item: &
     connection.execute(sql, &values).await.map(drop)
 }
 
-async fn remove_roster_item(connection: &mut Connection, account: &BareJid, contact: &Jid) -> Result<(), Fault> {
+async fn remove_roster_item(
+    connection: &mut Connection,
+    account: &BareJid,
+    contact: &Jid,
+) -> Result<(), DatabaseFault> {
     let sql = "DELETE FROM roster_items WHERE account = $1 AND contact = $2";
     connection.execute(sql, &[Value::Text(account.as_str()), Value::Text(contact.as_str())]).await.map(drop)
 }

@@ -10,7 +10,7 @@ use vesta_engine::StoreError;
 
 use crate::SqlStore;
 use crate::database::{Connection, Database, Value};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 
 /// An index of at most this many messages is rebuilt in one statement. A larger index spans several pages and is merged in steps.
 const REBUILD_MESSAGES_MAX: u64 = 5_000;
@@ -33,15 +33,15 @@ impl SqlStore {
     }
 }
 
-async fn purge_index(connection: &mut Connection) -> Result<(), Fault> {
+async fn purge_index(connection: &mut Connection) -> Result<(), DatabaseFault> {
     let sql = "SELECT 1 FROM search_entries LIMIT 1 OFFSET $1";
-    if connection.rows(sql, &[Value::number(REBUILD_MESSAGES_MAX)]).await?.is_empty() {
+    if connection.fetch_rows(sql, &[Value::from_u64(REBUILD_MESSAGES_MAX)]).await?.is_empty() {
         return connection.execute("INSERT INTO search_words (search_words) VALUES ('rebuild')", &[]).await.map(drop);
     }
     merge_index_segments(connection).await?;
     // If all segments were on one level, the merge only moved them up a level. FTS5's structure record then ends with an empty level.
     let sql = "SELECT 1 FROM search_words_data WHERE id = 10 AND substr(block, -2) = x'0000'";
-    if !connection.rows(sql, &[]).await?.is_empty() {
+    if !connection.fetch_rows(sql, &[]).await?.is_empty() {
         // Add a small segment on the first level, so that the next merge ends on the last level and drops the deletion markers.
         connection.execute("INSERT OR IGNORE INTO search_entries (owner, id, words) VALUES (0, 0, 'x')", &[]).await?;
         connection.execute("DELETE FROM search_entries WHERE owner = 0 AND id = 0", &[]).await?;
@@ -51,7 +51,7 @@ async fn purge_index(connection: &mut Connection) -> Result<(), Fault> {
 }
 
 /// Runs FTS5's `optimize` in steps. A negative number of pages begins a merge of all segments, and a positive one continues it.
-async fn merge_index_segments(connection: &mut Connection) -> Result<(), Fault> {
+async fn merge_index_segments(connection: &mut Connection) -> Result<(), DatabaseFault> {
     let mut pages = -PAGES_PER_MERGE_STEP;
     loop {
         let before = total_changes(connection).await?;
@@ -66,16 +66,20 @@ async fn merge_index_segments(connection: &mut Connection) -> Result<(), Fault> 
     }
 }
 
-async fn total_changes(connection: &mut Connection) -> Result<i64, Fault> {
-    connection.rows("SELECT total_changes() AS changes", &[]).await?.first().map_or(Ok(0), |row| row.get("changes"))
+async fn total_changes(connection: &mut Connection) -> Result<i64, DatabaseFault> {
+    connection
+        .fetch_rows("SELECT total_changes() AS changes", &[])
+        .await?
+        .first()
+        .map_or(Ok(0), |row| row.get("changes"))
 }
 
-async fn truncate_wal(connection: &mut Connection) -> Result<bool, Fault> {
+async fn truncate_wal(connection: &mut Connection) -> Result<bool, DatabaseFault> {
     // The checkpoint blocks the writer while it waits for readers.
-    connection.rows("PRAGMA busy_timeout = 200", &[]).await?;
+    connection.fetch_rows("PRAGMA busy_timeout = 200", &[]).await?;
     for _ in 0..TRUNCATE_ATTEMPTS {
-        if let Some(row) = connection.rows("PRAGMA wal_checkpoint(TRUNCATE)", &[]).await?.first()
-            && row.number("busy")? == 0
+        if let Some(row) = connection.fetch_rows("PRAGMA wal_checkpoint(TRUNCATE)", &[]).await?.first()
+            && row.get_u64("busy")? == 0
         {
             return Ok(true);
         }

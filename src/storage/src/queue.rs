@@ -18,10 +18,10 @@ const QUEUED_WRITES_MAX: usize = 65_536;
 const QUEUED_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 /// The result of a write.
-pub(crate) type Outcome = Result<OperationOutput, StoreError>;
+pub(crate) type WriteOutcome = Result<OperationOutput, StoreError>;
 
 /// A queued write.
-pub(crate) struct Write {
+pub(crate) struct QueuedWrite {
     pub(crate) fence: Fence,
     pub(crate) account: BareJid,
     pub(crate) operation: Operation,
@@ -36,19 +36,19 @@ pub(crate) struct Write {
 pub(crate) struct Reply(Option<ReplyTarget>);
 
 enum ReplyTarget {
-    Task(oneshot::Sender<Outcome>),
-    /// A completion callback. The mutex is never locked: it only makes [`Write`] `Sync`, so that a batch can be borrowed across awaits.
+    Task(oneshot::Sender<WriteOutcome>),
+    /// A completion callback. The mutex is never locked: it only makes [`QueuedWrite`] `Sync`, so that a batch can be borrowed across awaits.
     Callback(Mutex<Callback>),
 }
 
 pub(crate) type Callback = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
 
 impl Reply {
-    pub(crate) fn send(mut self, outcome: Outcome) {
+    pub(crate) fn send(mut self, outcome: WriteOutcome) {
         self.send_once(outcome);
     }
 
-    fn send_once(&mut self, outcome: Outcome) {
+    fn send_once(&mut self, outcome: WriteOutcome) {
         match self.0.take() {
             Some(ReplyTarget::Task(task)) => {
                 // The caller may have stopped waiting.
@@ -73,7 +73,7 @@ pub(crate) struct ByteBudget(Arc<AtomicUsize>);
 /// One write's reservation in the byte budget.
 struct Reservation {
     budget: ByteBudget,
-    bytes: usize,
+    reserved_bytes: usize,
 }
 
 impl ByteBudget {
@@ -81,35 +81,35 @@ impl ByteBudget {
         Self::default()
     }
 
-    fn reserve(&self, bytes: usize) -> Option<Reservation> {
-        let used_bytes = self.0.fetch_add(bytes, Ordering::Relaxed);
+    fn reserve(&self, reserved_bytes: usize) -> Option<Reservation> {
+        let used_bytes = self.0.fetch_add(reserved_bytes, Ordering::Relaxed);
         // If the budget is exceeded, dropping `reservation` releases the bytes.
-        let reservation = Reservation { budget: self.clone(), bytes };
-        (used_bytes + bytes <= QUEUED_BYTES_MAX).then_some(reservation)
+        let reservation = Reservation { budget: self.clone(), reserved_bytes };
+        (used_bytes + reserved_bytes <= QUEUED_BYTES_MAX).then_some(reservation)
     }
 }
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.budget.0.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.budget.0.fetch_sub(self.reserved_bytes, Ordering::Relaxed);
     }
 }
 
 /// The sending end of a writer's queue.
-pub(crate) struct Queue {
-    writes: mpsc::Sender<Write>,
+pub(crate) struct WriteQueue {
+    writes: mpsc::Sender<QueuedWrite>,
     budget: ByteBudget,
 }
 
-impl Queue {
+impl WriteQueue {
     /// Creates a queue and the writer's receiving end.
-    pub(crate) fn new(budget: ByteBudget) -> (Self, mpsc::Receiver<Write>) {
+    pub(crate) fn new(budget: ByteBudget) -> (Self, mpsc::Receiver<QueuedWrite>) {
         let (writes, queue) = mpsc::channel(QUEUED_WRITES_MAX);
         (Self { writes, budget }, queue)
     }
 
     /// Queues an operation and waits until it is durable.
-    pub(crate) async fn write(&self, fence: Fence, account: &BareJid, operation: Operation) -> Outcome {
+    pub(crate) async fn write(&self, fence: Fence, account: &BareJid, operation: Operation) -> WriteOutcome {
         let (task, outcome) = oneshot::channel();
         self.enqueue(fence, account, operation, ReplyTarget::Task(task), false);
         outcome.await.unwrap_or_else(|_| {
@@ -122,7 +122,7 @@ impl Queue {
         self.enqueue(fence, account, operation, ReplyTarget::Callback(Mutex::new(done)), false);
     }
 
-    /// Like [`Queue::submit`], for an operation that may wait briefly for others to share its commit.
+    /// Like [`WriteQueue::submit`], for an operation that may wait briefly for others to share its commit.
     pub(crate) fn submit_deferrable(&self, fence: Fence, account: &BareJid, operation: Operation, done: Callback) {
         self.enqueue(fence, account, operation, ReplyTarget::Callback(Mutex::new(done)), true);
     }
@@ -130,14 +130,20 @@ impl Queue {
     fn enqueue(&self, fence: Fence, account: &BareJid, operation: Operation, target: ReplyTarget, is_deferrable: bool) {
         let reply = Reply(Some(target));
         let queue_full_error = || {
-            crate::metrics::WRITES.record_overflow();
+            crate::metrics::WRITE_QUEUE.record_overflow();
             Err(StoreError::Unavailable("too many writes are waiting".into()))
         };
-        let Some(reservation) = self.budget.reserve(size_of::<Write>() + operation.size()) else {
+        let Some(reservation) = self.budget.reserve(size_of::<QueuedWrite>() + operation.size_bytes()) else {
             return reply.send(queue_full_error());
         };
-        let write =
-            Write { fence, account: account.clone(), operation, reply, is_deferrable, _reservation: Some(reservation) };
+        let write = QueuedWrite {
+            fence,
+            account: account.clone(),
+            operation,
+            reply,
+            is_deferrable,
+            _reservation: Some(reservation),
+        };
         match self.writes.try_send(write) {
             Ok(()) => {}
             Err(mpsc::error::TrySendError::Full(write)) => write.reply.send(queue_full_error()),
@@ -149,8 +155,8 @@ impl Queue {
 
     /// The queue's fill level: the higher of its write count and the byte budget that all queues share, each relative to its limit.
     pub(crate) fn queue_level(&self) -> QueueLevel {
-        let bytes = QueueLevel::of(self.budget.0.load(Ordering::Relaxed), QUEUED_BYTES_MAX);
-        QueueLevel::of(self.queued_writes(), QUEUED_WRITES_MAX).merge(QueueLevel { items: 0, ..bytes })
+        let bytes = QueueLevel::new(self.budget.0.load(Ordering::Relaxed), QUEUED_BYTES_MAX);
+        QueueLevel::new(self.queued_writes(), QUEUED_WRITES_MAX).merge(QueueLevel { item_count: 0, ..bytes })
     }
 
     /// The number of queued writes.
@@ -160,7 +166,7 @@ impl Queue {
 }
 
 #[cfg(test)]
-impl Write {
+impl QueuedWrite {
     /// Creates a write whose result is discarded.
     pub(crate) fn without_reply(fence: Fence, account: BareJid, operation: Operation) -> Self {
         Self { fence, account, operation, reply: Reply(None), is_deferrable: false, _reservation: None }
@@ -186,7 +192,7 @@ mod tests {
     fn full_queue_rejects_a_write_immediately_and_accepts_later_ones() {
         let account = BareJid::parse("romeo@montague.example").expect("a JID");
         let (sender, outcomes) = channel();
-        let (queue, mut writer) = Queue::new(ByteBudget::new());
+        let (queue, mut writer) = WriteQueue::new(ByteBudget::new());
         let submit = |bytes: usize| {
             let sender = sender.clone();
             queue.submit(
@@ -202,7 +208,7 @@ mod tests {
         assert!(matches!(outcomes.try_recv(), Ok(Err(StoreError::Unavailable(reason))) if reason.contains("too many")));
         assert!(outcomes.try_recv().is_err(), "the first write is still queued");
 
-        let Write { reply, .. } = writer.try_recv().expect("it is in the queue");
+        let QueuedWrite { reply, .. } = writer.try_recv().expect("it is in the queue");
         reply.send(Ok(OperationOutput::Done(true)));
         assert_eq!(outcomes.try_recv(), Ok(Ok(())));
         submit(half);
@@ -215,7 +221,7 @@ mod tests {
     fn write_queue_is_also_bounded_by_count() {
         let account = BareJid::parse("romeo@montague.example").expect("a JID");
         let (sender, outcomes) = channel();
-        let (queue, _writer) = Queue::new(ByteBudget::new());
+        let (queue, _writer) = WriteQueue::new(ByteBudget::new());
         for _ in 0..=QUEUED_WRITES_MAX {
             let sender = sender.clone();
             let done = Box::new(move |outcome: Result<(), StoreError>| sender.send(outcome).expect("channel open"));

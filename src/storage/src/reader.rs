@@ -8,7 +8,7 @@ use vesta_engine::StoreError;
 
 use crate::Readiness;
 use crate::database::{BulkStatement, Database, Row, Value};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 use crate::metrics::METRICS;
 use crate::retry::RetryPolicy;
 
@@ -16,13 +16,17 @@ use crate::retry::RetryPolicy;
 #[derive(Clone)]
 pub(crate) struct Reader {
     database: Arc<Database>,
-    retry: RetryPolicy,
+    retry_policy: RetryPolicy,
     readiness: watch::Receiver<Readiness>,
 }
 
 impl Reader {
-    pub(crate) fn new(database: Arc<Database>, retry: RetryPolicy, readiness: watch::Receiver<Readiness>) -> Self {
-        Self { database, retry, readiness }
+    pub(crate) fn new(
+        database: Arc<Database>,
+        retry_policy: RetryPolicy,
+        readiness: watch::Receiver<Readiness>,
+    ) -> Self {
+        Self { database, retry_policy, readiness }
     }
 
     /// The database, or an error if the schema is not migrated yet.
@@ -35,46 +39,50 @@ impl Reader {
     }
 
     /// Runs a statement and returns all rows. A retry may run the statement twice.
-    pub(crate) async fn rows(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, StoreError> {
-        self.with_retries(|database| database.rows(sql, values)).await
+    pub(crate) async fn fetch_rows(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, StoreError> {
+        self.with_retries(|database| database.fetch_rows(sql, values)).await
     }
 
-    /// Like [`Reader::rows`], for a bulk statement.
-    pub(crate) async fn bulk_rows(
+    /// Like [`Reader::fetch_rows`], for a bulk statement.
+    pub(crate) async fn fetch_bulk_rows(
         &self,
         bulk: &'static BulkStatement,
         values: &[Value<'_>],
     ) -> Result<Vec<Row>, StoreError> {
-        self.with_retries(|database| database.bulk_rows(bulk, values)).await
+        self.with_retries(|database| database.fetch_bulk_rows(bulk, values)).await
     }
 
     async fn with_retries<'a, F>(&'a self, attempt: impl Fn(&'a Database) -> F) -> Result<Vec<Row>, StoreError>
     where
-        F: Future<Output = Result<Vec<Row>, Fault>>,
+        F: Future<Output = Result<Vec<Row>, DatabaseFault>>,
     {
-        let mut retry_state = self.retry.begin_operation();
+        let mut retry_state = self.retry_policy.begin_operation();
         loop {
             let started = Instant::now();
             let rows = attempt(self.ready_database()?).await;
             METRICS.record_operation("read", started.elapsed(), rows.is_ok());
             retry_state.record_attempt(rows.as_ref().err());
             match rows {
-                Err(Fault::Unavailable(_)) if retry_state.wait_before_retry().await => {}
+                Err(DatabaseFault::Unavailable(_)) if retry_state.wait_before_retry().await => {}
                 rows => return Ok(rows?),
             }
         }
     }
 
     /// Runs a statement and returns the first row. A retry may run the statement twice.
-    pub(crate) async fn row(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Option<Row>, StoreError> {
-        Ok(self.rows(sql, values).await?.into_iter().next())
+    pub(crate) async fn fetch_optional_row(
+        &self,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> Result<Option<Row>, StoreError> {
+        Ok(self.fetch_rows(sql, values).await?.into_iter().next())
     }
 
     /// Checks the database once, without retries, so that a health check does not wait out an outage.
     pub(crate) async fn ping(&self) -> Result<(), StoreError> {
-        let retry_state = self.retry.begin_operation();
-        let answer = self.ready_database()?.row("SELECT 1 AS one", &[]).await;
-        METRICS.up.set(answer.is_ok().into());
+        let retry_state = self.retry_policy.begin_operation();
+        let answer = self.ready_database()?.fetch_optional_row("SELECT 1 AS one", &[]).await;
+        METRICS.database_up.set(answer.is_ok().into());
         retry_state.record_attempt(answer.as_ref().err());
         answer?;
         Ok(())
@@ -82,6 +90,6 @@ impl Reader {
 
     /// Whether the database is considered unavailable: an attempt could not reach it, and none has succeeded since.
     pub(crate) fn is_unavailable(&self) -> bool {
-        self.retry.is_unavailable()
+        self.retry_policy.is_unavailable()
     }
 }

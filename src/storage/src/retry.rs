@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 
 /// The backoff after the first attempt. It doubles each time, up to [`MAX_BACKOFF`].
 const INITIAL_BACKOFF: Duration = Duration::from_millis(50);
@@ -48,15 +48,15 @@ impl RetryPolicy {
     /// Creates the retry state for a new operation.
     pub(crate) fn begin_operation(&self) -> RetryState<'_> {
         let now = Instant::now();
-        RetryState { retry: self, started: now, last_attempt: now, backoff: INITIAL_BACKOFF }
+        RetryState { policy: self, started_at: now, last_attempt: now, backoff: INITIAL_BACKOFF }
     }
 }
 
 /// The retry state of one operation.
 pub(crate) struct RetryState<'a> {
-    retry: &'a RetryPolicy,
+    policy: &'a RetryPolicy,
     /// When the first attempt began. An outage counts from here, although it is noticed only when an attempt fails.
-    started: Instant,
+    started_at: Instant,
     /// When the last attempt began.
     last_attempt: Instant,
     backoff: Duration,
@@ -65,13 +65,13 @@ pub(crate) struct RetryState<'a> {
 impl RetryState<'_> {
     /// Updates the database's availability from an attempt's result. A failure while other attempts succeed is ignored, because the pool
     /// may just have been exhausted.
-    pub(crate) fn record_attempt(&self, fault: Option<&Fault>) {
-        let mut availability = self.retry.availability.lock();
+    pub(crate) fn record_attempt(&self, fault: Option<&DatabaseFault>) {
+        let mut availability = self.policy.availability.lock();
         match fault {
-            Some(Fault::Unavailable(_))
+            Some(DatabaseFault::Unavailable(_))
                 if availability.last_success.is_some_and(|last_success| last_success > self.last_attempt) => {}
-            Some(Fault::Unavailable(_)) => {
-                availability.unavailable_since.get_or_insert(self.started);
+            Some(DatabaseFault::Unavailable(_)) => {
+                availability.unavailable_since.get_or_insert(self.started_at);
             }
             _ => *availability = Availability { unavailable_since: None, last_success: Some(Instant::now()) },
         }
@@ -80,13 +80,13 @@ impl RetryState<'_> {
     /// Backs off after an attempt that found the database unavailable. Returns `false` if the operation must not be retried.
     pub(crate) async fn wait_before_retry(&mut self) -> bool {
         let unavailable_since =
-            self.retry.availability.lock().unavailable_since.unwrap_or(self.started).min(self.started);
-        if unavailable_since.elapsed() >= self.retry.timeout {
+            self.policy.availability.lock().unavailable_since.unwrap_or(self.started_at).min(self.started_at);
+        if unavailable_since.elapsed() >= self.policy.timeout {
             return false;
         }
         let backoff = self.backoff;
         self.backoff = (backoff * 2).min(MAX_BACKOFF);
-        let should_retry = self.retry.stop.run_until_cancelled(sleep(backoff)).await.is_some();
+        let should_retry = self.policy.stop.run_until_cancelled(sleep(backoff)).await.is_some();
         self.last_attempt = Instant::now();
         should_retry
     }
@@ -102,15 +102,15 @@ mod tests {
         RetryPolicy::new(TIMEOUT, CancellationToken::new())
     }
 
-    fn unavailable() -> Result<(), Fault> {
-        Err(Fault::Unavailable("restarting".into()))
+    fn unavailable_result() -> Result<(), DatabaseFault> {
+        Err(DatabaseFault::Unavailable("restarting".into()))
     }
 
     /// Retries an operation against a simulated database that recovers at `recovers_at`.
-    async fn retry_until_recovery(retry: &RetryPolicy, recovers_at: Instant) -> Result<(), Fault> {
+    async fn retry_until_recovery(retry: &RetryPolicy, recovers_at: Instant) -> Result<(), DatabaseFault> {
         let mut retry_state = retry.begin_operation();
         loop {
-            let outcome = if Instant::now() < recovers_at { unavailable() } else { Ok(()) };
+            let outcome = if Instant::now() < recovers_at { unavailable_result() } else { Ok(()) };
             retry_state.record_attempt(outcome.as_ref().err());
             if outcome.is_ok() || !retry_state.wait_before_retry().await {
                 return outcome;
@@ -129,10 +129,10 @@ mod tests {
     async fn outage_longer_than_the_timeout_fails_requests_fast_until_recovery() {
         let (retry, started) = (retry_policy(), Instant::now());
         let recovers_at = started + Duration::from_secs(60);
-        assert_eq!(retry_until_recovery(&retry, recovers_at).await, unavailable());
+        assert_eq!(retry_until_recovery(&retry, recovers_at).await, unavailable_result());
         assert!(started.elapsed() <= TIMEOUT + MAX_BACKOFF);
         let failed = Instant::now();
-        assert_eq!(retry_until_recovery(&retry, recovers_at).await, unavailable());
+        assert_eq!(retry_until_recovery(&retry, recovers_at).await, unavailable_result());
         assert_eq!(failed.elapsed(), Duration::ZERO, "the operation fails immediately");
         assert!(retry.is_unavailable());
 
@@ -150,9 +150,9 @@ mod tests {
         let timed_out = retry.begin_operation();
         tokio::time::advance(Duration::from_secs(3)).await;
         retry.begin_operation().record_attempt(None);
-        timed_out.record_attempt(unavailable().as_ref().err());
+        timed_out.record_attempt(unavailable_result().as_ref().err());
         assert!(!retry.is_unavailable());
-        retry.begin_operation().record_attempt(unavailable().as_ref().err());
+        retry.begin_operation().record_attempt(unavailable_result().as_ref().err());
         assert!(retry.is_unavailable());
     }
 
@@ -161,7 +161,7 @@ mod tests {
         let retry = retry_policy();
         retry.stop.cancel();
         let started = Instant::now();
-        assert_eq!(retry_until_recovery(&retry, started + TIMEOUT).await, unavailable());
+        assert_eq!(retry_until_recovery(&retry, started + TIMEOUT).await, unavailable_result());
         assert_eq!(started.elapsed(), Duration::ZERO);
     }
 }

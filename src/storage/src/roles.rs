@@ -5,7 +5,7 @@ use vesta_xmpp::BareJid;
 
 use crate::SqlStore;
 use crate::database::{Row, Value};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 use crate::store::read_account_jid;
 
 /// A role, and the domain that it is limited to. An empty domain means all.
@@ -18,13 +18,13 @@ pub struct StoredRole {
 }
 
 impl StoredRole {
-    pub(crate) fn read(row: &Row) -> Result<Self, Fault> {
+    pub(crate) fn from_row(row: &Row) -> Result<Self, DatabaseFault> {
         Ok(Self { role: row.get("role")?, domain: row.get("domain")? })
     }
 }
 
-fn read_role_assignment(row: &Row) -> Result<(BareJid, StoredRole, String), Fault> {
-    Ok((read_account_jid(row)?, StoredRole::read(row)?, row.get("source")?))
+fn read_role_assignment(row: &Row) -> Result<(BareJid, StoredRole, String), DatabaseFault> {
+    Ok((read_account_jid(row)?, StoredRole::from_row(row)?, row.get("source")?))
 }
 
 impl SqlStore {
@@ -32,10 +32,10 @@ impl SqlStore {
         Ok(self
             .reader
             .ready_database()?
-            .rows(sql, &[Value::Jid(account)])
+            .fetch_rows(sql, &[Value::Jid(account)])
             .await?
             .first()
-            .map(StoredRole::read)
+            .map(StoredRole::from_row)
             .transpose()?)
     }
 
@@ -71,7 +71,7 @@ impl SqlStore {
         Ok(self
             .reader
             .ready_database()?
-            .rows(sql, &values)
+            .fetch_rows(sql, &values)
             .await?
             .iter()
             .map(read_role_assignment)
@@ -83,14 +83,14 @@ impl SqlStore {
         let Some(StoredRole { role, domain }) = role else {
             return self
                 .reader
-                .rows("DELETE FROM admin_roles WHERE account = $1", &[Value::Jid(account)])
+                .fetch_rows("DELETE FROM admin_roles WHERE account = $1", &[Value::Jid(account)])
                 .await
                 .map(drop);
         };
         let sql = "INSERT INTO admin_roles (account, role, domain, source) VALUES ($1, $2, $3, $4) \
                    ON CONFLICT (account) DO UPDATE SET role = excluded.role, domain = excluded.domain, source = excluded.source";
         let values = [Value::Jid(account), Value::Text(role), Value::Text(domain), Value::Text(source)];
-        self.reader.rows(sql, &values).await.map(drop)
+        self.reader.fetch_rows(sql, &values).await.map(drop)
     }
 
     /// The roles of a host's accounts, each with its source.
@@ -99,7 +99,7 @@ impl SqlStore {
                    WHERE a.account = r.account AND a.domain = $1";
         Ok(self
             .reader
-            .rows(sql, &[Value::Text(host)])
+            .fetch_rows(sql, &[Value::Text(host)])
             .await?
             .iter()
             .map(read_role_assignment)
@@ -116,12 +116,12 @@ impl SqlStore {
         let Some(StoredRole { role, domain }) = role else {
             return self
                 .reader
-                .rows("DELETE FROM sso_roles WHERE account = $1", &[Value::Jid(account)])
+                .fetch_rows("DELETE FROM sso_roles WHERE account = $1", &[Value::Jid(account)])
                 .await
                 .map(drop);
         };
         let sql = "INSERT INTO sso_roles (account, role, domain) VALUES ($1, $2, $3) \
                    ON CONFLICT (account) DO UPDATE SET role = excluded.role, domain = excluded.domain";
-        self.reader.rows(sql, &[Value::Jid(account), Value::Text(role), Value::Text(domain)]).await.map(drop)
+        self.reader.fetch_rows(sql, &[Value::Jid(account), Value::Text(role), Value::Text(domain)]).await.map(drop)
     }
 }

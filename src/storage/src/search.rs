@@ -13,7 +13,7 @@ use vesta_xmpp::{BareJid, Element, Jid, ns};
 
 use crate::SqlStore;
 use crate::database::{Connection, Value};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 use crate::operation::Operation;
 
 const WORDS_PER_MESSAGE_MAX: usize = 2_000;
@@ -36,7 +36,7 @@ macro_rules! search_statement {
 }
 
 /// Splits text into lower-case runs of letters and digits. In Chinese and Japanese, which have no spaces, each character is a word.
-fn words(text: &str) -> BTreeSet<String> {
+fn extract_words(text: &str) -> BTreeSet<String> {
     let mut spaced = String::with_capacity(text.len());
     for character in text.chars().flat_map(char::to_lowercase) {
         match character {
@@ -53,7 +53,7 @@ fn words(text: &str) -> BTreeSet<String> {
 
 /// The index entry of a message, as `[account, id, words]`.
 fn index_entry(account: &BareJid, id: StoredId, stanza: &[u8]) -> Option<serde_json::Value> {
-    let words = Vec::from_iter(words(&Element::parse(stanza).ok()?.child(ns::CLIENT, "body")?.text()));
+    let words = Vec::from_iter(extract_words(&Element::parse(stanza).ok()?.child(ns::CLIENT, "body")?.text()));
     (!words.is_empty()).then(|| serde_json::json!([account.as_str(), id.0, words.join(" ")]))
 }
 
@@ -62,7 +62,7 @@ pub(crate) async fn update_index(
     connection: &mut Connection,
     writes: &[(&BareJid, &Operation)],
     has_search_index: bool,
-) -> Result<(), Fault> {
+) -> Result<(), DatabaseFault> {
     let (mut added, mut replaced) = (Vec::new(), Vec::new());
     for (account, operation) in writes {
         let Operation::Change(changes) = operation else { continue };
@@ -83,7 +83,7 @@ pub(crate) async fn update_index(
     // A retracted message must not be found by its former text, even if the index is switched off now.
     for (account, id) in replaced {
         let sql = "DELETE FROM search_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2";
-        connection.execute(sql, &[Value::Text(account.as_str()), Value::number(id.0)]).await?;
+        connection.execute(sql, &[Value::Text(account.as_str()), Value::from_u64(id.0)]).await?;
     }
     Ok(())
 }
@@ -114,15 +114,15 @@ impl SqlStore {
         let entries: serde_json::Value =
             messages.iter().filter_map(|it| index_entry(account, it.id, &it.stanza)).collect();
         self.reader
-            .rows(self.for_dialect(INSERT_POSTGRES, INSERT_SQLITE), &[Value::Text(&entries.to_string())])
+            .fetch_rows(self.for_dialect(INSERT_POSTGRES, INSERT_SQLITE), &[Value::Text(&entries.to_string())])
             .await
             .map(drop)
     }
 
     /// Builds a full-text query that requires all words of `text`. Returns `None` if `text` has no words.
-    fn match_all_query(&self, text: &str) -> Option<String> {
+    fn all_words_query(&self, text: &str) -> Option<String> {
         let quote = self.for_dialect("'", "\"");
-        let quoted: Vec<_> = words(text).iter().take(32).map(|word| format!("{quote}{word}{quote}")).collect();
+        let quoted: Vec<_> = extract_words(text).iter().take(32).map(|word| format!("{quote}{word}{quote}")).collect();
         (!quoted.is_empty()).then(|| quoted.join(self.for_dialect(" & ", " AND ")))
     }
 
@@ -132,7 +132,7 @@ impl SqlStore {
         text: &str,
         query: &StoredQuery,
     ) -> Result<Option<Vec<StoredId>>, StoreError> {
-        let Some(words) = self.match_all_query(text).filter(|_| self.has_search_index()) else {
+        let Some(words) = self.all_words_query(text).filter(|_| self.has_search_index()) else {
             return Ok(self.has_search_index().then(Vec::new));
         };
         let sql = search_statement!(
@@ -144,14 +144,14 @@ impl SqlStore {
         let values = [
             Value::Text(&words),
             Value::Text(account.as_str()),
-            Value::number(query.after.map_or(0, |id| id.0)),
-            Value::number(query.before.map_or(u64::MAX, |id| id.0)),
+            Value::from_u64(query.after.map_or(0, |id| id.0)),
+            Value::from_u64(query.before.map_or(u64::MAX, |id| id.0)),
             Value::Text(query.peer.as_ref().map_or("", Jid::as_str)),
             Value::Integer(if query.backwards { -1 } else { 1 }),
             Value::Integer(query.limit.into()),
         ];
-        let rows = self.reader.rows(sql, &values).await?;
-        Ok(Some(rows.iter().map(|row| row.number("id").map(StoredId)).collect::<Result<_, _>>()?))
+        let rows = self.reader.fetch_rows(sql, &values).await?;
+        Ok(Some(rows.iter().map(|row| row.get_u64("id").map(StoredId)).collect::<Result<_, _>>()?))
     }
 
     /// Searches the archives of several domains, such as a host and its room service. The results are newest first, and start after the
@@ -164,7 +164,7 @@ impl SqlStore {
         before: (StoredId, &str),
         limit: u32,
     ) -> Result<Vec<SearchHit>, StoreError> {
-        let Some(words) = self.match_all_query(text) else { return Ok(Vec::new()) };
+        let Some(words) = self.all_words_query(text) else { return Ok(Vec::new()) };
         let sql = search_statement!(
             self,
             "SELECT a.account, s.id, e.stanza FROM search_entries s JOIN logs l ON l.number = s.owner \
@@ -177,16 +177,16 @@ impl SqlStore {
         let values = [
             Value::Text(&words),
             Value::Text(&domains),
-            Value::number(after.0),
-            Value::number(before.0.0),
+            Value::from_u64(after.0),
+            Value::from_u64(before.0.0),
             Value::Text(before.1),
             Value::Integer(limit.into()),
         ];
-        let rows = self.reader.rows(sql, &values).await?;
+        let rows = self.reader.fetch_rows(sql, &values).await?;
         let found = rows.iter().map(|row| {
-            Ok(SearchHit { owner: row.get("account")?, id: StoredId(row.number("id")?), stanza: row.get("stanza")? })
+            Ok(SearchHit { owner: row.get("account")?, id: StoredId(row.get_u64("id")?), stanza: row.get("stanza")? })
         });
-        Ok(found.collect::<Result<_, Fault>>()?)
+        Ok(found.collect::<Result<_, DatabaseFault>>()?)
     }
 }
 

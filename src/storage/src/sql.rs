@@ -29,7 +29,7 @@ impl<'a> From<&'a [u8]> for Param<'a> {
 
 impl From<u64> for Param<'_> {
     fn from(number: u64) -> Self {
-        Self(Value::number(number))
+        Self(Value::from_u64(number))
     }
 }
 
@@ -49,7 +49,7 @@ impl Record {
 
     /// A `BIGINT` column.
     pub(crate) fn number(&self, column: &'static str) -> Result<u64, StoreError> {
-        Ok(self.0.number(column)?)
+        Ok(self.0.get_u64(column)?)
     }
 
     /// A binary column.
@@ -62,7 +62,7 @@ impl SqlStore {
     /// Runs one statement in a transaction of its own. It is not retried while the database is unavailable.
     pub(crate) async fn query(&self, sql: &'static str, params: &[Param<'_>]) -> Result<Vec<Record>, StoreError> {
         let values: Vec<_> = params.iter().map(|param| param.0).collect();
-        Ok(self.reader.ready_database()?.rows(sql, &values).await?.into_iter().map(Record).collect())
+        Ok(self.reader.ready_database()?.fetch_rows(sql, &values).await?.into_iter().map(Record).collect())
     }
 
     /// Returns the variant of a statement for this store's database.

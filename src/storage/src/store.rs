@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use crate::{access, collections, grants};
 use async_trait::async_trait;
 use bytes::Bytes;
-use vesta_engine::login::{Access, Generation};
+use vesta_engine::login::{AccountAccess, CredentialGeneration};
 use vesta_engine::message_store::{MessageStoreState, StoredId, StoredMessage, StoredQuery};
 use vesta_engine::store::{
     ALL_POSITIONS, AccessChange, AccountRecord, Change, Credentials, Grant, ItemEntry, StoredRoster, Verifier,
@@ -16,7 +16,7 @@ use vesta_xmpp::{BareJid, Secret};
 
 use crate::SqlStore;
 use crate::database::{Row, Value};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 use crate::message_store::offline;
 use crate::message_store::page::MessageQuery;
 use crate::operation::{Operation, OperationOutput};
@@ -32,21 +32,21 @@ impl Store for SqlStore {
         &self,
         account: &BareJid,
         hash: Hash,
-    ) -> Result<Option<(Verifier, Generation)>, StoreError> {
+    ) -> Result<Option<(Verifier, CredentialGeneration)>, StoreError> {
         self.verifiers.get(account, hash).await
     }
 
-    async fn access(&self, account: &BareJid) -> Result<Option<Access>, StoreError> {
+    async fn access(&self, account: &BareJid) -> Result<Option<AccountAccess>, StoreError> {
         access::load(&self.reader, account).await
     }
 
-    async fn raise_generation(
+    async fn increment_credential_generation(
         &self,
         fence: Fence,
         account: &BareJid,
         change: AccessChange,
     ) -> Result<bool, StoreError> {
-        self.change_account(fence, account, Operation::RaiseGeneration(Box::new(change))).await
+        self.change_account(fence, account, Operation::IncrementGeneration(Box::new(change))).await
     }
 
     async fn grants_to(
@@ -60,12 +60,12 @@ impl Store for SqlStore {
 
     async fn account_exists(&self, account: &BareJid) -> Result<bool, StoreError> {
         let sql = "SELECT account FROM accounts WHERE account = $1";
-        Ok(self.reader.row(sql, &[Value::Text(account.as_str())]).await?.is_some())
+        Ok(self.reader.fetch_optional_row(sql, &[Value::Text(account.as_str())]).await?.is_some())
     }
 
     async fn is_locked(&self, account: &BareJid) -> Result<bool, StoreError> {
         let sql = "SELECT account FROM account_locks WHERE account = $1";
-        Ok(self.reader.row(sql, &[Value::Text(account.as_str())]).await?.is_some())
+        Ok(self.reader.fetch_optional_row(sql, &[Value::Text(account.as_str())]).await?.is_some())
     }
 
     async fn create_account(
@@ -101,14 +101,14 @@ impl Store for SqlStore {
 
     async fn is_removal_pending(&self, account: &BareJid) -> Result<bool, StoreError> {
         let sql = "SELECT account FROM pending_removals WHERE account = $1";
-        Ok(self.reader.row(sql, &[Value::Text(account.as_str())]).await?.is_some())
+        Ok(self.reader.fetch_optional_row(sql, &[Value::Text(account.as_str())]).await?.is_some())
     }
 
     async fn pending_removals(&self, after: Option<&BareJid>, limit: u32) -> Result<Vec<BareJid>, StoreError> {
         let sql = "SELECT account FROM pending_removals WHERE account > $1 ORDER BY account LIMIT $2";
         let after = after.map_or("", |account| account.as_str());
-        let rows = self.reader.rows(sql, &[Value::Text(after), Value::Integer(limit.into())]).await?;
-        Ok(rows.iter().map(read_account_jid).collect::<Result<_, Fault>>()?)
+        let rows = self.reader.fetch_rows(sql, &[Value::Text(after), Value::Integer(limit.into())]).await?;
+        Ok(rows.iter().map(read_account_jid).collect::<Result<_, DatabaseFault>>()?)
     }
 
     async fn accounts(
@@ -121,12 +121,12 @@ impl Store for SqlStore {
                    WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $3";
         let after = after.map_or("", |account| account.as_str());
         let values = [Value::Text(host), Value::Text(after), Value::Integer(limit.into())];
-        let rows = self.reader.rows(sql, &values).await?;
-        Ok(rows.iter().map(read_account).collect::<Result<_, Fault>>()?)
+        let rows = self.reader.fetch_rows(sql, &values).await?;
+        Ok(rows.iter().map(read_account).collect::<Result<_, DatabaseFault>>()?)
     }
 
     async fn roster(&self, account: &BareJid) -> Result<StoredRoster, StoreError> {
-        self.reads.roster(account).await
+        self.account_reads.roster(account).await
     }
 
     async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<MessageStoreState, StoreError> {
@@ -137,7 +137,7 @@ impl Store for SqlStore {
     }
 
     async fn log_page(&self, account: &BareJid, query: &StoredQuery) -> Result<Vec<StoredMessage>, StoreError> {
-        MessageQuery::new(&self.reader, account, query).page().await
+        MessageQuery::new(&self.reader, account, query).fetch_page().await
     }
 
     async fn log_count(&self, account: &BareJid, query: &StoredQuery) -> Result<u64, StoreError> {
@@ -162,39 +162,41 @@ impl Store for SqlStore {
     }
 
     async fn data(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {
-        self.reads.value(account, key).await
+        self.account_reads.value(account, key).await
     }
 
     async fn all_data(&self, account: &BareJid) -> Result<Vec<(String, Bytes)>, StoreError> {
         let sql = "SELECT key, value FROM account_data WHERE account = $1 ORDER BY key";
-        let rows = self.reader.rows(sql, &[Value::Text(account.as_str())]).await?;
+        let rows = self.reader.fetch_rows(sql, &[Value::Text(account.as_str())]).await?;
         let read = |row: &Row| Ok((row.get::<String>("key")?, row.get::<Vec<u8>>("value")?.into()));
-        Ok(rows.iter().map(read).collect::<Result<_, Fault>>()?)
+        Ok(rows.iter().map(read).collect::<Result<_, DatabaseFault>>()?)
     }
 
     async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError> {
-        self.reads.keys(account).await
+        self.account_reads.keys(account).await
     }
 
     async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError> {
         let sql = "SELECT key, value FROM account_data WHERE account = $1 AND key >= $2 AND key < $3 ORDER BY key";
         // `;` follows `:` in ASCII, so `end` is the exclusive upper bound of all keys with the prefix.
         let end = [prefix.trim_end_matches(':'), ";"].concat();
-        let rows =
-            self.reader.rows(sql, &[Value::Text(account.as_str()), Value::Text(prefix), Value::Text(&end)]).await?;
+        let rows = self
+            .reader
+            .fetch_rows(sql, &[Value::Text(account.as_str()), Value::Text(prefix), Value::Text(&end)])
+            .await?;
         let read = |row: &Row| Ok((row.get::<String>("key")?, row.get::<Vec<u8>>("value")?.into()));
-        Ok(rows.iter().map(read).collect::<Result<_, Fault>>()?)
+        Ok(rows.iter().map(read).collect::<Result<_, DatabaseFault>>()?)
     }
 
     async fn data_count(&self, host: &str, key: &str) -> Result<u64, StoreError> {
         let sql = "SELECT COUNT(*) AS found FROM account_data d CROSS JOIN accounts a \
                    WHERE d.key = $2 AND a.account = d.account AND a.domain = $1";
-        let row = self.reader.row(sql, &[Value::Text(host), Value::Text(key)]).await?;
-        Ok(row.map_or(Ok(0), |row| row.number("found"))?)
+        let row = self.reader.fetch_optional_row(sql, &[Value::Text(host), Value::Text(key)]).await?;
+        Ok(row.map_or(Ok(0), |row| row.get_u64("found"))?)
     }
 
     async fn item_index(&self, account: &BareJid, collection: &str) -> Result<Vec<ItemEntry>, StoreError> {
-        collections::index(&self.reader, account, collection).await
+        collections::list_item_entries(&self.reader, account, collection).await
     }
 
     async fn items(
@@ -205,10 +207,10 @@ impl Store for SqlStore {
         limit: u32,
     ) -> Result<Vec<(ItemEntry, Bytes)>, StoreError> {
         if limit == 1 && positions.end() >= ALL_POSITIONS.end() {
-            let last = self.reads.last_item(account, collection).await?;
+            let last = self.account_reads.last_item(account, collection).await?;
             return Ok(Vec::from_iter(last.filter(|(entry, _)| positions.contains(&entry.position))));
         }
-        collections::items(&self.reader, account, collection, positions, limit).await
+        collections::read_items(&self.reader, account, collection, positions, limit).await
     }
 
     async fn item_bytes(&self, account: &BareJid) -> Result<u64, StoreError> {
@@ -228,9 +230,9 @@ impl Store for SqlStore {
                    ORDER BY d.account LIMIT $4 + 0";
         let after = after.map_or("", |account| account.as_str());
         let values = [Value::Text(host), Value::Text(key), Value::Text(after), Value::Integer(limit.into())];
-        let rows = self.reader.rows(sql, &values).await?;
+        let rows = self.reader.fetch_rows(sql, &values).await?;
         let read = |row: &Row| Ok((read_account_jid(row)?, row.get::<Vec<u8>>("value")?.into()));
-        Ok(rows.iter().map(read).collect::<Result<_, Fault>>()?)
+        Ok(rows.iter().map(read).collect::<Result<_, DatabaseFault>>()?)
     }
 
     async fn write(&self, fence: Fence, account: &BareJid, changes: Vec<Change>) -> Result<(), StoreError> {
@@ -245,14 +247,16 @@ impl Store for SqlStore {
         done: Box<dyn FnOnce(Result<(), StoreError>) + Send>,
     ) {
         match self.reader.ready_database() {
-            Ok(_) => self.writer(fence.shard).submit(fence, account, Operation::Change(changes), done),
+            Ok(_) => self.write_queue_for(fence.shard).submit(fence, account, Operation::Change(changes), done),
             Err(error) => done(Err(error)),
         }
     }
 
     fn submit_deferrable(&self, fence: Fence, account: &BareJid, changes: Vec<Change>, done: Callback) {
         match self.reader.ready_database() {
-            Ok(_) => self.writer(fence.shard).submit_deferrable(fence, account, Operation::Change(changes), done),
+            Ok(_) => {
+                self.write_queue_for(fence.shard).submit_deferrable(fence, account, Operation::Change(changes), done)
+            }
             Err(error) => done(Err(error)),
         }
     }
@@ -268,15 +272,18 @@ impl Store for SqlStore {
     async fn next_generation(&self) -> Result<u64, StoreError> {
         let sql = "INSERT INTO deployment_counters (name, value) VALUES ('generation', 1) \
                    ON CONFLICT (name) DO UPDATE SET value = deployment_counters.value + 1 RETURNING value";
-        let row = self.reader.row(sql, &[]).await?;
+        let row = self.reader.fetch_optional_row(sql, &[]).await?;
         let row = row.ok_or_else(|| StoreError::Broken("the generation counter returned no value".into()))?;
-        Ok(row.number("value")?)
+        Ok(row.get_u64("value")?)
     }
 
     async fn deployment_secret(&self, name: &str, fresh: [u8; 32]) -> Result<Secret, StoreError> {
         let sql = "INSERT INTO deployment_secrets (name, value) VALUES ($1, $2) ON CONFLICT (name) DO NOTHING";
-        self.reader.rows(sql, &[Value::Text(name), Value::Bytes(&fresh)]).await?;
-        let row = self.reader.row("SELECT value FROM deployment_secrets WHERE name = $1", &[Value::Text(name)]).await?;
+        self.reader.fetch_rows(sql, &[Value::Text(name), Value::Bytes(&fresh)]).await?;
+        let row = self
+            .reader
+            .fetch_optional_row("SELECT value FROM deployment_secrets WHERE name = $1", &[Value::Text(name)])
+            .await?;
         let row = row.ok_or_else(|| StoreError::Broken("the deployment secret was not stored".into()))?;
         Ok(Secret::new(row.get::<Vec<u8>>("value")?))
     }
@@ -287,9 +294,9 @@ impl SqlStore {
     ///
     /// # Errors
     /// The database is unavailable.
-    pub async fn forget_deployment_secret(&self, name: &str) -> Result<(), StoreError> {
+    pub async fn delete_deployment_secret(&self, name: &str) -> Result<(), StoreError> {
         let sql = "DELETE FROM deployment_secrets WHERE name = $1";
-        self.reader.rows(sql, &[Value::Text(name)]).await.map(drop)
+        self.reader.fetch_rows(sql, &[Value::Text(name)]).await.map(drop)
     }
 
     /// Reads a deployment secret without creating it.
@@ -297,7 +304,10 @@ impl SqlStore {
     /// # Errors
     /// The database is unavailable.
     pub async fn find_deployment_secret(&self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
-        let row = self.reader.row("SELECT value FROM deployment_secrets WHERE name = $1", &[Value::Text(name)]).await?;
+        let row = self
+            .reader
+            .fetch_optional_row("SELECT value FROM deployment_secrets WHERE name = $1", &[Value::Text(name)])
+            .await?;
         Ok(row.map(|row| row.get("value")).transpose()?)
     }
 
@@ -308,16 +318,16 @@ impl SqlStore {
     pub async fn set_deployment_secret(&self, name: &str, value: &[u8]) -> Result<(), StoreError> {
         let sql =
             "INSERT INTO deployment_secrets (name, value) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET value = $2";
-        self.reader.rows(sql, &[Value::Text(name), Value::Bytes(value)]).await.map(drop)
+        self.reader.fetch_rows(sql, &[Value::Text(name), Value::Bytes(value)]).await.map(drop)
     }
 
     /// Deletes a deployment secret if it still has this value.
     ///
     /// # Errors
     /// The database is unavailable.
-    pub async fn forget_deployment_secret_if(&self, name: &str, value: &[u8]) -> Result<(), StoreError> {
+    pub async fn delete_deployment_secret_if_equal(&self, name: &str, value: &[u8]) -> Result<(), StoreError> {
         let sql = "DELETE FROM deployment_secrets WHERE name = $1 AND value = $2";
-        self.reader.rows(sql, &[Value::Text(name), Value::Bytes(value)]).await.map(drop)
+        self.reader.fetch_rows(sql, &[Value::Text(name), Value::Bytes(value)]).await.map(drop)
     }
 
     async fn execute_operation(
@@ -327,7 +337,7 @@ impl SqlStore {
         operation: Operation,
     ) -> Result<OperationOutput, StoreError> {
         self.reader.ready_database()?;
-        self.writer(fence.shard).write(fence, account, operation).await
+        self.write_queue_for(fence.shard).write(fence, account, operation).await
     }
 
     async fn change_account(&self, fence: Fence, account: &BareJid, operation: Operation) -> Result<bool, StoreError> {
@@ -338,11 +348,11 @@ impl SqlStore {
     }
 }
 
-fn read_account(row: &Row) -> Result<AccountRecord, Fault> {
-    Ok(AccountRecord { account: read_account_jid(row)?, created_at: Timestamp(row.number("created_at")?) })
+fn read_account(row: &Row) -> Result<AccountRecord, DatabaseFault> {
+    Ok(AccountRecord { account: read_account_jid(row)?, created_at: Timestamp(row.get_u64("created_at")?) })
 }
 
-pub(crate) fn read_account_jid(row: &Row) -> Result<BareJid, Fault> {
+pub(crate) fn read_account_jid(row: &Row) -> Result<BareJid, DatabaseFault> {
     let account = row.get::<String>("account")?;
-    BareJid::parse(&account).map_err(|error| Fault::Broken(format!("account {account}: {error}")))
+    BareJid::parse(&account).map_err(|error| DatabaseFault::Broken(format!("account {account}: {error}")))
 }

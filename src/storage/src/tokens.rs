@@ -1,12 +1,12 @@
 //! Stores API tokens, console sessions and set-up links, keyed by the hashes of their secrets.
 
 use vesta_engine::StoreError;
-use vesta_engine::login::Generation;
+use vesta_engine::login::CredentialGeneration;
 use vesta_xmpp::BareJid;
 
 use crate::SqlStore;
 use crate::database::{Row, Value};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 use crate::roles::StoredRole;
 use crate::store::read_account_jid;
 
@@ -22,7 +22,7 @@ pub struct StoredToken {
     /// The account whose login created this token or one of its ancestors.
     pub account: Option<BareJid>,
     /// The credential generation of `account` at that login. `None` for tokens from earlier releases.
-    pub generation: Option<Generation>,
+    pub generation: Option<CredentialGeneration>,
     /// The hash of the token that created this one.
     pub parent: Option<String>,
     /// The role that the token grants.
@@ -30,20 +30,20 @@ pub struct StoredToken {
     /// When the token expires.
     pub expires_at: u64,
     /// When the token was last used, or 0 if never.
-    pub used_at: u64,
+    pub last_used_at: u64,
 }
 
-fn read_token(row: &Row) -> Result<StoredToken, Fault> {
+fn read_token(row: &Row) -> Result<StoredToken, DatabaseFault> {
     Ok(StoredToken {
         hash: row.get("hash")?,
         kind: row.get("kind")?,
         name: row.get("name")?,
         account: row.get::<Option<String>>("account")?.map(|_| read_account_jid(row)).transpose()?,
-        generation: row.get::<Option<i64>>("generation")?.map(|number| Generation(number.unsigned_abs())),
+        generation: row.get::<Option<i64>>("generation")?.map(|number| CredentialGeneration(number.unsigned_abs())),
         parent: row.get("parent")?,
-        role: StoredRole::read(row)?,
-        expires_at: row.number("expires_at")?,
-        used_at: row.number("used_at")?,
+        role: StoredRole::from_row(row)?,
+        expires_at: row.get_u64("expires_at")?,
+        last_used_at: row.get_u64("used_at")?,
     })
 }
 
@@ -57,14 +57,14 @@ impl SqlStore {
             Value::Text(&token.kind),
             Value::Text(&token.name),
             Value::OptionalText(token.account.as_ref().map(|account| account.as_str())),
-            token.generation.map_or(Value::Integer(-1), |generation| Value::number(generation.0)),
+            token.generation.map_or(Value::Integer(-1), |generation| Value::from_u64(generation.0)),
             Value::OptionalText(token.parent.as_deref()),
             Value::Text(&token.role.role),
             Value::Text(&token.role.domain),
-            Value::number(token.expires_at),
-            Value::number(token.used_at),
+            Value::from_u64(token.expires_at),
+            Value::from_u64(token.last_used_at),
         ];
-        self.reader.ready_database()?.rows(sql, &values).await?;
+        self.reader.ready_database()?.fetch_rows(sql, &values).await?;
         Ok(())
     }
 
@@ -72,7 +72,14 @@ impl SqlStore {
     pub async fn token(&self, hash: &str) -> Result<Option<StoredToken>, StoreError> {
         let sql = "SELECT hash, kind, name, account, generation, parent, role, domain, expires_at, used_at \
                    FROM admin_tokens WHERE hash = $1";
-        Ok(self.reader.ready_database()?.rows(sql, &[Value::Text(hash)]).await?.first().map(read_token).transpose()?)
+        Ok(self
+            .reader
+            .ready_database()?
+            .fetch_rows(sql, &[Value::Text(hash)])
+            .await?
+            .first()
+            .map(read_token)
+            .transpose()?)
     }
 
     /// The API tokens of `domain`, or of all domains if `domain` is empty.
@@ -82,7 +89,7 @@ impl SqlStore {
         Ok(self
             .reader
             .ready_database()?
-            .rows(sql, &[Value::Text(domain)])
+            .fetch_rows(sql, &[Value::Text(domain)])
             .await?
             .iter()
             .map(read_token)
@@ -116,7 +123,7 @@ impl SqlStore {
     pub async fn delete_orphaned_tokens(&self) -> Result<(), StoreError> {
         let sql = "DELETE FROM admin_tokens WHERE parent IS NOT NULL \
                    AND NOT EXISTS (SELECT 1 FROM admin_tokens p WHERE p.hash = admin_tokens.parent) RETURNING hash";
-        while !self.reader.rows(sql, &[]).await?.is_empty() {}
+        while !self.reader.fetch_rows(sql, &[]).await?.is_empty() {}
         Ok(())
     }
 }

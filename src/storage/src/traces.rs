@@ -8,7 +8,7 @@ use vesta_xmpp::{BareJid, ns};
 
 use crate::SqlStore;
 use crate::database::{Row, Value};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 
 /// The number of rows that one statement scans.
 const BATCH_SIZE: u64 = 1_000;
@@ -31,7 +31,7 @@ pub struct Message {
 
 /// An event in a webhook's queue or history.
 #[derive(Clone, Debug, Default)]
-pub struct Delivery {
+pub struct WebhookDelivery {
     /// The webhook's name.
     pub webhook: String,
     /// The delivery's id.
@@ -42,7 +42,7 @@ pub struct Delivery {
 
 /// A table with one JSON document per key.
 #[derive(Clone, Copy, Debug)]
-pub enum Documents {
+pub enum DocumentTable {
     /// The properties of accounts and groups.
     Properties,
     /// The state of each virtual host's directory synchronization.
@@ -52,13 +52,13 @@ pub enum Documents {
 impl SqlStore {
     /// Scans one batch of the messages stored for the accounts of `hosts`. Returns those that contain `account`'s address or any occupant
     /// id, and the cursor for the next batch.
-    pub async fn messages_with_traces(
+    pub async fn scan_messages_for_mentions(
         &self,
         hosts: &[String],
         account: &BareJid,
         after: MessageCursor,
     ) -> Result<(Vec<Message>, Option<MessageCursor>), StoreError> {
-        let [owner, id] = after.0.map(Value::number);
+        let [owner, id] = after.0.map(Value::from_u64);
         // The statement also returns one row without an account. It holds the position of the last scanned message.
         macro_rules! select_containing {
             ($condition:literal) => {
@@ -81,13 +81,13 @@ impl SqlStore {
         // Pass the hosts as one space-separated string, which both dialects can search. No domain contains a space.
         let hosts = format!(" {} ", hosts.join(" "));
         let [address, occupant_id] = [account.as_str(), ns::OCCUPANT_ID].map(|text| Value::Bytes(text.as_bytes()));
-        let values = [owner, id, Value::number(MESSAGE_BATCH_SIZE), Value::Text(&hosts), address, occupant_id];
+        let values = [owner, id, Value::from_u64(MESSAGE_BATCH_SIZE), Value::Text(&hosts), address, occupant_id];
         let (mut messages, mut next) = (Vec::new(), None);
-        for row in self.reader.rows(sql, &values).await? {
-            let id = row.number("id")?;
+        for row in self.reader.fetch_rows(sql, &values).await? {
+            let id = row.get_u64("id")?;
             match row.get("account")? {
                 Some(owner) => messages.push(Message { owner, id: StoredId(id), stanza: row.get("stanza")? }),
-                None => next = Some(MessageCursor([row.number("number")?, id])),
+                None => next = Some(MessageCursor([row.get_u64("number")?, id])),
             }
         }
         Ok((messages, next))
@@ -98,7 +98,7 @@ impl SqlStore {
         let sql = "SELECT account, collection, key, substr(value, 1, CAST($4 AS INTEGER)) AS head FROM collection_items \
                    WHERE (account, collection, key) > ($1, $2, $3) ORDER BY account, collection, key LIMIT $5";
         let [owner, collection, key] = [&after.owner, &after.collection, &after.key].map(|text| Value::Text(text));
-        let values = [owner, collection, key, Value::number(head_bytes as u64), Value::number(BATCH_SIZE)];
+        let values = [owner, collection, key, Value::from_u64(head_bytes as u64), Value::from_u64(BATCH_SIZE)];
         let item = |row: &Row| {
             let value_prefix = row.get::<Option<Vec<u8>>>("head")?.unwrap_or_default();
             Ok(Item {
@@ -108,61 +108,70 @@ impl SqlStore {
                 value_prefix,
             })
         };
-        Ok(self.reader.rows(sql, &values).await?.iter().map(item).collect::<Result<_, Fault>>()?)
+        Ok(self.reader.fetch_rows(sql, &values).await?.iter().map(item).collect::<Result<_, DatabaseFault>>()?)
     }
 
     /// Deletes a value directly, bypassing the leader of its owner's shard. This is safe only for a value that the leader never caches.
     pub async fn delete_uncached_value(&self, owner: &BareJid, key: &str) -> Result<(), StoreError> {
         let sql = "DELETE FROM account_data WHERE account = $1 AND key = $2";
-        self.reader.rows(sql, &[Value::Jid(owner), Value::Text(key)]).await.map(drop)
+        self.reader.fetch_rows(sql, &[Value::Jid(owner), Value::Text(key)]).await.map(drop)
     }
 
     /// The next batch of deliveries of all webhooks. Empty if `after` was the last delivery.
-    pub async fn deliveries_after(&self, after: &Delivery) -> Result<Vec<Delivery>, StoreError> {
+    pub async fn deliveries_after(&self, after: &WebhookDelivery) -> Result<Vec<WebhookDelivery>, StoreError> {
         let sql = "SELECT webhook, id, body FROM webhook_deliveries WHERE (webhook, id) > ($1, $2) ORDER BY webhook, id LIMIT $3";
-        let values = [Value::Text(&after.webhook), Value::Text(&after.id), Value::number(BATCH_SIZE)];
-        let delivery =
-            |row: &Row| Ok(Delivery { webhook: row.get("webhook")?, id: row.get("id")?, body: row.get("body")? });
-        Ok(self.reader.rows(sql, &values).await?.iter().map(delivery).collect::<Result<_, Fault>>()?)
+        let values = [Value::Text(&after.webhook), Value::Text(&after.id), Value::from_u64(BATCH_SIZE)];
+        let delivery = |row: &Row| {
+            Ok(WebhookDelivery { webhook: row.get("webhook")?, id: row.get("id")?, body: row.get("body")? })
+        };
+        Ok(self.reader.fetch_rows(sql, &values).await?.iter().map(delivery).collect::<Result<_, DatabaseFault>>()?)
     }
 
     /// Deletes a delivery.
-    pub async fn delete_delivery(&self, delivery: &Delivery) -> Result<(), StoreError> {
+    pub async fn delete_delivery(&self, delivery: &WebhookDelivery) -> Result<(), StoreError> {
         let sql = "DELETE FROM webhook_deliveries WHERE webhook = $1 AND id = $2";
-        self.reader.rows(sql, &[Value::Text(&delivery.webhook), Value::Text(&delivery.id)]).await.map(drop)
+        self.reader.fetch_rows(sql, &[Value::Text(&delivery.webhook), Value::Text(&delivery.id)]).await.map(drop)
     }
 
     /// The next batch of a table's documents, each with its key. Empty if `after` was the last key.
-    pub async fn documents_after(&self, table: Documents, after: &str) -> Result<Vec<(String, String)>, StoreError> {
+    pub async fn documents_after(
+        &self,
+        table: DocumentTable,
+        after: &str,
+    ) -> Result<Vec<(String, String)>, StoreError> {
         let sql = match table {
-            Documents::Properties => {
+            DocumentTable::Properties => {
                 "SELECT account AS key, properties AS document FROM account_properties WHERE account > $1 ORDER BY account LIMIT $2"
             }
-            Documents::DirectoryStates => {
+            DocumentTable::DirectoryStates => {
                 "SELECT domain AS key, state AS document FROM directory_state WHERE domain > $1 ORDER BY domain LIMIT $2"
             }
         };
-        let rows = self.reader.rows(sql, &[Value::Text(after), Value::number(BATCH_SIZE)]).await?;
-        Ok(rows.iter().map(|row| Ok((row.get("key")?, row.get("document")?))).collect::<Result<_, Fault>>()?)
+        let rows = self.reader.fetch_rows(sql, &[Value::Text(after), Value::from_u64(BATCH_SIZE)]).await?;
+        Ok(rows.iter().map(|row| Ok((row.get("key")?, row.get("document")?))).collect::<Result<_, DatabaseFault>>()?)
     }
 
     /// Rewrites a document unless it has changed since it was read as `old`. Returns whether it did.
     pub async fn replace_document(
         &self,
-        table: Documents,
+        table: DocumentTable,
         key: &str,
         old: &str,
         new: &str,
     ) -> Result<bool, StoreError> {
         let sql = match table {
-            Documents::Properties => {
+            DocumentTable::Properties => {
                 "UPDATE account_properties SET properties = $3 WHERE account = $1 AND properties = $2 RETURNING account"
             }
-            Documents::DirectoryStates => {
+            DocumentTable::DirectoryStates => {
                 "UPDATE directory_state SET state = $3 WHERE domain = $1 AND state = $2 RETURNING domain"
             }
         };
-        Ok(self.reader.row(sql, &[Value::Text(key), Value::Text(old), Value::Text(new)]).await?.is_some())
+        Ok(self
+            .reader
+            .fetch_optional_row(sql, &[Value::Text(key), Value::Text(old), Value::Text(new)])
+            .await?
+            .is_some())
     }
 
     /// Deletes the names of clients that had a single user from a host's statistics, unless they are still in use on the day `today`.
@@ -170,14 +179,14 @@ impl SqlStore {
         let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'client' AND (day, subject) IN ( \
             SELECT day, subject FROM statistics WHERE domain = $1 AND metric = 'client' AND value = 1 AND subject NOT IN \
             (SELECT subject FROM statistics WHERE domain = $1 AND metric = 'client' AND day = $2) LIMIT $3) RETURNING day";
-        let values = [Value::Text(host), Value::number(today), Value::number(BATCH_SIZE)];
-        while self.reader.rows(sql, &values).await?.len() as u64 == BATCH_SIZE {}
+        let values = [Value::Text(host), Value::from_u64(today), Value::from_u64(BATCH_SIZE)];
+        while self.reader.fetch_rows(sql, &values).await?.len() as u64 == BATCH_SIZE {}
         Ok(())
     }
 
     /// Deletes the counters whose names end with `suffix`. The table has only the counters of the last day.
     pub async fn delete_counters_ending_with(&self, suffix: &str) -> Result<(), StoreError> {
         let sql = "DELETE FROM admin_counters WHERE substr(name, length(name) - length($1) + 1) = $1";
-        self.reader.rows(sql, &[Value::Text(suffix)]).await.map(drop)
+        self.reader.fetch_rows(sql, &[Value::Text(suffix)]).await.map(drop)
     }
 }

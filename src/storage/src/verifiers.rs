@@ -3,21 +3,21 @@
 use std::sync::LazyLock;
 
 use vesta_engine::StoreError;
-use vesta_engine::login::Generation;
+use vesta_engine::login::CredentialGeneration;
 use vesta_engine::store::Verifier;
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::{BareJid, Secret};
 
-use crate::batched::{BatchedRead, statement};
+use crate::batched::{BatchedRead, batched_read_statement};
 use crate::database::{BulkStatement, Row};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 use crate::operation::hash_name;
 
 /// Skips locked accounts. Also skips accounts that an external provider has taken over, whose verifiers release 0.1.1 did not delete: see
 /// [`Access::owner`](vesta_engine::login::Access::owner). The links to providers are read as one index range: `|| ''` prevents a lookup per key.
 pub(crate) static SELECT_VERIFIER: LazyLock<BulkStatement> = LazyLock::new(|| {
-    statement(
+    batched_read_statement(
         "salt, iterations, stored_key, server_key, alternative_keys, \
          (SELECT generation FROM accounts a WHERE a.account = rows.account) AS generation",
         "LEFT JOIN credentials c ON c.account = rows.account AND c.hash = rows.argument \
@@ -30,34 +30,34 @@ pub(crate) static SELECT_VERIFIER: LazyLock<BulkStatement> = LazyLock::new(|| {
 });
 
 /// The queue of verifier reads.
-pub(crate) struct Verifiers(pub(crate) BatchedRead);
+pub(crate) struct VerifierReader(pub(crate) BatchedRead);
 
-impl Verifiers {
+impl VerifierReader {
     /// The verifier of an account for a hash function, if it has one. Fails if the queue is full, because anybody can attempt logins (P7).
     pub(crate) async fn get(
         &self,
         account: &BareJid,
         hash: Hash,
-    ) -> Result<Option<(Verifier, Generation)>, StoreError> {
+    ) -> Result<Option<(Verifier, CredentialGeneration)>, StoreError> {
         if self.0.is_full() {
-            crate::metrics::LOGIN_READS.record_overflow();
+            crate::metrics::LOGIN_READ_QUEUE.record_overflow();
             return Err(StoreError::Unavailable("too many reads are waiting".into()));
         }
-        match self.0.rows(account, hash_name(hash)).await?.pop() {
+        match self.0.fetch_rows(account, hash_name(hash)).await?.pop() {
             Some(row) if row.get::<Option<i64>>("iterations")?.is_some() => {
-                Ok(Some((read_verifier(&row, hash)?, Generation(row.number("generation")?))))
+                Ok(Some((read_verifier(&row, hash)?, CredentialGeneration(row.get_u64("generation")?))))
             }
             _ => Ok(None),
         }
     }
 }
 
-fn read_verifier(row: &Row, hash: Hash) -> Result<Verifier, Fault> {
-    let iterations = row.number("iterations")?;
+fn read_verifier(row: &Row, hash: Hash) -> Result<Verifier, DatabaseFault> {
+    let iterations = row.get_u64("iterations")?;
     Ok(Verifier {
         salt: row.get("salt")?,
         iterations: u32::try_from(iterations)
-            .map_err(|_| Fault::Broken(format!("a verifier has {iterations} iterations")))?,
+            .map_err(|_| DatabaseFault::Broken(format!("a verifier has {iterations} iterations")))?,
         stored_key: Secret::new(row.get::<Vec<u8>>("stored_key")?),
         server_key: Secret::new(row.get::<Vec<u8>>("server_key")?),
         alternatives: decode_keys(&row.get::<Option<Vec<u8>>>("alternative_keys")?.unwrap_or_default(), hash)?,
@@ -70,10 +70,10 @@ pub(crate) fn encode_keys(alternatives: &[Keys]) -> Option<Vec<u8>> {
     (!alternatives.is_empty()).then(|| keys.flatten().copied().collect())
 }
 
-fn decode_keys(bytes: &[u8], hash: Hash) -> Result<Vec<Keys>, Fault> {
+fn decode_keys(bytes: &[u8], hash: Hash) -> Result<Vec<Keys>, DatabaseFault> {
     let pairs = bytes.chunks_exact(2 * hash.output_len());
     if !pairs.remainder().is_empty() {
-        return Err(Fault::Broken(format!("the column alternative_keys holds {} bytes", bytes.len())));
+        return Err(DatabaseFault::Broken(format!("the column alternative_keys holds {} bytes", bytes.len())));
     }
     let keys =
         |(stored, server): (&[u8], &[u8])| Keys { stored_key: Secret::new(stored), server_key: Secret::new(server) };

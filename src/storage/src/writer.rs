@@ -20,13 +20,13 @@ use vesta_xmpp::BareJid;
 
 use crate::checkpoint;
 use crate::database::{Connection, Database, OPERATION_TIMEOUT, Value};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 use crate::fence::FenceChecks;
 use crate::message_store::append::PendingEntries;
 use crate::message_store::fenced_append::{self, FencedEntry};
 use crate::metrics::METRICS;
 use crate::operation::{Operation, OperationOutput};
-use crate::queue::{ByteBudget, Outcome, Queue, Write};
+use crate::queue::{ByteBudget, QueuedWrite, WriteOutcome, WriteQueue};
 use crate::retry::RetryPolicy;
 
 /// The maximum number of writes per transaction.
@@ -45,8 +45,8 @@ const DEFERRED_WRITES_MAX: usize = 16;
 pub(crate) struct Writer {
     database: Arc<Database>,
     has_search_index: Arc<AtomicBool>,
-    retry: RetryPolicy,
-    queue: mpsc::Receiver<Write>,
+    retry_policy: RetryPolicy,
+    queue: mpsc::Receiver<QueuedWrite>,
     stop: CancellationToken,
     /// The idle connection between transactions. `None` if the last transaction left it in an unknown state.
     connection: Option<Connection>,
@@ -64,22 +64,22 @@ pub(crate) struct Writer {
 }
 
 /// Why a transaction failed.
-struct Failure {
-    fault: Fault,
+struct BatchFailure {
+    fault: DatabaseFault,
     /// Whether the commit itself failed, in which case it may have taken effect.
-    commit_unknown: bool,
+    is_commit_outcome_unknown: bool,
 }
 
 impl Writer {
     /// Creates a writer and its queue. The writer exits once `stop` is cancelled and all queued writes are answered.
     pub(crate) fn new(
         database: Arc<Database>,
-        retry: RetryPolicy,
+        retry_policy: RetryPolicy,
         stop: CancellationToken,
         budget: ByteBudget,
         checkpoint_due: Arc<Notify>,
-    ) -> (Queue, Self) {
-        let (sender, queue) = Queue::new(budget);
+    ) -> (WriteQueue, Self) {
+        let (sender, queue) = WriteQueue::new(budget);
         let next_transaction_at = Instant::now();
         let is_retry = false;
         (
@@ -87,7 +87,7 @@ impl Writer {
             Self {
                 database,
                 has_search_index: Arc::default(),
-                retry,
+                retry_policy,
                 queue,
                 stop,
                 connection: None,
@@ -118,7 +118,7 @@ impl Writer {
             // The sort is stable, so each shard's writes keep their order. All writers lock shards in the same order, so they cannot
             // deadlock. Sorting cached keys avoids most moves of the writes.
             batch.sort_by_cached_key(|write| write.fence.shard);
-            self.write(std::mem::take(&mut batch)).await;
+            self.write_batch(std::mem::take(&mut batch)).await;
         }
         if let Some(connection) = self.connection.take() {
             connection.close().await;
@@ -126,7 +126,7 @@ impl Writer {
     }
 
     /// Waits for more writes to join the batch, if the last transaction was recent and large.
-    async fn fill_batch(&mut self, batch: &mut Vec<Write>) {
+    async fn fill_batch(&mut self, batch: &mut Vec<QueuedWrite>) {
         if Instant::now() < self.next_transaction_at && batch.len() < WRITES_PER_BATCH_MAX {
             let _ = self.stop.run_until_cancelled(sleep_until(self.next_transaction_at)).await;
             while batch.len() < WRITES_PER_BATCH_MAX
@@ -140,7 +140,7 @@ impl Writer {
             Instant::now() + if urgent < BUSY_BATCH_WRITES_MIN { Duration::ZERO } else { BUSY_COMMIT_INTERVAL };
     }
 
-    async fn write(&mut self, batch: Vec<Write>) {
+    async fn write_batch(&mut self, batch: Vec<QueuedWrite>) {
         self.is_retry = false;
         let mut parts = vec![batch];
         while let Some(sub_batch) = parts.pop() {
@@ -150,7 +150,7 @@ impl Writer {
                         write.reply.send(outcome);
                     }
                 }
-                Err(Failure { fault: Fault::Broken(_), .. }) if !self.is_retry => {
+                Err(BatchFailure { fault: DatabaseFault::Broken(_), .. }) if !self.is_retry => {
                     self.is_retry = true;
                     parts.push(sub_batch);
                 }
@@ -163,8 +163,8 @@ impl Writer {
     }
 
     /// Runs the transaction, retrying while the database is unavailable if a retry is safe.
-    async fn attempt_with_retries(&mut self, sub_batch: &[Write]) -> Result<Vec<Outcome>, Failure> {
-        let retry = self.retry.clone();
+    async fn attempt_with_retries(&mut self, sub_batch: &[QueuedWrite]) -> Result<Vec<WriteOutcome>, BatchFailure> {
+        let retry = self.retry_policy.clone();
         let mut retry_state = retry.begin_operation();
         loop {
             let started = Instant::now();
@@ -183,10 +183,10 @@ impl Writer {
         Self { has_search_index, ..self }
     }
 
-    async fn try_write_batch(&mut self, sub_batch: &[Write]) -> Result<Vec<Outcome>, Failure> {
+    async fn try_write_batch(&mut self, sub_batch: &[QueuedWrite]) -> Result<Vec<WriteOutcome>, BatchFailure> {
         let connection = match self.connection.take() {
             Some(connection) => connection,
-            None => self.database.connect().await.map_err(Failure::before_commit)?,
+            None => self.database.connect().await.map_err(BatchFailure::before_commit)?,
         };
         let outcomes = match self.entries_for_one_statement(sub_batch) {
             Some(entries) => {
@@ -205,15 +205,15 @@ impl Writer {
     }
 
     /// The batch's messages, if [`fenced_append`] can write the whole batch.
-    fn entries_for_one_statement<'a>(&self, sub_batch: &'a [Write]) -> Option<Vec<FencedEntry<'a>>> {
+    fn entries_for_one_statement<'a>(&self, sub_batch: &'a [QueuedWrite]) -> Option<Vec<FencedEntry<'a>>> {
         if self.is_retry
             || self.has_search_index.load(Ordering::Relaxed)
-            || sub_batch.len() > fenced_append::ENTRIES_MAX
+            || sub_batch.len() > fenced_append::ENTRIES_PER_STATEMENT_MAX
         {
             return None;
         }
         let mut entries: Vec<FencedEntry<'a>> = Vec::with_capacity(sub_batch.len());
-        for Write { fence, account, operation, .. } in sub_batch {
+        for QueuedWrite { fence, account, operation, .. } in sub_batch {
             let Operation::Change(changes) = operation else { return None };
             match &changes[..] {
                 [Change::Log(entry)] if entry.archived && self.stored_fences.get(&fence.shard) == Some(fence) => {
@@ -227,42 +227,46 @@ impl Writer {
         Some(entries)
     }
 
-    async fn run_statement(&mut self, mut connection: Connection, entries: &[FencedEntry<'_>]) -> Result<(), Failure> {
+    async fn run_statement(
+        &mut self,
+        mut connection: Connection,
+        entries: &[FencedEntry<'_>],
+    ) -> Result<(), BatchFailure> {
         let outcome = timeout(OPERATION_TIMEOUT, fenced_append::commit(&mut connection, entries))
             .await
-            .unwrap_or_else(|_| Err(Fault::timed_out("a commit")));
-        if matches!(outcome, Ok(()) | Err(Fault::Broken(_))) {
+            .unwrap_or_else(|_| Err(DatabaseFault::timed_out("a commit")));
+        if matches!(outcome, Ok(()) | Err(DatabaseFault::Broken(_))) {
             self.connection = Some(connection);
         }
-        outcome.map_err(|fault| Failure { fault, commit_unknown: true })
+        outcome.map_err(|fault| BatchFailure { fault, is_commit_outcome_unknown: true })
     }
 
     async fn run_transaction(
         &mut self,
         mut connection: Connection,
-        sub_batch: &[Write],
-    ) -> Result<Vec<Outcome>, Failure> {
+        sub_batch: &[QueuedWrite],
+    ) -> Result<Vec<WriteOutcome>, BatchFailure> {
         let has_search_index = self.has_search_index.load(Ordering::Relaxed);
         let outcomes =
             timeout(OPERATION_TIMEOUT, execute_batch(&mut connection, sub_batch, self.is_retry, has_search_index))
                 .await
-                .unwrap_or_else(|_| Err(Fault::timed_out("a transaction")));
+                .unwrap_or_else(|_| Err(DatabaseFault::timed_out("a transaction")));
         let outcomes = match outcomes {
             Ok(outcomes) => outcomes,
             Err(fault) => {
                 // After a rejected statement, roll back and keep the connection, because reconnecting is expensive.
-                if matches!(fault, Fault::Broken(_))
+                if matches!(fault, DatabaseFault::Broken(_))
                     && let Ok(Ok(())) = timeout(OPERATION_TIMEOUT, connection.rollback()).await
                 {
                     self.connection = Some(connection);
                 }
-                return Err(Failure::before_commit(fault));
+                return Err(BatchFailure::before_commit(fault));
             }
         };
         timeout(OPERATION_TIMEOUT, connection.commit())
             .await
-            .unwrap_or_else(|_| Err(Fault::timed_out("a commit")))
-            .map_err(|fault| Failure { fault, commit_unknown: true })?;
+            .unwrap_or_else(|_| Err(DatabaseFault::timed_out("a commit")))
+            .map_err(|fault| BatchFailure { fault, is_commit_outcome_unknown: true })?;
         self.connection = Some(connection);
         for (write, outcome) in sub_batch.iter().zip(&outcomes) {
             match outcome {
@@ -274,19 +278,19 @@ impl Writer {
     }
 }
 
-impl Failure {
-    fn before_commit(fault: Fault) -> Self {
-        Self { fault, commit_unknown: false }
+impl BatchFailure {
+    fn before_commit(fault: DatabaseFault) -> Self {
+        Self { fault, is_commit_outcome_unknown: false }
     }
 
-    fn is_retryable(&self, sub_batch: &[Write]) -> bool {
-        matches!(self.fault, Fault::Unavailable(_))
-            && (!self.commit_unknown || sub_batch.iter().all(|write| write.operation.is_idempotent()))
+    fn is_retryable(&self, sub_batch: &[QueuedWrite]) -> bool {
+        matches!(self.fault, DatabaseFault::Unavailable(_))
+            && (!self.is_commit_outcome_unknown || sub_batch.iter().all(|write| write.operation.is_idempotent()))
     }
 }
 
 /// Adds writes to a batch of deferrable ones, until one cannot wait or [`DEFERRAL_MAX`] has passed.
-async fn wait_while_deferrable(queue: &mut mpsc::Receiver<Write>, batch: &mut Vec<Write>) {
+async fn wait_while_deferrable(queue: &mut mpsc::Receiver<QueuedWrite>, batch: &mut Vec<QueuedWrite>) {
     let deadline = Instant::now() + DEFERRAL_MAX;
     while batch.len() < DEFERRED_WRITES_MAX && batch.iter().all(|write| write.is_deferrable) {
         if matches!(
@@ -301,10 +305,10 @@ async fn wait_while_deferrable(queue: &mut mpsc::Receiver<Write>, batch: &mut Ve
 /// Runs a transaction up to, but not including, its commit. The writes must be sorted by shard.
 async fn execute_batch(
     connection: &mut Connection,
-    sub_batch: &[Write],
+    sub_batch: &[QueuedWrite],
     is_retry: bool,
     has_search_index: bool,
-) -> Result<Vec<Outcome>, Fault> {
+) -> Result<Vec<WriteOutcome>, DatabaseFault> {
     connection.begin().await?;
     let mut fences = FenceChecks::check(connection, sub_batch.iter().map(|write| write.fence)).await?;
     let mut pending = PendingEntries::new(is_retry);
@@ -332,7 +336,11 @@ struct AccountExistenceCache<'a>(HashMap<&'a BareJid, bool>);
 
 impl<'a> AccountExistenceCache<'a> {
     /// Whether the database would refuse the write because its account does not exist. Called for every write, in order.
-    async fn is_account_missing(&mut self, connection: &mut Connection, write: &'a Write) -> Result<bool, Fault> {
+    async fn is_account_missing(
+        &mut self,
+        connection: &mut Connection,
+        write: &'a QueuedWrite,
+    ) -> Result<bool, DatabaseFault> {
         if !matches!(write.operation, Operation::Change(_)) {
             self.0.remove(&write.account);
         }
@@ -343,7 +351,7 @@ impl<'a> AccountExistenceCache<'a> {
             return Ok(!exists);
         }
         let sql = "SELECT account FROM accounts WHERE account = $1";
-        let exists = !connection.rows(sql, &[Value::Text(write.account.as_str())]).await?.is_empty();
+        let exists = !connection.fetch_rows(sql, &[Value::Text(write.account.as_str())]).await?.is_empty();
         self.0.insert(&write.account, exists);
         Ok(!exists)
     }
@@ -351,11 +359,14 @@ impl<'a> AccountExistenceCache<'a> {
 
 /// Splits a failed batch if smaller batches may succeed: by shard, because shards' locks are independent, and within a shard in halves, if
 /// the database refuses one of the writes. Returns the batch as the error if splitting cannot help.
-fn split_failed_batch(mut sub_batch: Vec<Write>, fault: &Fault) -> Result<Vec<Vec<Write>>, Vec<Write>> {
+fn split_failed_batch(
+    mut sub_batch: Vec<QueuedWrite>,
+    fault: &DatabaseFault,
+) -> Result<Vec<Vec<QueuedWrite>>, Vec<QueuedWrite>> {
     let one_shard = sub_batch.iter().all(|write| write.fence.shard == sub_batch[0].fence.shard);
     match fault {
-        Fault::Contended(_) | Fault::Broken(_) if !one_shard => {
-            let mut parts: Vec<Vec<Write>> = Vec::new();
+        DatabaseFault::Contended(_) | DatabaseFault::Broken(_) if !one_shard => {
+            let mut parts: Vec<Vec<QueuedWrite>> = Vec::new();
             for write in sub_batch {
                 match parts.last_mut() {
                     Some(last) if last[0].fence.shard == write.fence.shard => last.push(write),
@@ -364,7 +375,7 @@ fn split_failed_batch(mut sub_batch: Vec<Write>, fault: &Fault) -> Result<Vec<Ve
             }
             Ok(parts)
         }
-        Fault::Broken(_) if sub_batch.len() > 1 => {
+        DatabaseFault::Broken(_) if sub_batch.len() > 1 => {
             let second_half = sub_batch.split_off(sub_batch.len() / 2);
             Ok(vec![sub_batch, second_half])
         }
@@ -372,7 +383,7 @@ fn split_failed_batch(mut sub_batch: Vec<Write>, fault: &Fault) -> Result<Vec<Ve
     }
 }
 
-fn fail_writes(sub_batch: Vec<Write>, fault: Fault) {
+fn fail_writes(sub_batch: Vec<QueuedWrite>, fault: DatabaseFault) {
     warn!(writes = sub_batch.len(), reason = %fault, "database write failed and the senders get errors; check the database");
     let error = StoreError::from(fault);
     for write in sub_batch {
@@ -384,55 +395,61 @@ fn fail_writes(sub_batch: Vec<Write>, fault: Fault) {
 mod tests {
     use super::*;
 
-    fn write(shard: u32) -> Write {
+    fn write_for_shard(shard: u32) -> QueuedWrite {
         let account = BareJid::parse("romeo@montague.example").expect("a JID");
         let fence = Fence { shard, generation: 1, term: 1 };
-        Write::without_reply(fence, account, Operation::Change(Vec::new()))
+        QueuedWrite::without_reply(fence, account, Operation::Change(Vec::new()))
     }
 
-    fn shards(parts: &[Vec<Write>]) -> Vec<Vec<u32>> {
+    fn shards_per_batch(parts: &[Vec<QueuedWrite>]) -> Vec<Vec<u32>> {
         parts.iter().map(|sub_batch| sub_batch.iter().map(|write| write.fence.shard).collect()).collect()
     }
 
     #[tokio::test(start_paused = true)]
     async fn deferrable_write_waits_only_until_an_urgent_one_or_the_deadline() {
         let ((sender, mut queue), started) = (mpsc::channel(1), Instant::now());
-        let mut batch = vec![write(1)];
+        let mut batch = vec![write_for_shard(1)];
         batch[0].is_deferrable = true;
         wait_while_deferrable(&mut queue, &mut batch).await;
         assert_eq!(started.elapsed(), DEFERRAL_MAX, "measured on the paused clock");
-        assert!(sender.try_send(write(2)).is_ok());
+        assert!(sender.try_send(write_for_shard(2)).is_ok());
         wait_while_deferrable(&mut queue, &mut batch).await;
         assert_eq!((started.elapsed(), batch.len()), (DEFERRAL_MAX, 2));
     }
 
     #[test]
     fn a_failed_batch_is_split_by_shard_and_then_in_halves() {
-        let broken = Fault::Broken(String::new());
-        let parts = split_failed_batch([1, 1, 2, 3, 3].map(write).into(), &broken).unwrap_or_default();
-        assert_eq!(shards(&parts), [vec![1, 1], vec![2], vec![3, 3]]);
-        let parts = split_failed_batch([1, 1, 1].map(write).into(), &broken).unwrap_or_default();
-        assert_eq!(shards(&parts), [vec![1], vec![1, 1]]);
-        assert!(split_failed_batch([1].map(write).into(), &broken).is_err(), "a batch of one write cannot be split");
+        let broken = DatabaseFault::Broken(String::new());
+        let parts = split_failed_batch([1, 1, 2, 3, 3].map(write_for_shard).into(), &broken).unwrap_or_default();
+        assert_eq!(shards_per_batch(&parts), [vec![1, 1], vec![2], vec![3, 3]]);
+        let parts = split_failed_batch([1, 1, 1].map(write_for_shard).into(), &broken).unwrap_or_default();
+        assert_eq!(shards_per_batch(&parts), [vec![1], vec![1, 1]]);
+        assert!(
+            split_failed_batch([1].map(write_for_shard).into(), &broken).is_err(),
+            "a batch of one write cannot be split"
+        );
     }
 
     #[test]
     fn lock_contention_fails_all_writes_of_that_shard_only() {
-        let contended = Fault::Contended(String::new());
-        let parts = split_failed_batch([1, 1, 2].map(write).into(), &contended).unwrap_or_default();
-        assert_eq!(shards(&parts), [vec![1, 1], vec![2]]);
-        assert!(split_failed_batch([1, 1].map(write).into(), &contended).is_err());
+        let contended = DatabaseFault::Contended(String::new());
+        let parts = split_failed_batch([1, 1, 2].map(write_for_shard).into(), &contended).unwrap_or_default();
+        assert_eq!(shards_per_batch(&parts), [vec![1, 1], vec![2]]);
+        assert!(split_failed_batch([1, 1].map(write_for_shard).into(), &contended).is_err());
     }
 
     #[test]
     fn unavailable_database_fails_the_whole_batch() {
-        assert!(split_failed_batch([1, 2].map(write).into(), &Fault::Unavailable(String::new())).is_err());
+        assert!(
+            split_failed_batch([1, 2].map(write_for_shard).into(), &DatabaseFault::Unavailable(String::new())).is_err()
+        );
     }
 
     #[test]
     fn commit_with_unknown_outcome_is_retried_only_if_idempotent() {
-        let failure = Failure { fault: Fault::Unavailable(String::new()), commit_unknown: true };
-        let mut sub_batch = vec![write(1)];
+        let failure =
+            BatchFailure { fault: DatabaseFault::Unavailable(String::new()), is_commit_outcome_unknown: true };
+        let mut sub_batch = vec![write_for_shard(1)];
         assert!(failure.is_retryable(&sub_batch));
         sub_batch[0].operation = Operation::Remove;
         assert!(!failure.is_retryable(&sub_batch));

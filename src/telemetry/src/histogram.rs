@@ -7,7 +7,7 @@ use prometheus_client::encoding::{EncodeMetric, MetricEncoder};
 use prometheus_client::metrics::exemplar::HistogramWithExemplars;
 use prometheus_client::metrics::{MetricType, TypedMetric};
 
-use crate::{Trace, now, tracer};
+use crate::{Trace, now_unix_micros, tracer};
 
 const DURATION_BUCKETS: [f64; 16] =
     [0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0];
@@ -25,7 +25,7 @@ impl Default for Histogram {
 
 impl Histogram {
     /// A histogram of counts, such as the recipients of a stanza.
-    pub fn of_counts() -> Self {
+    pub fn with_count_buckets() -> Self {
         Self(HistogramWithExemplars::new(COUNT_BUCKETS.into_iter()))
     }
 
@@ -45,7 +45,7 @@ impl Histogram {
             return self.observe(age);
         }
         let label = [("trace_id", format!("{:032x}", trace.trace_id()))];
-        self.0.observe(age.as_secs_f64(), Some(label), Some(UNIX_EPOCH + Duration::from_micros(now())));
+        self.0.observe(age.as_secs_f64(), Some(label), Some(UNIX_EPOCH + Duration::from_micros(now_unix_micros())));
     }
 }
 

@@ -18,14 +18,14 @@ mod trace;
 mod tracer;
 
 pub use histogram::Histogram;
-pub use queue::{Queue, QueueLevel, Queues};
-pub use span::{FinishedSpan, Span, Value};
+pub use queue::{Queue, QueueCollector, QueueLevel};
+pub use span::{AttributeValue, FinishedSpan, Span};
 pub use trace::{Sampling, Trace};
 pub use tracer::{TRACED_ACCOUNTS_MAX, Tracer, TracerConfig, trace_account, tracer};
 
 /// The wall-clock time in microseconds since 1970. Spans use the wall clock because it is the only one that machines share.
 #[allow(clippy::disallowed_methods, reason = "only measurements depend on this clock")]
-fn now() -> u64 {
+fn now_unix_micros() -> u64 {
     let elapsed = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     elapsed.as_secs() * 1_000_000 + u64::from(elapsed.subsec_micros())
 }

@@ -16,30 +16,30 @@ use prometheus_client::metrics::gauge::ConstGauge;
 pub struct Queue {
     name: &'static str,
     description: &'static str,
-    items: AtomicU64,
+    item_count: AtomicU64,
     /// The last reported utilization, stored as the bits of an `f64`.
     utilization: AtomicU64,
-    dropped: AtomicU64,
+    dropped_count: AtomicU64,
 }
 
 /// A sample of all queues of one kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct QueueLevel {
     /// The total number of items in the sampled queues.
-    pub items: usize,
+    pub item_count: usize,
     /// The utilization of the fullest queue, from 0 to 1.
     pub utilization: f64,
 }
 
 impl QueueLevel {
     /// The level of a single queue that holds `items` and has the capacity `limit`.
-    pub fn of(items: usize, limit: usize) -> Self {
-        Self { items, utilization: items as f64 / limit.max(1) as f64 }
+    pub fn new(items: usize, limit: usize) -> Self {
+        Self { item_count: items, utilization: items as f64 / limit.max(1) as f64 }
     }
 
     /// Combines two samples: adds their items, and keeps the higher utilization.
     pub fn merge(self, other: Self) -> Self {
-        Self { items: self.items + other.items, utilization: self.utilization.max(other.utilization) }
+        Self { item_count: self.item_count + other.item_count, utilization: self.utilization.max(other.utilization) }
     }
 }
 
@@ -52,7 +52,13 @@ impl FromIterator<QueueLevel> for QueueLevel {
 impl Queue {
     /// Declares a kind of queue. `description` appears in the manual, and says what the queue holds and what happens when it is full.
     pub const fn new(name: &'static str, description: &'static str) -> Self {
-        Self { name, description, items: AtomicU64::new(0), utilization: AtomicU64::new(0), dropped: AtomicU64::new(0) }
+        Self {
+            name,
+            description,
+            item_count: AtomicU64::new(0),
+            utilization: AtomicU64::new(0),
+            dropped_count: AtomicU64::new(0),
+        }
     }
 
     /// The value of the `queue` label.
@@ -66,22 +72,22 @@ impl Queue {
     }
 
     /// Sets the depth and utilization gauges from a sample.
-    pub fn report(&self, level: QueueLevel) {
-        self.items.store(level.items as u64, Ordering::Relaxed);
+    pub fn report_level(&self, level: QueueLevel) {
+        self.item_count.store(level.item_count as u64, Ordering::Relaxed);
         self.utilization.store(level.utilization.to_bits(), Ordering::Relaxed);
     }
 
     /// Counts an item that was refused or dropped because the queue was full.
     pub fn record_overflow(&self) {
-        self.dropped.fetch_add(1, Ordering::Relaxed);
+        self.dropped_count.fetch_add(1, Ordering::Relaxed);
     }
 }
 
 /// The queues of a process, as a collector for its registry.
 #[derive(Debug)]
-pub struct Queues(pub Vec<&'static Queue>);
+pub struct QueueCollector(pub Vec<&'static Queue>);
 
-impl Queues {
+impl QueueCollector {
     fn encode_each<M: EncodeMetric>(
         &self,
         encoder: &mut DescriptorEncoder<'_>,
@@ -93,16 +99,16 @@ impl Queues {
     }
 }
 
-impl Collector for Queues {
+impl Collector for QueueCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let load = |value: &AtomicU64| value.load(Ordering::Relaxed);
         let items = ("vesta_queue_items", MetricType::Gauge, "Items in all queues of a kind.");
-        self.encode_each(&mut encoder, items, |queue| ConstGauge::new(load(&queue.items)))?;
+        self.encode_each(&mut encoder, items, |queue| ConstGauge::new(load(&queue.item_count)))?;
         let help = "Fill level of the fullest queue of a kind, from 0 to 1.";
         let utilization = ("vesta_queue_utilization_ratio", MetricType::Gauge, help);
         self.encode_each(&mut encoder, utilization, |queue| ConstGauge::new(f64::from_bits(load(&queue.utilization))))?;
         let dropped = ("vesta_queue_dropped", MetricType::Counter, "Items refused or dropped by a full queue.");
-        self.encode_each(&mut encoder, dropped, |queue| ConstCounter::new(load(&queue.dropped)))
+        self.encode_each(&mut encoder, dropped, |queue| ConstCounter::new(load(&queue.dropped_count)))
     }
 }
 
@@ -115,10 +121,12 @@ mod tests {
     #[test]
     fn items_are_summed_and_utilization_is_that_of_the_fullest_queue() {
         static OUTBOX: Queue = Queue::new("outbox", "");
-        OUTBOX.report([QueueLevel::of(1, 100), QueueLevel::of(50, 100), QueueLevel::of(4, 100)].into_iter().collect());
+        OUTBOX.report_level(
+            [QueueLevel::new(1, 100), QueueLevel::new(50, 100), QueueLevel::new(4, 100)].into_iter().collect(),
+        );
         OUTBOX.record_overflow();
         let (mut registry, mut text) = (Registry::default(), String::new());
-        registry.register_collector(Box::new(Queues(vec![&OUTBOX])));
+        registry.register_collector(Box::new(QueueCollector(vec![&OUTBOX])));
         prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
         let samples: Vec<_> = text.lines().filter(|line| !line.starts_with('#')).collect();
         let expected = [

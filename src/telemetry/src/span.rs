@@ -2,7 +2,7 @@
 
 use smallvec::SmallVec;
 
-use crate::{Trace, now, tracer};
+use crate::{Trace, now_unix_micros, tracer};
 
 /// A span in progress. The default value belongs to no trace. A span that is dropped without [`Span::end`] is not exported.
 #[derive(Clone, Copy, Debug, Default)]
@@ -10,12 +10,12 @@ pub struct Span {
     /// The context for this span's children.
     pub(crate) trace: Trace,
     pub(crate) parent: Option<u32>,
-    pub(crate) start: u64,
+    pub(crate) start_micros: u64,
 }
 
 /// The value of a span's attribute. Text is static, so that no address or message body can get into a span.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Value {
+pub enum AttributeValue {
     /// A name from a fixed set.
     Text(&'static str),
     /// A number.
@@ -34,27 +34,31 @@ pub struct FinishedSpan {
     /// The span's name.
     pub name: &'static str,
     /// The span's start time.
-    pub start: u64,
+    pub start_micros: u64,
     /// The span's end time.
-    pub end: u64,
+    pub end_micros: u64,
     /// The error condition, if the step failed.
     pub error: Option<&'static str>,
     /// The span's attributes, including `vesta.sampling.reason`.
-    pub attributes: SmallVec<[(&'static str, Value); 4]>,
+    pub attributes: SmallVec<[(&'static str, AttributeValue); 4]>,
 }
 
 impl Span {
     /// Returns the trace's root span, whose start time is the trace's.
     pub fn root(trace: Trace) -> Self {
-        Self { trace: Trace { span: 0, ..trace }, parent: None, start: trace.start }
+        Self { trace: Trace { span_number: 0, ..trace }, parent: None, start_micros: trace.start_micros }
     }
 
     /// Begins a child of the trace's current span. A node that exports no spans passes the context on unchanged.
     pub fn child_of(trace: Trace) -> Self {
         if !trace.is_some() || tracer().is_none() {
-            return Self { trace, parent: None, start: 0 };
+            return Self { trace, parent: None, start_micros: 0 };
         }
-        Self { trace: Trace { span: fastrand::u32(1..), ..trace }, parent: Some(trace.span), start: now() }
+        Self {
+            trace: Trace { span_number: fastrand::u32(1..), ..trace },
+            parent: Some(trace.span_number),
+            start_micros: now_unix_micros(),
+        }
     }
 
     /// The context for this span's children.
@@ -63,11 +67,11 @@ impl Span {
     }
 
     /// Ends the span. Exports it if its trace is sampled or has become slow, or if `error` is set.
-    pub fn end(self, name: &'static str, error: Option<&'static str>, attributes: &[(&'static str, Value)]) {
-        if self.start != 0
+    pub fn end(self, name: &'static str, error: Option<&'static str>, attributes: &[(&'static str, AttributeValue)]) {
+        if self.start_micros != 0
             && let Some(tracer) = tracer()
         {
-            tracer.finish(self, now(), (name, error), attributes);
+            tracer.finish_span(self, now_unix_micros(), (name, error), attributes);
         }
     }
 }

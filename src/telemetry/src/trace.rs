@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::{now, tracer};
+use crate::{now_unix_micros, tracer};
 
 /// Whether a trace was chosen for export when it began.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -23,28 +23,33 @@ pub enum Sampling {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Trace {
     /// When the trace began, in microseconds since 1970, and the first half of its id. Zero if there is no trace.
-    pub start: u64,
+    pub start_micros: u64,
     /// The random second half of the trace's id.
-    pub random: u64,
+    pub random_id_bits: u64,
     /// The current span's number within the trace. The root span is 0.
-    pub span: u32,
+    pub span_number: u32,
     /// Whether the trace was sampled for export.
     pub sampling: Sampling,
 }
 
 impl Trace {
     /// No trace. Its spans cost nothing and are never exported.
-    pub const NONE: Self = Self { start: 0, random: 0, span: 0, sampling: Sampling::No };
+    pub const NONE: Self = Self { start_micros: 0, random_id_bits: 0, span_number: 0, sampling: Sampling::No };
 
     /// Begins a trace and its root span, which [`Span::root`](crate::Span::root) ends.
     pub fn begin() -> Self {
-        let (start, random) = (now(), fastrand::u64(1..));
-        Self { start, random, span: 0, sampling: tracer().map_or(Sampling::No, |tracer| tracer.sample(random, start)) }
+        let (start_micros, random_id_bits) = (now_unix_micros(), fastrand::u64(1..));
+        Self {
+            start_micros,
+            random_id_bits,
+            span_number: 0,
+            sampling: tracer().map_or(Sampling::No, |tracer| tracer.sample(random_id_bits, start_micros)),
+        }
     }
 
     /// Samples the trace if an operator is tracing this account, given as a bare JID.
     pub fn sample_if_traced(self, account: &str) -> Self {
-        match self.is_some() && tracer().is_some_and(|tracer| tracer.is_traced(account, self.start)) {
+        match self.is_some() && tracer().is_some_and(|tracer| tracer.is_traced(account, self.start_micros)) {
             true => Self { sampling: Sampling::OnDemand, ..self },
             false => self,
         }
@@ -52,7 +57,7 @@ impl Trace {
 
     /// Whether there is a trace.
     pub fn is_some(self) -> bool {
-        self.start != 0
+        self.start_micros != 0
     }
 
     /// The time since the trace began.
@@ -60,17 +65,19 @@ impl Trace {
     /// # Errors
     /// The trace's start is in the future, because this node's clock is behind the starting node's. The error holds the difference.
     pub fn age(self) -> Result<Duration, Duration> {
-        let now = now();
-        now.checked_sub(self.start).map(Duration::from_micros).ok_or_else(|| Duration::from_micros(self.start - now))
+        let now = now_unix_micros();
+        now.checked_sub(self.start_micros)
+            .map(Duration::from_micros)
+            .ok_or_else(|| Duration::from_micros(self.start_micros - now))
     }
 
     /// The OpenTelemetry trace id.
     pub fn trace_id(self) -> u128 {
-        u128::from(self.start) << 64 | u128::from(self.random)
+        u128::from(self.start_micros) << 64 | u128::from(self.random_id_bits)
     }
 
     /// The OpenTelemetry id of one of the trace's spans. It is never zero.
     pub(crate) fn span_id(self, span: u32) -> u64 {
-        (self.random | 1 << 63) ^ u64::from(span)
+        (self.random_id_bits | 1 << 63) ^ u64::from(span)
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::RwLock;
 
-use crate::{FinishedSpan, Sampling, Span, Trace, Value, now};
+use crate::{AttributeValue, FinishedSpan, Sampling, Span, Trace, now_unix_micros};
 
 /// How many accounts can be traced at a time. Beyond that, the account whose tracing expires first is evicted.
 pub const TRACED_ACCOUNTS_MAX: usize = 16;
@@ -21,22 +21,22 @@ static TRACER: OnceLock<Tracer> = OnceLock::new();
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct TracerConfig {
     /// The fraction of traces that are sampled.
-    pub ratio: f64,
+    pub sampling_ratio: f64,
     /// The age from which a trace counts as slow.
     pub slow_threshold: Duration,
     /// The rate limit per second. It applies separately to sampled traces, on-demand traces, spans of slow traces, and failed spans.
-    pub per_second: u32,
+    pub rate_limit_per_second: u32,
 }
 
 /// The sampler and exporter of a process.
 pub struct Tracer {
     config: TracerConfig,
-    /// A trace is sampled if its [`Trace::random`] is at most this value.
+    /// A trace is sampled if its [`Trace::random_id_bits`] is at most this value.
     sampling_threshold: u64,
-    sampled_limit: RateLimit,
-    on_demand_limit: RateLimit,
-    slow_limit: RateLimit,
-    failed_limit: RateLimit,
+    sampled_rate_limit: RateLimit,
+    on_demand_rate_limit: RateLimit,
+    slow_span_rate_limit: RateLimit,
+    failed_span_rate_limit: RateLimit,
     /// The traced accounts, each with its expiry.
     traced_accounts: RwLock<Vec<(String, u64)>>,
     /// The latest expiry in `traced_accounts`. It avoids taking the lock while no account is traced.
@@ -52,7 +52,7 @@ pub fn tracer() -> Option<&'static Tracer> {
 /// Samples all traces that involve an account, given as a bare JID, for some time. A duration of zero stops that.
 pub fn trace_account(account: &str, duration: Duration) {
     if let Some(tracer) = tracer() {
-        tracer.trace_until(account, now().saturating_add(duration.as_micros() as u64));
+        tracer.trace_until(account, now_unix_micros().saturating_add(duration.as_micros() as u64));
     }
 }
 
@@ -61,11 +61,11 @@ impl Tracer {
     pub fn new(config: TracerConfig, export: impl Fn(FinishedSpan) + Send + Sync + 'static) -> Self {
         Self {
             config,
-            sampling_threshold: (config.ratio * u64::MAX as f64) as u64,
-            sampled_limit: RateLimit::default(),
-            on_demand_limit: RateLimit::default(),
-            slow_limit: RateLimit::default(),
-            failed_limit: RateLimit::default(),
+            sampling_threshold: (config.sampling_ratio * u64::MAX as f64) as u64,
+            sampled_rate_limit: RateLimit::default(),
+            on_demand_rate_limit: RateLimit::default(),
+            slow_span_rate_limit: RateLimit::default(),
+            failed_span_rate_limit: RateLimit::default(),
             traced_accounts: RwLock::default(),
             latest_expiry: AtomicU64::new(0),
             export: Box::new(export),
@@ -78,7 +78,9 @@ impl Tracer {
     }
 
     pub(crate) fn sample(&self, random: u64, now: u64) -> Sampling {
-        match random <= self.sampling_threshold && self.sampled_limit.try_acquire(now, self.config.per_second) {
+        match random <= self.sampling_threshold
+            && self.sampled_rate_limit.try_acquire(now, self.config.rate_limit_per_second)
+        {
             true => Sampling::Ratio,
             false => Sampling::No,
         }
@@ -96,29 +98,30 @@ impl Tracer {
     pub(crate) fn is_traced(&self, account: &str, now: u64) -> bool {
         now < self.latest_expiry.load(Ordering::Relaxed)
             && self.traced_accounts.read().iter().any(|(traced, until)| traced == account && now < *until)
-            && self.on_demand_limit.try_acquire(now, self.config.per_second)
+            && self.on_demand_rate_limit.try_acquire(now, self.config.rate_limit_per_second)
     }
 
     /// Whether a trace of this age is exported.
     pub(crate) fn is_exemplar(&self, trace: Trace, age: Duration) -> bool {
         trace.sampling != Sampling::No
-            || age >= self.config.slow_threshold && self.slow_limit.has_capacity(now(), self.config.per_second)
+            || age >= self.config.slow_threshold
+                && self.slow_span_rate_limit.has_capacity(now_unix_micros(), self.config.rate_limit_per_second)
     }
 
-    pub(crate) fn finish(
+    pub(crate) fn finish_span(
         &self,
-        Span { trace, mut parent, start }: Span,
+        Span { trace, mut parent, start_micros }: Span,
         end: u64,
         (name, error): (&'static str, Option<&'static str>),
-        attributes: &[(&'static str, Value)],
+        attributes: &[(&'static str, AttributeValue)],
     ) {
-        let TracerConfig { slow_threshold, per_second, .. } = self.config;
-        let is_slow = u128::from(end.saturating_sub(trace.start)) >= slow_threshold.as_micros();
+        let TracerConfig { slow_threshold, rate_limit_per_second, .. } = self.config;
+        let is_slow = u128::from(end.saturating_sub(trace.start_micros)) >= slow_threshold.as_micros();
         let reason = match trace.sampling {
             Sampling::Ratio => "ratio",
             Sampling::OnDemand => "on_demand",
-            Sampling::No if is_slow && self.slow_limit.try_acquire(end, per_second) => "slow",
-            Sampling::No if error.is_some() && self.failed_limit.try_acquire(end, per_second) => {
+            Sampling::No if is_slow && self.slow_span_rate_limit.try_acquire(end, rate_limit_per_second) => "slow",
+            Sampling::No if error.is_some() && self.failed_span_rate_limit.try_acquire(end, rate_limit_per_second) => {
                 // Attach the span to the root. The spans in between do not see the failure and are not exported, but the root is.
                 parent = parent.map(|_| 0);
                 "failed"
@@ -127,13 +130,17 @@ impl Tracer {
         };
         (self.export)(FinishedSpan {
             trace_id: trace.trace_id(),
-            span_id: trace.span_id(trace.span),
+            span_id: trace.span_id(trace.span_number),
             parent_id: parent.map(|parent| trace.span_id(parent)),
             name,
-            start,
-            end: end.max(start),
+            start_micros,
+            end_micros: end.max(start_micros),
             error,
-            attributes: attributes.iter().copied().chain([("vesta.sampling.reason", Value::Text(reason))]).collect(),
+            attributes: attributes
+                .iter()
+                .copied()
+                .chain([("vesta.sampling.reason", AttributeValue::Text(reason))])
+                .collect(),
         });
     }
 }
@@ -166,43 +173,53 @@ mod tests {
 
     use super::*;
 
-    const START: u64 = 1_800_000_000 * MICROS_PER_SECOND;
-    const TRACE: Trace = Trace { start: START, random: 77, span: 5, sampling: Sampling::No };
-    const CHILD: Span = Span { trace: TRACE, parent: Some(3), start: START };
+    const START_MICROS: u64 = 1_800_000_000 * MICROS_PER_SECOND;
+    const TRACE: Trace =
+        Trace { start_micros: START_MICROS, random_id_bits: 77, span_number: 5, sampling: Sampling::No };
+    const CHILD_SPAN: Span = Span { trace: TRACE, parent: Some(3), start_micros: START_MICROS };
 
-    fn recording_tracer(ratio: f64) -> (Tracer, Arc<Mutex<Vec<FinishedSpan>>>) {
+    fn recording_tracer(sampling_ratio: f64) -> (Tracer, Arc<Mutex<Vec<FinishedSpan>>>) {
         let spans = Arc::new(Mutex::new(Vec::new()));
-        let (config, exported) =
-            (TracerConfig { ratio, slow_threshold: Duration::from_secs(1), per_second: 3 }, spans.clone());
+        let (config, exported) = (
+            TracerConfig { sampling_ratio, slow_threshold: Duration::from_secs(1), rate_limit_per_second: 3 },
+            spans.clone(),
+        );
         (Tracer::new(config, move |span| exported.lock().push(span)), spans)
     }
 
     #[test]
     fn ratio_and_rate_limit_decide_which_traces_are_sampled() {
-        assert_eq!(recording_tracer(0.0).0.sample(1, START), Sampling::No);
+        assert_eq!(recording_tracer(0.0).0.sample(1, START_MICROS), Sampling::No);
         let (tracer, _) = recording_tracer(0.25);
-        assert_eq!(tracer.sample(u64::MAX / 3, START), Sampling::No);
+        assert_eq!(tracer.sample(u64::MAX / 3, START_MICROS), Sampling::No);
         let sampled = |now| (0..10).filter(|_| tracer.sample(u64::MAX / 5, now) == Sampling::Ratio).count();
-        assert_eq!([sampled(START), sampled(START + 1), sampled(START + MICROS_PER_SECOND)], [3, 0, 3]);
+        assert_eq!(
+            [sampled(START_MICROS), sampled(START_MICROS + 1), sampled(START_MICROS + MICROS_PER_SECOND)],
+            [3, 0, 3]
+        );
     }
 
     #[test]
     fn unsampled_span_is_exported_only_if_slow_or_failed() {
         let (tracer, spans) = recording_tracer(0.0);
-        tracer.finish(CHILD, START + MICROS_PER_SECOND - 1, ("fast", None), &[]);
-        tracer.finish(CHILD, START + MICROS_PER_SECOND, ("slow", None), &[]);
-        tracer.finish(CHILD, START + 1, ("failed", Some("gone")), &[]);
+        tracer.finish_span(CHILD_SPAN, START_MICROS + MICROS_PER_SECOND - 1, ("fast", None), &[]);
+        tracer.finish_span(CHILD_SPAN, START_MICROS + MICROS_PER_SECOND, ("slow", None), &[]);
+        tracer.finish_span(CHILD_SPAN, START_MICROS + 1, ("failed", Some("gone")), &[]);
         let seen: Vec<_> = spans.lock().iter().map(|span| (span.name, span.attributes[0].1, span.parent_id)).collect();
         let (parent, root) = (Some(TRACE.span_id(3)), Some(TRACE.span_id(0)));
-        assert_eq!(seen, [("slow", Value::Text("slow"), parent), ("failed", Value::Text("failed"), root)]);
+        assert_eq!(
+            seen,
+            [("slow", AttributeValue::Text("slow"), parent), ("failed", AttributeValue::Text("failed"), root)]
+        );
     }
 
     #[test]
     fn rate_limit_on_failed_spans_does_not_affect_slow_spans() {
         let (tracer, spans) = recording_tracer(0.0);
-        let recent = Span { trace: Trace { start: START + MICROS_PER_SECOND, ..TRACE }, ..CHILD };
-        (0..100).for_each(|_| tracer.finish(recent, START + MICROS_PER_SECOND, ("failed", Some("gone")), &[]));
-        tracer.finish(CHILD, START + MICROS_PER_SECOND, ("slow", None), &[]);
+        let recent = Span { trace: Trace { start_micros: START_MICROS + MICROS_PER_SECOND, ..TRACE }, ..CHILD_SPAN };
+        (0..100)
+            .for_each(|_| tracer.finish_span(recent, START_MICROS + MICROS_PER_SECOND, ("failed", Some("gone")), &[]));
+        tracer.finish_span(CHILD_SPAN, START_MICROS + MICROS_PER_SECOND, ("slow", None), &[]);
         assert_eq!(
             spans.lock().iter().map(|span| span.name).collect::<Vec<_>>(),
             ["failed", "failed", "failed", "slow"]
@@ -212,10 +229,13 @@ mod tests {
     #[test]
     fn account_is_traced_until_it_expires_or_is_evicted() {
         let (tracer, _) = recording_tracer(0.0);
-        tracer.trace_until("romeo@example.com", START + 10);
-        assert!(tracer.is_traced("romeo@example.com", START));
-        assert!(!tracer.is_traced("juliet@example.com", START) && !tracer.is_traced("romeo@example.com", START + 10));
-        (0..TRACED_ACCOUNTS_MAX).for_each(|number| tracer.trace_until(&number.to_string(), START + 20));
-        assert!(!tracer.is_traced("romeo@example.com", START) && tracer.is_traced("0", START));
+        tracer.trace_until("romeo@example.com", START_MICROS + 10);
+        assert!(tracer.is_traced("romeo@example.com", START_MICROS));
+        assert!(
+            !tracer.is_traced("juliet@example.com", START_MICROS)
+                && !tracer.is_traced("romeo@example.com", START_MICROS + 10)
+        );
+        (0..TRACED_ACCOUNTS_MAX).for_each(|number| tracer.trace_until(&number.to_string(), START_MICROS + 20));
+        assert!(!tracer.is_traced("romeo@example.com", START_MICROS) && tracer.is_traced("0", START_MICROS));
     }
 }

@@ -48,7 +48,7 @@ pub enum AccountAction {
     /// Exports the traces of all logins and messages of the account or room.
     Trace {
         /// How long to trace, in seconds. 0 stops the tracing.
-        seconds: u32,
+        duration_seconds: u32,
     },
 }
 
@@ -83,7 +83,7 @@ pub enum ClusterCommand {
 
 /// The result of a successful command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum CommandOutcome {
     /// The command succeeded and has no result.
     Done,
     /// The result payload of [`AccountAction::SendIq`], if it has one.
@@ -152,7 +152,7 @@ pub struct ClusterStatus {
     /// The database's status as the answering node sees it.
     pub database: DatabaseStatus,
     /// The number of shards with a replica move or leadership transfer pending or in progress. 0 means that rebalancing is complete.
-    pub unsettled_shards: u32,
+    pub rebalancing_shards: u32,
     /// The maximum number of routers, if one is set.
     pub max_routers: Option<u32>,
     /// The feature level: the protocol version that all routers support.
@@ -161,8 +161,8 @@ pub struct ClusterStatus {
 
 impl ClusterStatus {
     /// Whether every router is ready and not leaving, and every shard has its final replicas and leader.
-    pub fn is_settled(&self) -> bool {
-        self.unsettled_shards == 0 && self.routers.iter().all(|router| router.problem.is_none() && !router.is_leaving)
+    pub fn is_stable(&self) -> bool {
+        self.rebalancing_shards == 0 && self.routers.iter().all(|router| router.problem.is_none() && !router.is_leaving)
     }
 }
 
@@ -191,7 +191,7 @@ pub struct ManagerStatus {
     /// The connection manager's name.
     pub name: String,
     /// The manager's number of sessions, counting only the shards that the answering node has a replica of.
-    pub sessions: u64,
+    pub session_count: u64,
 }
 
 /// A Raft group in [`ClusterStatus`].
@@ -206,7 +206,7 @@ pub struct GroupStatus {
     /// The group's voters.
     pub voters: Vec<NodeId>,
     /// How many sessions the group holds; `None` where the answering node has no replica.
-    pub sessions: Option<u64>,
+    pub session_count: Option<u64>,
     /// The voters after the pending membership change. Empty if none is pending.
     pub next_voters: Vec<NodeId>,
 }
@@ -224,7 +224,7 @@ pub struct DatabaseStatus {
 #[async_trait]
 pub trait Administration: Send + Sync + 'static {
     /// Runs a command on the leader of the account's shard. Waits a limited time if the shard has no leader.
-    async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError>;
+    async fn run_account_command(&self, command: AccountCommand) -> Result<CommandOutcome, AdministrationError>;
     /// Lists at most `limit` accounts of a host that sort after `after`, in order.
     async fn users(
         &self,
@@ -237,10 +237,10 @@ pub trait Administration: Send + Sync + 'static {
     /// Reports the cluster's status.
     async fn cluster_status(&self) -> Result<ClusterStatus, AdministrationError>;
     /// Runs a cluster command on the leader of `meta`.
-    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError>;
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome, AdministrationError>;
 
     /// Runs a command from the admin command registry. Request and response are JSON.
-    async fn call(&self, _request: Bytes) -> Result<Bytes, AdministrationError> {
+    async fn run_json_command(&self, _request: Bytes) -> Result<Bytes, AdministrationError> {
         Err(AdministrationError::Unavailable("this node has no command registry".into()))
     }
 }

@@ -31,7 +31,7 @@ use vesta_telemetry::Trace;
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::management::Refusal;
 use vesta_xmpp::sasl::login::{Attempt, Verdict};
-use vesta_xmpp::sasl::{Answer, Question};
+use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery};
 use vesta_xmpp::{BareJid, Envelope, FullJid, StanzaError, StreamError};
 
 use crate::high_water::{HighWaterMarks, ReceivedMessages};
@@ -46,25 +46,25 @@ use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, 
 /// | 5 | release 0.1.0 |
 /// | 6 | new archive ids are opaque; frames carry trace contexts; sessions have slots; managers relay requests, call services and hold peers' streams; logins with any credential |
 /// | 7 | a broadcast can be a request to accounts without sessions |
-pub const VERSION: u32 = 7;
+pub const PROTOCOL_VERSION: u32 = 7;
 /// The oldest supported version, which is that of the previous release. Nodes with an older version are refused.
-pub const OLDEST_VERSION: u32 = 5;
+pub const OLDEST_SUPPORTED_VERSION: u32 = 5;
 
 /// The first version with [`ToRouter::Relay`].
-pub const RELAY_VERSION: u32 = 6;
+pub const FIRST_VERSION_WITH_RELAY: u32 = 6;
 
 /// The first version with [`ToRouter::Login`] and [`StreamDetails`].
-pub const LOGIN_VERSION: u32 = 6;
+pub const FIRST_VERSION_WITH_LOGIN: u32 = 6;
 
 /// Details of a stream's login, which are stored in the session that the stream binds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamDetails {
     /// The SASL mechanism, TLS version, key exchange and device id, separated by spaces.
-    pub login: bytes::Bytes,
+    pub login_description: bytes::Bytes,
     /// The session state slots to set, one for each feature that the client has enabled inline (Bind 2).
-    pub flags: Vec<u16>,
+    pub inline_feature_slots: Vec<u16>,
     /// The credential generation in which the stream has authenticated. Nodes before release 0.1.2 send none.
-    pub generation: Option<u64>,
+    pub credential_generation: Option<u64>,
 }
 
 /// A request id, chosen by the manager and unique within its link.
@@ -78,7 +78,7 @@ pub enum ToRouter {
     Hello {
         /// The manager's name.
         manager: ManagerName,
-        /// [`VERSION`] of the sender.
+        /// [`PROTOCOL_VERSION`] of the sender.
         version: u32,
     },
     /// Requests one step of a password login: a SCRAM salt, or the check of a proof or password. Answered
@@ -87,7 +87,7 @@ pub enum ToRouter {
         /// The request id, echoed in the answer.
         request: RequestId,
         /// The SASL step.
-        question: Question,
+        question: CredentialQuery,
         /// The login's trace.
         trace: Trace,
     },
@@ -123,17 +123,17 @@ pub enum ToRouter {
         /// The authenticated account.
         account: BareJid,
         /// The session's number, taken from the client's resumption id.
-        session: u64,
+        session_number: u64,
         /// The digest of the secret in the resumption id.
-        digest: Digest,
+        secret_digest: ResumptionDigest,
         /// The number of stanzas that the client reports as handled, modulo 2³².
-        handled: u32,
+        handled_count: u32,
         /// The stream, for the session's record.
         stream: StreamId,
-        /// The login's description, as in [`StreamDetails::login`].
-        login: bytes::Bytes,
-        /// The credential generation, as in [`StreamDetails::generation`].
-        generation: Option<u64>,
+        /// The login's description, as in [`StreamDetails::login_description`].
+        login_description: bytes::Bytes,
+        /// The credential generation, as in [`StreamDetails::credential_generation`].
+        credential_generation: Option<u64>,
     },
     /// In-band registration before authentication (XEP-0077), or the manager's own request to a service's entity. Answered by
     /// [`ToManager::Registered`].
@@ -160,13 +160,13 @@ pub enum ToRouter {
         /// The session's stream.
         stream: StreamId,
         /// The last [`ToManager::Deliver`] that the manager received.
-        received: Sequence,
+        last_received: Sequence,
         /// The last delivery that reached the client, as in [`ToRouter::Delivered`].
-        delivered: Sequence,
+        last_delivered: Sequence,
         /// The last [`ToRouter::Inbound`] that was accepted.
-        accepted: Sequence,
+        last_accepted: Sequence,
         /// The last inbound frame that may have been sent to a leader. Frames after `accepted` may be partly processed.
-        sent: Sequence,
+        last_sent: Sequence,
         /// The messages that the manager has received for the session, for deduplication.
         received_messages: ReceivedMessages,
         /// The high-water mark of the received stanzas for each room that the session is in.
@@ -176,12 +176,12 @@ pub enum ToRouter {
     /// copy of the stanzas that must be retained.
     Taken {
         /// The highest receipt number received.
-        receipt: u64,
+        last_receipt: u64,
         /// The receipts up to that number whose frames the manager refused and discarded, because the shard has a newer leader or the
         /// sessions have ended.
-        refused: Vec<u64>,
+        refused_receipts: Vec<u64>,
     },
-    /// Sends a session's unacked stanzas to a leader that lacks them ([`Announced::Continues`]). The chunks are sent newest first, each
+    /// Sends a session's unacked stanzas to a leader that lacks them ([`AnnounceOutcome::Continues`]). The chunks are sent newest first, each
     /// contiguous with the previous one.
     Restore {
         /// The session.
@@ -189,7 +189,7 @@ pub enum ToRouter {
         /// The session's epoch.
         epoch: Epoch,
         /// The sequence number of the last stanza in this chunk. The others precede it without gaps.
-        last: Sequence,
+        last_sequence: Sequence,
         /// The stanzas, oldest first.
         stanzas: Vec<Arc<Envelope>>,
     },
@@ -221,7 +221,7 @@ pub enum ToRouter {
         /// The event's sequence number.
         sequence: Sequence,
         /// The event.
-        event: Inbound,
+        event: InboundEvent,
     },
     /// All stanzas up to `sequence` have reached the client: acked with XEP-0198, otherwise written to its socket.
     Delivered {
@@ -232,14 +232,14 @@ pub enum ToRouter {
         /// The sequence number of the last stanza that reached the client.
         sequence: Sequence,
     },
-    /// A message to forward to another connection manager. Only routers of version [`RELAY_VERSION`] or later can read this frame.
+    /// A message to forward to another connection manager. Only routers of version [`FIRST_VERSION_WITH_RELAY`] or later can read this frame.
     Relay(Relay),
     /// A request about a stream to another server or a component. Answered by [`ToManager::PeerReply`] or [`ToManager::NotLeader`].
     PeerCall {
         /// The request id, echoed in the answer.
         request: RequestId,
         /// The address of the peer's outbound [queue](crate::peers).
-        queue: BareJid,
+        queue_jid: BareJid,
         /// The requested operation.
         call: Box<crate::peers::PeerCall>,
     },
@@ -251,7 +251,7 @@ pub enum ToRouter {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Relay {
     /// The other manager's [`ManagerName::incarnation`]: the recipient on the way to the router, the sender on the way from it.
-    pub peer: u64,
+    pub peer_incarnation: u64,
     /// The request id, chosen by the requester and repeated in the response.
     pub id: u64,
     /// The kind of message.
@@ -261,8 +261,8 @@ pub struct Relay {
 }
 
 impl Relay {
-    /// The value of [`Relay::peer`] that addresses the router itself.
-    pub const ROUTER: u64 = 0;
+    /// The value of [`Relay::peer_incarnation`] that addresses the router itself.
+    pub const ROUTER_PEER: u64 = 0;
 }
 
 /// The kinds of [`Relay`].
@@ -280,7 +280,7 @@ pub enum RelayKind {
 
 /// An event from a session's client. Events are ordered.
 #[derive(Clone, Debug)]
-pub enum Inbound {
+pub enum InboundEvent {
     /// A stanza whose `from` the manager has set, and its trace if it is a message.
     Stanza(Arc<Envelope>, Trace),
     /// A stanza with an invalid address or attribute, and its error reply if there is one. It goes through the router because XEP-0198
@@ -290,14 +290,14 @@ pub enum Inbound {
     Ended(EndReason),
     /// The client has enabled stanza counting (XEP-0198 §3) and may resume the session. Counting starts after this event's own sequence
     /// number.
-    Resumable(Resumable),
+    Resumable(ResumptionParameters),
 }
 
 /// The SHA-256 digest of the secret in a resumption id. Only the client and the session's current manager know the secret itself.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Digest(pub [u8; 32]);
+pub struct ResumptionDigest(pub [u8; 32]);
 
-impl std::fmt::Debug for Digest {
+impl std::fmt::Debug for ResumptionDigest {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str("Digest(…)")
     }
@@ -305,13 +305,13 @@ impl std::fmt::Debug for Digest {
 
 /// The parameters for resuming a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Resumable {
+pub struct ResumptionParameters {
     /// The digest of the secret that authorizes resumption.
-    pub digest: Digest,
+    pub secret_digest: ResumptionDigest,
     /// How long the session stays resumable after losing its connection, in seconds.
-    pub seconds: u32,
+    pub timeout_seconds: u32,
     /// The last [`ToManager::Deliver`] before stanza counting starts.
-    pub sent_before: Sequence,
+    pub sent_before_enable: Sequence,
 }
 
 /// Why a session ended at its manager.
@@ -329,9 +329,9 @@ pub enum EndReason {
 
 /// A recipient of [`ToManager::Deliver`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Target {
+pub struct DeliveryTarget {
     /// The session's number within the frame's shard.
-    pub session: u64,
+    pub session_number: u64,
     /// The session's epoch.
     pub epoch: Epoch,
     /// The frame's sequence number for this session.
@@ -365,12 +365,12 @@ pub struct RouterInfo {
 pub enum ToManager {
     /// The answer to [`ToRouter::Hello`].
     Welcome {
-        /// [`VERSION`] of the sender.
+        /// [`PROTOCOL_VERSION`] of the sender.
         version: u32,
         /// The sender's Raft node id.
         node: NodeId,
         /// The number of shards, fixed for the cluster's life.
-        shards: u32,
+        shard_count: u32,
         /// All routers.
         routers: Vec<RouterInfo>,
         /// The shard leaders, as far as the sender knows.
@@ -383,9 +383,9 @@ pub enum ToManager {
         /// The id of the request that this frame answers.
         request: RequestId,
         /// The answer.
-        answer: Answer,
-        /// The account's credential generation ([`StreamDetails::generation`]), if the login is accepted.
-        generation: Option<u64>,
+        answer: CredentialAnswer,
+        /// The account's credential generation ([`StreamDetails::credential_generation`]), if the login is accepted.
+        credential_generation: Option<u64>,
     },
     /// The answer to [`ToRouter::Login`].
     Verdict {
@@ -393,8 +393,8 @@ pub enum ToManager {
         request: RequestId,
         /// The result of verifying the login attempt.
         verdict: Box<Verdict>,
-        /// The account's credential generation ([`StreamDetails::generation`]), if the login is granted.
-        generation: Option<u64>,
+        /// The account's credential generation ([`StreamDetails::credential_generation`]), if the login is granted.
+        credential_generation: Option<u64>,
     },
     /// The answer to [`ToRouter::Bind`].
     Bound {
@@ -431,7 +431,7 @@ pub enum ToManager {
         /// The epoch that was announced.
         epoch: Epoch,
         /// The result of the announcement.
-        outcome: Announced,
+        outcome: AnnounceOutcome,
     },
     /// A stanza for sessions of this manager. If the stanza has no `to`, the manager fills in each session's full JID.
     Deliver {
@@ -440,11 +440,11 @@ pub enum ToManager {
         /// The term of the shard's leader. The manager must refuse frames from an older term.
         term: Term,
         /// The recipients.
-        targets: Vec<Target>,
+        targets: Vec<DeliveryTarget>,
         /// The stanza.
         stanza: Arc<Envelope>,
         /// The receipt number to confirm with [`ToRouter::Taken`], increasing on each link. 0 requests no confirmation.
-        receipt: u64,
+        receipt_number: u64,
         /// The trace of the message that caused this delivery.
         trace: Trace,
     },
@@ -484,7 +484,7 @@ pub enum ToManager {
         /// The account or room.
         account: BareJid,
         /// How long to trace, in seconds. 0 stops the tracing.
-        seconds: u32,
+        duration_seconds: u32,
     },
 }
 
@@ -505,17 +505,17 @@ pub struct BoundSession {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResumedSession {
     /// The session in its new epoch. Frames of the old epoch are refused from now on.
-    pub bound: BoundSession,
+    pub bound_session: BoundSession,
     /// How long the session stays resumable after its next disconnect, in seconds.
-    pub seconds: u32,
+    pub resumption_timeout_seconds: u32,
     /// The last [`ToRouter::Inbound`]. All frames up to it have been processed.
-    pub accepted: Sequence,
+    pub last_accepted: Sequence,
     /// The last inbound frame before stanza counting starts.
-    pub received_before: Sequence,
+    pub received_before_enable: Sequence,
     /// The last [`ToManager::Deliver`] that reached the client. Numbering continues from here.
-    pub delivered: Sequence,
+    pub last_delivered: Sequence,
     /// The last delivery before stanza counting starts.
-    pub sent_before: Sequence,
+    pub sent_before_enable: Sequence,
     /// The messages that have reached the client, for deduplication.
     pub received_messages: ReceivedMessages,
     /// The high-water mark of the delivered messages for each room that the session is in.
@@ -524,13 +524,13 @@ pub struct ResumedSession {
 
 /// The result of announcing a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Announced {
+pub enum AnnounceOutcome {
     /// The session continues. The manager must retransmit every inbound frame after `accepted`.
     Continues {
         /// The term of the answering leader. The manager must ignore this answer once it knows of a newer term.
         term: Term,
         /// The last inbound frame that has been processed.
-        accepted: Sequence,
+        last_accepted: Sequence,
         /// Whether the router lacks the session's unacked stanzas, in which case the manager restores them.
         needs_restore: bool,
     },

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 
 use vesta_xmpp::Secret;
 
-use crate::administration::{AccountCommand, AdministrationError, ClusterCommand, Outcome};
+use crate::administration::{AccountCommand, AdministrationError, ClusterCommand, CommandOutcome};
 use crate::attach::{Leader, RouterInfo};
 use crate::link::LinkError;
 use crate::{NodeId, ShardId, Term};
@@ -15,11 +15,11 @@ pub struct ClusterId(pub u64);
 
 /// A router's name, cluster membership and readiness, as it reports them to other routers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Identity {
+pub struct RouterIdentity {
     /// The router's configured name.
     pub name: String,
     /// The router's cluster and its Raft node id there. `None` while its disk is empty.
-    pub member: Option<(ClusterId, NodeId)>,
+    pub membership: Option<(ClusterId, NodeId)>,
     /// Whether the router is shutting down, and so should not be given any leadership.
     pub is_stopping: bool,
     /// Why the router is not ready, if it is not.
@@ -40,8 +40,8 @@ pub struct AdmitRequest {
     /// The router's zone, for replica placement. Empty if it has none.
     pub zone: String,
     /// The router's cluster and its Raft node id there. `None` while its disk is empty.
-    pub member: Option<(ClusterId, NodeId)>,
-    /// The router's [`crate::attach::VERSION`].
+    pub membership: Option<(ClusterId, NodeId)>,
+    /// The router's [`crate::attach::PROTOCOL_VERSION`].
     pub version: u32,
 }
 
@@ -91,13 +91,13 @@ pub struct SessionHandOver {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HandedOverSession {
     /// The session's number.
-    pub number: u64,
+    pub session_number: u64,
     /// The session's announcement, its unacked stanzas and its client's unfinished frames, as [`ToRouter::to_bytes`] writes them.
     ///
     /// [`ToRouter::to_bytes`]: crate::attach::ToRouter::to_bytes
     pub frames: Vec<bytes::Bytes>,
     /// How many of the unacked stanzas, counted from the newest, were never sent to a connection manager.
-    pub unsent: u32,
+    pub unsent_count: u32,
 }
 
 /// The client side of the cluster protocol: makes calls to other routers.
@@ -106,7 +106,7 @@ pub trait ClusterDialer: Send + Sync + 'static {
     /// Resolves a name (`host:port`) to the address of one router, or of all routers.
     async fn resolve(&self, name: &str) -> Result<Vec<String>, LinkError>;
     /// Asks the router at `address` for its identity.
-    async fn identify(&self, address: &str) -> Result<Identity, LinkError>;
+    async fn identify(&self, address: &str) -> Result<RouterIdentity, LinkError>;
     /// Asks the router at `address` to admit the caller to the cluster.
     async fn admit(&self, address: &str, request: AdmitRequest) -> Result<Admission, LinkError>;
     /// Sends the shards that the caller leads, and returns those that the other router leads.
@@ -116,19 +116,19 @@ pub trait ClusterDialer: Send + Sync + 'static {
         &self,
         address: &str,
         change: ShardChange,
-    ) -> Result<Result<Outcome, AdministrationError>, LinkError>;
+    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError>;
     /// Forwards an administrator's cluster command to the leader of `meta`.
     async fn run_cluster_command(
         &self,
         address: &str,
         command: ClusterCommand,
-    ) -> Result<Result<Outcome, AdministrationError>, LinkError>;
+    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError>;
     /// Forwards an account command to the leader of the account's shard.
-    async fn administer(
+    async fn run_account_command(
         &self,
         address: &str,
         command: AccountCommand,
-    ) -> Result<Result<Outcome, AdministrationError>, LinkError>;
+    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError>;
     /// Lists the sessions in the shards that a router leads, as [`crate::administration::SessionRecord`]s.
     async fn sessions(
         &self,
@@ -138,11 +138,11 @@ pub trait ClusterDialer: Send + Sync + 'static {
     ) -> Result<Vec<crate::administration::SessionRecord>, LinkError>;
 
     /// Sends resumable sessions to their shard's new leader after a leadership transfer.
-    async fn hand_over(
+    async fn hand_over_sessions(
         &self,
         address: &str,
         _sessions: SessionHandOver,
-    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
         Err(LinkError::Refused {
             address: address.to_owned(),
             reason: "this transport does not support session hand-over".into(),
@@ -162,27 +162,27 @@ pub trait ClusterDialer: Send + Sync + 'static {
 #[async_trait]
 pub trait ClusterAcceptor: Send + Sync + 'static {
     /// Returns this router's identity.
-    async fn identify(&self) -> Identity;
+    async fn identify(&self) -> RouterIdentity;
     /// Admits a router, if this node leads `meta`.
     async fn admit(&self, request: AdmitRequest) -> Admission;
     /// Records the shards that another router leads, and returns those that this node leads.
     async fn exchange_leaders(&self, leaders: Vec<Leader>) -> Vec<Leader>;
     /// Changes a shard's voters or leader, if this node leads the shard.
-    async fn change_shard(&self, change: ShardChange) -> Result<Outcome, AdministrationError>;
+    async fn change_shard(&self, change: ShardChange) -> Result<CommandOutcome, AdministrationError>;
     /// Runs a cluster command, if this node leads `meta`.
-    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError>;
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome, AdministrationError>;
     /// Runs an account command, if this node leads the account's shard.
-    async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError>;
+    async fn run_account_command(&self, command: AccountCommand) -> Result<CommandOutcome, AdministrationError>;
     /// The sessions in the shards that this node leads.
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Vec<crate::administration::SessionRecord>;
 
     /// Accepts resumable sessions from a shard's previous leader, if this node now leads the shard.
-    async fn hand_over(&self, _sessions: SessionHandOver) -> Result<Outcome, AdministrationError> {
+    async fn hand_over_sessions(&self, _sessions: SessionHandOver) -> Result<CommandOutcome, AdministrationError> {
         Err(AdministrationError::NoLeader)
     }
 
     /// Answers [`ClusterDialer::call_peer`].
-    async fn call(&self, _request: bytes::Bytes) -> Result<bytes::Bytes, AdministrationError> {
+    async fn handle_peer_call(&self, _request: bytes::Bytes) -> Result<bytes::Bytes, AdministrationError> {
         Err(AdministrationError::Unavailable("this router has no command registry".into()))
     }
 }

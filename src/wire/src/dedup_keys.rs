@@ -25,26 +25,26 @@ pub struct DedupKeys {
     /// One window per sender. The most recently active sender comes last.
     pub(crate) senders: Vec<SenderWindow>,
     /// Hashes of origin ids. The most recent comes last.
-    pub(crate) origins: VecDeque<u64>,
+    pub(crate) origin_id_hashes: VecDeque<u64>,
 }
 
 /// The deduplication window for one sending session.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SenderWindow {
     pub(crate) sender: u64,
-    pub(crate) newest: u64,
+    pub(crate) newest_sequence: u64,
     /// A ring buffer with one bit per received sequence number. See [`bit_position`].
-    pub(crate) received: [u64; WINDOW_SIZE as usize / 64],
+    pub(crate) received_bitmap: [u64; WINDOW_SIZE as usize / 64],
 }
 
 impl DedupKeys {
     /// The empty set.
-    pub const NONE: Self = Self { senders: Vec::new(), origins: VecDeque::new() };
+    pub const NONE: Self = Self { senders: Vec::new(), origin_id_hashes: VecDeque::new() };
 
     /// Records a message as received.
     pub fn record(&mut self, DedupKey { sender, sequence, origin }: DedupKey) {
         let known = self.senders.iter().rposition(|it| it.sender == sender).map(|at| self.senders.remove(at));
-        let mut window = known.unwrap_or(SenderWindow { sender, newest: sequence, ..SenderWindow::default() });
+        let mut window = known.unwrap_or(SenderWindow { sender, newest_sequence: sequence, ..SenderWindow::default() });
         window.record(sequence);
         if self.senders.len() >= TRACKED_SENDERS_MAX {
             self.senders.remove(0);
@@ -55,19 +55,19 @@ impl DedupKeys {
 
     /// Records a message as received by its [origin id](DedupKey::origin) alone.
     pub fn record_origin(&mut self, origin: u64) {
-        if origin == 0 || self.origins.contains(&origin) {
+        if origin == 0 || self.origin_id_hashes.contains(&origin) {
             return;
         }
-        if self.origins.len() >= TRACKED_ORIGIN_IDS_MAX {
-            self.origins.pop_front();
+        if self.origin_id_hashes.len() >= TRACKED_ORIGIN_IDS_MAX {
+            self.origin_id_hashes.pop_front();
         }
-        self.origins.push_back(origin);
+        self.origin_id_hashes.push_back(origin);
     }
 
     /// Whether a message is recorded as received.
     pub fn contains(&self, DedupKey { sender, sequence, origin }: DedupKey) -> bool {
         let window = self.senders.iter().rfind(|it| it.sender == sender);
-        window.is_some_and(|it| it.contains(sequence)) || (origin != 0 && self.origins.contains(&origin))
+        window.is_some_and(|it| it.contains(sequence)) || (origin != 0 && self.origin_id_hashes.contains(&origin))
     }
 
     /// Removes the record of a message that did not arrive after all.
@@ -75,17 +75,17 @@ impl DedupKeys {
         if let Some(window) = self.senders.iter_mut().find(|it| it.sender == sender && it.is_in_window(sequence)) {
             window.clear(sequence);
         }
-        self.origins.retain(|known| *known != origin);
+        self.origin_id_hashes.retain(|known| *known != origin);
     }
 
     /// Merges in the messages of `later`, which arrived after those in this set.
     pub fn merge(&mut self, later: Self) {
         for it in later.senders {
-            let received =
-                (it.newest.saturating_sub(WINDOW_SIZE)..=it.newest).filter(|sequence| it.contains(*sequence));
+            let received = (it.newest_sequence.saturating_sub(WINDOW_SIZE)..=it.newest_sequence)
+                .filter(|sequence| it.contains(*sequence));
             received.for_each(|sequence| self.record(DedupKey { sender: it.sender, sequence, origin: 0 }));
         }
-        later.origins.into_iter().for_each(|origin| self.record_origin(origin));
+        later.origin_id_hashes.into_iter().for_each(|origin| self.record_origin(origin));
     }
 }
 
@@ -100,26 +100,26 @@ impl FromIterator<DedupKey> for DedupKeys {
 impl SenderWindow {
     fn record(&mut self, sequence: u64) {
         // Clear the bits of the skipped sequence numbers, which went to other recipients. Those bits still describe older stanzas.
-        (self.newest..sequence).take(WINDOW_SIZE as usize).for_each(|before| self.clear(before + 1));
-        self.newest = self.newest.max(sequence);
+        (self.newest_sequence..sequence).take(WINDOW_SIZE as usize).for_each(|before| self.clear(before + 1));
+        self.newest_sequence = self.newest_sequence.max(sequence);
         if self.is_in_window(sequence) {
             let (word, bit) = bit_position(sequence);
-            self.received[word] |= bit;
+            self.received_bitmap[word] |= bit;
         }
     }
 
     fn clear(&mut self, sequence: u64) {
         let (word, bit) = bit_position(sequence);
-        self.received[word] &= !bit;
+        self.received_bitmap[word] &= !bit;
     }
 
     fn contains(&self, sequence: u64) -> bool {
         let (word, bit) = bit_position(sequence);
-        self.is_in_window(sequence) && self.received[word] & bit != 0
+        self.is_in_window(sequence) && self.received_bitmap[word] & bit != 0
     }
 
     fn is_in_window(&self, sequence: u64) -> bool {
-        self.newest.checked_sub(sequence).is_some_and(|age| age < WINDOW_SIZE)
+        self.newest_sequence.checked_sub(sequence).is_some_and(|age| age < WINDOW_SIZE)
     }
 }
 

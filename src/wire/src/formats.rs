@@ -16,7 +16,7 @@ const UPDATE_HINT: &str = "if the change is intended, run the test with VESTA_UP
 /// # Panics
 /// A record's meaning has changed, a record cannot be decoded, or the encoding differs from the recorded one. With `VESTA_UPDATE` set, the
 /// files are updated instead. The bytes of earlier versions are never changed.
-pub fn check(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<u8>]) -> Vec<String>) {
+pub fn assert_compatible(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<u8>]) -> Vec<String>) {
     let should_update = std::env::var_os("VESTA_UPDATE").is_some();
     let current = Path::new(folder).join(env!("CARGO_PKG_VERSION")).join(name);
     if should_update {

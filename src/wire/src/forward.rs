@@ -2,7 +2,7 @@
 //!
 //! There is one link per ordered pair of routers. The receiver answers each frame once, in any order, and one answer may cover several
 //! frames. Order is preserved within a shard: a receiver that has refused a frame refuses all later frames of that shard until one has
-//! [`ToOwner::Stanza::is_restart`] set, even if it leads the shard again in the meantime. The sender waits for all answers before it
+//! [`ToOwner::Stanza::starts_retransmission`] set, even if it leads the shard again in the meantime. The sender waits for all answers before it
 //! retransmits the shard's stanzas, to the same router or another.
 
 use std::ops::RangeInclusive;
@@ -24,7 +24,7 @@ pub struct IngressId {
     /// The inbound frame's sequence number.
     pub sequence: Sequence,
     /// The index among the stanzas that the frame produced: 0 for the original stanza.
-    pub part: u32,
+    pub stanza_index: u32,
 }
 
 /// A request to the owner of a shard, which is the router that leads it.
@@ -34,19 +34,19 @@ pub enum ToOwner {
     Hello {
         /// The sender.
         node: NodeId,
-        /// [`crate::attach::VERSION`] of the sender.
+        /// [`crate::attach::PROTOCOL_VERSION`] of the sender.
         version: u32,
     },
     /// A stanza for an account or entity, such as a room, in the shard.
     Stanza {
         /// The request number, which increases within the link.
-        number: u64,
+        request_number: u64,
         /// The recipient's shard.
         shard: ShardId,
         /// The ingress id. `None` for stanzas that the server generated.
         ingress: Option<IngressId>,
         /// Whether this is the first frame for the shard after the receiver refused one. All refused stanzas are then resent in order.
-        is_restart: bool,
+        starts_retransmission: bool,
         /// The stanza.
         stanza: Arc<Envelope>,
         /// The recipients if the stanza has no `to`: full JIDs of the shard's accounts.
@@ -64,19 +64,19 @@ pub enum FromOwner {
     /// The stanzas were handled: delivered, stored or answered.
     Done {
         /// The numbers of one or more consecutive requests.
-        numbers: RangeInclusive<u64>,
+        request_numbers: RangeInclusive<u64>,
     },
     /// The receiver does not lead the shard, or has refused an earlier frame of it.
     NotLeader {
         /// The request's number.
-        number: u64,
+        request_number: u64,
         /// The shard's leader, as far as the receiver knows.
         leader: Leader,
     },
     /// The stanza cannot be handled, and its sender must get an error.
     Failed {
         /// The request's number.
-        number: u64,
+        request_number: u64,
         /// The error to return to the sender.
         error: StanzaError,
     },

@@ -16,7 +16,7 @@ use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 use crate::dedup_keys::DedupKeys;
 
 /// How many of the newest message store ids are remembered individually per session.
-const NEWEST_IDS_MAX: usize = 32;
+const NEWER_IDS_MAX: usize = 32;
 /// How many of the most recently received offline messages are remembered in addition. A leader flushes no more than this before the store
 /// records them as delivered. The next leader therefore knows for each remaining offline message whether the session has received it.
 pub const OFFLINE_IDS_MAX: usize = 32;
@@ -29,18 +29,19 @@ pub struct ReceivedMessages(Option<Box<ReceivedIds>>);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct ReceivedIds {
     /// All ids up to and including this one count as received.
-    up_to: u64,
+    received_up_to: u64,
     /// The received ids above `up_to`, in ascending order.
-    newest: VecDeque<u64>,
+    newer_ids: VecDeque<u64>,
     /// The ids of offline messages, in order of arrival. They are tracked separately because all other ids may be newer.
     offline_ids: VecDeque<u64>,
-    unstored: DedupKeys,
+    unstored_dedup_keys: DedupKeys,
 }
 
 impl ReceivedMessages {
     /// Creates a set of all ids up to and including `up_to`, plus the ids in `newer`.
     pub fn new(up_to: u64, newer: impl IntoIterator<Item = u64>) -> Self {
-        let mut entries = Self((up_to > 0).then(|| Box::new(ReceivedIds { up_to, ..ReceivedIds::default() })));
+        let mut entries =
+            Self((up_to > 0).then(|| Box::new(ReceivedIds { received_up_to: up_to, ..ReceivedIds::default() })));
         newer.into_iter().for_each(|id| entries.record_id(id));
         entries
     }
@@ -54,23 +55,23 @@ impl ReceivedMessages {
 
     /// Adds the deduplication keys of messages that are not stored.
     #[must_use]
-    pub fn with_unstored(mut self, unstored: DedupKeys) -> Self {
+    pub fn with_unstored_dedup_keys(mut self, unstored: DedupKeys) -> Self {
         if unstored != DedupKeys::NONE {
-            self.0.get_or_insert_default().unstored.merge(unstored);
+            self.0.get_or_insert_default().unstored_dedup_keys.merge(unstored);
         }
         self
     }
 
     /// The deduplication keys of received messages that are not stored.
-    pub fn unstored(&self) -> &DedupKeys {
-        static NONE: DedupKeys = DedupKeys::NONE;
-        self.0.as_ref().map_or(&NONE, |received| &received.unstored)
+    pub fn unstored_dedup_keys(&self) -> &DedupKeys {
+        static NO_DEDUP_KEYS: DedupKeys = DedupKeys::NONE;
+        self.0.as_ref().map_or(&NO_DEDUP_KEYS, |received| &received.unstored_dedup_keys)
     }
 
     /// Records a stanza as received.
     pub fn record_stanza(&mut self, stanza: &Envelope) {
         if let Some(dedup_key) = stanza.unstored_dedup_key() {
-            return self.0.get_or_insert_default().unstored.record(dedup_key);
+            return self.0.get_or_insert_default().unstored_dedup_keys.record(dedup_key);
         }
         let id = stanza.account_stored_id();
         self.record_id(id);
@@ -78,9 +79,9 @@ impl ReceivedMessages {
             self.record_offline_id(id);
         }
         if let Some(received) = &mut self.0
-            && !stanza.flags.has(Flags::COPY)
+            && !stanza.flags.has(Flags::SESSION_COPY)
         {
-            received.unstored.record_origin(stanza.dedup_key().origin);
+            received.unstored_dedup_keys.record_origin(stanza.dedup_key().origin);
         }
     }
 
@@ -97,42 +98,42 @@ impl ReceivedMessages {
 
     /// Records a stored message as received, by its id. The id 0, which means that a message is not stored, is ignored.
     pub fn record_id(&mut self, id: u64) {
-        if id <= self.up_to() {
+        if id <= self.received_up_to() {
             return;
         }
-        let ReceivedIds { up_to, newest, .. } = &mut **self.0.get_or_insert_default();
-        match newest.back() {
-            Some(last) if *last >= id => match newest.binary_search(&id) {
+        let ReceivedIds { received_up_to, newer_ids, .. } = &mut **self.0.get_or_insert_default();
+        match newer_ids.back() {
+            Some(last) if *last >= id => match newer_ids.binary_search(&id) {
                 Ok(_) => return,
-                Err(index) => newest.insert(index, id),
+                Err(index) => newer_ids.insert(index, id),
             },
-            _ => newest.push_back(id),
+            _ => newer_ids.push_back(id),
         }
-        if newest.len() > NEWEST_IDS_MAX {
-            *up_to = newest.pop_front().unwrap_or(*up_to);
+        if newer_ids.len() > NEWER_IDS_MAX {
+            *received_up_to = newer_ids.pop_front().unwrap_or(*received_up_to);
         }
     }
 
     /// Whether the stored message with this id counts as received.
     pub fn contains(&self, id: u64) -> bool {
-        id <= self.up_to() || self.contains_explicitly(id)
+        id <= self.received_up_to() || self.contains_explicitly(id)
     }
 
     /// Whether an entry is individually recorded as received. An undelivered offline message may be older than many received entries.
     pub fn contains_explicitly(&self, id: u64) -> bool {
         self.0
             .as_ref()
-            .is_some_and(|received| received.newest.binary_search(&id).is_ok() || received.offline_ids.contains(&id))
+            .is_some_and(|received| received.newer_ids.binary_search(&id).is_ok() || received.offline_ids.contains(&id))
     }
 
     /// The id up to and including which all entries count as received.
-    pub fn up_to(&self) -> u64 {
-        self.0.as_ref().map_or(0, |received| received.up_to)
+    pub fn received_up_to(&self) -> u64 {
+        self.0.as_ref().map_or(0, |received| received.received_up_to)
     }
 
     /// The received ids above `up_to`, oldest first.
     pub fn newer_ids(&self) -> impl Iterator<Item = u64> {
-        self.0.iter().flat_map(|received| received.newest.iter().copied())
+        self.0.iter().flat_map(|received| received.newer_ids.iter().copied())
     }
 
     /// The ids of received offline messages, in order of arrival.
@@ -142,16 +143,19 @@ impl ReceivedMessages {
 
     /// Merges `others` into this set. This set's entries count as having arrived later.
     pub fn merge(&mut self, others: &Self) {
-        let merged = Self::new(self.up_to().max(others.up_to()), others.newer_ids().chain(self.newer_ids()));
+        let merged =
+            Self::new(self.received_up_to().max(others.received_up_to()), others.newer_ids().chain(self.newer_ids()));
         let merged = merged.with_offline_ids(others.offline_ids().chain(self.offline_ids()));
-        *self = merged.with_unstored(others.unstored().clone()).with_unstored(self.unstored().clone());
+        *self = merged
+            .with_unstored_dedup_keys(others.unstored_dedup_keys().clone())
+            .with_unstored_dedup_keys(self.unstored_dedup_keys().clone());
     }
 
     /// Returns a copy without the ids in `excluded`, and without the keys of messages that are not stored.
     pub fn without_ids(&self, excluded: &[u64]) -> Self {
         let up_to_limit = excluded.iter().min().map_or(u64::MAX, |up_to_limit| up_to_limit - 1);
         let is_kept = |id: &u64| !excluded.contains(id);
-        Self::new(self.up_to().min(up_to_limit), self.newer_ids().filter(is_kept))
+        Self::new(self.received_up_to().min(up_to_limit), self.newer_ids().filter(is_kept))
             .with_offline_ids(self.offline_ids().filter(is_kept))
     }
 }
@@ -163,7 +167,7 @@ const TRACKED_ROOMS_MAX: usize = 256;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BroadcastEntry {
     /// A hash of the sending entity's address.
-    pub source: u64,
+    pub sender_hash: u64,
     /// The message's id in the source's message store.
     pub stored_id: u64,
 }
@@ -174,8 +178,8 @@ impl BroadcastEntry {
         if stanza.stored_id() == 0 || stanza.kind != StanzaType::Message(MessageType::Groupchat) {
             return None;
         }
-        let source = digest128(&[stanza.from.as_ref()?.bare_str().as_bytes()]) as u64;
-        Some(Self { source, stored_id: stanza.stored_id() })
+        let sender_hash = digest128(&[stanza.from.as_ref()?.bare_str().as_bytes()]) as u64;
+        Some(Self { sender_hash, stored_id: stanza.stored_id() })
     }
 }
 
@@ -185,22 +189,22 @@ pub struct HighWaterMarks(pub Vec<BroadcastEntry>);
 
 impl HighWaterMarks {
     /// Records `stanza`, identified by `entry`, as received. On a join, the room sends its newest message id in a stanza flagged
-    /// [`Flags::COPY`]. That id replaces the earlier high-water mark, because a recreated room may start with lower ids. If that stanza may
+    /// [`Flags::SESSION_COPY`]. That id replaces the earlier high-water mark, because a recreated room may start with lower ids. If that stanza may
     /// be a retransmission, the mark is kept, because more messages may have arrived since.
     pub fn record_stanza(&mut self, stanza: &Envelope, entry: BroadcastEntry) {
-        if stanza.flags.has(Flags::COPY) && !stanza.flags.has(Flags::MAYBE_DELIVERED) {
-            self.0.retain(|it| it.source != entry.source);
+        if stanza.flags.has(Flags::SESSION_COPY) && !stanza.flags.has(Flags::MAYBE_DELIVERED) {
+            self.0.retain(|it| it.sender_hash != entry.sender_hash);
         }
         self.record(entry);
     }
 
     /// Records a room's message as received.
     pub fn record(&mut self, entry: BroadcastEntry) {
-        if let Some(last) = self.0.last_mut().filter(|last| last.source == entry.source) {
+        if let Some(last) = self.0.last_mut().filter(|last| last.sender_hash == entry.sender_hash) {
             last.stored_id = last.stored_id.max(entry.stored_id);
             return;
         }
-        let previous = self.0.iter().position(|it| it.source == entry.source).map(|at| self.0.remove(at));
+        let previous = self.0.iter().position(|it| it.sender_hash == entry.sender_hash).map(|at| self.0.remove(at));
         if self.0.len() == TRACKED_ROOMS_MAX {
             self.0.remove(0);
         }
@@ -211,14 +215,14 @@ impl HighWaterMarks {
     /// Whether a retransmitted message was already received. True for a room without a high-water mark, because occupants are told the
     /// room's position when they join.
     pub fn covers(&self, entry: BroadcastEntry) -> bool {
-        self.0.iter().find(|it| it.source == entry.source).is_none_or(|it| entry.stored_id <= it.stored_id)
+        self.0.iter().find(|it| it.sender_hash == entry.sender_hash).is_none_or(|it| entry.stored_id <= it.stored_id)
     }
 
     /// Whether a message that is not flagged as a retransmission is a duplicate or arrives after newer ones, because the room's new leader
     /// has already sent it. False for a room without a high-water mark, and for the stanza that sets the mark on a join.
     pub fn is_stale(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
-        let known = self.0.iter().rev().find(|it| it.source == entry.source);
-        !stanza.flags.has(Flags::COPY) && known.is_some_and(|it| entry.stored_id <= it.stored_id)
+        let known = self.0.iter().rev().find(|it| it.sender_hash == entry.sender_hash);
+        !stanza.flags.has(Flags::SESSION_COPY) && known.is_some_and(|it| entry.stored_id <= it.stored_id)
     }
 }
 
@@ -242,11 +246,11 @@ mod tests {
         );
         assert_eq!(received.newer_ids().collect::<Vec<_>>(), [10, 30, 40]);
         assert_eq!(received.without_ids(&[30]), ReceivedMessages::new(0, [10, 40]));
-        let many = 100..100 + NEWEST_IDS_MAX as u64;
+        let many = 100..100 + NEWER_IDS_MAX as u64;
         many.clone().for_each(|id| received.record_id(id));
         assert_eq!(received, ReceivedMessages::new(40, many), "the oldest ids are folded into `up_to`");
         assert!(received.contains(20) && !received.contains_explicitly(20) && received.contains_explicitly(100));
-        assert_eq!(received.without_ids(&[35, 101]).up_to(), 34);
+        assert_eq!(received.without_ids(&[35, 101]).received_up_to(), 34);
         let mut merged = ReceivedMessages::new(7, [9, 120]);
         merged.merge(&ReceivedMessages::new(8, [10, 110]));
         assert_eq!(merged, ReceivedMessages::new(8, [9, 10, 110, 120]));
@@ -261,7 +265,7 @@ mod tests {
             ..Envelope::new(StanzaType::Message(MessageType::Chat))
         };
         let mut received = ReceivedMessages::default();
-        let (offline_ids, later_ids) = (1..=OFFLINE_IDS_MAX as u64, 1_000..1_000 + 3 * NEWEST_IDS_MAX as u64);
+        let (offline_ids, later_ids) = (1..=OFFLINE_IDS_MAX as u64, 1_000..1_000 + 3 * NEWER_IDS_MAX as u64);
         offline_ids.clone().for_each(|id| received.record_stanza(&stanza(id, Flags::DELAY)));
         later_ids.for_each(|id| received.record_stanza(&stanza(id, Flags::default())));
         assert!(offline_ids.clone().all(|id| received.contains_explicitly(id)) && !received.contains_explicitly(1_000));
@@ -280,7 +284,7 @@ mod tests {
 
     #[test]
     fn high_water_mark_is_tracked_per_room() {
-        let entry = |room, stored_id| BroadcastEntry { source: room, stored_id };
+        let entry = |room, stored_id| BroadcastEntry { sender_hash: room, stored_id };
         let mut marks = HighWaterMarks::default();
         assert!(marks.covers(entry(1, 7)), "a room without a mark counts as received");
         for (room, logged) in [(1, 5), (2, 9), (1, 7), (1, 6)] {

@@ -9,7 +9,7 @@ use crate::forward::{FromOwner, ToOwner};
 
 /// Maximum number of queued frames in one direction of a link. When the queue is full, a manager waits, and a router leaves the frames in
 /// the sessions' outboxes until there is space.
-pub const FRAMES_MAX: usize = 4096;
+pub const QUEUED_FRAMES_MAX: usize = 4096;
 
 /// One end of a link. The link has ended once either channel is closed.
 #[derive(Debug)]
@@ -31,13 +31,13 @@ pub type OwnerLink = Link<FromOwner, ToOwner>;
 
 /// The fill level of a bounded channel, such as one direction of a link.
 pub fn fill_level<T>(sender: &mpsc::Sender<T>) -> QueueLevel {
-    QueueLevel::of(sender.max_capacity() - sender.capacity(), sender.max_capacity())
+    QueueLevel::new(sender.max_capacity() - sender.capacity(), sender.max_capacity())
 }
 
 /// Creates both ends of an in-process link.
 pub fn pair<A, B>() -> (Link<A, B>, Link<B, A>) {
-    let (to_second, from_first) = mpsc::channel(FRAMES_MAX);
-    let (to_first, from_second) = mpsc::channel(FRAMES_MAX);
+    let (to_second, from_first) = mpsc::channel(QUEUED_FRAMES_MAX);
+    let (to_first, from_second) = mpsc::channel(QUEUED_FRAMES_MAX);
     (Link { sender: to_second, receiver: from_second }, Link { sender: to_first, receiver: from_first })
 }
 

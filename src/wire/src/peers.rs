@@ -12,7 +12,7 @@ use crate::forward::IngressId;
 use crate::{Epoch, Sequence, SessionId, ShardId};
 
 /// The first protocol version with these frames.
-pub const PEERS_VERSION: u32 = 6;
+pub const FIRST_VERSION_WITH_PEER_CALLS: u32 = 6;
 
 /// The placeholder shard in the ingress id of a stanza from another server or a component.
 pub const PEER_SHARD: ShardId = ShardId(u32::MAX);
@@ -23,7 +23,7 @@ pub fn peer_ingress_id(source: u64, sequence: u64) -> IngressId {
         session: SessionId { shard: PEER_SHARD, number: source },
         epoch: Epoch(0),
         sequence: Sequence(sequence),
-        part: 0,
+        stanza_index: 0,
     }
 }
 
@@ -31,11 +31,11 @@ pub fn peer_ingress_id(source: u64, sequence: u64) -> IngressId {
 #[derive(Clone, Debug)]
 pub enum PeerCall {
     /// Acknowledges batches, and waits for the next one.
-    Poll(Poll),
+    Poll(QueuePoll),
     /// An attempt to connect has failed.
     Failed {
         /// A diagnostic log of the connection attempt, one step per line.
-        steps: Arc<str>,
+        connection_log: Arc<str>,
         /// Whether another attempt would fail in the same way.
         is_permanent: bool,
     },
@@ -44,7 +44,7 @@ pub enum PeerCall {
         /// The stanzas, each with its deduplication key.
         stanzas: Vec<(IngressId, Arc<Envelope>)>,
         /// How the peer was authenticated.
-        authentication: Arc<str>,
+        authentication_method: Arc<str>,
     },
     /// Asks for the dialback key (XEP-0185) or the component's handshake (XEP-0114) for a stream id, so that managers need no secrets.
     Key(String),
@@ -52,19 +52,19 @@ pub enum PeerCall {
 
 /// A connection manager's poll of a peer's outbound queue, with the state of the stream that delivers the queue's stanzas.
 #[derive(Clone, Debug, Default)]
-pub struct Poll {
+pub struct QueuePoll {
     /// Identifies the stream.
-    pub stream: u64,
+    pub stream_id: u64,
     /// The lease from the last reply, or 0 in the first poll. Batch numbers restart with each lease.
     pub lease: u64,
     /// The last batch that the manager has received.
-    pub received: u64,
+    pub last_received_batch: u64,
     /// The last batch that the peer has acknowledged.
-    pub acknowledged: u64,
+    pub last_acked_batch: u64,
     /// How the peer was authenticated.
-    pub authentication: Arc<str>,
+    pub authentication_method: Arc<str>,
     /// A diagnostic log of how the stream was established, one step per line.
-    pub steps: Arc<str>,
+    pub connection_log: Arc<str>,
     /// Whether the stream has ended.
     pub is_closed: bool,
     /// Whether the peer has ended the stream because of a policy violation.
@@ -77,11 +77,11 @@ pub struct PeerReply {
     /// The stream's lease on the queue, or 0 if another stream serves the queue.
     pub lease: u64,
     /// The number of this batch, or of the previous batch if this reply has no stanzas.
-    pub batch: u64,
+    pub batch_number: u64,
     /// Stanzas for the peer, in order.
     pub stanzas: Vec<QueuedStanza>,
     /// The dialback key or component handshake that [`PeerCall::Key`] requested. Empty if the router has none for this peer.
-    pub key: String,
+    pub authentication_key: String,
 }
 
 /// A stanza from the outbound queue of a remote server or component.

@@ -10,7 +10,7 @@ use crate::link::LinkError;
 
 /// Maximum size of a group's state in a snapshot, on disk and in transit. Lengths on disk are 32 bits wide, including those in the
 /// database, whose values hold slightly more than the state.
-pub const STATE_BYTES_MAX: usize = 2 * 1024 * 1024 * 1024;
+pub const SNAPSHOT_STATE_BYTES_MAX: usize = 2 * 1024 * 1024 * 1024;
 
 /// A Raft group: 0 is `meta`, `n + 1` is shard `n`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -23,7 +23,7 @@ impl GroupId {
 
 /// The replica that a request is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Receiver {
+pub struct TargetReplica {
     /// The replica's group.
     pub group: GroupId,
     /// The replica's node. A different node may have taken over the dialed address.
@@ -83,15 +83,15 @@ pub struct Entry {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppendRequest {
     /// The destination replica.
-    pub receiver: Receiver,
+    pub receiver: TargetReplica,
     /// The sender's vote.
     pub vote: Vote,
     /// The entry before the first one sent.
-    pub previous: Option<LogId>,
+    pub prev_log_id: Option<LogId>,
     /// The entries, in order.
     pub entries: Vec<Entry>,
     /// The last committed entry known to the leader.
-    pub committed: Option<LogId>,
+    pub leader_commit: Option<LogId>,
 }
 
 /// The answer to an [`AppendRequest`].
@@ -111,7 +111,7 @@ pub enum AppendReply {
 #[derive(Debug)]
 pub(crate) struct NumberedAppend {
     /// The request's number within the link.
-    pub(crate) number: u64,
+    pub(crate) request_number: u64,
     pub(crate) request: AppendRequest,
 }
 
@@ -119,7 +119,7 @@ pub(crate) struct NumberedAppend {
 #[derive(Debug)]
 pub(crate) struct AppendOutcome {
     /// The request's number.
-    pub(crate) number: u64,
+    pub(crate) request_number: u64,
     pub(crate) result: Result<AppendReply, RaftRefusal>,
 }
 
@@ -127,11 +127,11 @@ pub(crate) struct AppendOutcome {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VoteRequest {
     /// The destination replica.
-    pub receiver: Receiver,
+    pub receiver: TargetReplica,
     /// The term and candidate that the receiver is asked to vote for.
     pub vote: Vote,
     /// The candidate's last entry.
-    pub last: Option<LogId>,
+    pub last_log_id: Option<LogId>,
     /// Whether this is a Pre-Vote request, which does not change the receiver's vote.
     pub pre_vote: bool,
     /// Whether the receiver must ignore the current leader's lease, because that leader is transferring leadership.
@@ -146,18 +146,18 @@ pub struct VoteReply {
     /// Whether the vote was granted.
     pub granted: bool,
     /// The receiver's last entry.
-    pub last: Option<LogId>,
+    pub last_log_id: Option<LogId>,
 }
 
 /// A complete InstallSnapshot request. It is sent as a stream of chunks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotRequest {
     /// The destination replica.
-    pub receiver: Receiver,
+    pub receiver: TargetReplica,
     /// The sender's vote.
     pub vote: Vote,
     /// The last entry that the snapshot covers.
-    pub last: Option<LogId>,
+    pub last_log_id: Option<LogId>,
     /// The log position of the membership in force at `last`.
     pub membership_id: Option<LogId>,
     /// The membership in force at `last`.
@@ -170,15 +170,15 @@ pub struct SnapshotRequest {
 
 /// A leader asks a follower to take over (TimeoutNow).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TransferRequest {
+pub struct LeadershipTransferRequest {
     /// The destination replica.
-    pub receiver: Receiver,
+    pub receiver: TargetReplica,
     /// The leader's vote.
-    pub from: Vote,
+    pub leader_vote: Vote,
     /// The intended new leader.
-    pub to: NodeId,
+    pub new_leader: NodeId,
     /// The entry that the new leader's log must contain before it takes over.
-    pub last: Option<LogId>,
+    pub last_log_id: Option<LogId>,
 }
 
 /// The receiving node can't serve the call.
@@ -214,9 +214,13 @@ pub trait RaftDialer: Send + Sync + 'static {
     /// RequestVote.
     async fn vote(&self, to: &RouterInfo, request: VoteRequest) -> Result<VoteReply, RaftCallError>;
     /// InstallSnapshot.
-    async fn snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError>;
+    async fn install_snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError>;
     /// TimeoutNow.
-    async fn transfer(&self, to: &RouterInfo, request: TransferRequest) -> Result<(), RaftCallError>;
+    async fn transfer_leadership(
+        &self,
+        to: &RouterInfo,
+        request: LeadershipTransferRequest,
+    ) -> Result<(), RaftCallError>;
 
     /// Whether a member's process has certainly exited: its machine is reachable but refuses the connection. `false` if that cannot be
     /// determined.
@@ -233,10 +237,10 @@ pub trait RaftAcceptor: Send + Sync + 'static {
     /// RequestVote.
     async fn vote(&self, request: VoteRequest) -> Result<VoteReply, RaftRefusal>;
     /// InstallSnapshot.
-    async fn snapshot(&self, request: SnapshotRequest) -> Result<Vote, RaftRefusal>;
+    async fn install_snapshot(&self, request: SnapshotRequest) -> Result<Vote, RaftRefusal>;
     /// TimeoutNow.
-    async fn transfer(&self, request: TransferRequest) -> Result<(), RaftRefusal>;
+    async fn transfer_leadership(&self, request: LeadershipTransferRequest) -> Result<(), RaftRefusal>;
 
     /// Reports that the link carrying `leader`'s AppendEntries has broken.
-    async fn link_lost(&self, leader: NodeId);
+    async fn on_leader_link_lost(&self, leader: NodeId);
 }

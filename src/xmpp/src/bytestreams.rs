@@ -12,9 +12,9 @@ pub const REQUEST_BYTES: usize = 47;
 
 /// The SOCKS5 destination address that both parties request: the hex SHA-1 of the stream id and their JIDs.
 #[cfg(feature = "sasl")]
-pub fn address(sid: &str, requester: &crate::Jid, target: &crate::Jid) -> String {
+pub fn destination_address(sid: &str, requester: &crate::Jid, target: &crate::Jid) -> String {
     crate::sasl::Hash::Sha1
-        .of(format!("{sid}{requester}{target}").as_bytes())
+        .compute_digest(format!("{sid}{requester}{target}").as_bytes())
         .iter()
         .map(|byte| format!("{byte:02x}"))
         .collect()
@@ -28,3 +28,7 @@ pub fn parse_request(request: &[u8; REQUEST_BYTES]) -> Option<(String, [u8; REQU
     reply[1] = 0;
     Some((String::from_utf8_lossy(digits).to_ascii_lowercase(), reply))
 }
+
+/// The former name of [`destination_address`].
+#[deprecated(note = "renamed to `destination_address`")]
+pub use destination_address as address;

@@ -2,15 +2,31 @@
 
 #![allow(clippy::missing_errors_doc)]
 
-#[cfg(feature = "sasl")]
 use crate::negotiation::initiating::Initiating;
-use crate::payload::archive::{Metadata, Preferences};
 #[cfg(feature = "sasl")]
-use crate::sasl::{client::Exchange, scram::Salted};
+use crate::negotiation::initiating::Resumption;
+use crate::negotiation::receiving::{Receiving, TlsProperties};
+use crate::payload::archive::{Metadata, Preferences, Query};
+use crate::payload::muc::user::User;
+use crate::payload::stanza_id::{OriginId, StanzaId};
+#[cfg(feature = "sasl")]
+use crate::sasl::{Hash, Mechanism, client::Exchange, scram::SaltedPassword};
 use crate::scan::{Limits, ScanError, Scanner};
-use crate::{DedupKey, Element, Envelope, Flags, Jid};
+use crate::{BareJid, DedupKey, Element, Envelope, Flags, Jid, StanzaType};
 
 impl Flags {
+    /// The former name of [`Self::SERVER_ASSERTED`].
+    #[deprecated(note = "renamed to `SERVER_ASSERTED`")]
+    pub const ASSERTED: Flags = Self::SERVER_ASSERTED;
+
+    /// The former name of [`Self::VISIBLE_CONTENT`].
+    #[deprecated(note = "renamed to `VISIBLE_CONTENT`")]
+    pub const CONTENT: Flags = Self::VISIBLE_CONTENT;
+
+    /// The former name of [`Self::SESSION_COPY`].
+    #[deprecated(note = "renamed to `SESSION_COPY`")]
+    pub const COPY: Flags = Self::SESSION_COPY;
+
     /// The former name of [`Flags::MAYBE_DELIVERED`].
     #[deprecated(note = "renamed to `MAYBE_DELIVERED`")]
     pub const AGAIN: Self = Self::MAYBE_DELIVERED;
@@ -29,6 +45,18 @@ impl Flags {
 }
 
 impl Envelope {
+    /// The former name of [`Self::sender_bare_jid`].
+    #[deprecated(note = "renamed to `sender_bare_jid`")]
+    pub fn from_bare(&self) -> Option<BareJid> {
+        self.sender_bare_jid()
+    }
+
+    /// The former name of [`Self::estimated_size`].
+    #[deprecated(note = "renamed to `estimated_size`")]
+    pub fn weight(&self) -> usize {
+        self.estimated_size()
+    }
+
     /// The former name of [`Envelope::unstored_dedup_key`].
     #[deprecated(note = "renamed to `unstored_dedup_key`")]
     pub fn unlogged(&self) -> Option<DedupKey> {
@@ -110,10 +138,23 @@ impl Preferences {
 
 #[cfg(feature = "sasl")]
 impl Initiating {
+    /// The former name of [`Self::with_resumption`].
+    #[deprecated(note = "renamed to `with_resumption`")]
+    #[must_use]
+    pub fn resuming(self, resumption: Option<Resumption>) -> Self {
+        self.with_resumption(resumption)
+    }
+
+    /// The former name of [`Self::salted_password`].
+    #[deprecated(note = "renamed to `salted_password`")]
+    pub fn salted(&self) -> Option<&SaltedPassword> {
+        self.salted_password()
+    }
+
     /// The former name of [`Initiating::with_salted_password`].
     #[deprecated(note = "renamed to `with_salted_password`")]
     #[must_use]
-    pub fn knowing(self, salted: Option<Salted>) -> Self {
+    pub fn knowing(self, salted: Option<SaltedPassword>) -> Self {
         self.with_salted_password(salted)
     }
 }
@@ -123,7 +164,75 @@ impl Exchange {
     /// The former name of [`Exchange::with_cached_password`].
     #[deprecated(note = "renamed to `with_cached_password`")]
     #[must_use]
-    pub fn knowing(self, salted: Option<Salted>) -> Self {
+    pub fn knowing(self, salted: Option<SaltedPassword>) -> Self {
         self.with_cached_password(salted)
+    }
+}
+
+impl StanzaType {
+    /// The former name of [`Self::element_name`].
+    #[deprecated(note = "renamed to `element_name`")]
+    pub fn element(self) -> &'static str {
+        self.element_name()
+    }
+}
+
+impl Receiving {
+    /// The former name of [`Self::set_tls_properties`].
+    #[deprecated(note = "renamed to `set_tls_properties`")]
+    pub fn set_channel(&mut self, channel: TlsProperties) {
+        self.set_tls_properties(channel);
+    }
+
+    /// The former name of [`Self::exclude_scram_hashes`].
+    #[deprecated(note = "renamed to `exclude_scram_hashes`")]
+    pub fn limit_scram(&mut self, unusable: Vec<Hash>) {
+        self.exclude_scram_hashes(unusable);
+    }
+}
+
+impl Query {
+    /// The former name of [`Self::filter_form`].
+    #[deprecated(note = "renamed to `filter_form`")]
+    pub fn form() -> Element {
+        Self::filter_form()
+    }
+}
+
+impl User {
+    /// The former name of [`Self::from_stanza`].
+    #[deprecated(note = "renamed to `from_stanza`")]
+    pub fn of(stanza: &Element) -> Option<Self> {
+        Self::from_stanza(stanza)
+    }
+}
+
+impl StanzaId {
+    /// The former name of [`Self::from_stanza`].
+    #[deprecated(note = "renamed to `from_stanza`")]
+    pub fn of(stanza: &Element, by: &str) -> Option<Self> {
+        Self::from_stanza(stanza, by)
+    }
+}
+
+impl OriginId {
+    /// The former name of [`Self::from_stanza`].
+    #[deprecated(note = "renamed to `from_stanza`")]
+    pub fn of(stanza: &Envelope) -> Option<Self> {
+        Self::from_stanza(stanza)
+    }
+}
+
+impl Mechanism {
+    /// The former name of [`Self::ALL_SCRAM`].
+    #[deprecated(note = "renamed to `ALL_SCRAM`")]
+    pub const WITHOUT_PASSWORD: &[Mechanism] = Self::ALL_SCRAM;
+}
+
+impl Hash {
+    /// The former name of [`Self::compute_digest`].
+    #[deprecated(note = "renamed to `compute_digest`")]
+    pub fn of(self, bytes: &[u8]) -> Vec<u8> {
+        self.compute_digest(bytes)
     }
 }

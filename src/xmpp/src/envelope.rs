@@ -98,7 +98,7 @@ stanza_types! {
 
 impl StanzaType {
     /// The element's name.
-    pub fn element(self) -> &'static str {
+    pub fn element_name(self) -> &'static str {
         match self {
             StanzaType::Message(_) => "message",
             StanzaType::Presence(_) => "presence",
@@ -187,12 +187,12 @@ impl Flags {
     /// Child elements in other namespaces than those above and the content namespace.
     pub const OTHER: Flags = Flags(1 << 12);
     /// A child that only a server may assert, regardless of who added it. See [`Envelope::strip_server_asserted`].
-    pub const ASSERTED: Flags = Flags(1 << 13);
+    pub const SERVER_ASSERTED: Flags = Flags(1 << 13);
     /// XEP-0359 `<origin-id/>`.
     pub const ORIGIN_ID: Flags = Flags(1 << 14);
     /// A child with a user-visible effect even without a `<body/>`: encrypted content (XEP-0373, 0380, 0384), a correction (0308), a
     /// retraction (0424), reactions (0444) or a direct invitation (0249).
-    pub const CONTENT: Flags = Flags(1 << 15);
+    pub const VISIBLE_CONTENT: Flags = Flags(1 << 15);
     /// XEP-0045: a `muc#user` child, which a room or its occupants send to a user.
     pub const MUC_USER: Flags = Flags(1 << 16);
     /// An earlier leader of the recipient's shard may have delivered the stanza, so sessions that already have it are skipped
@@ -200,7 +200,7 @@ impl Flags {
     pub const MAYBE_DELIVERED: Flags = Flags(1 << 17);
     /// A copy for one session (a carbon, a page of an archive, a room's subject for a joining occupant). It can be dropped if that session
     /// has ended. Set by servers, never by the scanner.
-    pub const COPY: Flags = Flags(1 << 18);
+    pub const SESSION_COPY: Flags = Flags(1 << 18);
     /// An earlier leader may have stored the stanza's change without sending the notifications, so they must be sent even if nothing
     /// changes now. Set by servers, never by the scanner.
     pub const MAYBE_APPLIED: Flags = Flags(1 << 19);
@@ -386,10 +386,10 @@ impl Envelope {
         self.postmark.origin = origin;
     }
 
-    /// The deduplication key of a message that is not stored, if it has one. A [copy](Flags::COPY) gets a different key from the original.
+    /// The deduplication key of a message that is not stored, if it has one. A [copy](Flags::SESSION_COPY) gets a different key from the original.
     pub fn unstored_dedup_key(&self) -> Option<DedupKey> {
         let DedupKey { sender, sequence, origin } = self.postmark;
-        (self.logged == 0 && sequence > 0).then(|| match self.flags.has(Flags::COPY) {
+        (self.logged == 0 && sequence > 0).then(|| match self.flags.has(Flags::SESSION_COPY) {
             true => DedupKey { sender: !sender, sequence, origin: origin.wrapping_neg() },
             false => self.postmark,
         })
@@ -410,7 +410,7 @@ impl Envelope {
     }
 
     /// The account that the sender belongs to.
-    pub fn from_bare(&self) -> Option<BareJid> {
+    pub fn sender_bare_jid(&self) -> Option<BareJid> {
         self.from.as_ref().map(Jid::to_bare)
     }
 
@@ -436,8 +436,9 @@ impl Envelope {
             content.extend_from_slice(&self.content);
             answer.attributes = self.attributes.clone();
             answer.payload = self.payload.clone();
-            answer.flags =
-                self.flags.without(Flags::MAYBE_DELIVERED | Flags::COPY | Flags::JOIN_RESPONSE | Flags::REORDERED);
+            answer.flags = self
+                .flags
+                .without(Flags::MAYBE_DELIVERED | Flags::SESSION_COPY | Flags::JOIN_RESPONSE | Flags::REORDERED);
         }
         error.write(&mut content);
         answer.content = content.into();
@@ -470,8 +471,8 @@ impl Envelope {
 
     fn write_xml(&self, out: &mut Vec<u8>, to: Option<&str>, namespace: Option<&str>) {
         // Allocate once instead of growing repeatedly.
-        out.reserve(self.weight());
-        let element = self.kind.element().as_bytes();
+        out.reserve(self.estimated_size());
+        let element = self.kind.element_name().as_bytes();
         out.push(b'<');
         out.extend_from_slice(element);
         let mut attribute = |name: &str, value: &str| {
@@ -552,7 +553,7 @@ impl Envelope {
     }
 
     /// The serialized size of the content, attributes, id and language: all parts that the sender controls, except the addresses.
-    pub fn size(&self) -> usize {
+    pub fn content_size(&self) -> usize {
         self.content.len()
             + self.attributes.len()
             + escaped_size(self.id.as_deref())
@@ -560,10 +561,10 @@ impl Envelope {
     }
 
     /// The stanza's approximate size in bytes, including addresses and overhead, as counted against queue limits.
-    pub fn weight(&self) -> usize {
+    pub fn estimated_size(&self) -> usize {
         let address = |jid: &Option<Jid>| jid.as_ref().map_or(0, |jid| jid.as_str().len());
         let payload = self.payload.as_ref().map_or(0, |name| name.namespace.len() + name.name.len());
-        self.size() + address(&self.from) + address(&self.to) + payload + 256
+        self.content_size() + address(&self.from) + address(&self.to) + payload + 256
     }
 }
 

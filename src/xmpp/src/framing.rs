@@ -95,7 +95,7 @@ pub fn read_message(message: &[u8], stream: &mut Vec<u8>) -> Result<(), StreamEr
     };
     let not_one_element = || {
         StreamError::new(StreamCondition::NotWellFormed)
-            .with_text("each WebSocket message must be exactly one XML element")
+            .with_text("Each WebSocket message must be exactly one XML element.")
     };
     if message.starts_with(STREAM_START) {
         return Err(invalid_namespace());

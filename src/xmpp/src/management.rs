@@ -6,7 +6,9 @@
 
 mod notice;
 
-pub use notice::{Failed, Notice};
+#[allow(deprecated)]
+pub use notice::Notice;
+pub use notice::{Failed, ServerElement};
 
 use crate::stanza_error::Condition;
 use crate::stream_error::StreamCondition;
@@ -84,11 +86,11 @@ pub struct Resumable {
 
 /// Appends `<enabled/>`. Without `resumable`, the stream is managed but cannot be resumed.
 pub fn write_enabled(out: &mut Vec<u8>, resumable: Option<&Resumable>) {
-    enabled(resumable).write(out, ns::CLIENT);
+    enabled_element(resumable).write(out, ns::CLIENT);
 }
 
 /// The element that [`write_enabled`] writes.
-pub fn enabled(resumable: Option<&Resumable>) -> Element {
+pub fn enabled_element(resumable: Option<&Resumable>) -> Element {
     let mut enabled = Element::new(ns::STREAM_MANAGEMENT, "enabled");
     if let Some(Resumable { id, max, location }) = resumable {
         enabled = enabled.with("resume", "true").with("id", id.as_str()).with("max", max.to_string());
@@ -101,21 +103,21 @@ pub fn enabled(resumable: Option<&Resumable>) -> Element {
 
 /// Appends `<resumed/>` (§5) for the stream `previous`. `handled` is the number of the client's stanzas that were handled.
 pub fn write_resumed(out: &mut Vec<u8>, previous: &str, handled: u32) {
-    resumed(previous, handled).write(out, ns::CLIENT);
+    resumed_element(previous, handled).write(out, ns::CLIENT);
 }
 
-pub(crate) fn resumed(previous: &str, handled: u32) -> Element {
+pub(crate) fn resumed_element(previous: &str, handled: u32) -> Element {
     Element::new(ns::STREAM_MANAGEMENT, "resumed").with("previd", previous).with("h", handled.to_string())
 }
 
 /// Appends `<failed/>`, which refuses to enable or resume (§3, §5). For a stream that cannot be resumed, `handled` is the number of its
 /// stanzas that were handled, if still known.
 pub fn write_failed(out: &mut Vec<u8>, condition: Condition, handled: Option<u32>) {
-    failed(condition, handled).write(out, ns::CLIENT);
+    failed_element(condition, handled).write(out, ns::CLIENT);
 }
 
 /// The element that [`write_failed`] writes.
-pub fn failed(condition: Condition, handled: Option<u32>) -> Element {
+pub fn failed_element(condition: Condition, handled: Option<u32>) -> Element {
     let condition = Element::new(ns::STANZA_ERRORS, condition.name());
     let mut failed = Element::new(ns::STREAM_MANAGEMENT, "failed");
     if let Some(handled) = handled {
@@ -173,32 +175,32 @@ impl From<HandledCountTooHigh> for StreamError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Counters {
     /// The sequence number of the last stanza received before stream management was enabled.
-    received_before: u64,
+    received_before_enable: u64,
     /// The sequence number of the last stanza sent before stream management was enabled.
-    sent_before: u64,
+    sent_before_enable: u64,
     /// The last sequence number that the client has acked.
-    acknowledged: u64,
+    last_acknowledged: u64,
 }
 
 impl Counters {
     /// Starts counting after these sequence numbers.
-    pub fn new(received_before: u64, sent_before: u64) -> Self {
-        Self { received_before, sent_before, acknowledged: sent_before }
+    pub fn new(received_before_enable: u64, sent_before_enable: u64) -> Self {
+        Self { received_before_enable, sent_before_enable, last_acknowledged: sent_before_enable }
     }
 
     /// Continues counting with everything up to the sequence number `acknowledged` already acked by the client.
     pub fn with_acknowledged(self, acknowledged: u64) -> Self {
-        Self { acknowledged, ..self }
+        Self { last_acknowledged: acknowledged, ..self }
     }
 
     /// The `h` to report once the client's stanzas up to the sequence number `accepted` are handled.
     pub fn handled(&self, accepted: u64) -> u32 {
-        to_wire_count(accepted.saturating_sub(self.received_before))
+        to_wire_count(accepted.saturating_sub(self.received_before_enable))
     }
 
     /// The last sequence number that the client has acked, or that needs no ack.
     pub fn acknowledged(&self) -> u64 {
-        self.acknowledged
+        self.last_acknowledged
     }
 
     /// Applies the client's ack count `handled`. `sent` is the last sequence number sent. Returns whether any further stanza was acked. A
@@ -207,18 +209,18 @@ impl Counters {
     /// # Errors
     /// The count exceeds the number of stanzas sent.
     pub fn acknowledge(&mut self, handled: u32, sent: u64) -> Result<bool, HandledCountTooHigh> {
-        let acked_count = to_wire_count(self.acknowledged - self.sent_before);
+        let acked_count = to_wire_count(self.last_acknowledged - self.sent_before_enable);
         let newly_acked = u64::from(handled.wrapping_sub(acked_count));
-        if newly_acked <= sent.saturating_sub(self.acknowledged) {
-            self.acknowledged += newly_acked;
+        if newly_acked <= sent.saturating_sub(self.last_acknowledged) {
+            self.last_acknowledged += newly_acked;
             return Ok(newly_acked > 0);
         }
         let is_older = acked_count.wrapping_sub(handled) <= u32::MAX / 2
-            && u64::from(acked_count.wrapping_sub(handled)) <= self.acknowledged - self.sent_before;
+            && u64::from(acked_count.wrapping_sub(handled)) <= self.last_acknowledged - self.sent_before_enable;
         if is_older {
             Ok(false)
         } else {
-            Err(HandledCountTooHigh { handled, sent: to_wire_count(sent - self.sent_before) })
+            Err(HandledCountTooHigh { handled, sent: to_wire_count(sent - self.sent_before_enable) })
         }
     }
 }
@@ -231,6 +233,14 @@ fn to_wire_count(count: u64) -> u32 {
 /// The former name of [`HandledCountTooHigh`].
 #[deprecated(note = "renamed to `HandledCountTooHigh`")]
 pub type TooMany = HandledCountTooHigh;
+
+/// The former name of [`enabled_element`].
+#[deprecated(note = "renamed to `enabled_element`")]
+pub use enabled_element as enabled;
+
+/// The former name of [`failed_element`].
+#[deprecated(note = "renamed to `failed_element`")]
+pub use failed_element as failed;
 
 #[cfg(test)]
 mod tests {
@@ -294,7 +304,8 @@ mod tests {
     #[test]
     fn counters_wrap_around() {
         let wrapped_sequence = u64::from(u32::MAX) + 2;
-        let mut counters = Counters { received_before: 0, sent_before: 0, acknowledged: wrapped_sequence - 3 };
+        let mut counters =
+            Counters { received_before_enable: 0, sent_before_enable: 0, last_acknowledged: wrapped_sequence - 3 };
         assert_eq!(counters.handled(wrapped_sequence), 1);
         assert_eq!(counters.acknowledge(1, wrapped_sequence), Ok(true));
         assert_eq!(counters.acknowledged(), wrapped_sequence);

@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn is_plain_detects_every_character_that_needs_escaping() {
+    fn every_character_that_needs_escaping_is_detected() {
         for character in (0..=0x7F).map(char::from).chain(['é', '\u{FFFD}', '\u{FFFE}']) {
             let text = format!("romeo@montague.example/{character}orchard");
             assert!(!needs_no_escaping(text.as_bytes()) || escaped(&text) == text, "{character:?}");

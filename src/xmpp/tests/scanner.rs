@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use vesta_xmpp::{Element, escape_into};
 
 /// The fragments from which hostile input is generated.
-const FRAGMENTS: &[&str] = &[
+const XML_FRAGMENTS: &[&str] = &[
     "<",
     ">",
     "</",
@@ -72,17 +72,17 @@ const FRAGMENTS: &[&str] = &[
     "</delay>",
 ];
 
-/// Generates input from [`FRAGMENTS`] and random bytes.
+/// Generates input from [`XML_FRAGMENTS`] and random bytes.
 fn hostile_input() -> impl Strategy<Value = Vec<u8>> {
     let piece = prop_oneof![
-        12 => proptest::sample::select(FRAGMENTS).prop_map(|piece| piece.as_bytes().to_vec()),
+        12 => proptest::sample::select(XML_FRAGMENTS).prop_map(|piece| piece.as_bytes().to_vec()),
         1 => any::<u8>().prop_map(|byte| vec![byte]),
     ];
     proptest::collection::vec(piece, 0..24).prop_map(|pieces| pieces.concat())
 }
 
 /// Generates an element with declared prefixes and valid content, in many syntactic variants.
-fn element() -> impl Strategy<Value = String> {
+fn arbitrary_element() -> impl Strategy<Value = String> {
     let name = proptest::sample::select(&["a", "body", "h:x", "stream:y", "é", "_-.1"][..]);
     let attribute = proptest::sample::select(
         &[
@@ -116,7 +116,7 @@ fn well_formed_stanzas() -> impl Strategy<Value = Vec<u8>> {
     let start = proptest::sample::select(
         &["message to='a@b/c'", "presence", "iq id='1' type='set'", "iq type='result' id='&#65;'", "x xmlns='urn:x'"][..],
     );
-    let stanza = (start, proptest::collection::vec(element(), 0..3)).prop_map(|(start, children)| {
+    let stanza = (start, proptest::collection::vec(arbitrary_element(), 0..3)).prop_map(|(start, children)| {
         let name = start.split(' ').next().unwrap_or_default();
         format!("<{start}>{}</{name}> ", children.concat())
     });
@@ -151,10 +151,10 @@ proptest! {
 
     #[test]
     fn hostile_input_is_refused_or_matches_reference_parsers(bytes in hostile_input(), cuts: Vec<usize>) {
-        oracle::check(&wrap_in_stream(&bytes), &cuts);
+        oracle::check_invariants(&wrap_in_stream(&bytes), &cuts);
         let within = [b"<message>", bytes.as_slice(), b"</message>"].concat();
-        oracle::check(&wrap_in_stream(&within), &cuts);
-        oracle::check(&bytes, &cuts);
+        oracle::check_invariants(&wrap_in_stream(&within), &cuts);
+        oracle::check_invariants(&bytes, &cuts);
     }
 
     #[test]
@@ -162,19 +162,19 @@ proptest! {
         let bytes = wrap_in_stream(&bytes);
         let scan = oracle::scan(vesta_xmpp::scan::Limits::AUTHENTICATED, [bytes.as_slice()]);
         prop_assert_eq!(scan.error, None);
-        oracle::check(&bytes, &cuts);
+        oracle::check_invariants(&bytes, &cuts);
     }
 
     #[test]
     fn corrupted_stanzas_are_refused_or_match_reference_parsers(bytes in with_corruption(well_formed_stanzas()), cuts: Vec<usize>) {
-        oracle::check(&wrap_in_stream(&bytes), &cuts);
+        oracle::check_invariants(&wrap_in_stream(&bytes), &cuts);
     }
 
     #[test]
     fn corrupted_headers_are_refused_or_match_reference_parsers(
         bytes in with_corruption(Just(wrap_in_stream(b"<message/></stream:stream>"))), cuts: Vec<usize>
     ) {
-        oracle::check(&bytes, &cuts);
+        oracle::check_invariants(&bytes, &cuts);
     }
 
     #[test]
@@ -194,6 +194,6 @@ proptest! {
         prop_assert_eq!(read.text(), expected);
         let mut escaped = Vec::new();
         escape_into(&mut escaped, &text);
-        oracle::check(&wrap_in_stream(&[b"<message>", escaped.as_slice(), b"</message>"].concat()), &[]);
+        oracle::check_invariants(&wrap_in_stream(&[b"<message>", escaped.as_slice(), b"</message>"].concat()), &[]);
     }
 }

@@ -13,9 +13,9 @@ pub struct Certificate {
     /// The certificate in DER encoding.
     pub der: CertificateDer<'static>,
     /// PEM file with the certificate.
-    pub certificate: PathBuf,
+    pub certificate_path: PathBuf,
     /// PEM file with its key.
-    pub key: PathBuf,
+    pub key_path: PathBuf,
 }
 
 impl Certificate {
@@ -35,9 +35,9 @@ impl Certificate {
         let pair = KeyPair::generate().expect("a key");
         let params = CertificateParams::new(names).expect("plain names");
         let signed = params.self_signed(&pair).expect("a certificate");
-        let (certificate, key) = (directory.join("clients.pem"), directory.join("clients.key"));
-        std::fs::write(&certificate, signed.pem()).expect("a writable directory");
-        std::fs::write(&key, pair.serialize_pem()).expect("a writable directory");
-        Self { der: signed.der().clone(), certificate, key }
+        let (certificate_path, key_path) = (directory.join("clients.pem"), directory.join("clients.key"));
+        std::fs::write(&certificate_path, signed.pem()).expect("a writable directory");
+        std::fs::write(&key_path, pair.serialize_pem()).expect("a writable directory");
+        Self { der: signed.der().clone(), certificate_path, key_path }
     }
 }

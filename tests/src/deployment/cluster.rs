@@ -9,10 +9,10 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use toml::{Table, Value};
 
 use super::ports::free_address;
-use super::{Access, Certificate, Options, Status, settings};
+use super::{Certificate, Endpoints, Options, Status, settings};
 use crate::network::{Host, Network};
-use crate::process::{Process, ProcessOptions, vesta};
-use crate::{http, postgres, until};
+use crate::process::{Process, ProcessOptions, run_vesta};
+use crate::{http, poll_until, postgres};
 
 /// The initial and the maximum number of connection managers.
 const INITIAL_MANAGERS: usize = 2;
@@ -22,16 +22,16 @@ const INITIAL_ROUTERS: usize = 3;
 /// The port that routers listen on when each has its own host.
 pub const INTERNAL_PORT: u16 = 5280;
 /// The number of shards. It is below the default, because a debug build is slow to elect leaders for many Raft groups.
-pub const SHARDS: i64 = 8;
+pub const SHARD_COUNT: i64 = 8;
 
 /// A running test cluster, with one process per node.
 pub struct Cluster {
-    /// Connection managers, in the order of [`Access::starttls`].
+    /// Connection managers, in the order of [`Endpoints::starttls_addresses`].
     pub managers: Vec<Node>,
     /// Session routers.
     pub routers: Vec<Node>,
     /// The addresses and certificate for clients and administrators.
-    pub access: Access,
+    pub endpoints: Endpoints,
     /// The nodes' certificates.
     pub certificates: NodeCertificates,
     factory: NodeFactory,
@@ -58,7 +58,7 @@ pub struct Node {
     /// The node's process.
     pub process: Process,
     /// The address of the health and metrics endpoints.
-    pub http: SocketAddr,
+    pub http_address: SocketAddr,
     /// The address for connections from other nodes. Only session routers have one.
     pub internal_address: Option<SocketAddr>,
     /// The node's network host, environment and binary. A change takes effect at its next start.
@@ -158,12 +158,13 @@ impl Cluster {
                 managers.push(factory.start_manager(number, process_options).await);
             }
         }
-        let (starttls, direct_tls) = factory.client_addresses[..INITIAL_MANAGERS].iter().copied().unzip();
+        let (starttls_addresses, direct_tls_addresses) =
+            factory.client_addresses[..INITIAL_MANAGERS].iter().copied().unzip();
         let admin_data_directory = routers[0].data_directory();
-        let access = Access { starttls, direct_tls, certificate, admin_data_directory };
-        let mut cluster = Self { managers, routers, access, certificates, factory, directory, _permit: permit };
+        let endpoints = Endpoints { starttls_addresses, direct_tls_addresses, certificate, admin_data_directory };
+        let mut cluster = Self { managers, routers, endpoints, certificates, factory, directory, _permit: permit };
         cluster.wait_until_ready().await;
-        cluster.wait_until_settled().await;
+        cluster.wait_for_stable_placement().await;
         cluster
     }
 
@@ -173,20 +174,20 @@ impl Cluster {
         self.routers.push(router);
     }
 
-    /// Starts another connection manager at the next address of [`Cluster::access_with_future_managers`]. Use [`Node::wait_until_ready`] to
+    /// Starts another connection manager at the next address of [`Cluster::endpoints_with_future_managers`]. Use [`Node::wait_until_ready`] to
     /// wait for it.
     pub async fn add_manager(&mut self) {
         let number = self.managers.len();
         self.managers.push(self.factory.start_manager(number, ProcessOptions::default()).await);
         let (starttls, direct_tls) = self.factory.client_addresses[number];
-        self.access.starttls.push(starttls);
-        self.access.direct_tls.push(direct_tls);
+        self.endpoints.starttls_addresses.push(starttls);
+        self.endpoints.direct_tls_addresses.push(direct_tls);
     }
 
     /// Client settings that also list the connection managers not yet started, for clients that must know all addresses in advance.
-    pub fn access_with_future_managers(&self) -> Access {
-        let (starttls, direct_tls) = self.factory.client_addresses.iter().copied().unzip();
-        Access { starttls, direct_tls, ..self.access.clone() }
+    pub fn endpoints_with_future_managers(&self) -> Endpoints {
+        let (starttls_addresses, direct_tls_addresses) = self.factory.client_addresses.iter().copied().unzip();
+        Endpoints { starttls_addresses, direct_tls_addresses, ..self.endpoints.clone() }
     }
 
     /// Restarts a stopped router at a new address. All configuration files are updated, which nodes see when they next read them.
@@ -194,7 +195,7 @@ impl Cluster {
     /// # Panics
     /// The files can't be written.
     pub fn restart_at_new_address(&mut self, router: usize) {
-        self.move_router(router);
+        self.change_router_address(router);
         self.routers[router].restart();
     }
 
@@ -202,7 +203,7 @@ impl Cluster {
     ///
     /// # Panics
     /// The files can't be written.
-    pub fn move_router(&mut self, router: usize) {
+    pub fn change_router_address(&mut self, router: usize) {
         let new_address = free_address(None);
         let old_address =
             self.routers[router].internal_address.replace(new_address).expect("routers listen for others");
@@ -218,12 +219,12 @@ impl Cluster {
     ///
     /// # Panics
     /// The cluster does not settle.
-    pub async fn wait_until_settled(&mut self) {
-        until("shard placement to settle", async || {
+    pub async fn wait_for_stable_placement(&mut self) {
+        poll_until("shard placement to settle", async || {
             let running: Vec<_> =
                 self.routers.iter_mut().filter_map(|it| it.process.is_running().then(|| it.data_directory())).collect();
             let status = Status::query(running.first().expect("a router runs")).await?;
-            (status.is_settled && status.routers.len() == running.len()).then_some(())
+            (status.is_placement_stable && status.routers.len() == running.len()).then_some(())
         })
         .await;
     }
@@ -233,7 +234,7 @@ impl Cluster {
     /// # Panics
     /// The cluster does not report its status.
     pub async fn status(&self) -> Status {
-        until("the cluster's status", async || Status::query(&self.access.admin_data_directory).await).await
+        poll_until("the cluster's status", async || Status::query(&self.endpoints.admin_data_directory).await).await
     }
 
     /// Waits until every running node is ready.
@@ -256,7 +257,7 @@ impl Cluster {
                 led += node.led_shard_count().await.unwrap_or(0);
             }
         }
-        led >= SHARDS
+        led >= SHARD_COUNT
     }
 
     /// The directory with all of the cluster's files.
@@ -281,16 +282,16 @@ impl Node {
     /// # Panics
     /// The node does not become ready.
     pub async fn wait_until_ready(&mut self) {
-        until(&format!("{} to be ready", self.name), async || {
-            assert!(self.process.is_running(), "{} has ended:\n{}", self.name, self.process.log());
-            http::get(self.http, "/readyz").await.filter(|(status, _)| *status == 200)
+        poll_until(&format!("{} to be ready", self.name), async || {
+            assert!(self.process.is_running(), "{} has ended:\n{}", self.name, self.process.read_log());
+            http::get(self.http_address, "/readyz").await.filter(|(status, _)| *status == 200)
         })
         .await;
     }
 
     /// The number of shards that this router leads, according to its metrics.
     pub async fn led_shard_count(&self) -> Option<i64> {
-        http::metric(self.http, "vesta_router_led_shards").await
+        http::fetch_metric(self.http_address, "vesta_router_led_shards").await
     }
 
     /// The node's data directory.
@@ -304,7 +305,7 @@ impl NodeCertificates {
         let path = directory.join("nodes");
         std::fs::create_dir(&path).expect("a writable directory");
         let certificates = Self(path);
-        vesta(&["certificates", "authority", "--out", certificates.directory()], "").await.expect_success();
+        run_vesta(&["certificates", "authority", "--out", certificates.directory()], "").await.expect_success();
         certificates
     }
 
@@ -320,21 +321,21 @@ impl NodeCertificates {
         let directory = self.directory();
         let arguments =
             ["certificates", "issue", "--role", role, "--name", name, "--authority", directory, "--out", directory];
-        vesta(&arguments, "").await.expect_success();
+        run_vesta(&arguments, "").await.expect_success();
     }
 
     /// The path of the CA certificate.
-    pub fn ca_certificate(&self) -> PathBuf {
+    pub fn ca_certificate_path(&self) -> PathBuf {
         self.0.join("authority.pem")
     }
 
     /// A node's certificate.
-    pub fn certificate(&self, name: &str) -> PathBuf {
+    pub fn certificate_path(&self, name: &str) -> PathBuf {
         self.0.join(format!("{name}.pem"))
     }
 
     /// A node's key.
-    pub fn key(&self, name: &str) -> PathBuf {
+    pub fn key_path(&self, name: &str) -> PathBuf {
         self.0.join(format!("{name}.key"))
     }
 }
@@ -356,7 +357,7 @@ impl NodeFactory {
     async fn start_router(&self, number: usize, address: SocketAddr, process_options: ProcessOptions) -> Node {
         let (name, text) = (router_name(number), address.to_string());
         let mut cluster_settings = settings::table([("listen", text.clone().into()), ("address", text.into())]);
-        cluster_settings.insert("shards".into(), SHARDS.into());
+        cluster_settings.insert("shards".into(), SHARD_COUNT.into());
         let storage = settings::table([("url", self.database.clone().into())]);
         let extra = settings::table([("storage", storage.into())]);
         let mut node = self.start_node("session-router", name, process_options, cluster_settings, extra).await;
@@ -381,25 +382,25 @@ impl NodeFactory {
         extra: Table,
     ) -> Node {
         self.certificates.issue(role, &name).await;
-        let http = free_address(process_options.host.as_ref());
+        let http_address = free_address(process_options.host.as_ref());
         let join = self.join_addresses.iter().map(|address| Value::String(address.to_string()));
         cluster.insert("join".into(), Value::Array(join.collect()));
-        cluster.insert("authority".into(), settings::path_to_toml(&self.certificates.ca_certificate()));
-        cluster.insert("certificate".into(), settings::path_to_toml(&self.certificates.certificate(&name)));
-        cluster.insert("key".into(), settings::path_to_toml(&self.certificates.key(&name)));
-        let mut file = self.options.common_settings(&name, &self.certificate, http);
+        cluster.insert("authority".into(), settings::path_to_toml(&self.certificates.ca_certificate_path()));
+        cluster.insert("certificate".into(), settings::path_to_toml(&self.certificates.certificate_path(&name)));
+        cluster.insert("key".into(), settings::path_to_toml(&self.certificates.key_path(&name)));
+        let mut file = self.options.common_settings(&name, &self.certificate, http_address);
         // A cluster's processes share the test machine's cores, and extra threads only wake each other.
         file.insert("threads".into(), 1.into());
         file.insert("cluster".into(), cluster.into());
         file.extend(extra);
         let directory = self.directory.join(&name);
         std::fs::create_dir(&directory).expect("a writable directory");
-        self.options.write(file, &directory.join("vesta.toml"));
+        self.options.write_config(file, &directory.join("vesta.toml"));
         if name == router_name(0) {
             self.options.restore_data(&directory.join("data"));
         }
         let process = launch(&name, role, &directory, &process_options);
-        Node { name, process, http, internal_address: None, process_options, role, directory }
+        Node { name, process, http_address, internal_address: None, process_options, role, directory }
     }
 }
 

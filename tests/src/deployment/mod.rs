@@ -23,13 +23,13 @@ use vesta_client::{Config, Security, Trust};
 
 pub use certificate::Certificate;
 pub(crate) use cluster::acquire_cluster_permit;
-pub use cluster::{Cluster, INTERNAL_PORT, Node, NodeCertificates, SHARDS};
+pub use cluster::{Cluster, INTERNAL_PORT, Node, NodeCertificates, SHARD_COUNT};
 pub use ports::free_address;
 pub use settings::Options;
-pub use single::Single;
+pub use single::SingleServer;
 pub use status::Status;
 
-use crate::process::{Output, vesta};
+use crate::process::{Output, run_vesta};
 
 /// The domain that every deployment serves, beside those of [`Options::hosts`].
 pub const DOMAIN: &str = "vesta.example";
@@ -39,24 +39,24 @@ pub const PASSWORD: &str = "a rose by any other name";
 
 /// The addresses, certificate and data directory through which clients and administrators reach a deployment.
 #[derive(Clone)]
-pub struct Access {
+pub struct Endpoints {
     /// The STARTTLS address of each connection manager.
-    pub starttls: Vec<SocketAddr>,
+    pub starttls_addresses: Vec<SocketAddr>,
     /// The direct TLS address of each connection manager.
-    pub direct_tls: Vec<SocketAddr>,
+    pub direct_tls_addresses: Vec<SocketAddr>,
     /// The certificate presented to clients.
     pub certificate: Certificate,
     /// The data directory of a process that accepts `vesta ctl` commands.
     pub admin_data_directory: PathBuf,
 }
 
-impl Access {
+impl Endpoints {
     /// A client configuration for `address`, a bare or full JID. `manager` selects the connection manager.
     ///
     /// # Panics
     /// `address` is not a valid JID.
-    pub fn client(&self, address: &str, manager: usize) -> Config {
-        let address_of_manager = self.starttls[manager % self.starttls.len()];
+    pub fn client_config(&self, address: &str, manager: usize) -> Config {
+        let address_of_manager = self.starttls_addresses[manager % self.starttls_addresses.len()];
         let (account, resource) = match address.split_once('/') {
             Some((account, resource)) => (account, Some(resource.to_owned())),
             None => (address, None),
@@ -77,21 +77,21 @@ impl Access {
     }
 
     /// Runs `vesta ctl` on the machine of the server.
-    pub async fn ctl(&self, arguments: &[&str], input: &str) -> Output {
+    pub async fn run_ctl(&self, arguments: &[&str], input: &str) -> Output {
         let data = self.admin_data_directory.to_str().expect("a plain path");
-        vesta(&[&["ctl", "--data", data], arguments].concat(), input).await
+        run_vesta(&[&["ctl", "--data", data], arguments].concat(), input).await
     }
 
-    /// Like [`Access::ctl`], but retries while the server reports a temporary failure: on an overloaded machine a shard may briefly have
+    /// Like [`Endpoints::run_ctl`], but retries while the server reports a temporary failure: on an overloaded machine a shard may briefly have
     /// no leader. Returns the command's output.
     ///
     /// # Panics
     /// The command fails permanently.
-    pub async fn ctl_with_retry(&self, arguments: &[&str], input: &str) -> String {
+    pub async fn run_ctl_with_retry(&self, arguments: &[&str], input: &str) -> String {
         const TRANSIENT_ERRORS: [&str; 4] =
             ["no quorum", "temporarily unavailable", "is overloaded", "currently has no leader"];
-        crate::until("the command to succeed", async || {
-            let output = self.ctl(arguments, input).await;
+        crate::poll_until("the command to succeed", async || {
+            let output = self.run_ctl(arguments, input).await;
             let is_temporary = TRANSIENT_ERRORS.iter().any(|phrase| output.stderr.contains(phrase));
             (!is_temporary).then(|| output.expect_success())
         })
@@ -103,6 +103,6 @@ impl Access {
     /// # Panics
     /// The server refuses.
     pub async fn add_user(&self, account: &str) {
-        self.ctl_with_retry(&["user", "add", account], &format!("{PASSWORD}\n")).await;
+        self.run_ctl_with_retry(&["user", "add", account], &format!("{PASSWORD}\n")).await;
     }
 }

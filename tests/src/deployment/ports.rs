@@ -8,23 +8,24 @@ use crate::network::Host;
 
 /// The ports to allocate. They are below the ephemeral range, so that no outgoing connection takes a port between its allocation and its
 /// use.
-const PORTS: Range<u16> = 10_000..20_000;
+const PORT_RANGE: Range<u16> = 10_000..20_000;
 const PORTS_PER_BLOCK: u16 = 50;
 
 /// The blocks of ports that this process has reserved. Listening on a block's first port keeps other test processes out of it.
-struct Reservations {
+struct PortReservations {
     block_guards: Vec<TcpListener>,
     unused_ports: Range<u16>,
 }
 
-impl Reservations {
+impl PortReservations {
     fn next_port(&mut self) -> u16 {
         loop {
             if let Some(port) = self.unused_ports.next() {
                 return port;
             }
             let bind = |first| Some((first, TcpListener::bind((Ipv4Addr::LOCALHOST, first)).ok()?));
-            let (first, guard) = PORTS.step_by(PORTS_PER_BLOCK.into()).find_map(bind).expect("a free block of ports");
+            let (first, guard) =
+                PORT_RANGE.step_by(PORTS_PER_BLOCK.into()).find_map(bind).expect("a free block of ports");
             self.block_guards.push(guard);
             self.unused_ports = first + 1..first + PORTS_PER_BLOCK;
         }
@@ -36,8 +37,8 @@ impl Reservations {
 /// # Panics
 /// All ports are taken.
 pub fn free_address(host: Option<&Host>) -> SocketAddr {
-    static PORT_RESERVATIONS: Mutex<Reservations> =
-        Mutex::new(Reservations { block_guards: Vec::new(), unused_ports: 0..0 });
+    static PORT_RESERVATIONS: Mutex<PortReservations> =
+        Mutex::new(PortReservations { block_guards: Vec::new(), unused_ports: 0..0 });
     let mut reserved = PORT_RESERVATIONS.lock().expect("no earlier allocation panicked");
     loop {
         let address = SocketAddr::from((host.map_or(Ipv4Addr::LOCALHOST, |host| host.address), reserved.next_port()));

@@ -15,7 +15,7 @@ pub struct Options {
     /// TOML that overrides the configuration of every process.
     pub overrides: String,
     /// Base configuration in TOML. The harness's own settings and the overrides take precedence over it.
-    pub base: String,
+    pub base_config: String,
     /// TOML that overrides the configuration of a single node, keyed by the node's name.
     pub node_overrides: std::collections::BTreeMap<String, String>,
     /// Whether the test already runs another cluster, so that this one needs no concurrency permit of its own.
@@ -41,8 +41,8 @@ impl Options {
         let hosts = hosts.map(|domain| {
             table([
                 ("domain", domain.into()),
-                ("certificate", path_to_toml(&certificate.certificate)),
-                ("key", path_to_toml(&certificate.key)),
+                ("certificate", path_to_toml(&certificate.certificate_path)),
+                ("key", path_to_toml(&certificate.key_path)),
             ])
         });
         let hosts: Vec<Value> = hosts.map(Value::Table).collect();
@@ -65,9 +65,9 @@ impl Options {
     ///
     /// # Panics
     /// The overrides are not valid TOML.
-    pub(super) fn write(&self, settings: Table, file: &Path) {
+    pub(super) fn write_config(&self, settings: Table, file: &Path) {
         let node_overrides = settings.get("name").and_then(|name| self.node_overrides.get(name.as_str()?)).cloned();
-        let mut all = self.base.parse().expect("a base in TOML");
+        let mut all = self.base_config.parse().expect("a base in TOML");
         merge_tables(&mut all, settings);
         merge_tables(&mut all, self.overrides.parse().expect("overrides in TOML"));
         merge_tables(&mut all, node_overrides.unwrap_or_default().parse().expect("overrides in TOML"));

@@ -6,22 +6,22 @@ use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
 use super::ports::free_address;
-use super::{Access, Certificate, Options, settings};
+use super::{Certificate, Endpoints, Options, settings};
 use crate::process::{Process, ProcessOptions};
-use crate::{http, until};
+use crate::{http, poll_until};
 
 /// A running `vesta serve` process, which is both connection manager and session router.
-pub struct Single {
+pub struct SingleServer {
     /// The server's process.
     pub process: Process,
     /// The addresses and certificate for clients and administrators.
-    pub access: Access,
+    pub endpoints: Endpoints,
     /// The address of the health and metrics endpoints.
-    pub http: SocketAddr,
+    pub http_address: SocketAddr,
     directory: TempDir,
 }
 
-impl Single {
+impl SingleServer {
     /// Starts the server with default options and waits until it is ready.
     pub async fn start() -> Self {
         Self::start_with(&Options::default()).await
@@ -34,16 +34,20 @@ impl Single {
     pub async fn start_with(options: &Options) -> Self {
         let directory = tempfile::Builder::new().prefix("vesta-e2e").tempdir().expect("a directory");
         let certificate = Certificate::generate(directory.path());
-        let (starttls, direct_tls, http) = (free_address(None), free_address(None), free_address(None));
-        let mut file = options.common_settings("single", &certificate, http);
+        let (starttls, direct_tls, http_address) = (free_address(None), free_address(None), free_address(None));
+        let mut file = options.common_settings("single", &certificate, http_address);
         file.insert("clients".into(), settings::client_listener_table(starttls, direct_tls));
-        options.write(file, &config_path(directory.path()));
+        options.write_config(file, &config_path(directory.path()));
         options.restore_data(&data_directory(directory.path()));
         let process = launch(directory.path());
         let admin_data_directory = data_directory(directory.path());
-        let access =
-            Access { starttls: vec![starttls], direct_tls: vec![direct_tls], certificate, admin_data_directory };
-        let mut single = Self { process, access, http, directory };
+        let endpoints = Endpoints {
+            starttls_addresses: vec![starttls],
+            direct_tls_addresses: vec![direct_tls],
+            certificate,
+            admin_data_directory,
+        };
+        let mut single = Self { process, endpoints, http_address, directory };
         single.wait_until_ready().await;
         single
     }
@@ -60,9 +64,9 @@ impl Single {
     }
 
     async fn wait_until_ready(&mut self) {
-        until("the server to be ready", async || {
-            assert!(self.process.is_running(), "the server has ended:\n{}", self.process.log());
-            http::get(self.http, "/readyz").await.filter(|(status, _)| *status == 200)
+        poll_until("the server to be ready", async || {
+            assert!(self.process.is_running(), "the server has ended:\n{}", self.process.read_log());
+            http::get(self.http_address, "/readyz").await.filter(|(status, _)| *status == 200)
         })
         .await;
     }

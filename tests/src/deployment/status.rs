@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::process::vesta;
+use crate::process::run_vesta;
 
 /// A cluster's routers and shard placement.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -11,11 +11,11 @@ pub struct Status {
     /// The routers, by id.
     pub routers: BTreeMap<u64, Router>,
     /// The routers that hold each shard.
-    pub shards: Vec<Vec<u64>>,
+    pub shard_replicas: Vec<Vec<u64>>,
     /// The latest term of `meta`, then of each shard. Every election starts a new term.
     pub terms: Vec<u64>,
     /// Whether shard placement has settled.
-    pub is_settled: bool,
+    pub is_placement_stable: bool,
 }
 
 /// One router's line in the status.
@@ -38,7 +38,7 @@ impl Status {
     /// The output can't be parsed.
     pub async fn query(data: &Path) -> Option<Self> {
         let data = data.to_str().expect("a plain path");
-        let output = vesta(&["ctl", "--data", data, "cluster", "status"], "").await;
+        let output = run_vesta(&["ctl", "--data", data, "cluster", "status"], "").await;
         (output.code == Some(0)).then(|| {
             let read = output.stdout.lines().try_fold(Self::default(), Self::parse_line);
             read.unwrap_or_else(|| panic!("this can't be read: {}", output.stdout))
@@ -62,9 +62,9 @@ impl Status {
                 self.terms.push(word_after("term")?.parse().ok()?);
                 let (_, voters) = line.split_once(" voters ")?;
                 let (voters, _) = voters.split_once(',').unwrap_or((voters, ""));
-                self.shards.push(voters.split(' ').map_while(|voter| voter.parse().ok()).collect());
+                self.shard_replicas.push(voters.split(' ').map_while(|voter| voter.parse().ok()).collect());
             }
-            _ => self.is_settled |= line.ends_with("every shard is in its place"),
+            _ => self.is_placement_stable |= line.ends_with("every shard is in its place"),
         }
         Some(self)
     }
@@ -93,7 +93,7 @@ groups
   shard 0    leader 1 in term 3, voters 1 4, 7 sessions
   shard 1    NO LEADER in term 3, voters 1 to become 1 4";
         let status = text.lines().try_fold(Status::default(), Status::parse_line).expect("the status parses");
-        assert_eq!((status.shards.clone(), status.is_settled), (vec![vec![1, 4], vec![1]], true));
+        assert_eq!((status.shard_replicas.clone(), status.is_placement_stable), (vec![vec![1, 4], vec![1]], true));
         assert_eq!(status.terms, [1, 3, 3]);
         assert_eq!(
             status.routers[&1],

@@ -11,20 +11,20 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
 use vesta_client::xmpp::{BareJid, Envelope, Jid, MessageType, PresenceType, StanzaType, ns};
-use vesta_client::{Backoff, Client, Config, Error, Event, Events, Keepalive, Management, stanza};
+use vesta_client::{Backoff, Client, Config, Error, Event, Events, Keepalive, StreamManagementConfig, stanza};
 
-use super::check::Archives;
-use super::history::{self, Account, ArchivedMessage, History};
+use super::check::ArchiveMode;
+use super::history::{self, AccountHistory, ArchivedMessage, History};
 use super::test_message::TestMessage;
-use crate::deployment::{Access, DOMAIN};
-use crate::player::Player;
-use crate::{POLL_INTERVAL, WAIT_TIMEOUT, until, within};
+use crate::deployment::{DOMAIN, Endpoints};
+use crate::player::TestClient;
+use crate::{POLL_INTERVAL, WAIT_TIMEOUT, poll_until, with_timeout};
 
 /// The number of accounts in a run, and their message rate.
 #[derive(Clone, Copy, Debug)]
 pub struct Workload {
     /// The number of pairs of online accounts that write to each other.
-    pub pairs: u32,
+    pub account_pairs: u32,
     /// The number of offline accounts, which log in only at the end.
     pub offline_accounts: u32,
     /// The pause between two messages of one account.
@@ -36,7 +36,7 @@ const RESOURCE: &str = "ledger";
 /// How many archives are read at the same time.
 const CONCURRENT_ARCHIVE_READS: usize = 4;
 /// One in this many archives is read in both directions.
-const ACCOUNTS_PER_REVERSE_READ: u32 = 4;
+const REVERSE_READ_EVERY_NTH_ARCHIVE: u32 = 4;
 /// One in this many messages goes to an offline account.
 const OFFLINE_RECIPIENT_EVERY_NTH_MESSAGE: usize = 5;
 /// While a client is stalled (not reading), one in this many messages goes to a recipient other than that client.
@@ -45,11 +45,11 @@ const OTHER_RECIPIENT_EVERY_NTH_MESSAGE: usize = 4;
 const NO_ACCOUNT: u32 = 0;
 
 /// All clients of a run.
-pub struct Clients {
+pub struct WorkloadClients {
     workload: Workload,
     run_id: Arc<str>,
-    access: Access,
-    members: Vec<Member>,
+    endpoints: Endpoints,
+    online_accounts: Vec<OnlineAccount>,
     latencies: Arc<LatencyTracker>,
     /// The account whose client is not reading, which receives most messages.
     stalled_account: Arc<AtomicU32>,
@@ -59,7 +59,7 @@ pub struct Clients {
 
 /// A client of an offline account that has enabled XEP-0198 and reads nothing. Dropping it disconnects the client.
 pub struct StalledClient {
-    _player: Player,
+    _client: TestClient,
     stalled_account: Arc<AtomicU32>,
 }
 
@@ -70,15 +70,15 @@ impl Drop for StalledClient {
 }
 
 /// An online account and its client.
-struct Member {
-    number: u32,
+struct OnlineAccount {
+    account_number: u32,
     client: Client,
-    record: Arc<EventRecord>,
+    recorder: Arc<EventRecorder>,
 }
 
 /// The events that one client has recorded so far.
 #[derive(Default)]
-struct EventRecord {
+struct EventRecorder {
     events: Mutex<Vec<history::Event>>,
     /// Messages that the server has acknowledged.
     acked_count: AtomicUsize,
@@ -89,7 +89,7 @@ struct EventRecord {
     disconnections: AtomicUsize,
     new_sessions: AtomicUsize,
     /// Whether its contact's available presence has arrived.
-    sees_contact: AtomicBool,
+    has_contact_presence: AtomicBool,
 }
 
 /// The end-to-end latencies of messages.
@@ -112,7 +112,7 @@ impl LatencyTracker {
     }
 }
 
-impl EventRecord {
+impl EventRecorder {
     fn add(&self, event: history::Event) {
         self.events.lock().expect("the mutex is not poisoned").push(event);
     }
@@ -120,10 +120,10 @@ impl EventRecord {
 
 /// Configures a client that knows every server address and prefers the one chosen by `number`. Its timeouts are short, so that it notices
 /// faults quickly.
-pub(super) fn failover_config(access: &Access, address: &str, number: usize) -> Config {
-    let mut config = access.client(address, number);
-    for other in 1..access.starttls.len() {
-        let server = access.starttls[(number + other) % access.starttls.len()];
+pub(super) fn failover_config(access: &Endpoints, address: &str, number: usize) -> Config {
+    let mut config = access.client_config(address, number);
+    for other in 1..access.starttls_addresses.len() {
+        let server = access.starttls_addresses[(number + other) % access.starttls_addresses.len()];
         config = config.with_server(server.ip().to_string(), server.port(), vesta_client::Security::StartTls);
     }
     config.keepalive = Keepalive::Ping(Duration::from_secs(2));
@@ -134,7 +134,7 @@ pub(super) fn failover_config(access: &Access, address: &str, number: usize) -> 
     config
 }
 
-pub(super) fn account(number: u32) -> BareJid {
+pub(super) fn account_jid(number: u32) -> BareJid {
     BareJid::parse(&format!("member-{number}@{DOMAIN}")).expect("a bare JID")
 }
 
@@ -142,58 +142,66 @@ fn account_number(jid: &Jid) -> Option<u32> {
     jid.local()?.strip_prefix("member-")?.parse().ok()
 }
 
-impl Clients {
+impl WorkloadClients {
     /// Creates the accounts and logs in the online ones. The accounts of each pair see each other's presence. `access` lists the server
     /// addresses. Every client knows all of them, and the clients prefer different ones.
     ///
     /// # Panics
     /// The server refuses a step.
-    pub async fn start(workload: Workload, run_id: &str, admin_access: &Access, access: Access) -> Self {
-        for number in 0..workload.pairs * 2 + workload.offline_accounts {
-            admin_access.add_user(account(number).as_str()).await;
+    pub async fn start(workload: Workload, run_id: &str, admin_access: &Endpoints, access: Endpoints) -> Self {
+        for number in 0..workload.account_pairs * 2 + workload.offline_accounts {
+            admin_access.add_user(account_jid(number).as_str()).await;
         }
         let (run_id, stop) = (Arc::<str>::from(run_id), CancellationToken::new());
-        let (members, latencies, stalled_account, tasks) = (Vec::new(), Arc::default(), Arc::default(), JoinSet::new());
-        let mut clients = Self { workload, run_id, access, members, latencies, stalled_account, stop, tasks };
-        for number in 0..workload.pairs * 2 {
-            clients.log_in_member(number).await;
+        let (online_accounts, latencies, stalled_account, tasks) =
+            (Vec::new(), Arc::default(), Arc::default(), JoinSet::new());
+        let mut clients =
+            Self { workload, run_id, endpoints: access, online_accounts, latencies, stalled_account, stop, tasks };
+        for number in 0..workload.account_pairs * 2 {
+            clients.log_in_account(number).await;
         }
-        until("every member to see its contact", async || {
-            clients.members.iter().all(|it| it.record.sees_contact.load(Ordering::Relaxed)).then_some(())
+        poll_until("every member to see its contact", async || {
+            clients
+                .online_accounts
+                .iter()
+                .all(|it| it.recorder.has_contact_presence.load(Ordering::Relaxed))
+                .then_some(())
         })
         .await;
         clients
     }
 
-    async fn log_in_member(&mut self, number: u32) {
-        let config =
-            Config { management: Some(Management { resend: true, ..Management::default() }), ..self.config(number) };
+    async fn log_in_account(&mut self, account_number: u32) {
+        let config = Config {
+            management: Some(StreamManagementConfig { resend: true, ..StreamManagementConfig::default() }),
+            ..self.config(account_number)
+        };
         let (client, events) =
-            within("a member to log in", Client::connect(config)).await.expect("the server accepts the client");
-        let record = Arc::new(EventRecord::default());
-        let contact = account(number ^ 1);
-        let recorders = (record.clone(), self.latencies.clone());
+            with_timeout("a member to log in", Client::connect(config)).await.expect("the server accepts the client");
+        let recorder = Arc::new(EventRecorder::default());
+        let contact = account_jid(account_number ^ 1);
+        let recorders = (recorder.clone(), self.latencies.clone());
         self.tasks.spawn(record_events(client.clone(), events, contact.clone(), self.run_id.clone(), recorders));
-        within("a member's roster", client.roster(None)).await.expect("a roster");
+        with_timeout("a member's roster", client.roster(None)).await.expect("a roster");
         client.approve_subscription(&contact).await.expect("there is a session");
         client.subscribe(&contact).await.expect("there is a session");
         client.set_available().await.expect("there is a session");
-        self.members.push(Member { number, client, record });
+        self.online_accounts.push(OnlineAccount { account_number, client, recorder });
     }
 
     fn config(&self, number: u32) -> Config {
-        failover_config(&self.access, &format!("{}/{RESOURCE}", account(number)), number as usize)
+        failover_config(&self.endpoints, &format!("{}/{RESOURCE}", account_jid(number)), number as usize)
     }
 
-    /// Makes all clients send messages until [`Clients::stop_and_drain`].
+    /// Makes all clients send messages until [`WorkloadClients::stop_and_drain`].
     pub fn start_sending(&mut self) {
-        for member in &self.members {
-            let recipients = Recipients {
-                sender: member.number,
+        for member in &self.online_accounts {
+            let recipients = RecipientSelector {
+                sender: member.account_number,
                 workload: self.workload,
                 stalled_account: self.stalled_account.clone(),
             };
-            let recorders = (member.record.clone(), self.latencies.clone());
+            let recorders = (member.recorder.clone(), self.latencies.clone());
             let (run_id, stop) = (self.run_id.clone(), self.stop.clone());
             self.tasks.spawn(send_messages(
                 member.client.clone(),
@@ -211,11 +219,11 @@ impl Clients {
     /// # Panics
     /// The login fails.
     pub async fn start_stalled_client(&self) -> StalledClient {
-        let number = self.workload.pairs * 2;
-        let mut player = Player::logged_in("the stalled client", self.config(number)).await;
+        let number = self.workload.account_pairs * 2;
+        let mut player = TestClient::new_logged_in("the stalled client", self.config(number)).await;
         player.send(&format!("<enable xmlns='{}'/><presence/>", ns::STREAM_MANAGEMENT)).await;
         self.stalled_account.store(number, Ordering::Relaxed);
-        StalledClient { _player: player, stalled_account: self.stalled_account.clone() }
+        StalledClient { _client: player, stalled_account: self.stalled_account.clone() }
     }
 
     /// How many messages the server has acknowledged.
@@ -230,7 +238,7 @@ impl Clients {
 
     /// How many clients are online and sending.
     pub fn online_count(&self) -> usize {
-        self.members.len()
+        self.online_accounts.len()
     }
 
     /// How many connections were lost.
@@ -249,7 +257,7 @@ impl Clients {
         samples.into_iter().map(|(_, time)| time).collect()
     }
 
-    /// The highest latency of each pair of contacts, in ascending order. The samples remain available to [`Clients::take_latencies`].
+    /// The highest latency of each pair of contacts, in ascending order. The samples remain available to [`WorkloadClients::take_latencies`].
     pub fn max_latency_per_pair(&self) -> Vec<Duration> {
         let mut slowest = HashMap::<u32, Duration>::new();
         for (test_message, time) in self.latencies.samples.lock().expect("the mutex is not poisoned").iter() {
@@ -261,8 +269,8 @@ impl Clients {
         slowest
     }
 
-    fn sum_counter(&self, counter: impl Fn(&EventRecord) -> &AtomicUsize) -> usize {
-        self.members.iter().map(|member| counter(&member.record).load(Ordering::Relaxed)).sum()
+    fn sum_counter(&self, counter: impl Fn(&EventRecorder) -> &AtomicUsize) -> usize {
+        self.online_accounts.iter().map(|member| counter(&member.recorder).load(Ordering::Relaxed)).sum()
     }
 
     /// Waits until the server has acknowledged a new message from every client, and `messages` more in total.
@@ -270,12 +278,12 @@ impl Clients {
     /// # Panics
     /// A client makes no progress.
     pub async fn wait_for_progress(&self, messages: usize) {
-        let acked = |member: &Member| member.record.acked_count.load(Ordering::Relaxed);
-        let before: Vec<_> = self.members.iter().map(acked).collect();
+        let acked = |member: &OnlineAccount| member.recorder.acked_count.load(Ordering::Relaxed);
+        let before: Vec<_> = self.online_accounts.iter().map(acked).collect();
         let all_before: usize = before.iter().sum();
         let stuck_members = || {
-            let members = self.members.iter().zip(&before);
-            members.filter(|(it, before)| acked(it) <= **before).map(|(it, _)| it.number).collect::<Vec<_>>()
+            let members = self.online_accounts.iter().zip(&before);
+            members.filter(|(it, before)| acked(it) <= **before).map(|(it, _)| it.account_number).collect::<Vec<_>>()
         };
         let progress = async {
             while !stuck_members().is_empty() || self.acked_count() < all_before + messages {
@@ -297,22 +305,24 @@ impl Clients {
     /// A message is never acknowledged.
     pub async fn stop_and_drain(&mut self) {
         self.stop.cancel();
-        until("all sent messages to be acked", async || (self.acked_count() >= self.submitted_count()).then_some(()))
-            .await;
+        poll_until("all sent messages to be acked", async || {
+            (self.acked_count() >= self.submitted_count()).then_some(())
+        })
+        .await;
         // Each client sends a final message to itself. Once that returns, the client has no messages of its own in flight, and those of
         // other senders were handled before they were acknowledged.
-        for member in &self.members {
-            let before = member.record.received_count.load(Ordering::Relaxed);
-            let own_jid = account(member.number);
-            let test_message = TestMessage { from: member.number, to: member.number, sequence: 1 };
-            member.record.add(history::Event::Sent(test_message));
+        for member in &self.online_accounts {
+            let before = member.recorder.received_count.load(Ordering::Relaxed);
+            let own_jid = account_jid(member.account_number);
+            let test_message = TestMessage { from: member.account_number, to: member.account_number, sequence: 1 };
+            member.recorder.add(history::Event::Sent(test_message));
             member
                 .client
                 .send(build_chat_message(own_jid.into(), test_message, &self.run_id))
                 .await
                 .expect("there is a session");
-            until("a message to oneself to come back", async || {
-                (member.record.received_count.load(Ordering::Relaxed) > before).then_some(())
+            poll_until("a message to oneself to come back", async || {
+                (member.recorder.received_count.load(Ordering::Relaxed) > before).then_some(())
             })
             .await;
         }
@@ -322,18 +332,19 @@ impl Clients {
     ///
     /// # Panics
     /// A login fails, or an archive can't be read.
-    pub async fn into_history(mut self, archives: Archives) -> History {
+    pub async fn into_history(mut self, archives: ArchiveMode) -> History {
         let mut history = History::default();
-        for number in 0..self.workload.pairs * 2 {
-            let record = &self.members[number as usize].record;
+        for number in 0..self.workload.account_pairs * 2 {
+            let record = &self.online_accounts[number as usize].recorder;
             let events = record.events.lock().expect("the mutex is not poisoned").clone();
-            history.0.insert(number, Account { events, ..Account::default() });
+            history.0.insert(number, AccountHistory { events, ..AccountHistory::default() });
         }
-        for member in self.members.drain(..) {
-            within("a member to leave", member.client.close()).await;
+        for member in self.online_accounts.drain(..) {
+            with_timeout("a member to leave", member.client.close()).await;
         }
         self.tasks.shutdown().await;
-        for number in self.workload.pairs * 2..self.workload.pairs * 2 + self.workload.offline_accounts {
+        for number in self.workload.account_pairs * 2..self.workload.account_pairs * 2 + self.workload.offline_accounts
+        {
             let (mut expected, mut bounced) = (HashSet::new(), HashSet::new());
             for event in history.0.values().flat_map(|account| &account.events) {
                 match event {
@@ -347,9 +358,9 @@ impl Clients {
             // Bounced messages are acknowledged too, but will not arrive.
             expected.retain(|test_message| !bounced.contains(test_message));
             let events = self.receive_offline_messages(number, expected).await;
-            history.0.insert(number, Account { events, ..Account::default() });
+            history.0.insert(number, AccountHistory { events, ..AccountHistory::default() });
         }
-        if archives == Archives::Enabled {
+        if archives == ArchiveMode::Enabled {
             self.read_archives(&mut history).await;
         }
         history
@@ -369,19 +380,22 @@ impl Clients {
         while let Some(read) = readers.join_next().await {
             let (number, (archive, backwards)) = read.expect("the archive reader finishes");
             let account = history.0.get_mut(&number).expect("the account is in the history");
-            (account.archive, account.reverse_ids) = (archive, backwards);
+            (account.archive, account.archive_ids_newest_first) = (archive, backwards);
         }
     }
 
     /// Logs in an offline account and records its events until all acknowledged messages and a message to itself have arrived. The checker
     /// reports any that are missing.
     async fn receive_offline_messages(&self, number: u32, mut expected: HashSet<TestMessage>) -> Vec<history::Event> {
-        let (client, mut events) = within("an offline account to log in", Client::connect(self.config(number)))
+        let (client, mut events) = with_timeout("an offline account to log in", Client::connect(self.config(number)))
             .await
             .expect("the server accepts the client");
         client.set_available().await.expect("there is a session");
         let last = TestMessage { from: number, to: number, sequence: 1 };
-        client.send(build_chat_message(account(number).into(), last, &self.run_id)).await.expect("there is a session");
+        client
+            .send(build_chat_message(account_jid(number).into(), last, &self.run_id))
+            .await
+            .expect("there is a session");
         let mut seen = vec![history::Event::Sent(last)];
         expected.insert(last);
         let reading = async {
@@ -397,7 +411,7 @@ impl Clients {
         if timeout(WAIT_TIMEOUT, reading).await.is_err() {
             println!("timed out waiting for {} messages to account {number}", expected.len());
         }
-        within("an offline account to log out", client.close()).await;
+        with_timeout("an offline account to log out", client.close()).await;
         seen
     }
 }
@@ -405,49 +419,49 @@ impl Clients {
 /// Reads the whole archive. For some accounts, also reads its ids in reverse order.
 async fn read_archive(config: Config, run_id: &str, number: u32) -> (Vec<ArchivedMessage>, Option<Vec<String>>) {
     let (client, events) =
-        within("an auditor to log in", Client::connect(config)).await.expect("the server accepts the client");
+        with_timeout("an auditor to log in", Client::connect(config)).await.expect("the server accepts the client");
     let mut rows = Vec::new();
     let mut pager = client.archive().page_size(100).catch_up(None);
-    while let Some(archived) = within("an archived message", pager.next()).await.expect("an archive") {
+    while let Some(archived) = with_timeout("an archived message", pager.next()).await.expect("an archive") {
         let test_message = TestMessage::from_text(run_id, &stanza::body(&archived.message).unwrap_or_default());
         rows.push(ArchivedMessage { id: archived.id, test_message });
     }
     let mut backwards = None;
-    if number.is_multiple_of(ACCOUNTS_PER_REVERSE_READ) {
+    if number.is_multiple_of(REVERSE_READ_EVERY_NTH_ARCHIVE) {
         let ids = backwards.insert(Vec::new());
         let mut pager = client.archive().page_size(33).backwards(None);
-        while let Some(archived) = within("an archived message", pager.next()).await.expect("an archive") {
+        while let Some(archived) = with_timeout("an archived message", pager.next()).await.expect("an archive") {
             ids.push(archived.id);
         }
     }
-    within("an auditor to leave", client.close()).await;
+    with_timeout("an auditor to leave", client.close()).await;
     drop(events);
     (rows, backwards)
 }
 
 /// The recipients of one account's messages.
-struct Recipients {
+struct RecipientSelector {
     sender: u32,
     workload: Workload,
     stalled_account: Arc<AtomicU32>,
 }
 
-impl Recipients {
+impl RecipientSelector {
     /// The recipient's account and address for `message_number`, counted from 1. Half of the members write to their contact's bare
     /// JID, and half to its full JID.
     fn recipient(&self, message_number: usize) -> (u32, Jid) {
         let stalled_account = self.stalled_account.load(Ordering::Relaxed);
         if stalled_account != NO_ACCOUNT && !message_number.is_multiple_of(OTHER_RECIPIENT_EVERY_NTH_MESSAGE) {
-            return (stalled_account, account(stalled_account).into());
+            return (stalled_account, account_jid(stalled_account).into());
         }
         if message_number.is_multiple_of(OFFLINE_RECIPIENT_EVERY_NTH_MESSAGE) && self.workload.offline_accounts > 0 {
-            let offline = self.workload.pairs * 2
+            let offline = self.workload.account_pairs * 2
                 + (self.sender + (message_number / OFFLINE_RECIPIENT_EVERY_NTH_MESSAGE) as u32)
                     % self.workload.offline_accounts;
-            return (offline, account(offline).into());
+            return (offline, account_jid(offline).into());
         }
         let contact = self.sender ^ 1;
-        let address = account(contact);
+        let address = account_jid(contact);
         match self.sender % 4 {
             0 | 1 => (contact, address.into()),
             _ => (contact, address.with_resource(RESOURCE).expect("a resource").into()),
@@ -472,9 +486,9 @@ fn received_event(message: &Envelope, run_id: &str) -> history::Event {
 /// Sends one message per tick until `stop` is cancelled.
 async fn send_messages(
     client: Client,
-    recipients: Recipients,
+    recipients: RecipientSelector,
     run_id: Arc<str>,
-    (record, latencies): (Arc<EventRecord>, Arc<LatencyTracker>),
+    (record, latencies): (Arc<EventRecorder>, Arc<LatencyTracker>),
     message_interval: Duration,
     stop: CancellationToken,
 ) {
@@ -510,9 +524,9 @@ async fn record_events(
     mut events: Events,
     contact: BareJid,
     run_id: Arc<str>,
-    (record, latencies): (Arc<EventRecord>, Arc<LatencyTracker>),
+    (record, latencies): (Arc<EventRecorder>, Arc<LatencyTracker>),
 ) {
-    let is_from_contact = |stanza: &Envelope| stanza.from_bare().is_some_and(|from| from == contact);
+    let is_from_contact = |stanza: &Envelope| stanza.sender_bare_jid().is_some_and(|from| from == contact);
     while let Some(event) = events.next().await {
         match event {
             Event::Message(message) if message.kind == StanzaType::Message(MessageType::Error) => {
@@ -533,7 +547,9 @@ async fn record_events(
                 record.received_count.fetch_add(1, Ordering::Relaxed);
             }
             Event::Presence(presence) if is_from_contact(&presence) => match presence.kind {
-                StanzaType::Presence(PresenceType::Available) => record.sees_contact.store(true, Ordering::Relaxed),
+                StanzaType::Presence(PresenceType::Available) => {
+                    record.has_contact_presence.store(true, Ordering::Relaxed)
+                }
                 StanzaType::Presence(PresenceType::Unavailable) => {
                     let number = presence.from.as_ref().and_then(account_number).expect("a member");
                     record.add(history::Event::Unavailable(number));

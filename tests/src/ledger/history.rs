@@ -6,7 +6,7 @@ use super::test_message::TestMessage;
 
 /// All accounts, by number.
 #[derive(Clone, Debug, Default)]
-pub struct History(pub BTreeMap<u32, Account>);
+pub struct History(pub BTreeMap<u32, AccountHistory>);
 
 impl History {
     /// Builds the history for checking which messages one occupant received in `room`. The room is modelled as the recipient account.
@@ -19,7 +19,7 @@ impl History {
         occupant_events: Vec<Event>,
         archive: &[ArchivedMessage],
     ) -> Self {
-        let mut accounts = BTreeMap::<u32, Account>::new();
+        let mut accounts = BTreeMap::<u32, AccountHistory>::new();
         for event in sender_events {
             let sender = match event {
                 Event::Sent(test_message) | Event::Acked(test_message) | Event::Bounced(test_message)
@@ -37,20 +37,23 @@ impl History {
             };
             account.archive = archive.iter().filter(is_own).cloned().collect();
         }
-        accounts.insert(room, Account { events: occupant_events, archive: archive.to_vec(), reverse_ids: None });
+        accounts.insert(
+            room,
+            AccountHistory { events: occupant_events, archive: archive.to_vec(), archive_ids_newest_first: None },
+        );
         Self(accounts)
     }
 }
 
 /// The events of one account's client, and the account's archive after the run.
 #[derive(Clone, Debug, Default)]
-pub struct Account {
+pub struct AccountHistory {
     /// The client's events, in order.
     pub events: Vec<Event>,
     /// The account's archive, oldest message first.
     pub archive: Vec<ArchivedMessage>,
     /// The archive's ids, newest first, read with another page size. `None` if the archive was not read in reverse.
-    pub reverse_ids: Option<Vec<String>>,
+    pub archive_ids_newest_first: Option<Vec<String>>,
 }
 
 /// A message in an archive.

@@ -40,7 +40,7 @@ pub fn number_from_env(name: &str, default: u64) -> u64 {
 ///
 /// # Panics
 /// The evidence does not appear, so the run is invalid.
-pub async fn wait_for_evidence<T>(description: &str, mut probe: impl AsyncFnMut() -> Option<T>) -> T {
+pub async fn wait_for_required_event<T>(description: &str, mut probe: impl AsyncFnMut() -> Option<T>) -> T {
     let polling = async {
         loop {
             if let Some(proof) = probe().await {

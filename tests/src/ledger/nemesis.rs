@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use tokio::process::Command;
 use tokio::time::Instant;
 
-use super::clients::Clients;
+use super::clients::WorkloadClients;
 use super::relay::Relay;
-use super::wait_for_evidence;
+use super::wait_for_required_event;
 use crate::deployment::{Cluster, Node};
 use crate::redis::Redis;
 use crate::{http, postgres};
@@ -69,7 +69,7 @@ impl Fault {
 /// The number of messages that are sent while the database is unavailable.
 const MESSAGES_DURING_DATABASE_FAULT: usize = 100;
 /// The minimum number of messages sent before a client that reads nothing is too far behind.
-const MESSAGES_BEFORE_OVERFLOW: usize = 1_000;
+const MESSAGES_BEFORE_OUTBOX_OVERFLOW: usize = 1_000;
 
 /// Schedules each of `faults` once per round, in an order derived from the seed.
 pub fn shuffled_schedule<F: Copy>(faults: &[F], seed: u64, rounds: u64) -> Vec<F> {
@@ -133,13 +133,13 @@ pub struct Testbed {
     /// The cluster's database server.
     pub database: postgres::Server,
     /// The database's URL.
-    pub url: String,
+    pub database_url: String,
     /// The Redis server that the connection managers share, if any. It runs on a host of its own.
     pub redis: Option<Redis>,
     /// The relay in front of each connection manager, in the managers' order.
     pub relays: Vec<Relay>,
     /// The clients.
-    pub clients: Clients,
+    pub clients: WorkloadClients,
     /// How many sessions ended because a fault made resumption impossible.
     pub allowed_new_sessions: usize,
 }
@@ -168,7 +168,7 @@ impl Testbed {
             }
             Fault::CutClients => {
                 let manager = self.busiest_manager();
-                self.expect_disconnection(async |testbed| testbed.relays[manager].cut()).await;
+                self.expect_disconnection(async |testbed| testbed.relays[manager].cut_connections()).await;
             }
             Fault::CutLinks => {
                 let router = self.busiest_router().await;
@@ -202,7 +202,7 @@ impl Testbed {
         self.cluster.wait_until_ready().await;
         // Most faults cause a rebalancing of leaderships. A fault during it would be a double fault, which loses state that only an old
         // leader had.
-        self.cluster.wait_until_settled().await;
+        self.cluster.wait_for_stable_placement().await;
     }
 
     async fn kill_managers(&mut self) {
@@ -237,7 +237,7 @@ impl Testbed {
         for router in self.other_routers(survivor) {
             router.process.kill().await;
         }
-        wait_for_evidence("every client was disconnected", async || {
+        wait_for_required_event("every client was disconnected", async || {
             (self.clients.disconnections() >= before + self.clients.online_count()).then_some(())
         })
         .await;
@@ -248,7 +248,7 @@ impl Testbed {
         let router = self.busiest_router().await;
         self.crash_database().await;
         let before = self.clients.submitted_count();
-        wait_for_evidence("messages wait for the database", async || {
+        wait_for_required_event("messages wait for the database", async || {
             (self.clients.submitted_count() > before + MESSAGES_DURING_DATABASE_FAULT).then_some(())
         })
         .await;
@@ -259,9 +259,9 @@ impl Testbed {
     }
 
     async fn delay_database_writes(&self) {
-        let slow = postgres::Server::block_writes(&self.url);
+        let slow = postgres::Server::block_writes(&self.database_url);
         let (mut submitted, mut acked) = (self.clients.submitted_count(), self.clients.acked_count());
-        wait_for_evidence("messages wait for the database", async || {
+        wait_for_required_event("messages wait for the database", async || {
             // The slowdown takes a moment to start.
             if self.clients.acked_count() - acked >= MESSAGES_DURING_DATABASE_FAULT {
                 (submitted, acked) = (self.clients.submitted_count(), self.clients.acked_count());
@@ -273,14 +273,14 @@ impl Testbed {
     }
 
     async fn suspend_database_writer(&self) {
-        let unacked = |clients: &Clients| clients.submitted_count().saturating_sub(clients.acked_count());
+        let unacked = |clients: &WorkloadClients| clients.submitted_count().saturating_sub(clients.acked_count());
         let (before, acked) = (unacked(&self.clients), self.clients.acked_count());
-        let stopped = postgres::Server::suspend_writer(&self.url).await;
-        wait_for_evidence("the accounts of other shards make progress", async || {
+        let stopped = postgres::Server::suspend_writer(&self.database_url).await;
+        wait_for_required_event("the accounts of other shards make progress", async || {
             (self.clients.acked_count() > acked + MESSAGES_DURING_DATABASE_FAULT).then_some(())
         })
         .await;
-        wait_for_evidence("messages wait for a process of the database", async || {
+        wait_for_required_event("messages wait for a process of the database", async || {
             (unacked(&self.clients) > before + MESSAGES_DURING_DATABASE_FAULT).then_some(())
         })
         .await;
@@ -290,11 +290,11 @@ impl Testbed {
     async fn stall_client(&self) {
         let before = self.outbox_overflows().await;
         let (stalled, written) = (self.clients.start_stalled_client().await, self.clients.submitted_count());
-        wait_for_evidence("many messages are sent to the stalled client", async || {
-            (self.clients.submitted_count() > written + MESSAGES_BEFORE_OVERFLOW).then_some(())
+        wait_for_required_event("many messages are sent to the stalled client", async || {
+            (self.clients.submitted_count() > written + MESSAGES_BEFORE_OUTBOX_OVERFLOW).then_some(())
         })
         .await;
-        wait_for_evidence("the session of a client that reads nothing has ended", async || {
+        wait_for_required_event("the session of a client that reads nothing has ended", async || {
             (self.outbox_overflows().await > before).then_some(())
         })
         .await;
@@ -308,8 +308,8 @@ impl Testbed {
 
     /// Waits until a node reports that it is not ready because a dependency is unavailable.
     pub async fn wait_until_not_ready(&self, node: &Node) {
-        wait_for_evidence(&format!("{} reports that it is not ready", node.name), async || {
-            http::get(node.http, "/readyz").await.filter(|(status, _)| *status != 200)
+        wait_for_required_event(&format!("{} reports that it is not ready", node.name), async || {
+            http::get(node.http_address, "/readyz").await.filter(|(status, _)| *status != 200)
         })
         .await;
     }
@@ -317,13 +317,13 @@ impl Testbed {
     /// The connection manager with the most clients.
     pub(super) fn busiest_manager(&self) -> usize {
         let managers = 0..self.relays.len();
-        managers.max_by_key(|manager| self.relays[*manager].connections()).expect("there are managers")
+        managers.max_by_key(|manager| self.relays[*manager].connection_count()).expect("there are managers")
     }
 
     pub(super) async fn expect_disconnection(&mut self, inject: impl AsyncFnOnce(&mut Self)) {
         let before = self.clients.disconnections();
         inject(self).await;
-        wait_for_evidence("a client has lost its connection", async || {
+        wait_for_required_event("a client has lost its connection", async || {
             (self.clients.disconnections() > before).then_some(())
         })
         .await;
@@ -333,7 +333,7 @@ impl Testbed {
     async fn outbox_overflows(&self) -> i64 {
         let mut ended = 0;
         for router in &self.cluster.routers {
-            ended += http::metric(router.http, "vesta_router_outbox_overflows_total").await.unwrap_or(0);
+            ended += http::fetch_metric(router.http_address, "vesta_router_outbox_overflows_total").await.unwrap_or(0);
         }
         ended
     }
@@ -360,7 +360,7 @@ impl Testbed {
 
     /// Waits until the routers other than `failed_router` lead all shards.
     pub async fn wait_for_leader_failover(&self, failed_router: usize) {
-        wait_for_evidence("other routers lead all shards", async || {
+        wait_for_required_event("other routers lead all shards", async || {
             self.cluster.others_lead_all_shards(failed_router).await.then_some(())
         })
         .await;

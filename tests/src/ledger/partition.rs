@@ -4,12 +4,12 @@
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
-use super::clients::account;
+use super::clients::account_jid;
 use super::nemesis::{ElectionMonitor, Testbed};
-use super::wait_for_evidence;
-use crate::network::{Host, Loss, Network};
-use crate::player::Player;
-use crate::{http, until};
+use super::wait_for_required_event;
+use crate::network::{Host, Network, PacketLoss};
+use crate::player::TestClient;
+use crate::{http, poll_until};
 
 /// A network fault. Ids such as F6 refer to the faults in `docs/developers/threats.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,14 +84,14 @@ impl Testbed {
         match partition {
             Partition::Minority => self.isolate_minority(network, router).await,
             Partition::Router => {
-                others.iter().for_each(|other| network.cut(&router_host, other));
+                others.iter().for_each(|other| network.cut_link(&router_host, other));
                 self.wait_for_leader_failover(router).await;
                 self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
             }
             Partition::Link => {
                 let manager = require_host(&self.cluster.managers[self.busiest_manager()].process_options.host);
                 // Both nodes are healthy. The clients that the manager can't serve move to another manager.
-                self.expect_disconnection(async |_| network.cut(&manager, &router_host)).await;
+                self.expect_disconnection(async |_| network.cut_link(&manager, &router_host)).await;
                 self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
             }
             Partition::OneWay => {
@@ -100,23 +100,24 @@ impl Testbed {
                 self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
             }
             Partition::Bridge => {
-                network.cut(&router_host, &others[0]);
+                network.cut_link(&router_host, &others[0]);
                 self.wait_for_partial_progress().await;
             }
             Partition::Ring => self.partition_into_ring(network).await,
             Partition::Database => {
-                network.cut(&router_host, self.database.host.as_ref().expect("the process has its own network host"));
+                network
+                    .cut_link(&router_host, self.database.host.as_ref().expect("the process has its own network host"));
                 self.wait_until_not_ready(&self.cluster.routers[router]).await;
             }
             Partition::DatabaseIsolated => self.isolate_database(network).await,
             Partition::Redis => self.isolate_redis(network).await,
             Partition::PacketLoss => {
-                network.inject_loss(Loss::Percent(5));
+                network.inject_loss(PacketLoss::Percent(5));
                 self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
             }
             Partition::LargePacketLoss => {
-                network.inject_loss(Loss::LargerThan(600));
-                wait_for_evidence("large packets are lost", async || {
+                network.inject_loss(PacketLoss::LargerThan(600));
+                wait_for_required_event("large packets are lost", async || {
                     (network.dropped_packets() > MIN_LOST_PACKETS).then_some(())
                 })
                 .await;
@@ -131,8 +132,8 @@ impl Testbed {
         println!("{partition:?}: {lost} packets were lost and {delayed} delayed in {:?}", started_at.elapsed());
         network.heal();
         self.cluster.wait_until_ready().await;
-        self.cluster.wait_until_settled().await;
-        self.wait_for_limit_sharing(true).await;
+        self.cluster.wait_for_stable_placement().await;
+        self.wait_for_shared_limits_state(true).await;
         elections.assert_no_election_storm(&self.cluster).await;
     }
 
@@ -143,7 +144,8 @@ impl Testbed {
         self.wait_for_leader_failover(router).await;
         // Redirect the clients, as a load balancer does after checking each manager's readiness.
         self.wait_until_not_ready(&self.cluster.managers[manager]).await;
-        let [from, to] = [manager, (manager + 1) % self.relays.len()].map(|it| self.cluster.access.starttls[it]);
+        let [from, to] =
+            [manager, (manager + 1) % self.relays.len()].map(|it| self.cluster.endpoints.starttls_addresses[it]);
         self.expect_disconnection(async |testbed| testbed.relays[manager].redirect_to(to)).await;
         self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
         self.relays[manager].redirect_to(from);
@@ -155,7 +157,7 @@ impl Testbed {
     async fn partition_into_ring(&self, network: &Network) {
         let ring: Vec<_> = self.cluster.routers.iter().map(|it| require_host(&it.process_options.host)).collect();
         for (number, one) in ring.iter().enumerate() {
-            network.cut(one, &ring[(number + 2) % ring.len()]);
+            network.cut_link(one, &ring[(number + 2) % ring.len()]);
         }
         // Wait twice, because messages already in flight satisfy the first wait under any leader. A message that can't reach its
         // recipient's router bounces after a while, and is acknowledged too.
@@ -169,25 +171,25 @@ impl Testbed {
         join_all(self.cluster.routers.iter().map(|it| self.wait_until_not_ready(it))).await;
         let (submitted, acked) = (self.clients.submitted_count(), self.clients.acked_count());
         let waiting = async || (self.clients.submitted_count() > submitted + MESSAGES_DURING_FAULT).then_some(());
-        wait_for_evidence("messages wait for the database", waiting).await;
+        wait_for_required_event("messages wait for the database", waiting).await;
         assert_eq!(self.clients.acked_count(), acked, "messages were acked while the database was unreachable");
     }
 
     async fn isolate_redis(&self, network: &Network) {
         network.isolate(&[&require_host(&self.redis.as_ref().expect("the testbed has a Redis server").host)]);
-        self.wait_for_limit_sharing(false).await;
+        self.wait_for_shared_limits_state(false).await;
         for manager in 0..self.relays.len() {
-            let visitor = self.cluster.access.client(account(0).as_str(), manager);
-            Player::logged_in("a visitor", visitor).await.close_stream().await;
+            let visitor = self.cluster.endpoints.client_config(account_jid(0).as_str(), manager);
+            TestClient::new_logged_in("a visitor", visitor).await.close_stream().await;
         }
         self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
     }
 
     /// Waits until every connection manager reports that its limits are shared, or not shared, as `are_shared` says.
-    async fn wait_for_limit_sharing(&self, are_shared: bool) {
+    async fn wait_for_shared_limits_state(&self, are_shared: bool) {
         for manager in &self.cluster.managers {
-            until(&format!("{} to know whether it shares its limits: {are_shared}", manager.name), async || {
-                let reported = http::metric(manager.http, "xmpp_server_limits_shared").await?;
+            poll_until(&format!("{} to know whether it shares its limits: {are_shared}", manager.name), async || {
+                let reported = http::fetch_metric(manager.http_address, "xmpp_server_limits_shared").await?;
                 (reported == i64::from(are_shared)).then_some(())
             })
             .await;
@@ -197,7 +199,7 @@ impl Testbed {
     /// Waits until more messages from any clients have been acknowledged.
     async fn wait_for_partial_progress(&self) {
         let before = self.clients.acked_count();
-        wait_for_evidence("other clients make progress", async || {
+        wait_for_required_event("other clients make progress", async || {
             (self.clients.acked_count() > before + MESSAGES_DURING_FAULT).then_some(())
         })
         .await;

@@ -15,7 +15,7 @@ pub struct Relay {
     pub address: SocketAddr,
     /// The target address. Each change closes the existing connections.
     target: watch::Sender<SocketAddr>,
-    connections: Arc<AtomicUsize>,
+    connection_count: Arc<AtomicUsize>,
     _listener_task: JoinSet<()>,
 }
 
@@ -28,14 +28,14 @@ impl Relay {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("the listener is bound");
         let (target_sender, target_receiver) = watch::channel(target);
-        let connections = Arc::new(AtomicUsize::new(0));
+        let connection_count = Arc::new(AtomicUsize::new(0));
         let mut listening = JoinSet::new();
-        listening.spawn(listen(listener, target_receiver, connections.clone()));
-        Self { address, target: target_sender, connections, _listener_task: listening }
+        listening.spawn(listen(listener, target_receiver, connection_count.clone()));
+        Self { address, target: target_sender, connection_count, _listener_task: listening }
     }
 
     /// Cuts all connections.
-    pub fn cut(&self) {
+    pub fn cut_connections(&self) {
         self.target.send_modify(|_| {});
     }
 
@@ -45,8 +45,8 @@ impl Relay {
     }
 
     /// The number of open connections.
-    pub fn connections(&self) -> usize {
-        self.connections.load(Ordering::Relaxed)
+    pub fn connection_count(&self) -> usize {
+        self.connection_count.load(Ordering::Relaxed)
     }
 }
 
@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn relay_forwards_bytes_until_cut_or_redirected() {
-        crate::run(async {
+        crate::run_async_test(async {
             let [target, other] =
                 [0; 2].map(|_| std::net::TcpListener::bind("127.0.0.1:0").expect("a free port")).map(|listener| {
                     listener.set_nonblocking(true).expect("the test owns the resource");
@@ -95,8 +95,8 @@ mod tests {
             client.write_all(b"Hist").await.expect("the write succeeds");
             let mut read = [0; 4];
             server.read_exact(&mut read).await.expect("four bytes");
-            assert_eq!((&read, relay.connections()), (b"Hist", 1));
-            relay.cut();
+            assert_eq!((&read, relay.connection_count()), (b"Hist", 1));
+            relay.cut_connections();
             assert!(matches!(server.read(&mut read).await, Ok(0) | Err(_)));
             assert!(matches!(client.read(&mut read).await, Ok(0) | Err(_)));
 

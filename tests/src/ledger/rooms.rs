@@ -14,14 +14,16 @@ use tokio_util::sync::CancellationToken;
 use vesta_client::xmpp::payload::data_form::{Form, FormKind};
 use vesta_client::xmpp::payload::muc::join::Join;
 use vesta_client::xmpp::{BareJid, MessageType, StanzaType};
-use vesta_client::{Client, Config, Error, Event, Events, LoginCache, Management, Room, RoomEvent, Timeouts, stanza};
+use vesta_client::{
+    Client, Config, Error, Event, Events, LoginCache, Room, RoomEvent, StreamManagementConfig, Timeouts, stanza,
+};
 
-use super::check::{Rule, Violation, check};
+use super::check::{Rule, Violation, find_violations};
 use super::clients::failover_config;
 use super::history::{self, ArchivedMessage, History};
 use super::test_message::TestMessage;
-use crate::deployment::{Access, DOMAIN};
-use crate::{WAIT_TIMEOUT, until, within};
+use crate::deployment::{DOMAIN, Endpoints};
+use crate::{WAIT_TIMEOUT, poll_until, with_timeout};
 
 /// Histories identify accounts and rooms by number. Rooms are numbered from this value, and accounts below it.
 const FIRST_ROOM_NUMBER: u32 = 1_000_000;
@@ -31,8 +33,8 @@ const PROBE_SENDER: u32 = FIRST_ROOM_NUMBER - 1;
 const CONCURRENT_TASKS_MAX: usize = 16;
 
 /// All rooms, with their occupants.
-pub struct Rooms {
-    rooms: Vec<Vec<Occupant>>,
+pub struct RoomWorkload {
+    occupants_by_room: Vec<Vec<Occupant>>,
     run_id: Arc<str>,
     /// How many probe messages were sent to each room.
     probes_sent: u32,
@@ -41,16 +43,16 @@ pub struct Rooms {
 }
 
 struct Occupant {
-    number: u32,
+    account_number: u32,
     room: Room,
     client: Client,
-    record: Arc<EventRecord>,
+    recorder: Arc<EventRecorder>,
     _reader_task: JoinSet<()>,
 }
 
 /// The events that an occupant has recorded so far.
 #[derive(Default)]
-struct EventRecord {
+struct EventRecorder {
     events: Mutex<Vec<history::Event>>,
     /// Join and leave events, which must not occur while no occupant leaves.
     membership_changes: Mutex<Vec<String>>,
@@ -63,7 +65,7 @@ struct EventRecord {
     last_probe_sequence: watch::Sender<u32>,
 }
 
-impl EventRecord {
+impl EventRecorder {
     fn add(&self, event: history::Event) {
         self.events.lock().expect("the mutex is not poisoned").push(event);
     }
@@ -80,23 +82,29 @@ fn room_number(room: usize) -> u32 {
     FIRST_ROOM_NUMBER + room as u32
 }
 
-impl Rooms {
+impl RoomWorkload {
     /// Creates the rooms and joins all occupants to theirs. Each occupant has an account `occupant-N`, counted from 0.
     ///
     /// # Panics
     /// An occupant can't log in or join.
-    pub async fn populate(rooms: usize, occupants: usize, run_id: &str, access: &Access) -> Self {
+    pub async fn create_and_join(occupants_by_room: usize, occupants: usize, run_id: &str, access: &Endpoints) -> Self {
         let (run_id, started_at): (Arc<str>, _) = (run_id.into(), Instant::now());
         // The accounts are copies of one account and share its salt, so their keys are derived once.
         let login_cache = &LoginCache::default();
-        let filling = (0..rooms).map(|room| populate_room(room, occupants, run_id.clone(), access, login_cache));
-        let rooms = stream::iter(filling).buffered(CONCURRENT_TASKS_MAX).collect().await;
-        let mut all =
-            Self { rooms, run_id, probes_sent: 0, stop: CancellationToken::new(), send_tasks: JoinSet::new() };
+        let filling =
+            (0..occupants_by_room).map(|room| populate_room(room, occupants, run_id.clone(), access, login_cache));
+        let occupants_by_room = stream::iter(filling).buffered(CONCURRENT_TASKS_MAX).collect().await;
+        let mut all = Self {
+            occupants_by_room,
+            run_id,
+            probes_sent: 0,
+            stop: CancellationToken::new(),
+            send_tasks: JoinSet::new(),
+        };
         // After this probe, every occupant has seen every join. Any later join or leave is unexpected.
-        all.probe_all().await;
-        for occupant in all.rooms.iter().flatten() {
-            occupant.record.membership_changes.lock().expect("the mutex is not poisoned").clear();
+        all.probe_all_rooms().await;
+        for occupant in all.occupants_by_room.iter().flatten() {
+            occupant.recorder.membership_changes.lock().expect("the mutex is not poisoned").clear();
         }
         all.set_all_joined(true);
         println!("all occupants joined in {} ms", started_at.elapsed().as_millis());
@@ -104,26 +112,30 @@ impl Rooms {
     }
 
     fn set_all_joined(&self, all_joined: bool) {
-        self.rooms.iter().flatten().for_each(|it| it.record.all_joined.store(all_joined, Ordering::Relaxed));
+        self.occupants_by_room
+            .iter()
+            .flatten()
+            .for_each(|it| it.recorder.all_joined.store(all_joined, Ordering::Relaxed));
     }
 
-    /// Makes every occupant send one message per `message_interval`, until [`Rooms::stop_and_check`]. Start times are spread over the
+    /// Makes every occupant send one message per `message_interval`, until [`RoomWorkload::stop_and_check`]. Start times are spread over the
     /// interval in whole seconds, so that thousands of occupants do not send in one burst.
     pub fn start_sending(&mut self, message_interval: Duration) {
-        let (started_at, rooms) = (Instant::now(), self.rooms.len());
-        let all: usize = self.rooms.iter().map(Vec::len).sum();
-        for (number, members) in self.rooms.iter().enumerate() {
-            for (position, Occupant { number: from, room, client, record, .. }) in members.iter().enumerate() {
+        let (started_at, rooms) = (Instant::now(), self.occupants_by_room.len());
+        let all: usize = self.occupants_by_room.iter().map(Vec::len).sum();
+        for (number, members) in self.occupants_by_room.iter().enumerate() {
+            for (position, Occupant { account_number: from, room, client, recorder, .. }) in members.iter().enumerate()
+            {
                 let test_message = TestMessage { from: *from, to: room_number(number), sequence: 1 };
                 let offset = message_interval.mul_f64((position * rooms + number) as f64 / all as f64);
                 let first = started_at + Duration::from_secs(offset.as_secs());
-                let (client, room, record) = (client.clone(), room.clone(), record.clone());
+                let (client, room, recorder) = (client.clone(), room.clone(), recorder.clone());
                 let send_tasks = send_messages(
                     client,
                     room,
                     test_message,
                     self.run_id.clone(),
-                    record,
+                    recorder,
                     (first, message_interval),
                     self.stop.clone(),
                 );
@@ -137,17 +149,17 @@ impl Rooms {
     ///
     /// # Panics
     /// An occupant does not receive the probe.
-    pub async fn probe_all(&mut self) -> Duration {
+    pub async fn probe_all_rooms(&mut self) -> Duration {
         self.probes_sent += 1;
         let (started_at, run_id, sequence) = (Instant::now(), &self.run_id, self.probes_sent);
         let probe_room = async |(room, members): (usize, &Vec<Occupant>)| {
             let test_message = TestMessage { from: PROBE_SENDER, to: room_number(room), sequence };
             let Some(sender) = members.first() else { return };
-            sender.record.add(history::Event::Sent(test_message));
+            sender.recorder.add(history::Event::Sent(test_message));
             send_groupchat(&sender.client, &sender.room, test_message, run_id).await.expect("there is a session");
             let all_received = async {
                 for occupant in members {
-                    let mut last_probe_sequence = occupant.record.last_probe_sequence.subscribe();
+                    let mut last_probe_sequence = occupant.recorder.last_probe_sequence.subscribe();
                     last_probe_sequence.wait_for(|last| *last >= sequence).await.expect("the reader task is running");
                 }
             };
@@ -158,12 +170,12 @@ impl Rooms {
                 );
             }
         };
-        join_all(self.rooms.iter().enumerate().map(probe_room)).await;
+        join_all(self.occupants_by_room.iter().enumerate().map(probe_room)).await;
         started_at.elapsed()
     }
 
-    fn sum_counter(&self, counter: fn(&EventRecord) -> &AtomicUsize) -> usize {
-        self.rooms.iter().flatten().map(|it| counter(&it.record).load(Ordering::Relaxed)).sum()
+    fn sum_counter(&self, counter: fn(&EventRecorder) -> &AtomicUsize) -> usize {
+        self.occupants_by_room.iter().flatten().map(|it| counter(&it.recorder).load(Ordering::Relaxed)).sum()
     }
 
     /// Stops sending and checks each room's history for each occupant. Also checks that all occupants received the same messages in
@@ -173,31 +185,42 @@ impl Rooms {
     /// A message is never acknowledged, or an archive can't be read.
     pub async fn stop_and_check(mut self) -> Vec<Violation> {
         self.stop.cancel();
-        until("all sent messages to be acked", async || {
+        poll_until("all sent messages to be acked", async || {
             (self.sum_counter(|it| &it.acked_count) >= self.sum_counter(|it| &it.submitted_count)).then_some(())
         })
         .await;
-        self.probe_all().await;
+        self.probe_all_rooms().await;
         println!("{} messages were acked", self.sum_counter(|it| &it.acked_count));
         let mut violations = Vec::new();
-        for (room, members) in self.rooms.iter().enumerate() {
+        for (room, members) in self.occupants_by_room.iter().enumerate() {
             let archive = read_archive(&members[0].room, &self.run_id).await;
             let archived_messages: Vec<_> = archive.iter().filter_map(|row| row.test_message.clone().ok()).collect();
             // One check covers all occupants that received exactly the archived messages.
-            violations.extend(check(&occupant_history(room_number(room), members, &archived_messages, &archive)));
+            violations.extend(find_violations(&occupant_history(
+                room_number(room),
+                members,
+                &archived_messages,
+                &archive,
+            )));
             for listener in members {
-                let received = received_messages(&listener.record);
+                let received = received_messages(&listener.recorder);
                 if received != archived_messages {
                     let description = format!(
                         "{} received other messages or another order than the archive of room {room}",
-                        listener.number
+                        listener.account_number
                     );
                     violations.push(Violation { rule: Rule::InOrder, description });
-                    violations.extend(check(&occupant_history(room_number(room), members, &received, &archive)));
+                    violations.extend(find_violations(&occupant_history(
+                        room_number(room),
+                        members,
+                        &received,
+                        &archive,
+                    )));
                 }
                 let membership_changes =
-                    listener.record.membership_changes.lock().expect("the mutex is not poisoned").clone();
-                let seen = |description: String| format!("{} has seen in room {room}: {description}", listener.number);
+                    listener.recorder.membership_changes.lock().expect("the mutex is not poisoned").clone();
+                let seen =
+                    |description: String| format!("{} has seen in room {room}: {description}", listener.account_number);
                 violations.extend(
                     membership_changes
                         .into_iter()
@@ -206,8 +229,9 @@ impl Rooms {
             }
         }
         self.set_all_joined(false);
-        let all = stream::iter(self.rooms.iter().flatten());
-        all.for_each_concurrent(CONCURRENT_TASKS_MAX, |it| within("an occupant to leave", it.client.close())).await;
+        let all = stream::iter(self.occupants_by_room.iter().flatten());
+        all.for_each_concurrent(CONCURRENT_TASKS_MAX, |it| with_timeout("an occupant to leave", it.client.close()))
+            .await;
         self.send_tasks.shutdown().await;
         violations
     }
@@ -216,18 +240,18 @@ impl Rooms {
 /// Describes for a failure message whether the probe was acknowledged, and which occupants did not receive it.
 fn describe_missed_probe(members: &[Occupant], probe: TestMessage) -> String {
     let has_event = |occupant: &Occupant, predicate: &dyn Fn(&history::Event) -> bool| {
-        occupant.record.events.lock().expect("the mutex is not poisoned").iter().any(predicate)
+        occupant.recorder.events.lock().expect("the mutex is not poisoned").iter().any(predicate)
     };
     let is_acked =
         has_event(&members[0], &|event| matches!(event, history::Event::Acked(test_message) if *test_message == probe));
-    let missed = members.iter().filter(|it| *it.record.last_probe_sequence.borrow() < probe.sequence).map(|it| {
+    let missed = members.iter().filter(|it| *it.recorder.last_probe_sequence.borrow() < probe.sequence).map(|it| {
         let (received, seen) = (
-            received_messages(&it.record),
-            it.record.membership_changes.lock().expect("the mutex is not poisoned").clone(),
+            received_messages(&it.recorder),
+            it.recorder.membership_changes.lock().expect("the mutex is not poisoned").clone(),
         );
         format!(
             "\n  {} received {} messages, the last being {:?}, and saw {seen:?}",
-            it.number,
+            it.account_number,
             received.len(),
             received.last()
         )
@@ -244,7 +268,7 @@ async fn populate_room(
     room: usize,
     occupants: usize,
     run_id: Arc<str>,
-    access: &Access,
+    access: &Endpoints,
     login_cache: &LoginCache,
 ) -> Vec<Occupant> {
     let address = BareJid::parse(&format!("room-{room}@rooms.{DOMAIN}")).expect("a bare JID");
@@ -253,7 +277,7 @@ async fn populate_room(
         let occupant =
             log_in_and_join(&address, (room * occupants + position) as u32, run_id.clone(), access, login_cache).await;
         if position == 0 {
-            within("a room to open", occupant.room.configure(Form::new(FormKind::Submit)))
+            with_timeout("a room to open", occupant.room.configure(Form::new(FormKind::Submit)))
                 .await
                 .expect("the room is unlocked");
         }
@@ -266,28 +290,28 @@ async fn log_in_and_join(
     address: &BareJid,
     number: u32,
     run_id: Arc<str>,
-    access: &Access,
+    access: &Endpoints,
     login_cache: &LoginCache,
 ) -> Occupant {
     let account = format!("occupant-{number}@{DOMAIN}");
-    let management = Some(Management { resend: true, ..Management::default() });
+    let management = Some(StreamManagementConfig { resend: true, ..StreamManagementConfig::default() });
     let config = failover_config(access, &format!("{account}/ledger"), number as usize);
     // No server hangs in this test. When thousands reconnect at once, each must wait for login admission instead of starting again.
     let timeouts = Timeouts { negotiate: WAIT_TIMEOUT, ..config.timeouts };
     let config = Config { management, timeouts, known: login_cache.clone(), ..config };
     let (client, events) =
-        within("an occupant to log in", Client::connect(config)).await.expect("the server accepts the client");
-    let record = Arc::new(EventRecord::default());
-    let reading = JoinSet::from_iter([record_events(events, run_id, record.clone())]);
+        with_timeout("an occupant to log in", Client::connect(config)).await.expect("the server accepts the client");
+    let recorder = Arc::new(EventRecorder::default());
+    let reading = JoinSet::from_iter([record_events(events, run_id, recorder.clone())]);
     client.set_available().await.expect("there is a session");
     let nick = format!("occupant-{number}");
     let joining = client.join(address, &nick, Join::default());
-    let room = within("an occupant to join", joining).await.expect("the server accepts the client");
-    Occupant { number, room, client, record, _reader_task: reading }
+    let room = with_timeout("an occupant to join", joining).await.expect("the server accepts the client");
+    Occupant { account_number: number, room, client, recorder, _reader_task: reading }
 }
 
 /// The messages that an occupant has received, in order.
-fn received_messages(record: &EventRecord) -> Vec<TestMessage> {
+fn received_messages(record: &EventRecorder) -> Vec<TestMessage> {
     let events = record.events.lock().expect("the mutex is not poisoned");
     let test_message = |event: &history::Event| match event {
         history::Event::Received(test_message) => Some(*test_message),
@@ -298,7 +322,7 @@ fn received_messages(record: &EventRecord) -> Vec<TestMessage> {
 
 /// A room's history from one occupant's view.
 fn occupant_history(room: u32, members: &[Occupant], received: &[TestMessage], archive: &[ArchivedMessage]) -> History {
-    let events = |occupant: &Occupant| occupant.record.events.lock().expect("the mutex is not poisoned").clone();
+    let events = |occupant: &Occupant| occupant.recorder.events.lock().expect("the mutex is not poisoned").clone();
     let seen = received.iter().copied().map(history::Event::Received).collect();
     History::for_room(room, members.iter().flat_map(events), seen, archive)
 }
@@ -306,7 +330,7 @@ fn occupant_history(room: u32, members: &[Occupant], received: &[TestMessage], a
 async fn read_archive(room: &Room, run_id: &str) -> Vec<ArchivedMessage> {
     let mut pager = room.archive().page_size(100).catch_up(None);
     let mut rows = Vec::new();
-    while let Some(archived) = within("an archived message", pager.next()).await.expect("an archive") {
+    while let Some(archived) = with_timeout("an archived message", pager.next()).await.expect("an archive") {
         let test_message = TestMessage::from_text(run_id, &stanza::body(&archived.message).unwrap_or_default());
         rows.push(ArchivedMessage { id: archived.id, test_message });
     }
@@ -325,7 +349,7 @@ async fn send_messages(
     room: Room,
     mut test_message: TestMessage,
     run_id: Arc<str>,
-    record: Arc<EventRecord>,
+    record: Arc<EventRecorder>,
     (first, message_interval): (Instant, Duration),
     stop: CancellationToken,
 ) {
@@ -346,7 +370,7 @@ async fn send_messages(
 }
 
 /// Reads an occupant's events and records those that the checker needs.
-async fn record_events(mut events: Events, run_id: Arc<str>, record: Arc<EventRecord>) {
+async fn record_events(mut events: Events, run_id: Arc<str>, record: Arc<EventRecorder>) {
     while let Some(event) = events.next().await {
         match event {
             Event::Room { event: RoomEvent::Message { message, .. }, .. } => {

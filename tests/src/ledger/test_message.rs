@@ -12,7 +12,7 @@ pub struct TestMessage {
 }
 
 /// Text that is easily corrupted: markup, and characters of two to four bytes.
-const FILLER: &str = "<&'\">]]> ü☾🜂 ";
+const BODY_FILLER: &str = "<&'\">]]> ü☾🜂 ";
 
 impl TestMessage {
     /// The id of the stanza.
@@ -30,7 +30,7 @@ impl TestMessage {
 
     /// The message's body. It is derived from the fields, so any alteration can be detected.
     pub fn text(self, run_id: &str) -> String {
-        let filler = FILLER.repeat(1 + self.sequence as usize % 8);
+        let filler = BODY_FILLER.repeat(1 + self.sequence as usize % 8);
         format!("ledger {run_id} {} {filler}", self.id())
     }
 
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ledger_message_round_trips_and_alterations_are_detected() {
+    fn message_round_trips_and_alterations_are_detected() {
         let test_message = TestMessage { from: 1, to: 2, sequence: 30 };
         let text = test_message.text("run");
         assert_eq!(TestMessage::from_text("run", &text), Ok(test_message));

@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 use vesta_client::xmpp::stream_error::StreamCondition;
 use vesta_client::{Client, Config, Error, Event, Security};
 
-use crate::deployment::{Access, DOMAIN};
+use crate::deployment::{DOMAIN, Endpoints};
 
 /// A set of accounts that each log in repeatedly.
 pub struct LoginProbes {
@@ -20,11 +20,11 @@ pub struct LoginProbes {
 #[derive(Debug, Default)]
 pub struct LoginStats {
     /// The number of logins whose roster request was answered.
-    pub succeeded: usize,
+    pub success_count: usize,
     /// The number of times that a draining connection manager made a probe move to another.
-    pub redirected: usize,
+    pub redirect_count: usize,
     /// The duration of the slowest login, including all its attempts.
-    pub slowest: Duration,
+    pub slowest_login: Duration,
     /// All other errors.
     pub errors: Vec<String>,
 }
@@ -32,19 +32,19 @@ pub struct LoginStats {
 impl LoginProbes {
     /// Starts `count` probes, which pause between logins. `access` lists the addresses to connect to. A probe that is turned away
     /// tries the next address.
-    pub async fn start(count: usize, pause: Duration, admin_access: &Access, access: &Access) -> Self {
+    pub async fn start(count: usize, pause: Duration, admin_access: &Endpoints, access: &Endpoints) -> Self {
         let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
         for number in 0..count {
             let account = format!("visitor-{number}@{DOMAIN}");
             admin_access.add_user(&account).await;
-            let configs: Vec<_> = (0..access.starttls.len())
+            let configs: Vec<_> = (0..access.starttls_addresses.len())
                 .map(|manager| config_preferring_manager(access, &account, manager))
                 .collect();
             let stop = stop.clone();
             tasks.spawn(async move {
                 let mut login_stats = LoginStats::default();
                 while stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_some() {
-                    let manager = number + login_stats.succeeded;
+                    let manager = number + login_stats.success_count;
                     login_stats.record_login(&configs, manager).await;
                 }
                 login_stats
@@ -62,9 +62,9 @@ impl LoginProbes {
         let mut sum = LoginStats::default();
         while let Some(login_stats) = self.tasks.join_next().await {
             let login_stats = login_stats.expect("the probe did not panic");
-            sum.succeeded += login_stats.succeeded;
-            sum.redirected += login_stats.redirected;
-            sum.slowest = sum.slowest.max(login_stats.slowest);
+            sum.success_count += login_stats.success_count;
+            sum.redirect_count += login_stats.redirect_count;
+            sum.slowest_login = sum.slowest_login.max(login_stats.slowest_login);
             sum.errors.extend(login_stats.errors);
         }
         sum
@@ -72,9 +72,10 @@ impl LoginProbes {
 }
 
 /// A client configuration that tries the address at index `manager` first, then the others.
-fn config_preferring_manager(access: &Access, account: &str, manager: usize) -> Config {
-    let config = access.client(account, manager);
-    let others = (1..access.starttls.len()).map(|other| access.starttls[(manager + other) % access.starttls.len()]);
+fn config_preferring_manager(access: &Endpoints, account: &str, manager: usize) -> Config {
+    let config = access.client_config(account, manager);
+    let others = (1..access.starttls_addresses.len())
+        .map(|other| access.starttls_addresses[(manager + other) % access.starttls_addresses.len()]);
     others.fold(config, |config, other| config.with_server(other.ip().to_string(), other.port(), Security::StartTls))
 }
 
@@ -85,11 +86,13 @@ impl LoginStats {
         for attempt in 0..configs.len() {
             match log_in_and_out(configs[(first + attempt) % configs.len()].clone()).await {
                 Ok(()) => {
-                    self.succeeded += 1;
-                    self.slowest = self.slowest.max(started_at.elapsed());
+                    self.success_count += 1;
+                    self.slowest_login = self.slowest_login.max(started_at.elapsed());
                     return;
                 }
-                Err(Error::Stream(error)) if error.condition == StreamCondition::SystemShutdown => self.redirected += 1,
+                Err(Error::Stream(error)) if error.condition == StreamCondition::SystemShutdown => {
+                    self.redirect_count += 1
+                }
                 Err(error) => return self.errors.push(error.to_string()),
             }
         }

@@ -6,9 +6,9 @@ use vesta_xmpp::{Element, ns};
 
 /// The values of a transcript's placeholders, by name.
 #[derive(Clone, Default)]
-pub struct Bindings(pub BTreeMap<String, String>);
+pub struct PlaceholderValues(pub BTreeMap<String, String>);
 
-impl Bindings {
+impl PlaceholderValues {
     /// Replaces the placeholders in outgoing text with their bound values.
     pub(super) fn substitute(&self, text: &str) -> String {
         let mut filled = text.to_owned();
@@ -41,16 +41,16 @@ impl Bindings {
 
 /// How elements are compared.
 #[derive(Clone, Copy)]
-pub(super) struct Comparison<'a> {
+pub(super) struct ElementMatcher<'a> {
     /// Whether the element may contain more than expected.
-    pub allows_extra: bool,
+    pub allows_extra_content: bool,
     /// The recipient's full JID, which need not be written out.
     pub own_jid: Option<&'a str>,
 }
 
-impl Comparison<'_> {
+impl ElementMatcher<'_> {
     /// Whether `actual` matches `expected`. Binds placeholders only on a full match.
-    pub(super) fn matches(self, expected: &Element, actual: &Element, bindings: &mut Bindings) -> bool {
+    pub(super) fn matches(self, expected: &Element, actual: &Element, bindings: &mut PlaceholderValues) -> bool {
         let mut tentative = bindings.clone();
         let matches = self.match_element(expected, actual, &mut tentative, true);
         if matches {
@@ -59,10 +59,16 @@ impl Comparison<'_> {
         matches
     }
 
-    fn match_element(self, expected: &Element, actual: &Element, bindings: &mut Bindings, is_top_level: bool) -> bool {
+    fn match_element(
+        self,
+        expected: &Element,
+        actual: &Element,
+        bindings: &mut PlaceholderValues,
+        is_top_level: bool,
+    ) -> bool {
         expected.is(actual.namespace(), actual.name())
             && self.match_attributes(expected, actual, bindings, is_top_level)
-            && bindings.match_text(expected, actual, self.allows_extra)
+            && bindings.match_text(expected, actual, self.allows_extra_content)
             && self.match_children(expected, actual, bindings)
     }
 
@@ -70,7 +76,7 @@ impl Comparison<'_> {
         self,
         expected: &Element,
         actual: &Element,
-        bindings: &mut Bindings,
+        bindings: &mut PlaceholderValues,
         is_top_level: bool,
     ) -> bool {
         let wanted = expected.attributes().all(|(namespace, name, value)| {
@@ -78,7 +84,7 @@ impl Comparison<'_> {
         });
         wanted
             && actual.attributes().all(|(namespace, name, value)| {
-                self.allows_extra
+                self.allows_extra_content
                     || expected.attribute_namespaced(namespace, name).is_some()
                     || (namespace, name) == (ns::XML, "lang")
                     || (is_top_level && (namespace, name) == ("", "to") && self.is_own_jid(value))
@@ -89,8 +95,8 @@ impl Comparison<'_> {
         self.own_jid.is_some_and(|own_jid| own_jid == address || own_jid.split('/').next() == Some(address))
     }
 
-    fn match_children(self, expected: &Element, actual: &Element, bindings: &mut Bindings) -> bool {
-        if self.allows_extra {
+    fn match_children(self, expected: &Element, actual: &Element, bindings: &mut PlaceholderValues) -> bool {
+        if self.allows_extra_content {
             return expected.children().all(|wanted| {
                 actual.children().any(|child| {
                     let mut tentative = bindings.clone();
@@ -115,7 +121,7 @@ impl Comparison<'_> {
     }
 }
 
-impl Bindings {
+impl PlaceholderValues {
     fn match_text(&mut self, expected: &Element, actual: &Element, allows_extra: bool) -> bool {
         let (expected, actual) = (expected.text(), actual.text());
         let (expected, actual) = (expected.trim(), actual.trim());
@@ -127,10 +133,10 @@ impl Bindings {
 mod tests {
     use super::*;
 
-    fn xml_matches(expected: &str, actual: &str, allows_extra: bool) -> bool {
+    fn xml_matches(expected: &str, actual: &str, allows_extra_content: bool) -> bool {
         let parse = |xml: &str| Element::parse(xml.as_bytes()).expect("well-formed");
-        let comparison = Comparison { allows_extra, own_jid: Some("a@b/c") };
-        comparison.matches(&parse(expected), &parse(actual), &mut Bindings::default())
+        let comparison = ElementMatcher { allows_extra_content, own_jid: Some("a@b/c") };
+        comparison.matches(&parse(expected), &parse(actual), &mut PlaceholderValues::default())
     }
 
     #[test]

@@ -51,7 +51,7 @@ mod runner;
 
 use std::path::Path;
 
-pub use compare::Bindings;
+pub use compare::PlaceholderValues;
 pub use parse::Transcript;
 pub use runner::{run_transcript, run_with_bindings};
 
@@ -59,7 +59,7 @@ pub use runner::{run_transcript, run_with_bindings};
 ///
 /// # Panics
 /// A transcript cannot be parsed. The message gives the location and the reason.
-pub fn all() -> Vec<Transcript> {
+pub fn load_all() -> Vec<Transcript> {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("transcripts");
     let entries = std::fs::read_dir(&directory).expect("the directory of transcripts");
     let mut paths: Vec<_> = entries.map(|entry| entry.expect("an entry").path()).collect();

@@ -39,8 +39,8 @@ pub(super) struct Step {
 #[derive(Debug)]
 pub(super) enum Action {
     Connect,
-    Open,
-    Restart,
+    OpenStream,
+    RestartStream,
     StartTls,
     LogIn,
     ComeOnline,
@@ -49,12 +49,12 @@ pub(super) enum Action {
     Receive(Vec<Element>, MatchMode),
     ReceiveNothing,
     ReceiveHeader,
-    ReceiveEnd,
+    ReceiveStreamEnd,
     CloseStream,
     DropConnection,
     /// The actor is subscribed to `other`, and vice versa if `mutual`.
     Subscribe {
-        other: usize,
+        contact_actor: usize,
         mutual: bool,
     },
 }
@@ -112,18 +112,18 @@ impl Transcript {
     }
 
     fn parse_simple_action(&self, predicate: &str) -> Result<Action, String> {
-        let subscribe = |name: &str, mutual| Ok(Action::Subscribe { other: self.actor_index(name)?, mutual });
+        let subscribe = |name: &str, mutual| Ok(Action::Subscribe { contact_actor: self.actor_index(name)?, mutual });
         match predicate {
             "connects." => Ok(Action::Connect),
-            "opens a stream." => Ok(Action::Open),
-            "restarts the stream." => Ok(Action::Restart),
+            "opens a stream." => Ok(Action::OpenStream),
+            "restarts the stream." => Ok(Action::RestartStream),
             "asks for the roster." => Ok(Action::RequestRoster),
             "secures the connection." => Ok(Action::StartTls),
             "logs in." => Ok(Action::LogIn),
             "comes online." => Ok(Action::ComeOnline),
             "receives nothing." => Ok(Action::ReceiveNothing),
             "receives the header of a stream." => Ok(Action::ReceiveHeader),
-            "receives the end of the stream." => Ok(Action::ReceiveEnd),
+            "receives the end of the stream." => Ok(Action::ReceiveStreamEnd),
             "leaves." => Ok(Action::CloseStream),
             "vanishes." => Ok(Action::DropConnection),
             other => {

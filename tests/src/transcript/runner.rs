@@ -6,35 +6,40 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use vesta_xmpp::{Element, ns};
 
-use super::compare::{Bindings, Comparison};
+use super::compare::{ElementMatcher, PlaceholderValues};
 use super::parse::{Action, MatchMode, Step, Transcript};
-use crate::deployment::Access;
-use crate::player::{Incoming, Player, subscribe};
+use crate::deployment::Endpoints;
+use crate::player::{Incoming, TestClient, subscribe};
 
 /// Runs a transcript. The deployment must serve its virtual host.
 ///
 /// # Panics
 /// The server's behaviour differs from the transcript. The message names the file and the line.
-pub async fn run_transcript(transcript: &Transcript, access: &Access) -> Bindings {
+pub async fn run_transcript(transcript: &Transcript, access: &Endpoints) -> PlaceholderValues {
     for account in transcript.accounts() {
         access.add_user(account).await;
     }
-    run_with_bindings(transcript, access, Bindings::default()).await
+    run_with_bindings(transcript, access, PlaceholderValues::default()).await
 }
 
 /// Runs a transcript whose accounts already exist, with the placeholder values of an earlier one.
 ///
 /// # Panics
 /// As [`run_transcript`].
-pub async fn run_with_bindings(transcript: &Transcript, access: &Access, bindings: Bindings) -> Bindings {
+pub async fn run_with_bindings(
+    transcript: &Transcript,
+    access: &Endpoints,
+    placeholder_values: PlaceholderValues,
+) -> PlaceholderValues {
     let players = transcript.actors.iter().enumerate();
-    let players = players.map(|(index, actor)| Player::new(&actor.name, access.client(&actor.address, index)));
-    let mut runner = Runner { players: players.collect(), bindings, marker_count: 0 };
+    let players =
+        players.map(|(index, actor)| TestClient::new(&actor.name, access.client_config(&actor.address, index)));
+    let mut runner = Runner { clients: players.collect(), placeholder_values, marker_count: 0 };
     for step in &transcript.steps {
         let location = format!("{}.xmpp:{}", transcript.name, step.line);
         Location(location).report_on_panic(runner.run_step(step)).await;
     }
-    runner.bindings
+    runner.placeholder_values
 }
 
 /// The current position in a transcript, printed when a step panics.
@@ -55,39 +60,39 @@ impl Location {
 }
 
 struct Runner {
-    players: Vec<Player>,
-    bindings: Bindings,
+    clients: Vec<TestClient>,
+    placeholder_values: PlaceholderValues,
     /// The number of marker rounds so far. It makes the ids of marker messages unique.
     marker_count: u32,
 }
 
 impl Runner {
     async fn run_step(&mut self, step: &Step) {
-        let player = &mut self.players[step.actor];
+        let player = &mut self.clients[step.actor];
         match &step.action {
             Action::Connect => player.connect().await,
-            Action::Open => player.open_stream().await,
-            Action::Restart => {
+            Action::OpenStream => player.open_stream().await,
+            Action::RestartStream => {
                 player.stream().restart();
                 player.open_stream().await;
             }
             Action::StartTls => player.start_tls().await,
             Action::LogIn => player.log_in().await,
             Action::ComeOnline => {
-                player.come_online().await;
+                player.become_available().await;
                 self.drain_pending(step.actor, |_, _| {}).await;
             }
             Action::RequestRoster => {
                 player.send_iq("type='get'", &format!("<query xmlns='{}'/>", ns::ROSTER)).await;
             }
-            Action::Send(xml) => player.send(&expand_macros(&self.bindings.substitute(xml))).await,
-            Action::Receive(expected, mode) => self.receive(step.actor, expected, *mode).await,
-            Action::ReceiveNothing => self.receive_nothing(step.actor).await,
+            Action::Send(xml) => player.send(&expand_macros(&self.placeholder_values.substitute(xml))).await,
+            Action::Receive(expected, mode) => self.expect_elements(step.actor, expected, *mode).await,
+            Action::ReceiveNothing => self.expect_nothing(step.actor).await,
             Action::ReceiveHeader => match player.receive().await {
                 Incoming::Header { .. } => {}
                 other => panic!("{} wanted a stream's header and got {}", player.name, describe_incoming(&other)),
             },
-            Action::ReceiveEnd => {
+            Action::ReceiveStreamEnd => {
                 for end in [Incoming::StreamEnd, Incoming::ConnectionEnd] {
                     let incoming = player.receive().await;
                     assert!(incoming == end, "{} wanted {end:?} and got {}", player.name, describe_incoming(&incoming));
@@ -96,17 +101,18 @@ impl Runner {
             }
             Action::CloseStream => player.close_stream().await,
             Action::DropConnection => player.drop_connection(),
-            Action::Subscribe { other, mutual } => {
-                let (one, other) = (&self.players[step.actor].config, &self.players[*other].config);
+            Action::Subscribe { contact_actor: other, mutual } => {
+                let (one, other) = (&self.clients[step.actor].config, &self.clients[*other].config);
                 subscribe(one, other, *mutual).await;
             }
         }
     }
 
-    async fn receive(&mut self, actor: usize, expected: &[Element], mode: MatchMode) {
-        let player = &mut self.players[actor];
+    async fn expect_elements(&mut self, actor: usize, expected: &[Element], mode: MatchMode) {
+        let player = &mut self.clients[actor];
         let own_jid = player.is_bound().then(|| player.address().to_owned());
-        let comparison = Comparison { allows_extra: mode == MatchMode::AtLeast, own_jid: own_jid.as_deref() };
+        let comparison =
+            ElementMatcher { allows_extra_content: mode == MatchMode::AtLeast, own_jid: own_jid.as_deref() };
         let mut remaining: Vec<_> = expected.iter().collect();
         while !remaining.is_empty() {
             let candidates = if mode == MatchMode::AnyOrder { &remaining[..] } else { &remaining[..1] };
@@ -114,7 +120,7 @@ impl Runner {
                 Incoming::Element(element) => element,
                 other => panic!("{} wanted\n  {}\nand got {other:?}", player.name, format_elements(candidates)),
             };
-            let found = candidates.iter().position(|it| comparison.matches(it, &actual, &mut self.bindings));
+            let found = candidates.iter().position(|it| comparison.matches(it, &actual, &mut self.placeholder_values));
             match found {
                 Some(index) => drop(remaining.remove(index)),
                 None => {
@@ -124,7 +130,7 @@ impl Runner {
         }
     }
 
-    async fn receive_nothing(&mut self, actor: usize) {
+    async fn expect_nothing(&mut self, actor: usize) {
         let on_unexpected =
             |name: &str, incoming: &Incoming| panic!("{name} wanted nothing and got {}", describe_incoming(incoming));
         self.drain_pending(actor, on_unexpected).await;
@@ -136,11 +142,11 @@ impl Runner {
     /// guaranteed (RFC 6120 §10.1), so all earlier stanzas have arrived once the markers and responses have.
     async fn drain_pending(&mut self, actor: usize, on_unexpected: impl Fn(&str, &Incoming)) {
         self.marker_count += 1;
-        let address = self.players[actor].address().to_owned();
+        let address = self.clients[actor].address().to_owned();
         let mut wanted = Vec::new();
-        for index in 0..self.players.len() {
+        for index in 0..self.clients.len() {
             let id = format!("marker-{}-{index}", self.marker_count);
-            let player = &mut self.players[index];
+            let player = &mut self.clients[index];
             if index != actor && player.is_bound() {
                 let marker = format!("<message type='headline' to='{address}' id='{id}'><body>marker</body></message>");
                 player.send(&marker).await;
@@ -149,10 +155,10 @@ impl Runner {
             let account = player.config.account.clone();
             let id = format!("{id}-asked");
             let ping = format!("<iq type='get' to='{account}' id='{id}'><ping xmlns='{}'/></iq>", ns::PING);
-            self.players[actor].send(&ping).await;
+            self.clients[actor].send(&ping).await;
             wanted.push(id);
         }
-        let player = &mut self.players[actor];
+        let player = &mut self.clients[actor];
         while !wanted.is_empty() {
             let incoming = player.receive().await;
             let found = match &incoming {

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use vesta_client::xmpp::ns;
-use vesta_tests::deployment::{Access, Cluster, DOMAIN, Single};
-use vesta_tests::player::Player;
-use vesta_tests::run;
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer};
+use vesta_tests::player::TestClient;
+use vesta_tests::run_async_test;
 
 /// How long the client takes to answer an ack request. Without backpressure the server fills the outbox meanwhile.
 const ACK_DELAY: Duration = Duration::from_millis(50);
 
 /// Sends `count` copies of a stanza at once and reads as many answers, in order. `enable` turns stream management on.
-async fn check_pipelined_requests(access: &Access, enable: Option<&str>, count: usize, stanza: &str) {
-    let mut player = Player::logged_in("romeo", access.client(&format!("romeo@{DOMAIN}/bot"), 0)).await;
+async fn check_pipelined_requests(access: &Endpoints, enable: Option<&str>, count: usize, stanza: &str) {
+    let mut player = TestClient::new_logged_in("romeo", access.client_config(&format!("romeo@{DOMAIN}/bot"), 0)).await;
     if let Some(attributes) = enable {
         player.send(&format!("<enable xmlns='{}' {attributes}/>", ns::STREAM_MANAGEMENT)).await;
         player.wait_for("<enabled/>", |it| it.name() == "enabled").await;
@@ -34,10 +34,10 @@ async fn check_pipelined_requests(access: &Access, enable: Option<&str>, count: 
     player.close_stream().await;
 }
 
-async fn assert_every_request_is_answered(access: &Access) {
+async fn assert_every_request_is_answered(access: &Endpoints) {
     for (name, bytes) in [("romeo", 12_000), ("juliet", 120_000)] {
         access.add_user(&format!("{name}@{DOMAIN}")).await;
-        let mut player = Player::logged_in(name, access.client(&format!("{name}@{DOMAIN}"), 0)).await;
+        let mut player = TestClient::new_logged_in(name, access.client_config(&format!("{name}@{DOMAIN}"), 0)).await;
         let card = format!("<vCard xmlns='vcard-temp'><DESC>{}</DESC></vCard>", "x".repeat(bytes));
         assert_eq!(player.send_iq("type='set'", &card).await.attribute("type"), Some("result"));
         player.close_stream().await;
@@ -60,10 +60,10 @@ async fn assert_every_request_is_answered(access: &Access) {
 
 #[test]
 fn pipelined_requests_are_all_answered_by_one_process() {
-    run(async { assert_every_request_is_answered(&Single::start().await.access).await });
+    run_async_test(async { assert_every_request_is_answered(&SingleServer::start().await.endpoints).await });
 }
 
 #[test]
 fn pipelined_requests_are_all_answered_by_a_cluster() {
-    run(async { assert_every_request_is_answered(&Cluster::start().await.access).await });
+    run_async_test(async { assert_every_request_is_answered(&Cluster::start().await.endpoints).await });
 }

@@ -7,10 +7,10 @@ use futures_util::future::join_all;
 use tokio::sync::Notify;
 use vesta_client::xmpp::ns;
 use vesta_tests::deployment::Cluster;
-use vesta_tests::player::Player;
-use vesta_tests::run;
+use vesta_tests::player::TestClient;
+use vesta_tests::run_async_test;
 
-use crate::fixtures::{address, online};
+use crate::fixtures::{account_jid, online_client};
 
 /// The number of users. They are arranged in a ring.
 const USER_COUNT: usize = 24;
@@ -21,27 +21,27 @@ fn user_name(index: usize) -> String {
 
 #[test]
 fn subscriptions_complete_while_routers_are_stopped_and_killed() {
-    run(async {
+    run_async_test(async {
         let mut cluster = Cluster::start().await;
         let mut users = Vec::new();
         for index in 0..USER_COUNT {
-            cluster.access.add_user(&address(&user_name(index))).await;
-            let mut player = online(&cluster, &user_name(index), "hall", index % 2).await;
+            cluster.endpoints.add_user(&account_jid(&user_name(index))).await;
+            let mut player = online_client(&cluster, &user_name(index), "hall", index % 2).await;
             player.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
             users.push(player);
         }
-        cluster.wait_until_settled().await;
+        cluster.wait_for_stable_placement().await;
         let stopped = async { assert!(cluster.routers[0].process.terminate().await.success()) };
         subscribe_all(&mut users, 1..USER_COUNT / 2, stopped).await;
         cluster.routers[0].restart();
         cluster.wait_until_ready().await;
-        cluster.wait_until_settled().await;
+        cluster.wait_for_stable_placement().await;
         subscribe_all(&mut users, USER_COUNT / 2..USER_COUNT, cluster.routers[1].process.kill()).await;
     });
 }
 
 /// Each user subscribes to the users at `distances` ahead in the ring. The fault is injected when the first request is approved.
-async fn subscribe_all(users: &mut [Player], distances: Range<usize>, fault: impl Future<Output = ()>) {
+async fn subscribe_all(users: &mut [TestClient], distances: Range<usize>, fault: impl Future<Output = ()>) {
     let approved = Notify::new();
     let all = users
         .iter_mut()
@@ -55,10 +55,11 @@ async fn subscribe_all(users: &mut [Player], distances: Range<usize>, fault: imp
 
 /// Sends each subscription request once, approves all incoming requests, and reads until roster pushes and presence have confirmed them
 /// all.
-async fn subscribe_and_confirm(player: &mut Player, index: usize, distances: Range<usize>, approved: &Notify) {
+async fn subscribe_and_confirm(player: &mut TestClient, index: usize, distances: Range<usize>, approved: &Notify) {
     let mut pending = BTreeSet::new();
     for distance in distances {
-        let [ahead, behind] = [index + distance, index + USER_COUNT - distance].map(|index| address(&user_name(index)));
+        let [ahead, behind] =
+            [index + distance, index + USER_COUNT - distance].map(|index| account_jid(&user_name(index)));
         player.send(&format!("<presence type='subscribe' to='{ahead}'/>")).await;
         pending.extend([("presence", format!("{ahead}/hall")), ("to", ahead), ("from", behind)]);
     }

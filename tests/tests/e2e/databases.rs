@@ -5,32 +5,33 @@ use std::path::Path;
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use tokio::net::TcpStream;
-use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
-use vesta_tests::postgres::{self, execute};
-use vesta_tests::process::{Output, Process, ProcessOptions, system_program, vesta_with};
-use vesta_tests::{run, until};
+use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
+use vesta_tests::postgres::{self, execute_sql};
+use vesta_tests::process::{Output, Process, ProcessOptions, run_vesta_with_env, system_program};
+use vesta_tests::{poll_until, run_async_test};
 
 async fn migrate(url: &str, variables: &[(&str, &str)]) -> Output {
-    vesta_with(&[&[("VESTA_STORAGE_URL", url)], variables].concat(), &["migrate"], "").await
+    run_vesta_with_env(&[&[("VESTA_STORAGE_URL", url)], variables].concat(), &["migrate"], "").await
 }
 
 /// Starts a server that is expected to refuse the database, and returns its error output.
 async fn startup_error(url: &str) -> String {
     let data = tempfile::tempdir().expect("a directory");
     let variables = [("VESTA_STORAGE_URL", url), ("VESTA_ADMINISTRATION_HTTP", "127.0.0.1:0")];
-    let output = vesta_with(&variables, &["serve", "--data", data.path().to_str().expect("a plain path")], "").await;
+    let output =
+        run_vesta_with_env(&variables, &["serve", "--data", data.path().to_str().expect("a plain path")], "").await;
     assert_eq!(output.code, Some(1), "{output:?}");
     output.stderr
 }
 
-async fn start_server_on_database(url: &str) -> Single {
-    Single::start_with(&Options::with_overrides(&format!("storage.url = '{url}'"))).await
+async fn start_server_on_database(url: &str) -> SingleServer {
+    SingleServer::start_with(&Options::with_overrides(&format!("storage.url = '{url}'"))).await
 }
 
 /// Writes a file into the server's data directory, as the user that PostgreSQL runs as.
 async fn write_server_file(url: &str, name: &str, text: &str) {
     let lines = format!("SELECT unnest(string_to_array('{text}', chr(10)))");
-    execute(url, &format!("COPY ({lines}) TO PROGRAM 'umask 077; cat >{name}'")).await;
+    execute_sql(url, &format!("COPY ({lines}) TO PROGRAM 'umask 077; cat >{name}'")).await;
 }
 
 async fn start_pgbouncer(directory: &Path, server: SocketAddr, mode: &str) -> (Process, String) {
@@ -51,13 +52,13 @@ async fn start_pgbouncer(directory: &Path, server: SocketAddr, mode: &str) -> (P
     let (arguments, log) = ([config.to_str().expect("a plain path")], directory.join(format!("{mode}.log")));
     let process =
         Process::start_program("PgBouncer", &system_program("pgbouncer"), &arguments, &log, &ProcessOptions::default());
-    until("PgBouncer to listen", async || TcpStream::connect(address).await.ok()).await;
+    poll_until("PgBouncer to listen", async || TcpStream::connect(address).await.ok()).await;
     (process, format!("postgres://vesta@{address}/vesta_e2e"))
 }
 
 #[test]
 fn pgbouncer_keeps_the_timeouts_in_session_mode_and_is_refused_in_transaction_mode() {
-    run(async {
+    run_async_test(async {
         let ((database, url), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
         let (_transaction, pooled) = start_pgbouncer(directory.path(), database.address().await, "transaction").await;
         let error = startup_error(&pooled).await;
@@ -71,9 +72,9 @@ fn pgbouncer_keeps_the_timeouts_in_session_mode_and_is_refused_in_transaction_mo
                 current_setting('idle_in_transaction_session_timeout'), current_setting('jit'));
               RETURN NEW; END $$;
             CREATE TRIGGER record AFTER INSERT ON accounts FOR EACH ROW EXECUTE FUNCTION record()";
-        execute(&url, record_settings).await;
-        server.access.add_user(&format!("juliet@{DOMAIN}")).await;
-        assert_eq!(execute(&url, "SELECT settings FROM seen").await, "10s 5s 4s off");
+        execute_sql(&url, record_settings).await;
+        server.endpoints.add_user(&format!("juliet@{DOMAIN}")).await;
+        assert_eq!(execute_sql(&url, "SELECT settings FROM seen").await, "10s 5s 4s off");
     });
 }
 
@@ -86,7 +87,7 @@ fn new_ca(name: &str) -> CertifiedIssuer<'static, KeyPair> {
 
 #[test]
 fn sslmode_and_sslrootcert_work_as_in_libpq() {
-    run(async {
+    run_async_test(async {
         let ((_database, url), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
         let error = startup_error(&format!("{url}?sslmode=require")).await;
         assert!(error.contains("TLS error"), "{error}");
@@ -95,9 +96,9 @@ fn sslmode_and_sslrootcert_work_as_in_libpq() {
         let certificate = CertificateParams::new(["localhost".to_owned()]).unwrap().signed_by(&key, &ca).unwrap();
         write_server_file(&url, "server.crt", &certificate.pem()).await;
         write_server_file(&url, "server.key", &key.serialize_pem()).await;
-        execute(&url, "ALTER SYSTEM SET ssl = on").await;
-        execute(&url, "SELECT pg_reload_conf()").await;
-        until("TLS to be on", async || (execute(&url, "SHOW ssl").await == "on").then_some(())).await;
+        execute_sql(&url, "ALTER SYSTEM SET ssl = on").await;
+        execute_sql(&url, "SELECT pg_reload_conf()").await;
+        poll_until("TLS to be on", async || (execute_sql(&url, "SHOW ssl").await == "on").then_some(())).await;
         let [right, wrong] = [("right", ca.pem()), ("wrong", new_ca("wrong").pem())].map(|(name, pem)| {
             let file = directory.path().join(name);
             std::fs::write(&file, pem).unwrap();
@@ -129,19 +130,19 @@ fn sslmode_and_sslrootcert_work_as_in_libpq() {
 
 #[test]
 fn sslpassword_is_never_logged() {
-    run(async {
+    run_async_test(async {
         let url = postgres::create_database().await;
         let settings = format!("storage.url = '{url}?sslpassword=s3cret'\ntelemetry.log = 'debug'");
-        let log = Single::start_with(&Options::with_overrides(&settings)).await.process.log();
+        let log = SingleServer::start_with(&Options::with_overrides(&settings)).await.process.read_log();
         assert!(log.contains("sslpassword") && !log.contains("s3cret"), "{log}");
     });
 }
 
 #[test]
 fn latin1_database_is_refused_at_start_up() {
-    run(async {
+    run_async_test(async {
         let (_database, url) = postgres::Server::start().await;
-        execute(&url, "CREATE DATABASE latin ENCODING 'LATIN1' TEMPLATE template0").await;
+        execute_sql(&url, "CREATE DATABASE latin ENCODING 'LATIN1' TEMPLATE template0").await;
         let error = startup_error(&url.replace("vesta_e2e", "latin")).await;
         assert!(error.contains("LATIN1") && error.contains("UTF8"), "{error}");
     });
@@ -149,12 +150,12 @@ fn latin1_database_is_refused_at_start_up() {
 
 #[test]
 fn restricted_role_runs_on_a_migrated_schema_and_its_password_file_is_reloaded() {
-    run(async {
+    run_async_test(async {
         let ((_database, owner), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
         let role = "CREATE ROLE app LOGIN PASSWORD 'first/@ 1'; REVOKE CREATE ON SCHEMA public FROM PUBLIC;
             ALTER DEFAULT PRIVILEGES GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO app;
             ALTER DEFAULT PRIVILEGES GRANT USAGE ON SEQUENCES TO app";
-        execute(&owner, role).await;
+        execute_sql(&owner, role).await;
         let url = owner.replace("vesta@", "app@");
         let error = startup_error(&url).await;
         assert!(error.contains("permission denied") && error.contains("vesta migrate"), "{error}");
@@ -162,20 +163,22 @@ fn restricted_role_runs_on_a_migrated_schema_and_its_password_file_is_reloaded()
 
         write_server_file(&owner, "pg_hba.conf", "host all app samenet scram-sha-256\nhost all vesta samenet trust")
             .await;
-        execute(&owner, "SELECT pg_reload_conf()").await;
-        until("a password to be required", async || migrate(&url, &[]).await.stderr.contains("password").then_some(()))
-            .await;
+        execute_sql(&owner, "SELECT pg_reload_conf()").await;
+        poll_until("a password to be required", async || {
+            migrate(&url, &[]).await.stderr.contains("password").then_some(())
+        })
+        .await;
         let password = directory.path().join("password");
         std::fs::write(&password, "first/@ 1\n").unwrap();
         let settings = format!("storage.url = '{url}'\nstorage.password_file = '{}'", password.display());
-        let mut server = Single::start_with(&Options::with_overrides(&settings)).await;
-        server.access.add_user(&format!("juliet@{DOMAIN}")).await;
+        let mut server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+        server.endpoints.add_user(&format!("juliet@{DOMAIN}")).await;
 
-        execute(&owner, "ALTER ROLE app PASSWORD 'second'").await;
+        execute_sql(&owner, "ALTER ROLE app PASSWORD 'second'").await;
         std::fs::write(&password, "second\r\n").unwrap();
         server.process.wait_for_log("reloaded the database credentials").await;
-        execute(&owner, "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE usename = 'app'").await;
-        server.access.add_user(&format!("romeo@{DOMAIN}")).await;
-        assert_eq!(server.access.ctl_with_retry(&["user", "list", DOMAIN], "").await.lines().count(), 2);
+        execute_sql(&owner, "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE usename = 'app'").await;
+        server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+        assert_eq!(server.endpoints.run_ctl_with_retry(&["user", "list", DOMAIN], "").await.lines().count(), 2);
     });
 }

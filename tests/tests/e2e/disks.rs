@@ -8,63 +8,63 @@ use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 use tokio::process::Command;
 use vesta_tests::deployment::{Cluster, Options};
-use vesta_tests::ledger::wait_for_evidence;
-use vesta_tests::player::Player;
+use vesta_tests::ledger::wait_for_required_event;
+use vesta_tests::player::TestClient;
 use vesta_tests::process::ProcessOptions;
-use vesta_tests::{postgres, run, sandbox};
+use vesta_tests::{postgres, run_async_test, sandbox};
 
-use crate::fixtures::{MANAGER_A, MANAGER_B, add_test_accounts, online, retry_login, send_until_delivered};
+use crate::fixtures::{MANAGER_A, MANAGER_B, add_test_accounts, online_client, retry_login, send_until_delivered};
 
 /// The router whose disk fails.
 pub const FAULTY_ROUTER: usize = 1;
 
 /// Starts a cluster with its own database in the test's namespace, and logs in two users.
-pub async fn start_cluster_with_users() -> (postgres::Server, Cluster, Player, Player) {
+pub async fn start_cluster_with_users() -> (postgres::Server, Cluster, TestClient, TestClient) {
     let (database, url) = postgres::Server::start().await;
     let cluster = Cluster::start_on_database(&Options::default(), &url).await;
     add_test_accounts(&cluster).await;
-    let romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
-    let juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
+    let romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
+    let juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
     (database, cluster, romeo, juliet)
 }
 
-pub async fn shell(line: &str, arguments: &[&Path]) {
+pub async fn run_shell(line: &str, arguments: &[&Path]) {
     let status = Command::new("sh").args(["-ec", line, "sh"]).args(arguments).status().await.expect("sh runs");
     assert!(status.success(), "{line} {arguments:?}");
 }
 
-/// Makes fsync slow or failing in processes started with [`SyncFaults::environment`]. See `failing_disk.c`.
-struct SyncFaults(TempDir);
+/// Makes fsync slow or failing in processes started with [`FsyncFaultInjector::environment`]. See `failing_disk.c`.
+struct FsyncFaultInjector(TempDir);
 
-impl SyncFaults {
+impl FsyncFaultInjector {
     async fn new() -> Self {
         let syncs = Self(tempfile::Builder::new().prefix("vesta-disk").tempdir().expect("a directory"));
         // PostgreSQL may run as another user.
         fs::set_permissions(syncs.0.path(), Permissions::from_mode(0o777)).expect("the directory is ours");
         let source = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/failing_disk.c"));
-        shell("cc -shared -fPIC -o \"$1\" \"$2\"", &[&syncs.file("disk.so"), source]).await;
+        run_shell("cc -shared -fPIC -o \"$1\" \"$2\"", &[&syncs.file_path("disk.so"), source]).await;
         syncs
     }
 
-    fn file(&self, name: &str) -> PathBuf {
+    fn file_path(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }
 
     fn environment(&self) -> Vec<(String, String)> {
         let files = [("LD_PRELOAD", "disk.so"), ("FAILING_DISK", "syncs")];
-        let value = |name| self.file(name).to_str().expect("a plain path").to_owned();
+        let value = |name| self.file_path(name).to_str().expect("a plain path").to_owned();
         files.map(|(variable, name)| (variable.to_owned(), value(name))).into()
     }
 
     /// Sets the behaviour of further syncs: `fail`, an extra delay in milliseconds, or an empty string for normal operation.
     fn set_mode(&self, mode: &str) {
-        fs::write(self.file("syncs"), mode).expect("a writable directory");
+        fs::write(self.file_path("syncs"), mode).expect("a writable directory");
     }
 
     /// Waits until a sync has been delayed.
     async fn wait_for_delayed_sync(&self) {
-        wait_for_evidence("something is written to a slow disk", async || {
-            self.file("syncs.felt").exists().then_some(())
+        wait_for_required_event("something is written to a slow disk", async || {
+            self.file_path("syncs.felt").exists().then_some(())
         })
         .await;
     }
@@ -74,8 +74,8 @@ impl SyncFaults {
 /// client.
 #[test]
 fn f13_slow_disks_delay_only_operations_that_write_to_them() {
-    run(async {
-        let (database_disk, raft_disk) = (SyncFaults::new().await, SyncFaults::new().await);
+    run_async_test(async {
+        let (database_disk, raft_disk) = (FsyncFaultInjector::new().await, FsyncFaultInjector::new().await);
         let (_database, url) = postgres::Server::start_durable(database_disk.environment()).await;
         let process_options = |name: &str| {
             let is_slow = name == format!("router-{FAULTY_ROUTER}");
@@ -86,9 +86,9 @@ fn f13_slow_disks_delay_only_operations_that_write_to_them() {
         };
         let mut cluster = Cluster::start_with_process_options(3, &Options::default(), &url, process_options).await;
         add_test_accounts(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
-        let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
-        let mut tybalt = online(&cluster, "tybalt", "street", MANAGER_A).await;
+        let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
+        let mut tybalt = online_client(&cluster, "tybalt", "street", MANAGER_A).await;
 
         database_disk.set_mode("3000");
         let message = |id: &str, hint: &str| {
@@ -128,10 +128,10 @@ fn f13_slow_disks_delay_only_operations_that_write_to_them() {
 /// Stops a router, moves its Raft log to a small dedicated disk, and restarts it. Returns the log's path.
 async fn move_to_small_disk(cluster: &mut Cluster) -> PathBuf {
     let router = &mut cluster.routers[FAULTY_ROUTER];
-    assert_eq!(router.process.terminate().await.code(), Some(0), "{}", router.process.log());
+    assert_eq!(router.process.terminate().await.code(), Some(0), "{}", router.process.read_log());
     let log = router.data_directory().join("raft");
     let line = "mv \"$1\" \"$1.old\"; mkdir \"$1\"; mount -t tmpfs -o size=16m none \"$1\"; cp -a --sparse=always \"$1.old/.\" \"$1\"";
-    shell(line, &[&log]).await;
+    run_shell(line, &[&log]).await;
     router.restart();
     cluster.wait_until_ready().await;
     log
@@ -145,7 +145,7 @@ pub async fn log_in_until_router_exits(cluster: &mut Cluster) -> String {
         retry_login(cluster, "tybalt", &format!("street-{logins}"), MANAGER_A).await.close_stream().await;
         logins += 1;
     }
-    cluster.routers[FAULTY_ROUTER].process.log()
+    cluster.routers[FAULTY_ROUTER].process.read_log()
 }
 
 /// Covers a full disk (fault F14), and the disk errors (fault F15) that a read-only mount can simulate.
@@ -155,19 +155,19 @@ fn f14_router_exits_on_a_full_disk_and_recovers_once_space_is_freed() {
         let (_database, mut cluster, mut romeo, mut juliet) = start_cluster_with_users().await;
         let log = move_to_small_disk(&mut cluster).await;
 
-        shell("cat /dev/zero >\"$1/filler\" 2>/dev/null || true", &[&log]).await;
+        run_shell("cat /dev/zero >\"$1/filler\" 2>/dev/null || true", &[&log]).await;
         let output = log_in_until_router_exits(&mut cluster).await;
         assert!(output.contains("the Raft log can't be written") && output.contains("No space left"), "{output}");
         send_until_delivered(&mut romeo, &mut juliet).await;
 
         fs::remove_file(log.join("filler")).expect("the item exists");
-        shell("mount -o remount,ro \"$1\"", &[&log]).await;
+        run_shell("mount -o remount,ro \"$1\"", &[&log]).await;
         cluster.routers[FAULTY_ROUTER].restart();
         assert_ne!(cluster.routers[FAULTY_ROUTER].process.wait_for_exit().await.code(), Some(0));
-        let output = cluster.routers[FAULTY_ROUTER].process.log();
+        let output = cluster.routers[FAULTY_ROUTER].process.read_log();
         assert!(output.contains("Read-only file system"), "{output}");
 
-        shell("mount -o remount,rw \"$1\"", &[&log]).await;
+        run_shell("mount -o remount,rw \"$1\"", &[&log]).await;
         cluster.routers[FAULTY_ROUTER].restart();
         cluster.wait_until_ready().await;
         // The quorum now depends on the recovered router.
@@ -182,7 +182,7 @@ fn f14_router_exits_on_a_full_disk_and_recovers_once_space_is_freed() {
 fn f15_router_exits_immediately_when_fsync_fails() {
     sandbox::run(async {
         let (_database, mut cluster, mut romeo, mut juliet) = start_cluster_with_users().await;
-        let syncs = SyncFaults::new().await;
+        let syncs = FsyncFaultInjector::new().await;
         let router = &mut cluster.routers[FAULTY_ROUTER];
         router.process_options.environment = syncs.environment();
         router.process.terminate().await;
@@ -219,7 +219,7 @@ fn f17_router_with_a_corrupt_raft_log_refuses_to_start_and_others_continue() {
             cluster.routers[FAULTY_ROUTER].restart();
             assert_ne!(cluster.routers[FAULTY_ROUTER].process.wait_for_exit().await.code(), Some(0));
         }
-        let output = cluster.routers[FAULTY_ROUTER].process.log();
+        let output = cluster.routers[FAULTY_ROUTER].process.read_log();
         assert!(output.contains("move the directory away"), "{output}");
         send_until_delivered(&mut romeo, &mut juliet).await;
         send_until_delivered(&mut juliet, &mut romeo).await;

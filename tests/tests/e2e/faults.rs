@@ -10,27 +10,27 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use vesta_client::xmpp::{Jid, MessageType};
 use vesta_client::{Client, Event, Events, stanza};
-use vesta_tests::deployment::{Cluster, Node, Options, Single};
+use vesta_tests::deployment::{Cluster, Node, Options, SingleServer};
 use vesta_tests::network::Network;
-use vesta_tests::player::{Incoming, Player, subscribe};
-use vesta_tests::{http, postgres, run, sandbox, until};
+use vesta_tests::player::{Incoming, TestClient, subscribe};
+use vesta_tests::{http, poll_until, postgres, run_async_test, sandbox};
 
 use crate::fixtures::{
-    MANAGER_A, MANAGER_B, add_test_accounts, address, online, retry_login, send_until_delivered, start_timer,
+    MANAGER_A, MANAGER_B, account_jid, add_test_accounts, online_client, retry_login, send_until_delivered, start_timer,
 };
 use crate::recovery::report_durations;
 
 /// The message that a router logs when it loses a connection manager, whose sessions are then at risk.
-const MANAGER_LOST_LOG: &str = "connection manager lost";
+const MANAGER_LOST_LOG_MESSAGE: &str = "connection manager lost";
 
 #[test]
 fn f1_a_killed_connection_manager_ends_its_sessions_and_no_others() {
-    run(async {
+    run_async_test(async {
         let mut cluster = Cluster::start().await;
         add_test_accounts(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
-        let juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
-        let mut tybalt = online(&cluster, "tybalt", "street", MANAGER_A).await;
+        let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
+        let mut tybalt = online_client(&cluster, "tybalt", "street", MANAGER_A).await;
         let from_juliet = juliet.address().to_owned();
         romeo.wait_for("Juliet's presence", |it| it.attribute("from") == Some(&from_juliet)).await;
 
@@ -43,7 +43,7 @@ fn f1_a_killed_connection_manager_ends_its_sessions_and_no_others() {
             })
             .await;
         stop_notice_timer();
-        let logged_loss = |node: &Node| node.process.log().contains(MANAGER_LOST_LOG);
+        let logged_loss = |node: &Node| node.process.read_log().contains(MANAGER_LOST_LOG_MESSAGE);
         assert!(cluster.routers.iter().any(logged_loss), "no router logged the loss");
 
         // Sessions on the other connection manager continue.
@@ -52,25 +52,25 @@ fn f1_a_killed_connection_manager_ends_its_sessions_and_no_others() {
         let stop_login_timer = start_timer("until a login works after a connection manager was killed");
         let mut juliet = retry_login(&cluster, "juliet", "balcony", MANAGER_A).await;
         stop_login_timer();
-        juliet.come_online().await;
+        juliet.become_available().await;
         romeo.wait_for("Juliet's presence", |it| it.attribute("from") == Some(&from_juliet)).await;
         send_until_delivered(&mut romeo, &mut juliet).await;
 
         // Restart the killed manager, and check that it serves clients again.
         cluster.managers[MANAGER_B].restart();
         cluster.managers[MANAGER_B].wait_until_ready().await;
-        let mut phone = online(&cluster, "juliet", "phone", MANAGER_B).await;
+        let mut phone = online_client(&cluster, "juliet", "phone", MANAGER_B).await;
         send_until_delivered(&mut romeo, &mut phone).await;
     });
 }
 
 #[test]
 fn f3_sessions_survive_killing_and_restarting_each_router() {
-    run(async {
+    run_async_test(async {
         let mut cluster = Cluster::start().await;
         add_test_accounts(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
-        let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
+        let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
         for number in 0..cluster.routers.len() {
             cluster.routers[number].process.kill().await;
             let label = format!("until a message passes after {} was killed", cluster.routers[number].name);
@@ -92,7 +92,7 @@ fn f3_sessions_survive_killing_and_restarting_each_router() {
 }
 
 /// Pings the server in a loop and counts the responses.
-async fn ping_in_loop(mut player: Player, answers: Arc<AtomicUsize>) {
+async fn ping_in_loop(mut player: TestClient, answers: Arc<AtomicUsize>) {
     loop {
         player.try_send("<iq type='get' id='still'><ping xmlns='urn:xmpp:ping'/></iq>").await;
         match player.receive().await {
@@ -115,28 +115,28 @@ pub async fn partition_minority(times: usize) {
     let (_database, url) = postgres::Server::start_on(network.add_host("database")).await;
     let mut cluster = Cluster::start_on_network(&mut network, &Options::default(), &url).await;
     add_test_accounts(&cluster).await;
-    let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
-    let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_A).await;
-    let accounts: Vec<_> = (0..PINGING_CLIENTS).map(|number| address(&format!("guard-{number}"))).collect();
+    let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
+    let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_A).await;
+    let accounts: Vec<_> = (0..PINGING_CLIENTS).map(|number| account_jid(&format!("guard-{number}"))).collect();
     for pinger in &accounts {
-        cluster.access.add_user(pinger).await;
+        cluster.endpoints.add_user(pinger).await;
     }
     let mut last_answer_delays = Vec::new();
     for _ in 0..times {
-        cluster.wait_until_settled().await;
+        cluster.wait_for_stable_placement().await;
         let (answers, mut ping_tasks) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
         for pinger in &accounts {
-            let pinger = Player::logged_in(pinger, cluster.access.client(pinger, MANAGER_B)).await;
+            let pinger = TestClient::new_logged_in(pinger, cluster.endpoints.client_config(pinger, MANAGER_B)).await;
             ping_tasks.spawn(ping_in_loop(pinger, answers.clone()));
         }
         let answered = || answers.load(Relaxed);
-        until("answers", async || (answered() > 10 * PINGING_CLIENTS).then_some(())).await;
+        poll_until("answers", async || (answered() > 10 * PINGING_CLIENTS).then_some(())).await;
 
         let hosts = [&cluster.routers[0], &cluster.managers[MANAGER_B]]
             .map(|node| node.process_options.host.clone().expect("the node has its own network host"));
         network.isolate(&hosts.each_ref());
         let (partitioned_at, mut last_answer_at, mut answer_count) = (Instant::now(), Instant::now(), answered());
-        until("the majority to lead every shard", async || {
+        poll_until("the majority to lead every shard", async || {
             if answered() > answer_count {
                 (last_answer_at, answer_count) = (Instant::now(), answered());
             }
@@ -162,11 +162,11 @@ pub async fn partition_minority(times: usize) {
 
 #[test]
 fn f9_cluster_tolerates_a_router_that_pauses_and_resumes() {
-    run(async {
+    run_async_test(async {
         let mut cluster = Cluster::start().await;
         add_test_accounts(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
-        let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
+        let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
         cluster.routers[1].process.signal("STOP").await;
         send_until_delivered(&mut romeo, &mut juliet).await;
         send_until_delivered(&mut juliet, &mut romeo).await;
@@ -180,12 +180,12 @@ fn f9_cluster_tolerates_a_router_that_pauses_and_resumes() {
 
 #[test]
 fn f11_cluster_returns_errors_during_a_database_outage_and_recovers() {
-    run(async {
+    run_async_test(async {
         let (database, url) = postgres::Server::start().await;
         let mut cluster = Cluster::start_on_database(&Options::with_overrides("storage.patience = '1 s'"), &url).await;
         add_test_accounts(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
-        let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
+        let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
         database.crash().await;
 
         // A request that needs the database gets a temporary error.
@@ -211,7 +211,7 @@ fn f11_cluster_returns_errors_during_a_database_outage_and_recovers() {
         }
 
         database.restart().await;
-        until("an answer from the database", async || {
+        poll_until("an answer from the database", async || {
             let answer =
                 romeo.send_iq("type='get'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'/></query>").await;
             (answer.attribute("type") == Some("result")).then_some(())
@@ -225,24 +225,24 @@ fn f11_cluster_returns_errors_during_a_database_outage_and_recovers() {
 
 #[test]
 fn f11_requests_wait_out_a_short_database_outage() {
-    run(async {
+    run_async_test(async {
         let (database, url) = postgres::Server::start().await;
         let cluster = Cluster::start_on_database(&Options::default(), &url).await;
         add_test_accounts(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
         database.crash().await;
 
         let store_request =
             romeo.send_iq("type='set'", "<query xmlns='jabber:iq:private'><a xmlns='urn:vesta:a'>b</a></query>");
         let outage = async {
-            until("a router to notice the database outage", async || {
-                http::get(cluster.routers[0].http, "/readyz").await.filter(|(status, _)| *status != 200)
+            poll_until("a router to notice the database outage", async || {
+                http::get(cluster.routers[0].http_address, "/readyz").await.filter(|(status, _)| *status != 200)
             })
             .await;
             database.restart().await;
         };
         let (store_request, tybalt, ()) =
-            tokio::join!(store_request, online(&cluster, "tybalt", "street", MANAGER_B), outage);
+            tokio::join!(store_request, online_client(&cluster, "tybalt", "street", MANAGER_B), outage);
         assert_eq!(store_request.attribute("type"), Some("result"), "{store_request:?}");
         assert!(tybalt.is_bound());
         let read =
@@ -257,25 +257,26 @@ fn message_flood_to_one_account_does_not_block_other_accounts() {
     /// The number of senders to the one account, and how many unacked messages each may have.
     const FLOOD_SENDERS: usize = 8;
     const UNACKED_PER_SENDER_MAX: usize = 256;
-    run(async {
+    run_async_test(async {
         let large_quota = Options::with_overrides("modules.offline.messages_max = 1_000_000");
         let cluster = Cluster::start_with(&large_quota).await;
         add_test_accounts(&cluster).await;
         let (mut romeo, mut juliet) = (
-            online(&cluster, "romeo", "orchard", MANAGER_A).await,
-            online(&cluster, "juliet", "balcony", MANAGER_B).await,
+            online_client(&cluster, "romeo", "orchard", MANAGER_A).await,
+            online_client(&cluster, "juliet", "balcony", MANAGER_B).await,
         );
         let (handled, mut flood_tasks) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
         for number in 0..FLOOD_SENDERS {
-            let name = address(&format!("writer-{number}"));
-            cluster.access.add_user(&name).await;
-            let (client, events) =
-                Client::connect(cluster.access.client(&name, number)).await.expect("the server accepts the client");
-            flood_tasks.spawn(send_in_loop(client, address("tybalt")));
+            let name = account_jid(&format!("writer-{number}"));
+            cluster.endpoints.add_user(&name).await;
+            let (client, events) = Client::connect(cluster.endpoints.client_config(&name, number))
+                .await
+                .expect("the server accepts the client");
+            flood_tasks.spawn(send_in_loop(client, account_jid("tybalt")));
             flood_tasks.spawn(count_acks(events, handled.clone()));
         }
         let wait_for_count =
-            async |count| until("the flood", async || (handled.load(Relaxed) >= count).then_some(())).await;
+            async |count| poll_until("the flood", async || (handled.load(Relaxed) >= count).then_some(())).await;
         wait_for_count(FLOOD_SENDERS * UNACKED_PER_SENDER_MAX).await;
         let mut not_blocked = 0;
         for _ in 0..20 {
@@ -310,58 +311,60 @@ async fn count_acks(mut events: Events, counted: Arc<AtomicUsize>) {
 
 #[test]
 fn every_role_shuts_down_gracefully_on_sigterm() {
-    run(async {
+    run_async_test(async {
         let mut cluster = Cluster::start().await;
         add_test_accounts(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
-        let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
+        let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
 
         let status = cluster.managers[MANAGER_B].process.terminate().await;
-        assert_eq!(status.code(), Some(0), "{}", cluster.managers[MANAGER_B].process.log());
+        assert_eq!(status.code(), Some(0), "{}", cluster.managers[MANAGER_B].process.read_log());
         let last = juliet.receive_until_closed().await;
         let got_shutdown_error = last.iter().any(|it| it.children().any(|child| child.name() == "system-shutdown"));
         assert!(got_shutdown_error, "Juliet received {last:?}");
         romeo
             .wait_for("Juliet to be unavailable", |it| {
-                it.attribute("from") == Some(&format!("{}/balcony", address("juliet")))
+                it.attribute("from") == Some(&format!("{}/balcony", account_jid("juliet")))
                     && it.attribute("type") == Some("unavailable")
             })
             .await;
 
         for router in &cluster.routers {
-            assert!(!router.process.log().contains(MANAGER_LOST_LOG), "{}", router.process.log());
+            assert!(!router.process.read_log().contains(MANAGER_LOST_LOG_MESSAGE), "{}", router.process.read_log());
         }
 
         let status = cluster.routers[0].process.terminate().await;
-        assert_eq!(status.code(), Some(0), "{}", cluster.routers[0].process.log());
+        assert_eq!(status.code(), Some(0), "{}", cluster.routers[0].process.read_log());
         let mut tybalt = retry_login(&cluster, "tybalt", "street", MANAGER_A).await;
         send_until_delivered(&mut romeo, &mut tybalt).await;
 
         let status = cluster.managers[MANAGER_A].process.terminate().await;
-        assert_eq!(status.code(), Some(0), "{}", cluster.managers[MANAGER_A].process.log());
+        assert_eq!(status.code(), Some(0), "{}", cluster.managers[MANAGER_A].process.read_log());
         for number in [1, 2] {
             let status = cluster.routers[number].process.terminate().await;
-            assert_eq!(status.code(), Some(0), "{}", cluster.routers[number].process.log());
+            assert_eq!(status.code(), Some(0), "{}", cluster.routers[number].process.read_log());
         }
     });
 }
 
 #[test]
 fn single_process_keeps_data_after_a_kill_and_shuts_down_gracefully() {
-    run(async {
-        let mut single = Single::start().await;
+    run_async_test(async {
+        let mut single = SingleServer::start().await;
         for name in ["romeo", "juliet"] {
-            single.access.add_user(&address(name)).await;
+            single.endpoints.add_user(&account_jid(name)).await;
         }
-        let (romeo, juliet) =
-            (single.access.client(&address("romeo"), MANAGER_A), single.access.client(&address("juliet"), MANAGER_A));
+        let (romeo, juliet) = (
+            single.endpoints.client_config(&account_jid("romeo"), MANAGER_A),
+            single.endpoints.client_config(&account_jid("juliet"), MANAGER_A),
+        );
         subscribe(&romeo, &juliet, true).await;
         single.process.kill().await;
         single.restart().await;
-        let mut player = Player::logged_in("romeo", romeo).await;
+        let mut player = TestClient::new_logged_in("romeo", romeo).await;
         let roster = player.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
         let item = roster.children().next().and_then(|query| query.children().next()).expect("a contact");
         assert_eq!(item.attribute("subscription"), Some("both"), "{roster:?}");
-        assert_eq!(single.process.terminate().await.code(), Some(0), "{}", single.process.log());
+        assert_eq!(single.process.terminate().await.code(), Some(0), "{}", single.process.read_log());
     });
 }

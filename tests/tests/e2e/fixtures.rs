@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use vesta_tests::deployment::{Cluster, DOMAIN};
-use vesta_tests::player::{Player, subscribe};
-use vesta_tests::{until, within};
+use vesta_tests::player::{TestClient, subscribe};
+use vesta_tests::{poll_until, with_timeout};
 
 /// The indices of the two connection managers.
 pub const MANAGER_A: usize = 0;
@@ -13,27 +13,29 @@ pub const MANAGER_B: usize = 1;
 /// Adds the test accounts to a cluster, and makes Romeo and Juliet contacts.
 pub async fn add_test_accounts(cluster: &Cluster) {
     for name in ["romeo", "juliet", "tybalt"] {
-        cluster.access.add_user(&address(name)).await;
+        cluster.endpoints.add_user(&account_jid(name)).await;
     }
-    let (romeo, juliet) =
-        (cluster.access.client(&address("romeo"), MANAGER_A), cluster.access.client(&address("juliet"), MANAGER_B));
+    let (romeo, juliet) = (
+        cluster.endpoints.client_config(&account_jid("romeo"), MANAGER_A),
+        cluster.endpoints.client_config(&account_jid("juliet"), MANAGER_B),
+    );
     subscribe(&romeo, &juliet, true).await;
 }
 
-pub fn address(name: &str) -> String {
+pub fn account_jid(name: &str) -> String {
     format!("{name}@{DOMAIN}")
 }
 
-pub async fn online(cluster: &Cluster, name: &str, resource: &str, manager: usize) -> Player {
-    let config = cluster.access.client(&format!("{}/{resource}", address(name)), manager);
-    Player::online(name, config).await
+pub async fn online_client(cluster: &Cluster, name: &str, resource: &str, manager: usize) -> TestClient {
+    let config = cluster.endpoints.client_config(&format!("{}/{resource}", account_jid(name)), manager);
+    TestClient::new_online(name, config).await
 }
 
 /// Sends messages from `from` to `to` until one arrives, because a message may be bounced during a leader change. A message that is
 /// neither delivered nor bounced is resent after a timeout, as a user would do, and the test's output reports how many were.
-pub async fn send_until_delivered(from: &mut Player, to: &mut Player) {
+pub async fn send_until_delivered(from: &mut TestClient, to: &mut TestClient) {
     let recipient = to.address().to_owned();
-    let delivery = within("a message to arrive", async {
+    let delivery = with_timeout("a message to arrive", async {
         let mut unanswered = 0;
         loop {
             let id = from.fresh_id();
@@ -57,10 +59,10 @@ pub async fn send_until_delivered(from: &mut Player, to: &mut Player) {
 pub const RESEND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Tries until a login works.
-pub async fn retry_login(cluster: &Cluster, name: &str, resource: &str, manager: usize) -> Player {
-    let config = cluster.access.client(&format!("{}/{resource}", address(name)), manager);
-    until(&format!("a login of {name}"), async || {
-        let mut player = Player::new(name, config.clone());
+pub async fn retry_login(cluster: &Cluster, name: &str, resource: &str, manager: usize) -> TestClient {
+    let config = cluster.endpoints.client_config(&format!("{}/{resource}", account_jid(name)), manager);
+    poll_until(&format!("a login of {name}"), async || {
+        let mut player = TestClient::new(name, config.clone());
         player.try_log_in().await.ok().map(|()| player)
     })
     .await

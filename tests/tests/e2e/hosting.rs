@@ -5,9 +5,9 @@ use std::path::Path;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
-use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
-use vesta_tests::process::{Process, ProcessOptions, binary, system_program};
-use vesta_tests::{http, run, until, within};
+use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
+use vesta_tests::process::{Process, ProcessOptions, system_program, vesta_binary_path};
+use vesta_tests::{http, poll_until, run_async_test, with_timeout};
 
 /// Opens a stream from the loopback address `127.0.0.HOST`. `None` if the connection is closed without a stream header.
 async fn open_stream(server: SocketAddr, host: u8, prefix: &str) -> Option<TcpStream> {
@@ -20,17 +20,17 @@ async fn open_stream(server: SocketAddr, host: u8, prefix: &str) -> Option<TcpSt
     stream.write_all(header.as_bytes()).await.ok()?;
     let mut answer = Vec::new();
     while !String::from_utf8_lossy(&answer).contains("starttls") {
-        within("a stream header", stream.read_buf(&mut answer)).await.ok().filter(|count| *count > 0)?;
+        with_timeout("a stream header", stream.read_buf(&mut answer)).await.ok().filter(|count| *count > 0)?;
     }
     Some(stream)
 }
 
 #[test]
 fn limits_apply_to_the_client_behind_haproxy() {
-    run(async {
+    run_async_test(async {
         let settings = "clients.trusted_proxies = ['127.0.0.1']\nlimits.connections_per_address = 2\nlimits.exempt = ['127.0.0.64/26']";
-        let server = Single::start_with(&Options::with_overrides(settings)).await;
-        let (direct, v1, v2) = (server.access.starttls[0], free_address(None), free_address(None));
+        let server = SingleServer::start_with(&Options::with_overrides(settings)).await;
+        let (direct, v1, v2) = (server.endpoints.starttls_addresses[0], free_address(None), free_address(None));
         let config = server.directory().join("haproxy.cfg");
         let listen =
             |name, address, option| format!("listen {name}\n bind {address}\n server vesta {direct} {option} check\n");
@@ -41,7 +41,7 @@ fn limits_apply_to_the_client_behind_haproxy() {
         let (arguments, log) = (["-db", "-f", config.to_str().unwrap()], server.directory().join("haproxy.log"));
         let _haproxy =
             Process::start_program("HAProxy", &system_program("haproxy"), &arguments, &log, &ProcessOptions::default());
-        until("HAProxy to forward", async || open_stream(v2, 2, "").await).await;
+        poll_until("HAProxy to forward", async || open_stream(v2, 2, "").await).await;
 
         let mut open = Vec::new();
         for (proxy, host) in [(v1, 10), (v2, 11)] {
@@ -54,16 +54,16 @@ fn limits_apply_to_the_client_behind_haproxy() {
         let forged = "PROXY TCP4 127.0.0.70 127.0.0.1 1 2\r\n";
         assert!(open_stream(direct, 12, forged).await.is_none(), "a header from an untrusted peer was accepted");
         let smoke = ["smoke-test", DOMAIN, "--server", &v2.to_string(), "--server-certificate"].map(str::to_owned);
-        let certificate = server.access.certificate.certificate.to_str().unwrap();
-        assert!(!server.process.log().contains("PROXY"), "health checks were logged as errors");
+        let certificate = server.endpoints.certificate.certificate_path.to_str().unwrap();
+        assert!(!server.process.read_log().contains("PROXY"), "health checks were logged as errors");
 
         // All of the smoke test's connections come from one address.
         let arguments: Vec<_> = smoke.iter().map(String::as_str).chain([certificate]).collect();
         drop(open);
-        let passes = async || server.access.ctl(&arguments, "").await.stdout.contains("passed").then_some(());
-        until("the smoke test to pass through HAProxy", passes).await;
+        let passes = async || server.endpoints.run_ctl(&arguments, "").await.stdout.contains("passed").then_some(());
+        poll_until("the smoke test to pass through HAProxy", passes).await;
         assert_eq!(
-            server.access.ctl_with_retry(&["user", "list", DOMAIN], "").await,
+            server.endpoints.run_ctl_with_retry(&["user", "list", DOMAIN], "").await,
             "",
             "the smoke test removes its accounts"
         );
@@ -72,13 +72,13 @@ fn limits_apply_to_the_client_behind_haproxy() {
 
 #[test]
 fn low_limit_on_open_files_is_raised_and_health_checks_keep_a_reserve() {
-    run(async {
-        let mut server = Single::start().await;
+    run_async_test(async {
+        let mut server = SingleServer::start().await;
         server.process.terminate().await;
         let directory = server.directory().display();
         let script = format!(
             "ulimit -Sn 128; ulimit -Hn 560; exec '{}' serve --data '{directory}/data' --config '{directory}/vesta.toml'",
-            binary().display()
+            vesta_binary_path().display()
         );
         let log = server.directory().join("limited.log");
         let mut limited =
@@ -86,17 +86,20 @@ fn low_limit_on_open_files_is_raised_and_health_checks_keep_a_reserve() {
         limited.wait_for_log("clients can connect").await;
         let mut open = Vec::new();
         for _ in 0..600 {
-            open.extend(open_stream(server.access.starttls[0], 1, "").await);
+            open.extend(open_stream(server.endpoints.starttls_addresses[0], 1, "").await);
         }
         assert_eq!(open.len(), 560 - 256);
-        assert_eq!(within("a health check", http::get(server.http, "/healthz")).await, Some((200, "ok\n".into())));
+        assert_eq!(
+            with_timeout("a health check", http::get(server.http_address, "/healthz")).await,
+            Some((200, "ok\n".into()))
+        );
     });
 }
 
 #[test]
 fn sighup_reloads_the_log_level_and_survives_an_invalid_file() {
-    run(async {
-        let mut server = Single::start_with(&Options::with_overrides("telemetry.log = 'warn'")).await;
+    run_async_test(async {
+        let mut server = SingleServer::start_with(&Options::with_overrides("telemetry.log = 'warn'")).await;
         let file = server.directory().join("vesta.toml");
         let original = std::fs::read_to_string(&file).unwrap();
         std::fs::write(&file, "not TOML").unwrap();

@@ -49,7 +49,7 @@ fn parse_use_tree<'a>(mut text: &'a str, mut path: Vec<&'a str>, paths: &mut Vec
 }
 
 /// The files that a file imports from.
-fn imports(file: &ModulePath, sources: &BTreeMap<ModulePath, String>) -> BTreeSet<ModulePath> {
+fn imported_modules(file: &ModulePath, sources: &BTreeMap<ModulePath, String>) -> BTreeSet<ModulePath> {
     let (code, mut paths) = (&sources[file], Vec::new());
     let own: Vec<&str> = file.iter().map(String::as_str).filter(|name| *name != "mod").collect();
     for start in ["crate::", "super::", "use "] {
@@ -85,7 +85,9 @@ fn imports(file: &ModulePath, sources: &BTreeMap<ModulePath, String>) -> BTreeSe
 /// The folders that are part of an import cycle with sibling files or folders.
 fn cyclic_folders(sources: &BTreeMap<ModulePath, String>) -> BTreeSet<String> {
     let mut edges: BTreeMap<ModulePath, BTreeSet<ModulePath>> = BTreeMap::new();
-    for (from, to) in sources.keys().flat_map(|from| imports(from, sources).into_iter().map(move |to| (from, to))) {
+    for (from, to) in
+        sources.keys().flat_map(|from| imported_modules(from, sources).into_iter().map(move |to| (from, to)))
+    {
         let shared = from.iter().zip(&to).take_while(|(one, other)| one == other).count();
         if let (Some(from), Some(to)) = (from.get(..=shared), to.get(..=shared)) {
             edges.entry(from.to_vec()).or_default().insert(to.to_vec());

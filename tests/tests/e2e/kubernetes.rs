@@ -7,17 +7,17 @@ use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 use serde_json::Value;
 use tokio::time::Instant;
 use vesta_tests::deployment::{Certificate, DOMAIN};
-use vesta_tests::kubernetes::{Release, start_postgres};
-use vesta_tests::ledger::check::{Archives, check, summary};
-use vesta_tests::ledger::clients::{Clients, Workload};
-use vesta_tests::player::Player;
-use vesta_tests::{http, run};
+use vesta_tests::kubernetes::{HelmRelease, start_postgres};
+use vesta_tests::ledger::check::{ArchiveMode, find_violations, summarize};
+use vesta_tests::ledger::clients::{Workload, WorkloadClients};
+use vesta_tests::player::TestClient;
+use vesta_tests::{http, run_async_test};
 
 #[test]
 #[ignore = "needs a cluster: tests/run --full kubernetes"]
 fn trial_install_needs_only_a_domain_and_keeps_accounts_across_an_upgrade() {
-    run(async {
-        let release = Release::create_namespace("trial").await;
+    run_async_test(async {
+        let release = HelmRelease::create_namespace("trial").await;
         // With service links, the Service named `vesta` sets VESTA_PORT.
         release.install("overrides.StatefulSet/vesta-trial.merge.spec.template.spec.enableServiceLinks=true").await;
         assert!(release.helm("test vesta --logs").await.contains("The smoke test passed"));
@@ -33,15 +33,15 @@ fn trial_install_needs_only_a_domain_and_keeps_accounts_across_an_upgrade() {
 
 /// Prints each step's duration and slowest message.
 struct StepReporter<'a> {
-    release: &'a Release,
-    workload: &'a Clients,
+    release: &'a HelmRelease,
+    workload: &'a WorkloadClients,
     step_started_at: Instant,
     disconnections: usize,
 }
 
 impl StepReporter<'_> {
     async fn finish_step(&mut self, step: &str, routers: usize, managers: usize) {
-        self.release.wait_until_settled(routers, managers).await;
+        self.release.wait_for_stable_placement(routers, managers).await;
         self.workload.wait_for_progress(100).await;
         let moved = self.workload.disconnections()
             - std::mem::replace(&mut self.disconnections, self.workload.disconnections());
@@ -64,20 +64,23 @@ impl StepReporter<'_> {
 }
 
 /// A certificate's expiry in each pod of a component.
-async fn certificate_expiries(release: &Release, component: &str, labels: &str) -> Vec<Option<i64>> {
+async fn certificate_expiries(release: &HelmRelease, component: &str, labels: &str) -> Vec<Option<i64>> {
     let mut found = Vec::new();
     for pod in release.pods(component).await {
         let ip = pod["status"]["podIP"].as_str().and_then(|ip| ip.parse().ok()).expect("a pod address");
         found.push(
-            http::metric(SocketAddr::new(ip, 5281), &format!("vesta_certificate_expiry_timestamp_seconds{{{labels}}}"))
-                .await,
+            http::fetch_metric(
+                SocketAddr::new(ip, 5281),
+                &format!("vesta_certificate_expiry_timestamp_seconds{{{labels}}}"),
+            )
+            .await,
         );
     }
     found
 }
 
 /// Replaces the clients' and the nodes' certificates, and waits until every pod uses the new ones.
-async fn rotate_certificates(release: &Release, certificate: &Certificate) {
+async fn rotate_certificates(release: &HelmRelease, certificate: &Certificate) {
     let host = format!("kind=\"host\",domain=\"{DOMAIN}\"");
     let all = async || {
         let node = "kind=\"node\"";
@@ -90,12 +93,12 @@ async fn rotate_certificates(release: &Release, certificate: &Certificate) {
     };
     let before = all().await;
     // Reuse the key, so that the clients still trust the renewed certificate.
-    let key = KeyPair::from_pem(&std::fs::read_to_string(&certificate.key).expect("a key file")).expect("a key");
+    let key = KeyPair::from_pem(&std::fs::read_to_string(&certificate.key_path).expect("a key file")).expect("a key");
     let mut renewed = CertificateParams::new([DOMAIN.to_owned()]).expect("a plain name");
     renewed.not_after = date_time_ymd(2200, 1, 1);
-    let file = certificate.key.with_extension("renewed");
+    let file = certificate.key_path.with_extension("renewed");
     std::fs::write(&file, renewed.self_signed(&key).expect("a certificate").pem()).expect("a writable directory");
-    release.set_certificate(&file, &certificate.key).await;
+    release.set_certificate(&file, &certificate.key_path).await;
     release.upgrade("internalTls.rotation=1").await;
     release
         .wait_until("the new certificates", async || {
@@ -107,20 +110,20 @@ async fn rotate_certificates(release: &Release, certificate: &Certificate) {
 #[test]
 #[ignore = "needs a cluster: tests/run --full kubernetes"]
 fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
-    run(async {
-        let (release, directory) = (Release::create_namespace("cluster").await, tempfile::tempdir().unwrap());
+    run_async_test(async {
+        let (release, directory) = (HelmRelease::create_namespace("cluster").await, tempfile::tempdir().unwrap());
         let certificate = Certificate::generate(directory.path());
-        release.set_certificate(&certificate.certificate, &certificate.key).await;
+        release.set_certificate(&certificate.certificate_path, &certificate.key_path).await;
         release.kubectl(&format!("create secret generic database --from-literal uri={}", start_postgres().await)).await;
         // One thread per pod, because all pods share this machine's cores.
         let values = "postgresql.existingSecret=database,tls.mode=existingSecret,tls.existingSecret=clients,config.threads=1,\
                       routers.zoneAware=true,managers.podDeletionCost=true,managers.autoscaling.maxReplicas=2,tests.deletePod=true";
         let started = Instant::now();
         release.install(values).await;
-        release.wait_until_settled(3, 2).await;
-        let access = release.access(&certificate).await;
-        let plan = Workload { pairs: 8, offline_accounts: 0, message_interval: Duration::from_millis(400) };
-        let mut workload = Clients::start(plan, "kubernetes", &access, access.clone()).await;
+        release.wait_for_stable_placement(3, 2).await;
+        let access = release.endpoints(&certificate).await;
+        let plan = Workload { account_pairs: 8, offline_accounts: 0, message_interval: Duration::from_millis(400) };
+        let mut workload = WorkloadClients::start(plan, "kubernetes", &access, access.clone()).await;
         workload.start_sending();
         let mut steps =
             StepReporter { release: &release, workload: &workload, step_started_at: started, disconnections: 0 };
@@ -163,11 +166,11 @@ fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
         steps.finish_step("helm test", 3, 2).await;
 
         workload.stop_and_drain().await;
-        let history = workload.into_history(Archives::Enabled).await;
-        let stats = summary(&history);
+        let history = workload.into_history(ArchiveMode::Enabled).await;
+        let stats = summarize(&history);
         println!("{stats:#?}");
-        assert_eq!(check(&history), []);
-        assert!(stats.resumptions > 0 && (stats.bounced, stats.new_sessions) == (0, 0));
+        assert_eq!(find_violations(&history), []);
+        assert!(stats.resumptions > 0 && (stats.bounced_count, stats.new_sessions) == (0, 0));
 
         for (step, setting) in [("with the kept volumes", "false"), ("with new volumes", "true")] {
             let started = Instant::now();
@@ -176,9 +179,9 @@ fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
                 release.kubectl("delete pvc --all").await;
             }
             release.install(&format!("{values},routers.autoRecover={setting}")).await;
-            release.wait_until_settled(3, 2).await;
-            let member = release.access(&certificate).await.client(&format!("member-0@{DOMAIN}/again"), 0);
-            Player::online("a user of the first installation", member).await.ping().await;
+            release.wait_for_stable_placement(3, 2).await;
+            let member = release.endpoints(&certificate).await.client_config(&format!("member-0@{DOMAIN}/again"), 0);
+            TestClient::new_online("a user of the first installation", member).await.ping().await;
             println!("uninstall and reinstall {step}: {:.0?}", started.elapsed());
         }
     });

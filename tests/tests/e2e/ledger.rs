@@ -7,9 +7,9 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use vesta_tests::deployment::{Access, Cluster, Options, Single};
-use vesta_tests::ledger::check::{Archives, Rule, Summary, check, check_with, summary};
-use vesta_tests::ledger::clients::{Clients, Workload};
+use vesta_tests::deployment::{Cluster, Endpoints, Options, SingleServer};
+use vesta_tests::ledger::check::{ArchiveMode, Rule, Summary, find_violations, find_violations_with, summarize};
+use vesta_tests::ledger::clients::{Workload, WorkloadClients};
 use vesta_tests::ledger::history::History;
 use vesta_tests::ledger::nemesis::{self, Fault, Testbed};
 use vesta_tests::ledger::number_from_env;
@@ -18,7 +18,7 @@ use vesta_tests::ledger::relay::Relay;
 use vesta_tests::network::Network;
 use vesta_tests::process::ProcessOptions;
 use vesta_tests::redis::Redis;
-use vesta_tests::{http, postgres, run, sandbox, until};
+use vesta_tests::{http, poll_until, postgres, run_async_test, sandbox};
 
 /// The minimum average rate of acked messages per second for a run to be valid.
 const MESSAGES_PER_SECOND_MIN: f64 = 50.0;
@@ -29,13 +29,13 @@ pub const MESSAGES_BETWEEN_FAULTS: usize = 300;
 pub const SEND_INTERVAL: Duration = Duration::from_millis(125);
 
 /// Starts a relay in front of each connection manager, for clients to connect to.
-async fn start_relays(access: &Access) -> (Vec<Relay>, Access) {
+async fn start_relays(access: &Endpoints) -> (Vec<Relay>, Endpoints) {
     let mut relays = Vec::new();
-    for manager in &access.starttls {
+    for manager in &access.starttls_addresses {
         relays.push(Relay::start(*manager).await);
     }
-    let starttls = relays.iter().map(|relay| relay.address).collect();
-    (relays, Access { starttls, ..access.clone() })
+    let starttls_addresses = relays.iter().map(|relay| relay.address).collect();
+    (relays, Endpoints { starttls_addresses, ..access.clone() })
 }
 
 /// Measures throughput from its creation until `finish` is called.
@@ -45,12 +45,12 @@ struct ThroughputMeter {
 }
 
 impl ThroughputMeter {
-    fn start(workload: &Clients) -> Self {
+    fn start(workload: &WorkloadClients) -> Self {
         Self { started_at: Instant::now(), initial_acked_count: workload.acked_count() }
     }
 
     /// Returns the rate in messages per second, and fails if it is too low.
-    fn finish(self, workload: &Clients) -> f64 {
+    fn finish(self, workload: &WorkloadClients) -> f64 {
         let seconds = self.started_at.elapsed().as_secs_f64();
         let rate = (workload.acked_count() - self.initial_acked_count) as f64 / seconds;
         println!("{rate:.0} messages/s were acked for {seconds:.0} s");
@@ -79,8 +79,8 @@ fn assert_no_violations(history: &History) {
 fn print_violations(history: &History) -> usize {
     /// How many violations of each rule are printed.
     const PRINTED_VIOLATIONS_PER_RULE_MAX: usize = 8;
-    println!("{:#?}", summary(history));
-    let violations = check(history);
+    println!("{:#?}", summarize(history));
+    let violations = find_violations(history);
     for rule in Rule::ALL {
         let broken: Vec<_> = violations.iter().filter(|violation| violation.rule == rule).collect();
         println!("{rule:?}: broken {} times", broken.len());
@@ -108,14 +108,14 @@ fn plan_faults<F: Copy + Debug>(faults: &[F]) -> Vec<F> {
 pub async fn start_testbed(
     cluster: Cluster,
     database: postgres::Server,
-    url: String,
+    database_url: String,
     send_interval: Duration,
 ) -> Testbed {
-    let (relays, access) = start_relays(&cluster.access).await;
-    let plan = Workload { pairs: 16, offline_accounts: 8, message_interval: send_interval };
+    let (relays, access) = start_relays(&cluster.endpoints).await;
+    let plan = Workload { account_pairs: 16, offline_accounts: 8, message_interval: send_interval };
     let run = format!("c{}", number_from_env("VESTA_LEDGER_SEED", 4));
-    let workload = Clients::start(plan, &run, &cluster.access, access).await;
-    Testbed { cluster, database, url, redis: None, relays, clients: workload, allowed_new_sessions: 0 }
+    let workload = WorkloadClients::start(plan, &run, &cluster.endpoints, access).await;
+    Testbed { cluster, database, database_url, redis: None, relays, clients: workload, allowed_new_sessions: 0 }
 }
 
 /// Runs client traffic while injecting the faults one at a time, then checks the ledger's rules.
@@ -125,15 +125,15 @@ pub async fn run_with_faults<F: Copy + Debug>(
     inject: impl AsyncFnMut(&mut Testbed, F),
 ) -> Summary {
     // Boxed because the future is too large for the stack.
-    let history = Box::pin(record_history(testbed, Archives::Enabled, faults, inject)).await;
+    let history = Box::pin(record_history(testbed, ArchiveMode::Enabled, faults, inject)).await;
     assert_no_violations(&history);
-    summary(&history)
+    summarize(&history)
 }
 
 /// Runs client traffic while injecting the faults one at a time, and returns the clients' history.
 async fn record_history<F: Copy + Debug>(
     mut testbed: Testbed,
-    archives: Archives,
+    archives: ArchiveMode,
     faults: &[F],
     mut inject: impl AsyncFnMut(&mut Testbed, F),
 ) -> History {
@@ -161,7 +161,7 @@ async fn record_history<F: Copy + Debug>(
 
 #[test]
 fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
-    run(async {
+    run_async_test(async {
         let faults = plan_faults(&Fault::ALL);
         let (database, url) = postgres::Server::start().await;
         // Raise the quota so that all messages sent to a client that reads nothing become offline messages again. Otherwise the rest would
@@ -182,7 +182,7 @@ fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
 /// A short version of the test above, for the default test run.
 #[test]
 fn short_run_loses_no_message_when_nodes_are_killed() {
-    run(async {
+    run_async_test(async {
         let faults = plan_faults(&[Fault::KillLeader, Fault::KillManager]);
         let (database, url) = postgres::Server::start().await;
         let cluster = Cluster::start_on_database(&Options::default(), &url).await;
@@ -197,15 +197,15 @@ fn short_run_loses_no_message_when_nodes_are_killed() {
 /// memory.
 #[test]
 fn nothing_acknowledged_is_lost_without_archives() {
-    run(async {
+    run_async_test(async {
         let faults = plan_faults(&[Fault::KillLeader, Fault::KillManager, Fault::PauseLeader, Fault::CutLinks]);
         let (database, url) = postgres::Server::start().await;
         let cluster =
             Cluster::start_on_database(&Options::with_overrides("modules.archive.enabled = false"), &url).await;
         let testbed = start_testbed(cluster, database, url, SEND_INTERVAL).await;
-        let history = Box::pin(record_history(testbed, Archives::None, &faults, Testbed::inject_fault)).await;
-        println!("{:#?}", summary(&history));
-        assert_eq!(check_with(Archives::None, &history), []);
+        let history = Box::pin(record_history(testbed, ArchiveMode::None, &faults, Testbed::inject_fault)).await;
+        println!("{:#?}", summarize(&history));
+        assert_eq!(find_violations_with(ArchiveMode::None, &history), []);
     });
 }
 
@@ -248,14 +248,14 @@ async fn run_with_partitions(routers: usize, partitions: &[Partition]) {
 
 #[test]
 fn nothing_acknowledged_is_lost_when_the_database_fails_over() {
-    run(async { assert_no_violations(&record_database_failover(true).await) });
+    run_async_test(async { assert_no_violations(&record_database_failover(true).await) });
 }
 
 /// Prints how much is lost in a database failover (fault F12) to an asynchronous standby, for which Vesta gives no guarantee (rule D4).
 #[test]
 #[ignore = "asserts nothing: run it by hand"]
 fn failover_to_an_asynchronous_standby_reports_data_loss() {
-    run(async {
+    run_async_test(async {
         let violations = print_violations(&record_database_failover(false).await);
         println!("{violations} violations resulted from the loss of the primary");
     });
@@ -273,9 +273,10 @@ async fn record_database_failover(is_synchronous: bool) -> History {
     let cluster = Cluster::start_on_database(&Options::default(), &url).await;
     for (loss, is_survived) in [("crash", true), ("failover", is_synchronous)] {
         let expected_metric = format!("vesta_router_database_durable{{loss=\"{loss}\"}} {}", u8::from(is_survived));
-        let has_metric =
-            async || http::get(cluster.routers[0].http, "/metrics").await.filter(|it| it.1.contains(&expected_metric));
-        until("the database durability metric", has_metric).await;
+        let has_metric = async || {
+            http::get(cluster.routers[0].http_address, "/metrics").await.filter(|it| it.1.contains(&expected_metric))
+        };
+        poll_until("the database durability metric", has_metric).await;
     }
     let inject_failover = async |testbed: &mut Testbed, _| {
         testbed.database.kill().await;
@@ -289,7 +290,7 @@ async fn record_database_failover(is_synchronous: bool) -> History {
     };
     Box::pin(record_history(
         start_testbed(cluster, primary, url, SEND_INTERVAL).await,
-        Archives::Enabled,
+        ArchiveMode::Enabled,
         &["failover"],
         inject_failover,
     ))
@@ -298,12 +299,12 @@ async fn record_database_failover(is_synchronous: bool) -> History {
 
 #[test]
 fn nothing_acknowledged_is_lost_when_a_single_process_server_is_killed() {
-    run(async {
+    run_async_test(async {
         let kills = 3 * number_from_env("VESTA_LEDGER_ROUNDS", 1);
-        let mut single = Single::start().await;
-        let (_relays, access) = start_relays(&single.access).await;
-        let plan = Workload { pairs: 10, offline_accounts: 4, message_interval: Duration::from_millis(50) };
-        let mut workload = Clients::start(plan, "s", &single.access, access).await;
+        let mut single = SingleServer::start().await;
+        let (_relays, access) = start_relays(&single.endpoints).await;
+        let plan = Workload { account_pairs: 10, offline_accounts: 4, message_interval: Duration::from_millis(50) };
+        let mut workload = WorkloadClients::start(plan, "s", &single.endpoints, access).await;
         workload.start_sending();
         workload.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
         let traffic = ThroughputMeter::start(&workload);
@@ -314,9 +315,9 @@ fn nothing_acknowledged_is_lost_when_a_single_process_server_is_killed() {
         }
         traffic.finish(&workload);
         workload.stop_and_drain().await;
-        let history = workload.into_history(Archives::Enabled).await;
+        let history = workload.into_history(ArchiveMode::Enabled).await;
         println!("{kills} times the process was killed");
-        assert!(summary(&history).new_sessions > 0, "the run is invalid: no client has noticed");
+        assert!(summarize(&history).new_sessions > 0, "the run is invalid: no client has noticed");
         assert_no_violations(&history);
     });
 }
@@ -324,11 +325,11 @@ fn nothing_acknowledged_is_lost_when_a_single_process_server_is_killed() {
 /// Fault F19: connection managers are replaced one after the other, as by an upgrade.
 #[test]
 fn every_session_survives_a_rolling_drain_of_connection_managers() {
-    run(async {
+    run_async_test(async {
         let options = Options::with_overrides("clients.drain = '12 s'\nclients.settle = '1 s'");
         let mut cluster = Cluster::start_with(&options).await;
-        let plan = Workload { pairs: 16, offline_accounts: 4, message_interval: Duration::from_millis(125) };
-        let mut workload = Clients::start(plan, "d", &cluster.access, cluster.access.clone()).await;
+        let plan = Workload { account_pairs: 16, offline_accounts: 4, message_interval: Duration::from_millis(125) };
+        let mut workload = WorkloadClients::start(plan, "d", &cluster.endpoints, cluster.endpoints.clone()).await;
         workload.start_sending();
         workload.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
         let mut timer = PhaseTimer(Instant::now());
@@ -336,7 +337,7 @@ fn every_session_survives_a_rolling_drain_of_connection_managers() {
         for number in 0..cluster.managers.len() {
             let before = workload.disconnections();
             let status = cluster.managers[number].process.terminate().await;
-            assert_eq!(status.code(), Some(0), "{}", cluster.managers[number].process.log());
+            assert_eq!(status.code(), Some(0), "{}", cluster.managers[number].process.read_log());
             timer.print_phase(&format!(
                 "connection manager {number} has left, {} clients moved",
                 workload.disconnections() - before
@@ -347,10 +348,10 @@ fn every_session_survives_a_rolling_drain_of_connection_managers() {
         }
         traffic.finish(&workload);
         workload.stop_and_drain().await;
-        let history = workload.into_history(Archives::Enabled).await;
-        let stats = summary(&history);
+        let history = workload.into_history(ArchiveMode::Enabled).await;
+        let stats = summarize(&history);
         assert!(
-            stats.resumptions >= 2 * plan.pairs as usize,
+            stats.resumptions >= 2 * plan.account_pairs as usize,
             "the run is invalid: not every client had to resume: {stats:?}"
         );
         assert_eq!(stats.new_sessions, 0, "{stats:?}");

@@ -15,12 +15,12 @@ use tokio::task::JoinSet;
 use vesta_client::Config;
 use vesta_tests::deployment::{Cluster, DOMAIN, Node, Options};
 use vesta_tests::ledger::nemesis::{ElectionMonitor, Testbed};
-use vesta_tests::ledger::{number_from_env, wait_for_evidence};
-use vesta_tests::player::Player;
-use vesta_tests::{http, postgres, run, sandbox, until, within};
+use vesta_tests::ledger::{number_from_env, wait_for_required_event};
+use vesta_tests::player::TestClient;
+use vesta_tests::{http, poll_until, postgres, run_async_test, sandbox, with_timeout};
 
-use crate::disks::{FAULTY_ROUTER, log_in_until_router_exits, shell, start_cluster_with_users};
-use crate::fixtures::{MANAGER_A, MANAGER_B, add_test_accounts, address, online, send_until_delivered};
+use crate::disks::{FAULTY_ROUTER, log_in_until_router_exits, run_shell, start_cluster_with_users};
+use crate::fixtures::{MANAGER_A, MANAGER_B, account_jid, add_test_accounts, online_client, send_until_delivered};
 use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, run_with_faults, start_testbed};
 
 /// Restarts a node with a clock that the returned file can skew: see `wrong_clock.c`.
@@ -39,17 +39,17 @@ async fn restart_with_fake_clock(node: &mut Node, library: &Path) -> PathBuf {
 /// connection, no leader changes, and archives keep growing.
 #[test]
 fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
-    run(async {
+    run_async_test(async {
         let (database, url) = postgres::Server::start().await;
         let mut cluster = Cluster::start_on_database(&Options::default(), &url).await;
         let library = cluster.directory().join("clock.so");
-        shell("cc -shared -fPIC -o \"$1\" \"$2\"", &[&library, &test_source_path("wrong_clock.c")]).await;
+        run_shell("cc -shared -fPIC -o \"$1\" \"$2\"", &[&library, &test_source_path("wrong_clock.c")]).await;
         let mut clocks = Vec::new();
         for node in cluster.routers.iter_mut().chain(&mut cluster.managers) {
             clocks.push(restart_with_fake_clock(node, &library).await);
         }
         cluster.wait_until_ready().await;
-        cluster.wait_until_settled().await;
+        cluster.wait_for_stable_placement().await;
         // Offsets each clock by `seconds` and makes it run `percent` too fast. Every second clock is skewed in the opposite direction.
         let skew_clocks = async |testbed: &mut Testbed, (seconds, percent): (i64, i64)| {
             let before = (testbed.clients.disconnections(), testbed.cluster.status().await.terms);
@@ -62,12 +62,12 @@ fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
                 let offset_file = clock.with_extension("told");
                 let is_skewed = async || {
                     // Every HTTP response has a date, so the request makes the node read its clock.
-                    http::get(node.http, "/healthz").await?;
+                    http::get(node.http_address, "/healthz").await?;
                     let offset: i64 = fs::read_to_string(&offset_file).ok()?.parse().ok()?;
                     // Expect at least ten seconds' worth of drift. It may be more, because other nodes were checked first.
                     (percent / 10..60).contains(&(offset * direction - seconds)).then_some(())
                 };
-                wait_for_evidence(&format!("the clock of {} is skewed", node.name), is_skewed).await;
+                wait_for_required_event(&format!("the clock of {} is skewed", node.name), is_skewed).await;
             }
             testbed.clients.wait_for_progress(MESSAGES_BETWEEN_FAULTS).await;
             let after = (testbed.clients.disconnections(), testbed.cluster.status().await.terms);
@@ -95,7 +95,7 @@ fn starve_of_cpu(process: u32) -> Child {
 fn f23_cpu_starved_router_does_not_block_clients_permanently() {
     /// Enough messages to last several leader leases.
     const MESSAGES_WHILE_STARVED: usize = 6 * MESSAGES_BETWEEN_FAULTS;
-    run(async {
+    run_async_test(async {
         let (database, url) = postgres::Server::start().await;
         let cluster = Cluster::start_on_database(&Options::default(), &url).await;
         let inject = async |testbed: &mut Testbed, _| {
@@ -122,22 +122,23 @@ fn f21_login_storm_is_admitted_without_blocking_existing_sessions() {
     // The new clients need a multi-threaded runtime. Otherwise they would delay the existing clients within the test process itself.
     Runtime::new().expect("a runtime").block_on(async {
         // Raise the limit on open files, because each client has a connection.
-        shell("prlimit --pid \"$PPID\" --nofile=\"$(ulimit -Hn)\":", &[]).await;
+        run_shell("prlimit --pid \"$PPID\" --nofile=\"$(ulimit -Hn)\":", &[]).await;
         let database = postgres::create_database().await;
         let cluster = Cluster::start_on_database(&Options::default(), &database).await;
         add_test_accounts(&cluster).await;
-        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
-        let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_B).await;
-        cluster.access.add_user(&address("guest-0")).await;
-        postgres::copy_account(&database, "guest", DOMAIN, client_count).await;
+        let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_B).await;
+        cluster.endpoints.add_user(&account_jid("guest-0")).await;
+        postgres::create_account_copies(&database, "guest", DOMAIN, client_count).await;
 
         let (logged_in, mut logins) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
         for guest in 1..=client_count {
-            let config = cluster.access.client(&address(&format!("guest-{guest}")), MANAGER_A);
+            let config = cluster.endpoints.client_config(&account_jid(&format!("guest-{guest}")), MANAGER_A);
             logins.spawn(log_in_with_retries(config, logged_in.clone()));
         }
-        let login_queue_peak = wait_for_evidence("some logins wait for admission", async || {
-            let peak = http::metric(cluster.managers[MANAGER_A].http, "xmpp_server_logins_waiting_peak").await;
+        let login_queue_peak = wait_for_required_event("some logins wait for admission", async || {
+            let peak =
+                http::fetch_metric(cluster.managers[MANAGER_A].http_address, "xmpp_server_logins_waiting_peak").await;
             peak.filter(|most| *most > 0)
         });
         let existing_traffic = async {
@@ -149,7 +150,7 @@ fn f21_login_storm_is_admitted_without_blocking_existing_sessions() {
                 }
                 send_until_delivered(&mut romeo, &mut juliet).await;
                 messages += 1;
-                until("another client to log in", async || (logged_in.load(Relaxed) > before).then_some(())).await;
+                poll_until("another client to log in", async || (logged_in.load(Relaxed) > before).then_some(())).await;
             }
         };
         let (peak, messages) = tokio::join!(login_queue_peak, existing_traffic);
@@ -159,10 +160,10 @@ fn f21_login_storm_is_admitted_without_blocking_existing_sessions() {
 }
 
 /// Retries until the login succeeds, and returns the connected client.
-async fn log_in_with_retries(config: Config, logged_in: Arc<AtomicUsize>) -> Player {
+async fn log_in_with_retries(config: Config, logged_in: Arc<AtomicUsize>) -> TestClient {
     /// The delay before a retry, as in a client that is told to try again later.
     const RETRY_DELAY: Duration = Duration::from_secs(1);
-    let mut guest = Player::new("a guest", config);
+    let mut guest = TestClient::new("a guest", config);
     while guest.try_log_in().await.is_err() {
         tokio::time::sleep(RETRY_DELAY).await;
     }
@@ -177,27 +178,27 @@ fn f22_low_memory_refuses_new_logins_and_keeps_existing_sessions() {
     /// Memory headroom, more than the first sessions need.
     const MEMORY_HEADROOM_BYTES: u64 = 4 * 1024 * 1024;
     /// The sessions are divided among several accounts, because an account may have at most 64.
-    const ACCOUNTS: usize = 20;
-    run(async {
+    const ACCOUNT_COUNT: usize = 20;
+    run_async_test(async {
         let mut cluster = Cluster::start().await;
         add_test_accounts(&cluster).await;
         let manager = &mut cluster.managers[MANAGER_A];
-        let memory_limit = (manager.process.anonymous_bytes() + MEMORY_HEADROOM_BYTES) / 9 * 10;
+        let memory_limit = (manager.process.anonymous_memory_bytes() + MEMORY_HEADROOM_BYTES) / 9 * 10;
         manager.process_options.environment.push(("VESTA_LIMITS_MEMORY".into(), format!("{memory_limit} B")));
         manager.process.terminate().await;
         manager.restart();
         manager.wait_until_ready().await;
-        let mut romeo = online(&cluster, "romeo", "orchard", MANAGER_A).await;
-        let mut juliet = online(&cluster, "juliet", "balcony", MANAGER_A).await;
+        let mut romeo = online_client(&cluster, "romeo", "orchard", MANAGER_A).await;
+        let mut juliet = online_client(&cluster, "juliet", "balcony", MANAGER_A).await;
 
-        for guest in 0..ACCOUNTS {
-            cluster.access.add_user(&address(&format!("guest-{guest}"))).await;
+        for guest in 0..ACCOUNT_COUNT {
+            cluster.endpoints.add_user(&account_jid(&format!("guest-{guest}"))).await;
         }
         let mut guests = Vec::new();
         let refusal = loop {
-            let account = address(&format!("guest-{}", guests.len() % ACCOUNTS));
-            let config = cluster.access.client(&format!("{account}/{}", guests.len()), MANAGER_A);
-            let mut guest = Player::new("a guest", config);
+            let account = account_jid(&format!("guest-{}", guests.len() % ACCOUNT_COUNT));
+            let config = cluster.endpoints.client_config(&format!("{account}/{}", guests.len()), MANAGER_A);
+            let mut guest = TestClient::new("a guest", config);
             match guest.try_log_in().await {
                 Ok(()) => guests.push(guest),
                 Err(error) => break error.to_string(),
@@ -206,11 +207,12 @@ fn f22_low_memory_refuses_new_logins_and_keeps_existing_sessions() {
         println!("after {} guests: {refusal}", guests.len());
         assert!(refusal.contains("resource-constraint"), "{refusal}");
         let refused =
-            http::metric(cluster.managers[MANAGER_A].http, "xmpp_server_limits_total{limit=\"Memory\"}").await;
+            http::fetch_metric(cluster.managers[MANAGER_A].http_address, "xmpp_server_limits_total{limit=\"Memory\"}")
+                .await;
         assert!(refused > Some(0), "the login was not refused by the memory limit");
         send_until_delivered(&mut romeo, &mut juliet).await;
         send_until_delivered(guests.last_mut().expect("some guests logged in"), &mut juliet).await;
-        let mut elsewhere = online(&cluster, "tybalt", "street", MANAGER_B).await;
+        let mut elsewhere = online_client(&cluster, "tybalt", "street", MANAGER_B).await;
         send_until_delivered(&mut elsewhere, &mut juliet).await;
     });
 }
@@ -236,7 +238,8 @@ fn f22_cluster_continues_after_a_router_runs_out_of_memory() {
     sandbox::run(async {
         let (_database, mut cluster, mut romeo, mut juliet) = start_cluster_with_users().await;
         let group = cap_memory_at_current_use(cluster.routers[FAULTY_ROUTER].process.id());
-        let output = within("a router to run out of memory", Box::pin(log_in_until_router_exits(&mut cluster))).await;
+        let output =
+            with_timeout("a router to run out of memory", Box::pin(log_in_until_router_exits(&mut cluster))).await;
         let status = cluster.routers[FAULTY_ROUTER].process.wait_for_exit().await;
         assert!(status.signal().is_some(), "{status}: {output}");
         fs::remove_dir(group).expect("the control group is empty");
@@ -261,10 +264,10 @@ impl Disk {
     async fn create_for_router(router: &Node) -> Self {
         let (mount_point, image) = (router.data_directory().join("raft"), router.data_directory().join("disk"));
         let line = "truncate -s 256M \"$2\"; mkfs.ext4 -q -F \"$2\"; mv \"$1\" \"$1.old\"; mkdir \"$1\"";
-        shell(line, &[&mount_point, &image]).await;
+        run_shell(line, &[&mount_point, &image]).await;
         let disk = Self { image, mount_point };
         disk.mount().await;
-        shell("cp -a --sparse=always \"$1.old/.\" \"$1\"; sync --file-system \"$1\"", &[&disk.mount_point]).await;
+        run_shell("cp -a --sparse=always \"$1.old/.\" \"$1\"; sync --file-system \"$1\"", &[&disk.mount_point]).await;
         disk
     }
 
@@ -272,7 +275,7 @@ impl Disk {
     /// written out.
     async fn mount(&self) {
         let line = "mount \"$(losetup --find --show --direct-io=on \"$2\")\" \"$1\"";
-        shell(line, &[&self.mount_point, &self.image]).await;
+        run_shell(line, &[&self.mount_point, &self.image]).await;
     }
 
     /// Remounts the disk with the contents that it had when the power failed. Its router must already be killed.
@@ -280,7 +283,7 @@ impl Disk {
         // Copy the image while the newest writes are still only in memory, because unmounting would flush them.
         let line = "cp --sparse=always \"$2\" \"$2.kept\"; device=$(findmnt -no SOURCE \"$1\"); umount \"$1\"; losetup -d \"$device\"; \
                     mv \"$2.kept\" \"$2\"";
-        shell(line, &[&self.mount_point, &self.image]).await;
+        run_shell(line, &[&self.mount_point, &self.image]).await;
         self.mount().await;
     }
 }

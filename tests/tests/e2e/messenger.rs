@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 
 use tokio::process::Command;
 use vesta_client::xmpp::{Element, ns};
-use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single, free_address};
-use vesta_tests::player::Player;
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer, free_address};
+use vesta_tests::player::TestClient;
 use vesta_tests::process::{Process, ProcessOptions, system_program};
-use vesta_tests::{postgres, run, until};
+use vesta_tests::{poll_until, postgres, run_async_test};
 
 const PUBSUB_SERVICE: &str = "pubsub.vesta.example";
 
-async fn log_in(access: &Access, name: &str, manager: usize) -> Player {
-    Player::online(name, access.client(&format!("{name}@{DOMAIN}/pc"), manager)).await
+async fn log_in(access: &Endpoints, name: &str, manager: usize) -> TestClient {
+    TestClient::new_online(name, access.client_config(&format!("{name}@{DOMAIN}/pc"), manager)).await
 }
 
-async fn new_user(access: &Access, name: &str, manager: usize) -> Player {
+async fn new_user(access: &Endpoints, name: &str, manager: usize) -> TestClient {
     access.add_user(&format!("{name}@{DOMAIN}")).await;
     log_in(access, name, manager).await
 }
@@ -25,11 +25,11 @@ fn to_xml(element: &Element) -> String {
 }
 
 /// Waits for a stanza that contains all of these words.
-async fn expect_stanza(player: &mut Player, words: &str) -> Element {
+async fn expect_stanza(player: &mut TestClient, words: &str) -> Element {
     player.wait_for(words, |it| words.split(' ').all(|word| to_xml(it).contains(word))).await
 }
 
-async fn send_pubsub_iq(player: &mut Player, kind: &str, request: &str) -> Element {
+async fn send_pubsub_iq(player: &mut TestClient, kind: &str, request: &str) -> Element {
     player
         .send_iq(
             &format!("type='{kind}' to='{PUBSUB_SERVICE}'"),
@@ -52,10 +52,10 @@ fn acknowledged_items_and_subscriptions_survive_the_kill_of_a_leader() {
     /// Enough pubsub nodes that every router leads the shard of at least one.
     const PUBSUB_NODE_COUNT: usize = 16;
     const ITEM_COUNT: usize = 30 * PUBSUB_NODE_COUNT;
-    run(async {
+    run_async_test(async {
         let mut cluster = Cluster::start().await;
         let (mut juliet, mut romeo) =
-            (new_user(&cluster.access, "juliet", 0).await, new_user(&cluster.access, "romeo", 1).await);
+            (new_user(&cluster.endpoints, "juliet", 0).await, new_user(&cluster.endpoints, "romeo", 1).await);
         for node in 0..PUBSUB_NODE_COUNT {
             assert_result(&send_pubsub_iq(&mut juliet, "set", &format!("<create node='n{node}'/>")).await);
             assert_result(
@@ -93,9 +93,9 @@ fn acknowledged_items_and_subscriptions_survive_the_kill_of_a_leader() {
 
 #[test]
 fn detached_session_is_notified_of_a_room_message_and_a_call() {
-    run(async {
+    run_async_test(async {
         let cluster = Cluster::start().await;
-        let access = &cluster.access;
+        let access = &cluster.endpoints;
         let (mut juliet, mut romeo, mut app) =
             (new_user(access, "juliet", 0).await, new_user(access, "romeo", 1).await, new_user(access, "app", 1).await);
         assert_result(
@@ -123,7 +123,8 @@ fn detached_session_is_notified_of_a_room_message_and_a_call() {
         juliet.drop_connection();
         romeo.send(&format!("<message type='groupchat' to='ball@rooms.{DOMAIN}'><body>Dance</body></message>")).await;
         expect_stanza(&mut app, "node='phone' <notification").await;
-        let mut desktop = Player::online("desktop", access.client(&format!("juliet@{DOMAIN}/desktop"), 1)).await;
+        let mut desktop =
+            TestClient::new_online("desktop", access.client_config(&format!("juliet@{DOMAIN}/desktop"), 1)).await;
         romeo.send(&format!("<message type='chat' to='juliet@{DOMAIN}'><propose xmlns='urn:xmpp:jingle-message:0' id='call'/></message>")).await;
         expect_stanza(&mut desktop, "<propose").await;
         expect_stanza(&mut app, "node='phone' <notification").await;
@@ -132,7 +133,7 @@ fn detached_session_is_notified_of_a_room_message_and_a_call() {
 
 #[test]
 fn coturn_accepts_the_credentials_and_refuses_others() {
-    run(async {
+    run_async_test(async {
         let (directory, turn) = (tempfile::tempdir().unwrap(), free_address(None));
         let (host, port, path) =
             (turn.ip().to_string(), turn.port().to_string(), |name| directory.path().join(name).display().to_string());
@@ -169,11 +170,11 @@ fn coturn_accepts_the_credentials_and_refuses_others() {
             &directory.path().join("log"),
             &ProcessOptions::default(),
         );
-        until("coturn to listen", async || tokio::net::TcpStream::connect(turn).await.ok()).await;
+        poll_until("coturn to listen", async || tokio::net::TcpStream::connect(turn).await.ok()).await;
         let config =
             format!("modules.external_services = {{ services = ['turn:{turn}'], secret_file = '{}' }}", path("secret"));
-        let single = Single::start_with(&Options::with_overrides(&config)).await;
-        let answer = new_user(&single.access, "juliet", 0)
+        let single = SingleServer::start_with(&Options::with_overrides(&config)).await;
+        let answer = new_user(&single.endpoints, "juliet", 0)
             .await
             .send_iq(&format!("type='get' to='{DOMAIN}'"), "<services xmlns='urn:xmpp:extdisco:2'/>")
             .await;
@@ -195,17 +196,17 @@ fn coturn_accepts_the_credentials_and_refuses_others() {
 
 #[test]
 fn group_of_5000_takes_effect_on_all_nodes_without_roster_rows() {
-    run(async {
+    run_async_test(async {
         let database = postgres::create_database().await;
         let cluster = Cluster::start_on_database(&Options::default(), &database).await;
-        let access = &cluster.access;
+        let access = &cluster.endpoints;
         let (mut juliet, mut romeo) = (new_user(access, "juliet", 0).await, new_user(access, "romeo", 1).await);
         let copies = format!(
             "INSERT INTO accounts SELECT (jsonb_populate_record(a, jsonb_build_object('account', 'u' || n || '@{DOMAIN}'))).* FROM accounts a, generate_series(1, 4998) n WHERE account = 'juliet@{DOMAIN}'"
         );
-        postgres::execute(&database, &copies).await;
+        postgres::execute_sql(&database, &copies).await;
         let group = async |verb, rest: &[&str], input: &str| {
-            access.ctl_with_retry(&[&["group", verb, DOMAIN, "All <staff>"], rest].concat(), input).await
+            access.run_ctl_with_retry(&[&["group", verb, DOMAIN, "All <staff>"], rest].concat(), input).await
         };
         group("create", &[], "").await;
         let file: String = (1..=4_998).map(|number| format!("u{number}\r\n")).collect();
@@ -215,7 +216,7 @@ fn group_of_5000_takes_effect_on_all_nodes_without_roster_rows() {
         expect_stanza(&mut romeo, "<presence from='juliet@").await;
         let roster = romeo.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
         assert_eq!(roster.children().flat_map(Element::children).count(), 4_999);
-        assert_eq!(postgres::execute(&database, "SELECT count(*) FROM roster_items").await, "0");
+        assert_eq!(postgres::execute_sql(&database, "SELECT count(*) FROM roster_items").await, "0");
         romeo.close_stream().await;
         expect_stanza(&mut juliet, "unavailable from='romeo@").await;
         let mut romeo = log_in(access, "romeo", 0).await;
@@ -224,26 +225,28 @@ fn group_of_5000_takes_effect_on_all_nodes_without_roster_rows() {
         group("remove", &["juliet"], "").await;
         expect_stanza(&mut romeo, "'remove' juliet@").await;
         expect_stanza(&mut juliet, "unavailable from='romeo@").await;
-        assert_eq!(access.ctl_with_retry(&["group", "list", DOMAIN], "").await, "All <staff>\n");
+        assert_eq!(access.run_ctl_with_retry(&["group", "list", DOMAIN], "").await, "All <staff>\n");
         group("delete", &[], "").await;
-        assert!(access.ctl(&["group", "show", DOMAIN, "All <staff>"], "").await.stderr.contains("there is no group"));
+        assert!(
+            access.run_ctl(&["group", "show", DOMAIN, "All <staff>"], "").await.stderr.contains("there is no group")
+        );
     });
 }
 
 #[test]
 fn invitation_registers_one_account() {
-    run(async {
+    run_async_test(async {
         let cluster =
             Cluster::start_with(&Options::with_overrides("modules.invitations.accounts = 'administrators'")).await;
-        let access = &cluster.access;
-        let link = access.ctl_with_retry(&["invite", "create", DOMAIN], "").await;
+        let access = &cluster.endpoints;
+        let link = access.run_ctl_with_retry(&["invite", "create", DOMAIN], "").await;
         let preauth = format!(
             "<preauth xmlns='{}' token='{}'/>",
             ns::PREAUTH,
             link.trim().split_once("?register;preauth=").unwrap().1
         );
         for (name, expected) in [("romeo", Some("result")), ("paris", Some("error"))] {
-            let mut player = Player::new(name, access.client(&format!("{name}@{DOMAIN}"), 0));
+            let mut player = TestClient::new(name, access.client_config(&format!("{name}@{DOMAIN}"), 0));
             player.connect().await;
             player.start_tls().await;
             player.open_stream().await;
@@ -256,22 +259,23 @@ fn invitation_registers_one_account() {
             }
         }
         log_in(access, "romeo", 1).await;
-        access.ctl_with_retry(&["invite", "create", &format!("paris@{DOMAIN}")], "").await;
-        let list = access.ctl_with_retry(&["invite", "list", DOMAIN], "").await;
+        access.run_ctl_with_retry(&["invite", "create", &format!("paris@{DOMAIN}")], "").await;
+        let list = access.run_ctl_with_retry(&["invite", "list", DOMAIN], "").await;
         assert!(list.lines().count() == 1 && list.contains("paris"), "{list}");
-        access.ctl_with_retry(&["invite", "revoke", DOMAIN, list.split('\t').next().unwrap()], "").await;
-        assert_eq!(access.ctl_with_retry(&["invite", "list", DOMAIN], "").await, "");
+        access.run_ctl_with_retry(&["invite", "revoke", DOMAIN, list.split('\t').next().unwrap()], "").await;
+        assert_eq!(access.run_ctl_with_retry(&["invite", "list", DOMAIN], "").await, "");
     });
 }
 
 #[test]
-fn administrator_manages_nodes_and_reads_reports() {
-    run(async {
-        let single = Single::start().await;
-        let access = &single.access;
+fn administrator_manages_pubsub_nodes_and_reads_reports() {
+    run_async_test(async {
+        let single = SingleServer::start().await;
+        let access = &single.endpoints;
         let mut juliet = new_user(access, "juliet", 0).await;
-        let node =
-            async |verb, rest: &[&str]| access.ctl(&[&["pubsub", verb, PUBSUB_SERVICE, "n1"], rest].concat(), "").await;
+        let node = async |verb, rest: &[&str]| {
+            access.run_ctl(&[&["pubsub", verb, PUBSUB_SERVICE, "n1"], rest].concat(), "").await
+        };
         assert!(node("create", &["titel=News"]).await.stderr.contains("no setting \"titel\""));
         node("create", &["title=News", "access_model=whitelist"]).await.expect_success();
         node("affiliation", &[&format!("juliet@{DOMAIN}"), "publisher"]).await.expect_success();
@@ -279,7 +283,7 @@ fn administrator_manages_nodes_and_reads_reports() {
         assert_result(&send_pubsub_iq(&mut juliet, "set", &publish_xml(1, 1)).await);
         let shown = node("show", &[]).await.expect_success();
         assert!(shown.contains("max_items=max") && shown.contains("publisher\tjuliet@"), "{shown}");
-        assert_eq!(access.ctl_with_retry(&["pubsub", "list", PUBSUB_SERVICE], "").await, "n1\tNews\n");
+        assert_eq!(access.run_ctl_with_retry(&["pubsub", "list", PUBSUB_SERVICE], "").await, "n1\tNews\n");
         node("purge", &[]).await.expect_success();
         assert!(!to_xml(&send_pubsub_iq(&mut juliet, "get", "<items node='n1'/>").await).contains("<entry"));
         node("delete", &[]).await.expect_success();
@@ -295,7 +299,7 @@ fn administrator_manages_nodes_and_reads_reports() {
                 )
                 .await,
         );
-        let reports = access.ctl_with_retry(&["report", "list", DOMAIN], "").await;
+        let reports = access.run_ctl_with_retry(&["report", "list", DOMAIN], "").await;
         assert!(reports.contains("\tspam.example\tspam\tjuliet@") && reports.ends_with("two\\nlines\n"), "{reports}");
     });
 }

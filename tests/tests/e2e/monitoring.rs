@@ -9,15 +9,15 @@ use std::time::Duration;
 use rcgen::{CertificateParams, KeyPair};
 use serde_json::Value;
 use vesta_tests::deployment::{Cluster, DOMAIN, Options, free_address};
-use vesta_tests::ledger::clients::{Clients, Workload};
-use vesta_tests::ledger::rooms::Rooms;
+use vesta_tests::ledger::clients::{Workload, WorkloadClients};
+use vesta_tests::ledger::rooms::RoomWorkload;
 use vesta_tests::otlp::Receiver;
 use vesta_tests::process::{Process, ProcessOptions};
 use vesta_tests::prometheus::{Prometheus, monitoring_path};
-use vesta_tests::{http, postgres, run, until};
+use vesta_tests::{http, poll_until, postgres, run_async_test};
 
 /// Series that must be positive under this load. The other checks would miss a metric that is registered but never updated.
-const POSITIVE_SERIES: [&str; 17] = [
+const EXPECTED_NONZERO_SERIES: [&str; 17] = [
     "xmpp_server_delivery_duration_seconds_sum{kind='direct'}",
     "xmpp_server_delivery_duration_seconds_sum{kind='room'}",
     "xmpp_server_ack_duration_seconds_sum",
@@ -59,17 +59,17 @@ fn dashboard_queries() -> [Vec<String>; 2] {
 /// Puts the cluster under load, and checks that every query is valid and has data. Counters are exported from zero, so every query must
 /// have data, even for events that never happened.
 async fn check_queries(cluster: &Cluster, prometheus: &Prometheus) {
-    let plan = Workload { pairs: 2, offline_accounts: 0, message_interval: Duration::from_millis(100) };
-    let mut workload = Clients::start(plan, "monitoring", &cluster.access, cluster.access.clone()).await;
+    let plan = Workload { account_pairs: 2, offline_accounts: 0, message_interval: Duration::from_millis(100) };
+    let mut workload = WorkloadClients::start(plan, "monitoring", &cluster.endpoints, cluster.endpoints.clone()).await;
     for number in 0..3 {
-        cluster.access.add_user(&format!("occupant-{number}@{DOMAIN}")).await;
+        cluster.endpoints.add_user(&format!("occupant-{number}@{DOMAIN}")).await;
     }
-    let mut rooms = Rooms::populate(1, 3, "monitoring", &cluster.access).await;
+    let mut rooms = RoomWorkload::create_and_join(1, 3, "monitoring", &cluster.endpoints).await;
     workload.start_sending();
     rooms.start_sending(Duration::from_millis(200));
-    for series in POSITIVE_SERIES {
+    for series in EXPECTED_NONZERO_SERIES {
         let query = format!("max(max_over_time({series}[5m])) > 0");
-        until(&query, async || prometheus.query_values(&query).await.pop()).await;
+        poll_until(&query, async || prometheus.query_values(&query).await.pop()).await;
     }
     let [panels, annotations] = dashboard_queries();
     let alerts = prometheus.alert_rules().await;
@@ -77,7 +77,7 @@ async fn check_queries(cluster: &Cluster, prometheus: &Prometheus) {
     // An alert's expression has the form `(query) condition`, and has a result only while it fires.
     let measured = alerts.iter().map(|(_, expression)| &expression[..=expression.rfind(')').expect("a query")]);
     for query in panels.iter().map(String::as_str).chain(measured) {
-        until(&format!("data for {query}"), async || prometheus.query_values(query).await.pop()).await;
+        poll_until(&format!("data for {query}"), async || prometheus.query_values(query).await.pop()).await;
     }
     for query in annotations.iter().chain(alerts.iter().map(|(_, expression)| expression)) {
         prometheus.query_values(query).await;
@@ -86,7 +86,7 @@ async fn check_queries(cluster: &Cluster, prometheus: &Prometheus) {
         let found = prometheus.call_api("query_exemplars", "xmpp_server_delivery_duration_seconds_bucket").await;
         found[0]["exemplars"][0]["labels"]["trace_id"].as_str().map(str::len)
     };
-    assert_eq!(until("an exemplar", exemplar).await, 32);
+    assert_eq!(poll_until("an exemplar", exemplar).await, 32);
     workload.stop_and_drain().await;
     assert_eq!(rooms.stop_and_check().await, []);
 }
@@ -97,7 +97,7 @@ async fn assert_alert_fires(prometheus: &Prometheus, alert: &str, fault: impl Fu
         prometheus.alert_rules().await.into_iter().find(|(name, _)| name == alert).expect("the alert");
     assert_eq!(prometheus.query_values(&expression).await, [0.0; 0], "{alert} is true in a healthy cluster");
     fault.await;
-    until(alert, async || prometheus.query_values(&expression).await.pop()).await;
+    poll_until(alert, async || prometheus.query_values(&expression).await.pop()).await;
 }
 
 fn assert_passes_promtool(metrics: &str) {
@@ -109,26 +109,28 @@ fn assert_passes_promtool(metrics: &str) {
 
 #[test]
 fn every_query_has_data_and_faults_raise_their_alerts() {
-    run(async {
+    run_async_test(async {
         let (receiver, (database, url)) = (Receiver::start().await, postgres::Server::start().await);
-        let settings =
-            format!("[telemetry]\notlp = 'http://{}'\nprotocol = 'http/protobuf'\ntrace_ratio = 0.5", receiver.http);
+        let settings = format!(
+            "[telemetry]\notlp = 'http://{}'\nprotocol = 'http/protobuf'\ntrace_ratio = 0.5",
+            receiver.http_address
+        );
         let mut cluster = Cluster::start_on_database(&Options::with_overrides(&settings), &url).await;
-        let prometheus = Prometheus::start_scraping(cluster.nodes().map(|node| node.http)).await;
+        let prometheus = Prometheus::start_scraping(cluster.nodes().map(|node| node.http_address)).await;
         check_queries(&cluster, &prometheus).await;
         for node in cluster.nodes() {
-            assert_passes_promtool(&http::get(node.http, "/metrics").await.unwrap().1);
-            let log = node.process.log();
+            assert_passes_promtool(&http::get(node.http_address, "/metrics").await.unwrap().1);
+            let log = node.process.read_log();
             assert!(!log.contains("fjall") && !log.contains("lsm_tree"), "{log}");
         }
 
-        let files = &cluster.access.certificate;
+        let files = &cluster.endpoints.certificate;
         assert_alert_fires(&prometheus, "VestaCertificateExpiresSoon", async {
-            let key = KeyPair::from_pem(&std::fs::read_to_string(&files.key).unwrap()).unwrap();
+            let key = KeyPair::from_pem(&std::fs::read_to_string(&files.key_path).unwrap()).unwrap();
             let mut expiring = CertificateParams::new([DOMAIN.to_owned()]).unwrap();
             let now = prometheus.query_values("vector(time())").await[0];
             expiring.not_after = rcgen::date_time_ymd(1970, 1, 3) + Duration::from_secs_f64(now);
-            std::fs::write(&files.certificate, expiring.self_signed(&key).unwrap().pem()).unwrap();
+            std::fs::write(&files.certificate_path, expiring.self_signed(&key).unwrap().pem()).unwrap();
         })
         .await;
         assert_alert_fires(&prometheus, "VestaDatabaseDown", database.kill()).await;
@@ -140,7 +142,7 @@ fn every_query_has_data_and_faults_raise_their_alerts() {
 #[test]
 #[ignore = "needs the Collector: tests/run --full collector"]
 fn metrics_keep_their_names_through_the_collector() {
-    run(async {
+    run_async_test(async {
         let (receiver, directory) = (Receiver::start().await, tempfile::tempdir().unwrap());
         let [grpc, http, scraped] = [(); 3].map(|()| free_address(None));
         let arguments = [
@@ -148,7 +150,7 @@ fn metrics_keep_their_names_through_the_collector() {
             &format!("--set=receivers.otlp.protocols.grpc.endpoint={grpc}"),
             &format!("--set=receivers.otlp.protocols.http.endpoint={http}"),
             &format!("--set=exporters.prometheus.endpoint={scraped}"),
-            &format!("--set=exporters.otlp_grpc.endpoint={}", receiver.grpc),
+            &format!("--set=exporters.otlp_grpc.endpoint={}", receiver.grpc_address),
             "--set=exporters.otlp_grpc.compression=none",
             "--set=service.telemetry.metrics.level=none",
         ];
@@ -180,7 +182,7 @@ fn metrics_keep_their_names_through_the_collector() {
         .await;
         let (exported, direct) = (
             Prometheus::start_scraping([scraped]).await,
-            Prometheus::start_scraping(cluster.nodes().map(|it| it.http)).await,
+            Prometheus::start_scraping(cluster.nodes().map(|it| it.http_address)).await,
         );
         check_queries(&cluster, &exported).await;
 
@@ -190,8 +192,8 @@ fn metrics_keep_their_names_through_the_collector() {
             all.into_iter().filter(|name| !name.starts_with("ALERTS") && name != "target_info").collect()
         };
         assert_eq!(names(&exported).await, names(&direct).await);
-        until("a forwarded span", async || {
-            receiver.received().spans.iter().any(|it| it.name == "deliver").then_some(())
+        poll_until("a forwarded span", async || {
+            receiver.received_telemetry().spans.iter().any(|it| it.name == "deliver").then_some(())
         })
         .await;
     });

@@ -10,9 +10,9 @@ use tempfile::TempDir;
 use tokio::process::Command;
 use vesta_client::xmpp::payload::carbon::Direction;
 use vesta_client::xmpp::{BareJid, Jid};
-use vesta_client::{Archived, Backoff, Client, Config, Error, Event, Events, History, Security, Trust, stanza};
+use vesta_client::{ArchivedMessage, Backoff, Client, Config, Error, Event, Events, History, Security, Trust, stanza};
 use vesta_tests::ledger::relay::Relay;
-use vesta_tests::{run, within};
+use vesta_tests::{run_async_test, with_timeout};
 
 const PASSWORD: &str = "a rose";
 
@@ -29,7 +29,7 @@ fn prosody_script_path() -> PathBuf {
 }
 
 async fn run_for_output(command: &mut Command) -> String {
-    let output = within("a command to end", command.output()).await.expect("the process runs");
+    let output = with_timeout("a command to end", command.output()).await.expect("the process runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
@@ -76,7 +76,7 @@ impl Drop for Prosody {
 }
 
 /// A connected client and its event stream.
-struct Player {
+struct ConnectedClient {
     client: Client,
     events: Events,
     /// The number of times that its session was resumed.
@@ -85,7 +85,7 @@ struct Player {
 
 impl Prosody {
     /// Logs in at `address`, which is Prosody's own or that of a relay in front of it.
-    async fn online(&self, name: &str, resource: &str, address: SocketAddr) -> Player {
+    async fn online_client(&self, name: &str, resource: &str, address: SocketAddr) -> ConnectedClient {
         let config = Config::new(&format!("{name}@localhost"), PASSWORD)
             .expect("a bare JID")
             .with_server(address.ip().to_string(), address.port(), Security::StartTls)
@@ -93,17 +93,17 @@ impl Prosody {
             .with_trust(Trust::Pinned(vec![self.fingerprint]));
         let reconnect = Some(Backoff { first: Duration::from_millis(50), ..Backoff::default() });
         let config = Config { reconnect, answer_receipts: true, ..config };
-        let (client, events) = within("a login", Client::connect(config)).await.expect("logs in");
+        let (client, events) = with_timeout("a login", Client::connect(config)).await.expect("logs in");
         client.set_available().await.expect("there is a session");
-        let mut player = Player { client, events, resumptions: 0 };
+        let mut player = ConnectedClient { client, events, resumptions: 0 };
         player.wait_for("its own presence", |event| matches!(event, Event::Presence(_)).then_some(())).await;
         player
     }
 }
 
-impl Player {
+impl ConnectedClient {
     async fn wait_for<T>(&mut self, description: &str, mut wanted: impl FnMut(Event) -> Option<T>) -> T {
-        within(description, async {
+        with_timeout(description, async {
             loop {
                 let event = self.events.next().await.expect("the client keeps running");
                 self.resumptions += u32::from(matches!(event, Event::Resumed));
@@ -128,15 +128,17 @@ impl Player {
         bodies
     }
 
-    async fn chat(&self, to: &str, body: &str) {
+    async fn send_chat(&self, to: &str, body: &str) {
         let to = Jid::parse(to).expect("a JID");
-        within("space in the send queue", self.client.chat(to, body)).await.expect("there is a session");
+        with_timeout("space in the send queue", self.client.chat(to, body)).await.expect("there is a session");
     }
 }
 
 async fn read_archived_bodies(mut history: History) -> Vec<String> {
     let mut bodies = Vec::new();
-    while let Some(Archived { message, stamp, .. }) = within("a page", history.next()).await.expect("an archive") {
+    while let Some(ArchivedMessage { message, stamp, .. }) =
+        with_timeout("a page", history.next()).await.expect("an archive")
+    {
         assert!(stamp.is_some(), "an archived message without time");
         bodies.extend(stanza::body(&message));
     }
@@ -150,19 +152,19 @@ fn numbered_bodies(numbers: std::ops::RangeInclusive<u32>) -> Vec<String> {
 /// XEP-0198: the connection is cut repeatedly while messages flow both ways. No message is lost, duplicated or reordered.
 #[test]
 fn prosody_resumes_sessions_whose_connections_were_cut() {
-    run(async {
+    run_async_test(async {
         let prosody = Prosody::start().await;
         let relay = Relay::start(prosody.address).await;
-        let mut juliet = prosody.online("juliet", "balcony", relay.address).await;
-        let mut romeo = prosody.online("romeo", "orchard", prosody.address).await;
+        let mut juliet = prosody.online_client("juliet", "balcony", relay.address).await;
+        let mut romeo = prosody.online_client("romeo", "orchard", prosody.address).await;
         for round in 0..5 {
             let numbers = round * 10 + 1..=round * 10 + 10;
             for number in numbers.clone() {
                 if number % 10 == 5 {
-                    relay.cut();
+                    relay.cut_connections();
                 }
-                juliet.chat("romeo@localhost", &number.to_string()).await;
-                romeo.chat("juliet@localhost", &number.to_string()).await;
+                juliet.send_chat("romeo@localhost", &number.to_string()).await;
+                romeo.send_chat("juliet@localhost", &number.to_string()).await;
             }
             let last = numbers.end().to_string();
             assert_eq!(juliet.read_until(&last).await, numbered_bodies(numbers.clone()));
@@ -177,10 +179,10 @@ fn prosody_resumes_sessions_whose_connections_were_cut() {
 /// XEP-0198 §5: a restarted server has forgotten the session. The client starts a new one, and reports the stanzas that may be lost.
 #[test]
 fn prosody_forgets_sessions_when_it_is_restarted() {
-    run(async {
+    run_async_test(async {
         let prosody = Prosody::start().await;
-        let mut juliet = prosody.online("juliet", "balcony", prosody.address).await;
-        juliet.chat("romeo@localhost", "before").await;
+        let mut juliet = prosody.online_client("juliet", "balcony", prosody.address).await;
+        juliet.send_chat("romeo@localhost", "before").await;
         juliet
             .wait_for("an acknowledgement", |event| {
                 matches!(event, Event::Acknowledged(message) if stanza::body(&message).as_deref() == Some("before"))
@@ -196,7 +198,7 @@ fn prosody_forgets_sessions_when_it_is_restarted() {
             })
             .await;
         assert_eq!(unacknowledged, []);
-        juliet.chat("juliet@localhost", "after").await;
+        juliet.send_chat("juliet@localhost", "after").await;
         juliet.client.set_available().await.expect("there is a session");
         assert_eq!(juliet.read_until("after").await, ["after"]);
         juliet.client.close().await;
@@ -206,12 +208,12 @@ fn prosody_forgets_sessions_when_it_is_restarted() {
 /// XEP-0313: pages through the archive forward, backward, from a given message, and filtered by one contact.
 #[test]
 fn client_pages_through_prosodys_archive() {
-    run(async {
+    run_async_test(async {
         let prosody = Prosody::start().await;
-        let juliet = prosody.online("juliet", "balcony", prosody.address).await;
-        let mut romeo = prosody.online("romeo", "orchard", prosody.address).await;
+        let juliet = prosody.online_client("juliet", "balcony", prosody.address).await;
+        let mut romeo = prosody.online_client("romeo", "orchard", prosody.address).await;
         for number in 1..=25 {
-            juliet.chat("romeo@localhost", &number.to_string()).await;
+            juliet.send_chat("romeo@localhost", &number.to_string()).await;
         }
         romeo.read_until("25").await;
         let archive = || romeo.client.archive().page_size(7);
@@ -242,11 +244,11 @@ fn client_pages_through_prosodys_archive() {
 /// XEP-0280 and XEP-0184: carbon copies in both directions, and requested delivery receipts.
 #[test]
 fn prosody_sends_carbons_and_routes_receipts() {
-    run(async {
+    run_async_test(async {
         let prosody = Prosody::start().await;
-        let juliet = prosody.online("juliet", "balcony", prosody.address).await;
-        let mut phone = prosody.online("juliet", "phone", prosody.address).await;
-        let mut romeo = prosody.online("romeo", "orchard", prosody.address).await;
+        let juliet = prosody.online_client("juliet", "balcony", prosody.address).await;
+        let mut phone = prosody.online_client("juliet", "phone", prosody.address).await;
+        let mut romeo = prosody.online_client("romeo", "orchard", prosody.address).await;
         phone.client.enable_carbons().await.expect("Prosody supports carbons");
         let mut copy = async |expected: Direction, body: &str| {
             let (direction, copied) = phone
@@ -257,7 +259,7 @@ fn prosody_sends_carbons_and_routes_receipts() {
                 .await;
             assert_eq!((direction, copied.as_deref()), (expected, Some(body)));
         };
-        juliet.chat("romeo@localhost", "Art thou not Romeo?").await;
+        juliet.send_chat("romeo@localhost", "Art thou not Romeo?").await;
         copy(Direction::Sent, "Art thou not Romeo?").await;
         let balcony = Jid::parse("juliet@localhost/balcony").expect("a JID");
         let message = stanza::with_receipt_request(stanza::chat(balcony.clone(), "Neither, fair saint"));

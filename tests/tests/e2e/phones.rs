@@ -2,17 +2,17 @@
 
 use vesta_client::xmpp::sasl::encode_base64;
 use vesta_client::xmpp::{Element, ns};
-use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single};
-use vesta_tests::http::metric;
-use vesta_tests::player::Player;
-use vesta_tests::{run, until};
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer};
+use vesta_tests::http::fetch_metric;
+use vesta_tests::player::TestClient;
+use vesta_tests::{poll_until, run_async_test};
 
 use crate::login::{open_tls_stream, to_xml};
 
 const ROOM: &str = "garden@rooms.vesta.example";
 
-async fn online(access: &Access, address: &str, manager: usize) -> Player {
-    Player::online(address, access.client(&address.replace('@', &format!("@{DOMAIN}")), manager)).await
+async fn online_client(access: &Endpoints, address: &str, manager: usize) -> TestClient {
+    TestClient::new_online(address, access.client_config(&address.replace('@', &format!("@{DOMAIN}")), manager)).await
 }
 
 fn has_body(body: &str) -> impl Fn(&Element) -> bool {
@@ -21,11 +21,12 @@ fn has_body(body: &str) -> impl Fn(&Element) -> bool {
 
 /// Joins Romeo and Juliet's phone to a room, enables push and resumption on the phone, and drops its connection. Returns Romeo's client,
 /// which also acts as the push app server, and the phone's resumption id.
-async fn set_up_sleeping_phone(access: &Access, manager: usize) -> (Player, String) {
+async fn set_up_sleeping_phone(access: &Endpoints, manager: usize) -> (TestClient, String) {
     for name in ["romeo", "juliet"] {
         access.add_user(&format!("{name}@{DOMAIN}")).await;
     }
-    let (mut romeo, mut phone) = (online(access, "romeo@/pc", manager).await, online(access, "juliet@/phone", 0).await);
+    let (mut romeo, mut phone) =
+        (online_client(access, "romeo@/pc", manager).await, online_client(access, "juliet@/phone", 0).await);
     phone.send_iq("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='n'/>", romeo.address())).await;
     for (player, nick) in [(&mut romeo, "romeo"), (&mut phone, "juliet")] {
         player.send(&format!("<presence to='{ROOM}/{nick}'><x xmlns='{}'/></presence>", ns::MUC)).await;
@@ -38,20 +39,20 @@ async fn set_up_sleeping_phone(access: &Access, manager: usize) -> (Player, Stri
     (romeo, enabled.attribute("id").expect("an id").to_owned())
 }
 
-async fn send_and_expect_push(romeo: &mut Player, to: &str, kind: &str, body: &str) {
+async fn send_and_expect_push(romeo: &mut TestClient, to: &str, kind: &str, body: &str) {
     romeo.send(&format!("<message type='{kind}' to='{to}'><body>{body}</body></message>")).await;
     romeo.wait_for("a notification", |it| to_xml(it).contains("urn:xmpp:push:0")).await;
 }
 
 #[test]
 fn sleeping_phone_stays_in_its_room_while_every_node_restarts() {
-    run(async {
+    run_async_test(async {
         let mut cluster = Cluster::start_with(&Options::with_overrides("clients.resume_timeout = '1 s'")).await;
-        let (mut romeo, id) = set_up_sleeping_phone(&cluster.access, 1).await;
-        until("the session to hibernate", async || {
+        let (mut romeo, id) = set_up_sleeping_phone(&cluster.endpoints, 1).await;
+        poll_until("the session to hibernate", async || {
             let mut sum = 0;
             for router in &cluster.routers {
-                sum += metric(router.http, "vesta_router_sessions_hibernating").await?;
+                sum += fetch_metric(router.http_address, "vesta_router_sessions_hibernating").await?;
             }
             (sum == 1).then_some(())
         })
@@ -64,10 +65,10 @@ fn sleeping_phone_stays_in_its_room_while_every_node_restarts() {
             cluster.routers[router].restart();
             cluster.wait_until_ready().await;
         }
-        cluster.wait_until_settled().await;
+        cluster.wait_for_stable_placement().await;
         send_and_expect_push(&mut romeo, ROOM, "groupchat", "after").await;
 
-        let (mut phone, _) = open_tls_stream(cluster.access.client(&format!("juliet@{DOMAIN}"), 0)).await;
+        let (mut phone, _) = open_tls_stream(cluster.endpoints.client_config(&format!("juliet@{DOMAIN}"), 0)).await;
         let plain = encode_base64(format!("\0juliet\0{PASSWORD}").as_bytes());
         let resume =
             format!("<initial-response>{plain}</initial-response><resume xmlns='urn:xmpp:sm:3' h='0' previd='{id}'/>");
@@ -82,13 +83,14 @@ fn sleeping_phone_stays_in_its_room_while_every_node_restarts() {
 
 #[test]
 fn messages_for_a_sleeping_phone_become_offline_messages_when_the_single_process_stops() {
-    run(async {
-        let mut server = Single::start_with(&Options::with_overrides("modules.archive.enabled = false")).await;
-        let (mut romeo, _) = set_up_sleeping_phone(&server.access, 0).await;
+    run_async_test(async {
+        let mut server = SingleServer::start_with(&Options::with_overrides("modules.archive.enabled = false")).await;
+        let (mut romeo, _) = set_up_sleeping_phone(&server.endpoints, 0).await;
         send_and_expect_push(&mut romeo, &format!("juliet@{DOMAIN}"), "chat", "Good night").await;
         server.process.terminate().await;
         server.restart().await;
-        let mut phone = Player::logged_in("juliet", server.access.client(&format!("juliet@{DOMAIN}"), 0)).await;
+        let mut phone =
+            TestClient::new_logged_in("juliet", server.endpoints.client_config(&format!("juliet@{DOMAIN}"), 0)).await;
         phone.send("<presence/>").await;
         phone.wait_for("the message", has_body("Good night")).await;
     });
@@ -96,19 +98,19 @@ fn messages_for_a_sleeping_phone_become_offline_messages_when_the_single_process
 
 #[test]
 fn offline_message_is_delivered_once_to_a_bot_that_quits_immediately() {
-    run(async {
+    run_async_test(async {
         let cluster = Cluster::start().await;
-        let (access, address) = (&cluster.access, format!("bot@{DOMAIN}"));
+        let (access, address) = (&cluster.endpoints, format!("bot@{DOMAIN}"));
         for account in [&address, &format!("romeo@{DOMAIN}")] {
             access.add_user(account).await;
         }
-        let mut romeo = online(access, "romeo@/pc", 1).await;
+        let mut romeo = online_client(access, "romeo@/pc", 1).await;
         romeo.send("<enable xmlns='urn:xmpp:sm:3'/>").await;
         for round in 1..=20 {
             romeo.send(&format!("<message type='chat' to='{address}'><body>{round}</body></message>")).await;
             romeo.send("<r xmlns='urn:xmpp:sm:3'/>").await;
             romeo.wait_for("an ack", |it| it.attribute("h") == Some(&round.to_string())).await;
-            let mut bot = Player::logged_in("bot", access.client(&address, 0)).await;
+            let mut bot = TestClient::new_logged_in("bot", access.client_config(&address, 0)).await;
             bot.send("<presence/>").await;
             let first = bot.wait_for("a message", |it| it.name() == "message").await;
             bot.close_stream().await;

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use vesta_tests::deployment::{Cluster, Options};
-use vesta_tests::{postgres, run, sandbox};
+use vesta_tests::{postgres, run_async_test, sandbox};
 
 use crate::faults::partition_minority;
 use crate::ledger::{MESSAGES_BETWEEN_FAULTS, SEND_INTERVAL, start_testbed};
@@ -26,7 +26,7 @@ pub fn report_durations(label: &str, mut times: Vec<Duration>, target: Duration)
 #[test]
 #[ignore = "a benchmark: tests/run --full large"]
 fn messages_flow_again_after_a_leader_was_killed() {
-    run(async {
+    run_async_test(async {
         let (database, url) = postgres::Server::start().await;
         let cluster = Cluster::start_on_database(&Options::default(), &url).await;
         let mut testbed = start_testbed(cluster, database, url, SEND_INTERVAL).await;
@@ -42,7 +42,7 @@ fn messages_flow_again_after_a_leader_was_killed() {
             times.extend(testbed.clients.max_latency_per_pair().pop());
             testbed.cluster.routers[router].restart();
             testbed.cluster.wait_until_ready().await;
-            testbed.cluster.wait_until_settled().await;
+            testbed.cluster.wait_for_stable_placement().await;
         }
         report_durations("messages flowed again after a leader was killed", times, Duration::from_secs(3));
     });

@@ -1,14 +1,14 @@
 //! Tests that removing an account in a cluster revokes its room affiliations and discards its unacked messages.
 
 use vesta_client::xmpp::{Element, ns};
-use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options};
-use vesta_tests::player::Player;
-use vesta_tests::{postgres, run, until};
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options};
+use vesta_tests::player::TestClient;
+use vesta_tests::{poll_until, postgres, run_async_test};
 
 /// Enough rooms that every router leads the shard of at least one.
 const ROOM_COUNT: usize = 12;
 
-fn address(name: &str) -> String {
+fn account_jid(name: &str) -> String {
     format!("{name}@{DOMAIN}")
 }
 
@@ -16,19 +16,19 @@ fn room_jid(owner: &str, number: usize) -> String {
     format!("{owner}{number}@rooms.{DOMAIN}")
 }
 
-async fn new_user(access: &Access, name: &str) -> Player {
-    access.add_user(&address(name)).await;
-    Player::online(name, access.client(&format!("{}/pc", address(name)), 0)).await
+async fn new_user(access: &Endpoints, name: &str) -> TestClient {
+    access.add_user(&account_jid(name)).await;
+    TestClient::new_online(name, access.client_config(&format!("{}/pc", account_jid(name)), 0)).await
 }
 
 /// Sends a join presence, and returns the room's answer.
-async fn join(player: &mut Player, room: &str) -> Element {
+async fn join(player: &mut TestClient, room: &str) -> Element {
     let occupant = format!("{room}/nick");
     player.send(&format!("<presence to='{occupant}'><x xmlns='{}'/></presence>", ns::MUC)).await;
     player.wait_for("the room's answer", |it| it.name() == "presence" && it.attribute("from") == Some(&occupant)).await
 }
 
-async fn owner_of_members_only_rooms(access: &Access, name: &str) -> Player {
+async fn create_owner_of_members_only_rooms(access: &Endpoints, name: &str) -> TestClient {
     let mut owner = new_user(access, name).await;
     let fields = ["persistentroom", "membersonly"]
         .map(|it| format!("<field var='muc#roomconfig_{it}'><value>1</value></field>"));
@@ -44,7 +44,7 @@ async fn owner_of_members_only_rooms(access: &Access, name: &str) -> Player {
     owner
 }
 
-async fn assert_recreated_account_cannot_join(access: &Access, name: &str) {
+async fn assert_recreated_account_cannot_join(access: &Endpoints, name: &str) {
     let mut newcomer = new_user(access, name).await;
     for room in (0..ROOM_COUNT).map(|number| room_jid(name, number)) {
         let answer = join(&mut newcomer, &room).await;
@@ -54,12 +54,12 @@ async fn assert_recreated_account_cannot_join(access: &Access, name: &str) {
 
 #[test]
 fn removal_revokes_affiliations_and_stores_no_unacked_message() {
-    run(async {
+    run_async_test(async {
         let cluster = Cluster::start_with(&Options::with_overrides("modules.registration.enabled = true")).await;
-        let mut juliet = owner_of_members_only_rooms(&cluster.access, "juliet").await;
+        let mut juliet = create_owner_of_members_only_rooms(&cluster.endpoints, "juliet").await;
         juliet.send(&format!("<enable xmlns='{}'/>", ns::STREAM_MANAGEMENT)).await;
         juliet.wait_for("<enabled/>", |it| it.name() == "enabled").await;
-        let mut romeo = new_user(&cluster.access, "romeo").await;
+        let mut romeo = new_user(&cluster.endpoints, "romeo").await;
         let message =
             |id| format!("<message type='chat' id='{id}' to='{}'><body>Hi</body></message>", juliet.address());
         romeo.send(&(1..=1_000).map(message).collect::<String>()).await;
@@ -68,9 +68,9 @@ fn removal_revokes_affiliations_and_stores_no_unacked_message() {
         let answer = juliet.send_iq("type='set'", "<query xmlns='jabber:iq:register'><remove/></query>").await;
         assert_eq!(answer.attribute("type"), Some("result"), "{answer:?}");
         juliet.receive_until_closed().await;
-        assert_recreated_account_cannot_join(&cluster.access, "juliet").await;
+        assert_recreated_account_cannot_join(&cluster.endpoints, "juliet").await;
         for router in &cluster.routers {
-            let log = router.process.log();
+            let log = router.process.read_log();
             assert!(!log.contains("database write failed") && log.matches("does not exist").count() <= 1, "{log}");
         }
     });
@@ -79,22 +79,22 @@ fn removal_revokes_affiliations_and_stores_no_unacked_message() {
 /// The SQL statements simulate the first step of a removal, as if its router had been killed right after that step.
 #[test]
 fn an_interrupted_removal_is_finished_by_another_router() {
-    run(async {
+    run_async_test(async {
         let database = postgres::create_database().await;
         let mut cluster = Cluster::start_on_database(&Options::default(), &database).await;
-        owner_of_members_only_rooms(&cluster.access, "juliet").await.close_stream().await;
-        let account = address("juliet");
+        create_owner_of_members_only_rooms(&cluster.endpoints, "juliet").await.close_stream().await;
+        let account = account_jid("juliet");
         let sql = format!(
             "DELETE FROM accounts WHERE account = '{account}'; INSERT INTO pending_removals VALUES ('{account}')"
         );
-        postgres::execute(&database, &sql).await;
+        postgres::execute_sql(&database, &sql).await;
         cluster.routers[1].process.kill().await;
 
         let affiliations = format!("SELECT count(*) FROM account_data WHERE key LIKE '%:{account}'");
-        until("the affiliations to be revoked", async || {
-            (postgres::execute(&database, &affiliations).await == "0").then_some(())
+        poll_until("the affiliations to be revoked", async || {
+            (postgres::execute_sql(&database, &affiliations).await == "0").then_some(())
         })
         .await;
-        assert_recreated_account_cannot_join(&cluster.access, "juliet").await;
+        assert_recreated_account_cannot_join(&cluster.endpoints, "juliet").await;
     });
 }

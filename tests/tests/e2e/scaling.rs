@@ -5,14 +5,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use vesta_tests::deployment::{Cluster, DOMAIN, INTERNAL_PORT, Node, Options, SHARDS};
-use vesta_tests::ledger::check::{Archives, check, summary};
-use vesta_tests::ledger::clients::{Clients, Workload};
+use vesta_tests::deployment::{Cluster, DOMAIN, INTERNAL_PORT, Node, Options, SHARD_COUNT};
+use vesta_tests::ledger::check::{ArchiveMode, find_violations, summarize};
+use vesta_tests::ledger::clients::{Workload, WorkloadClients};
 use vesta_tests::ledger::visitors::LoginProbes;
 use vesta_tests::network::Network;
-use vesta_tests::player::Player;
-use vesta_tests::process::{ProcessOptions, vesta};
-use vesta_tests::{postgres, run, sandbox, until};
+use vesta_tests::player::TestClient;
+use vesta_tests::process::{ProcessOptions, run_vesta};
+use vesta_tests::{poll_until, postgres, run_async_test, sandbox};
 
 /// The number of messages that must be delivered after each change.
 const MESSAGES_BETWEEN_CHANGES: usize = 100;
@@ -22,13 +22,13 @@ const MESSAGES_BETWEEN_CHANGES: usize = 100;
 fn routers_and_connection_managers_scale_without_losing_a_session() {
     /// A delay that users would notice. The test asserts nothing about it, because machines differ.
     const NOTICEABLE_DELAY: Duration = Duration::from_secs(2);
-    run(async {
+    run_async_test(async {
         let options = Options::with_overrides("clients.drain = '12 s'\nclients.settle = '1 s'");
         let mut cluster = Cluster::start_with_routers(1, &options, &postgres::create_database().await).await;
-        let all_managers = cluster.access_with_future_managers();
-        let plan = Workload { pairs: 8, offline_accounts: 0, message_interval: Duration::from_millis(200) };
-        let visitors = LoginProbes::start(2, Duration::from_millis(500), &cluster.access, &all_managers).await;
-        let mut workload = Clients::start(plan, "scaling", &cluster.access, all_managers).await;
+        let all_managers = cluster.endpoints_with_future_managers();
+        let plan = Workload { account_pairs: 8, offline_accounts: 0, message_interval: Duration::from_millis(200) };
+        let visitors = LoginProbes::start(2, Duration::from_millis(500), &cluster.endpoints, &all_managers).await;
+        let mut workload = WorkloadClients::start(plan, "scaling", &cluster.endpoints, all_managers).await;
         workload.start_sending();
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         for (routers, managers) in [(3, 4), (5, 6)] {
@@ -39,7 +39,7 @@ fn routers_and_connection_managers_scale_without_losing_a_session() {
                 cluster.add_manager().await;
             }
             cluster.wait_until_ready().await;
-            cluster.wait_until_settled().await;
+            cluster.wait_for_stable_placement().await;
             println!("{routers} routers: {:?}", cluster.status().await.routers);
             workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         }
@@ -52,75 +52,75 @@ fn routers_and_connection_managers_scale_without_losing_a_session() {
         }
         // The original nodes are among those that leave: the bootstrap router, and every connection manager that the clients have used so
         // far.
-        cluster.access.admin_data_directory = cluster.routers[1].data_directory();
+        cluster.endpoints.admin_data_directory = cluster.routers[1].data_directory();
         for leaving in 0..4 {
             let status = cluster.managers[leaving].process.terminate().await;
-            assert_eq!(status.code(), Some(0), "{}", cluster.managers[leaving].process.log());
+            assert_eq!(status.code(), Some(0), "{}", cluster.managers[leaving].process.read_log());
             workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         }
         for leaving in [0, 3] {
             let name = cluster.routers[leaving].name.clone();
-            cluster.access.ctl_with_retry(&["cluster", "decommission", &name], "").await;
+            cluster.endpoints.run_ctl_with_retry(&["cluster", "decommission", &name], "").await;
             let status = cluster.routers[leaving].process.wait_for_exit().await;
-            assert_eq!(status.code(), Some(0), "{}", cluster.routers[leaving].process.log());
+            assert_eq!(status.code(), Some(0), "{}", cluster.routers[leaving].process.read_log());
             workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         }
-        cluster.wait_until_settled().await;
+        cluster.wait_for_stable_placement().await;
         let status = cluster.status().await;
-        assert_eq!((status.routers.len(), status.shards.len()), (3, SHARDS as usize));
+        assert_eq!((status.routers.len(), status.shard_replicas.len()), (3, SHARD_COUNT as usize));
         assert!(status.imbalance(|it| it.leader_count) <= 1, "{status:?}");
 
         let login_stats = visitors.finish().await;
         println!("{login_stats:#?}");
-        assert!(login_stats.succeeded > 0 && login_stats.errors.is_empty(), "{login_stats:#?}");
+        assert!(login_stats.success_count > 0 && login_stats.errors.is_empty(), "{login_stats:#?}");
         workload.stop_and_drain().await;
         let times = workload.take_latencies();
         let late = times.iter().filter(|time| **time > NOTICEABLE_DELAY).count();
-        let history = workload.into_history(Archives::Enabled).await;
-        let stats = summary(&history);
+        let history = workload.into_history(ArchiveMode::Enabled).await;
+        let stats = summarize(&history);
         println!("{stats:#?}");
         println!(
             "{late} of {} messages took longer than {NOTICEABLE_DELAY:?}, the slowest one {:?}",
             times.len(),
             times.iter().max()
         );
-        assert_eq!(check(&history), []);
+        assert_eq!(find_violations(&history), []);
         assert!(stats.resumptions > 0, "the run is invalid: no client had to resume");
-        assert_eq!((stats.bounced, stats.new_sessions), (0, 0));
+        assert_eq!((stats.bounced_count, stats.new_sessions), (0, 0));
     });
 }
 
 /// A short version of the test above, for the default test run: scales from one router to three, then decommissions the first.
 #[test]
 fn short_run_scales_up_and_decommissions_without_losing_a_session() {
-    run(async {
+    run_async_test(async {
         let mut cluster = Cluster::start_with_routers(1, &Options::default(), &postgres::create_database().await).await;
-        let plan = Workload { pairs: 8, offline_accounts: 0, message_interval: Duration::from_millis(200) };
-        let mut workload = Clients::start(plan, "short", &cluster.access, cluster.access.clone()).await;
+        let plan = Workload { account_pairs: 8, offline_accounts: 0, message_interval: Duration::from_millis(200) };
+        let mut workload = WorkloadClients::start(plan, "short", &cluster.endpoints, cluster.endpoints.clone()).await;
         workload.start_sending();
         cluster.add_router().await;
         cluster.add_router().await;
         cluster.wait_until_ready().await;
-        cluster.wait_until_settled().await;
+        cluster.wait_for_stable_placement().await;
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
-        cluster.access.admin_data_directory = cluster.routers[1].data_directory();
-        cluster.access.ctl_with_retry(&["cluster", "decommission", &cluster.routers[0].name], "").await;
+        cluster.endpoints.admin_data_directory = cluster.routers[1].data_directory();
+        cluster.endpoints.run_ctl_with_retry(&["cluster", "decommission", &cluster.routers[0].name], "").await;
         assert_eq!(cluster.routers[0].process.wait_for_exit().await.code(), Some(0));
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         workload.stop_and_drain().await;
-        let history = workload.into_history(Archives::Enabled).await;
-        assert_eq!(check(&history), []);
-        let stats = summary(&history);
-        assert_eq!((stats.bounced, stats.new_sessions), (0, 0));
+        let history = workload.into_history(ArchiveMode::Enabled).await;
+        assert_eq!(find_violations(&history), []);
+        let stats = summarize(&history);
+        assert_eq!((stats.bounced_count, stats.new_sessions), (0, 0));
     });
 }
 
 #[test]
 fn a_router_that_lost_its_disk_rejoins_the_cluster() {
-    run(async {
+    run_async_test(async {
         let mut cluster = Cluster::start().await;
-        let plan = Workload { pairs: 4, offline_accounts: 0, message_interval: Duration::from_millis(200) };
-        let mut workload = Clients::start(plan, "disk", &cluster.access, cluster.access.clone()).await;
+        let plan = Workload { account_pairs: 4, offline_accounts: 0, message_interval: Duration::from_millis(200) };
+        let mut workload = WorkloadClients::start(plan, "disk", &cluster.endpoints, cluster.endpoints.clone()).await;
         workload.start_sending();
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         cluster.routers[0].process.kill().await;
@@ -128,35 +128,35 @@ fn a_router_that_lost_its_disk_rejoins_the_cluster() {
         cluster.routers[0].restart();
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         cluster.wait_until_ready().await;
-        cluster.wait_until_settled().await;
+        cluster.wait_for_stable_placement().await;
         // The restarted router has caught up, so the cluster can lose another one.
         cluster.routers[1].process.kill().await;
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         workload.stop_and_drain().await;
-        assert_eq!(check(&workload.into_history(Archives::Enabled).await), []);
+        assert_eq!(find_violations(&workload.into_history(ArchiveMode::Enabled).await), []);
     });
 }
 
 /// The other routers learn a router's address from its latest start. Each shard's membership still has the address with which it joined.
 #[test]
 fn routers_survive_a_rolling_change_of_addresses() {
-    run(async {
+    run_async_test(async {
         let mut cluster = Cluster::start().await;
-        let plan = Workload { pairs: 4, offline_accounts: 0, message_interval: Duration::from_millis(200) };
-        let mut workload = Clients::start(plan, "moving", &cluster.access, cluster.access.clone()).await;
+        let plan = Workload { account_pairs: 4, offline_accounts: 0, message_interval: Duration::from_millis(200) };
+        let mut workload = WorkloadClients::start(plan, "moving", &cluster.endpoints, cluster.endpoints.clone()).await;
         workload.start_sending();
         for router in 0..cluster.routers.len() {
             assert_eq!(cluster.routers[router].process.terminate().await.code(), Some(0));
             cluster.restart_at_new_address(router);
             cluster.wait_until_ready().await;
-            cluster.wait_until_settled().await;
+            cluster.wait_for_stable_placement().await;
             workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         }
         // After this kill, the quorum consists of two routers that have both moved.
         cluster.routers[0].process.kill().await;
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         workload.stop_and_drain().await;
-        assert_eq!(check(&workload.into_history(Archives::Enabled).await), []);
+        assert_eq!(find_violations(&workload.into_history(ArchiveMode::Enabled).await), []);
     });
 }
 
@@ -164,32 +164,35 @@ fn routers_survive_a_rolling_change_of_addresses() {
 /// wait meanwhile.
 #[test]
 fn two_of_five_routers_fail_permanently_and_sessions_survive() {
-    run(async {
+    run_async_test(async {
         let options = Options::with_overrides("cluster.reopen_after = '15 s'");
         let mut cluster = Cluster::start_with_routers(5, &options, &postgres::create_database().await).await;
-        let plan = Workload { pairs: 16, offline_accounts: 0, message_interval: Duration::from_millis(200) };
-        let mut workload = Clients::start(plan, "five", &cluster.access, cluster.access.clone()).await;
+        let plan = Workload { account_pairs: 16, offline_accounts: 0, message_interval: Duration::from_millis(200) };
+        let mut workload = WorkloadClients::start(plan, "five", &cluster.endpoints, cluster.endpoints.clone()).await;
         workload.start_sending();
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         let lost: Vec<_> = cluster.routers[3..].iter().map(|router| router.name.clone()).collect();
         let status = cluster.status().await;
         let is_lost = |router: &&u64| lost.contains(&status.routers[router].name);
         let shards_without_quorum =
-            status.shards.iter().filter(|voters| voters.iter().filter(is_lost).count() == 2).count();
+            status.shard_replicas.iter().filter(|voters| voters.iter().filter(is_lost).count() == 2).count();
         assert!(shards_without_quorum > 0, "the run is invalid: no shard loses its majority: {status:?}");
         for router in &mut cluster.routers[3..] {
             router.process.kill().await;
         }
         for name in &lost {
-            cluster.access.ctl_with_retry(&["cluster", "decommission", name], "").await;
+            cluster.endpoints.run_ctl_with_retry(&["cluster", "decommission", name], "").await;
         }
-        cluster.wait_until_settled().await;
+        cluster.wait_for_stable_placement().await;
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         workload.stop_and_drain().await;
-        let history = workload.into_history(Archives::Enabled).await;
-        let stats = summary(&history);
-        println!("{shards_without_quorum} of {} shards had lost their majority: {stats:#?}", status.shards.len());
-        assert_eq!(check(&history), []);
+        let history = workload.into_history(ArchiveMode::Enabled).await;
+        let stats = summarize(&history);
+        println!(
+            "{shards_without_quorum} of {} shards had lost their majority: {stats:#?}",
+            status.shard_replicas.len()
+        );
+        assert_eq!(find_violations(&history), []);
         assert_eq!(stats.new_sessions, 0);
     });
 }
@@ -200,17 +203,18 @@ fn two_of_five_routers_fail_permanently_and_sessions_survive() {
 fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
     const LOST_ROUTERS: [usize; 2] = [0, 2];
     const SURVIVING_ROUTER: usize = 1;
-    run(async {
+    run_async_test(async {
         let options = Options::with_overrides("cluster.rejoin = true");
         let mut cluster = Cluster::start_with_routers(3, &options, &postgres::create_database().await).await;
-        let plan = Workload { pairs: 8, offline_accounts: 4, message_interval: Duration::from_millis(200) };
-        let mut workload = Clients::start(plan, "recovery", &cluster.access, cluster.access.clone()).await;
+        let plan = Workload { account_pairs: 8, offline_accounts: 4, message_interval: Duration::from_millis(200) };
+        let mut workload =
+            WorkloadClients::start(plan, "recovery", &cluster.endpoints, cluster.endpoints.clone()).await;
         workload.start_sending();
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         let recover = async |router: &Node, confirmation: &str| {
             let (data, config) = (router.data_directory(), router.data_directory().with_file_name("vesta.toml"));
             let (data, config) = (data.to_str().expect("a plain path"), config.to_str().expect("a plain path"));
-            vesta(&["ctl", "--data", data, "cluster", "recover", "--config", config], confirmation).await
+            run_vesta(&["ctl", "--data", data, "cluster", "recover", "--config", config], confirmation).await
         };
         let refused = recover(&cluster.routers[SURVIVING_ROUTER], "recover\n").await;
         assert!(refused.stderr.contains("a router runs at"), "{refused:?}");
@@ -221,13 +225,13 @@ fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
         }
         let leads_nothing =
             async || (cluster.routers[SURVIVING_ROUTER].led_shard_count().await == Some(0)).then_some(());
-        until("the last router to lose its leaderships", leads_nothing).await;
-        let log_offset = LOST_ROUTERS.map(|lost| cluster.routers[lost].process.log().len());
+        poll_until("the last router to lose its leaderships", leads_nothing).await;
+        let log_offset = LOST_ROUTERS.map(|lost| cluster.routers[lost].process.read_log().len());
         LOST_ROUTERS.iter().for_each(|lost| cluster.routers[*lost].restart());
         for (lost, log_offset) in LOST_ROUTERS.into_iter().zip(log_offset) {
-            let log = || cluster.routers[lost].process.log();
+            let log = || cluster.routers[lost].process.read_log();
             let waits = async || log()[log_offset..].contains("waiting to be admitted").then_some(());
-            until("a router without data to wait for admission", waits).await;
+            poll_until("a router without data to wait for admission", waits).await;
         }
         let count_before = workload.acked_count();
         for router in &mut cluster.routers {
@@ -245,14 +249,14 @@ fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
         cluster.routers[SURVIVING_ROUTER].restart();
         cluster.routers[LOST_ROUTERS[1]].restart();
         cluster.wait_until_ready().await;
-        cluster.wait_until_settled().await;
+        cluster.wait_for_stable_placement().await;
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         workload.stop_and_drain().await;
-        let history = workload.into_history(Archives::Enabled).await;
-        let stats = summary(&history);
+        let history = workload.into_history(ArchiveMode::Enabled).await;
+        let stats = summarize(&history);
         println!("{stats:#?}");
-        assert_eq!(check(&history), []);
-        assert!(stats.new_sessions >= 2 * plan.pairs as usize, "the run is invalid: a client kept its session");
+        assert_eq!(find_violations(&history), []);
+        assert!(stats.new_sessions >= 2 * plan.account_pairs as usize, "the run is invalid: a client kept its session");
     });
 }
 
@@ -280,13 +284,13 @@ fn nodes_discover_peers_by_one_dns_name_and_replicas_span_zones() {
         let status = cluster.status().await;
         println!("{status:?}");
         assert_eq!(status.routers.len(), 2 * ZONES.len());
-        for voters in &status.shards {
+        for voters in &status.shard_replicas {
             let zones: BTreeSet<_> = voters.iter().filter_map(|it| status.routers[it].zone.as_deref()).collect();
             assert_eq!(zones.into_iter().collect::<Vec<_>>(), ZONES);
         }
-        cluster.access.add_user(&format!("juliet@{DOMAIN}")).await;
-        let config = cluster.access.client(&format!("juliet@{DOMAIN}/balcony"), 1);
-        Player::online("juliet", config).await.ping().await;
+        cluster.endpoints.add_user(&format!("juliet@{DOMAIN}")).await;
+        let config = cluster.endpoints.client_config(&format!("juliet@{DOMAIN}/balcony"), 1);
+        TestClient::new_online("juliet", config).await.ping().await;
     });
 }
 
@@ -294,14 +298,14 @@ fn nodes_discover_peers_by_one_dns_name_and_replicas_span_zones() {
 #[test]
 #[ignore = "eighteen processes of a release build: tests/run --full large"]
 fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
-    run(async {
+    run_async_test(async {
         let options = Options::with_overrides("cluster.shards = 64");
         let mut cluster = Cluster::start_with_routers(1, &options, &postgres::create_database().await).await;
-        let plan = Workload { pairs: 16, offline_accounts: 0, message_interval: Duration::from_millis(200) };
-        let mut workload = Clients::start(plan, "sixteen", &cluster.access, cluster.access.clone()).await;
+        let plan = Workload { account_pairs: 16, offline_accounts: 0, message_interval: Duration::from_millis(200) };
+        let mut workload = WorkloadClients::start(plan, "sixteen", &cluster.endpoints, cluster.endpoints.clone()).await;
         workload.start_sending();
         let mut step_start = Instant::now();
-        let mut print_step = |workload: &Clients, step: &str| {
+        let mut print_step = |workload: &WorkloadClients, step: &str| {
             let slowest = workload.take_latencies().into_iter().max();
             println!(
                 "{step} after {:?}, the slowest message took {slowest:?}",
@@ -313,7 +317,7 @@ fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
                 cluster.add_router().await;
             }
             cluster.wait_until_ready().await;
-            cluster.wait_until_settled().await;
+            cluster.wait_for_stable_placement().await;
             workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
             let status = cluster.status().await;
             assert!(
@@ -328,21 +332,21 @@ fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
             cluster.routers[router].wait_until_ready().await;
             workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         }
-        cluster.wait_until_settled().await;
+        cluster.wait_for_stable_placement().await;
         print_step(&workload, "each was restarted");
         for router in &cluster.routers[3..] {
-            cluster.access.ctl_with_retry(&["cluster", "decommission", &router.name], "").await;
+            cluster.endpoints.run_ctl_with_retry(&["cluster", "decommission", &router.name], "").await;
         }
         for router in &mut cluster.routers[3..] {
-            assert_eq!(router.process.wait_for_exit().await.code(), Some(0), "{}", router.process.log());
+            assert_eq!(router.process.wait_for_exit().await.code(), Some(0), "{}", router.process.read_log());
         }
-        cluster.wait_until_settled().await;
+        cluster.wait_for_stable_placement().await;
         print_step(&workload, "3 are left");
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         workload.stop_and_drain().await;
-        let history = workload.into_history(Archives::Enabled).await;
-        println!("{:#?}", summary(&history));
-        assert_eq!(check(&history), []);
+        let history = workload.into_history(ArchiveMode::Enabled).await;
+        println!("{:#?}", summarize(&history));
+        assert_eq!(find_violations(&history), []);
     });
 }
 
@@ -351,7 +355,7 @@ fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
 #[test]
 #[ignore = "needs an older build in VESTA_PREVIOUS_BINARY: tests/run --full upgrade"]
 fn cluster_survives_a_rolling_upgrade_with_rollback() {
-    run(async {
+    run_async_test(async {
         let previous = PathBuf::from(
             std::env::var_os("VESTA_PREVIOUS_BINARY").expect("VESTA_PREVIOUS_BINARY names an older build"),
         );
@@ -359,8 +363,8 @@ fn cluster_survives_a_rolling_upgrade_with_rollback() {
         let options = Options::with_overrides("clients.drain = '12 s'\nclients.settle = '1 s'");
         let mut cluster =
             Cluster::start_with_process_options(3, &options, &postgres::create_database().await, older).await;
-        let plan = Workload { pairs: 16, offline_accounts: 4, message_interval: Duration::from_millis(100) };
-        let mut workload = Clients::start(plan, "upgrade", &cluster.access, cluster.access.clone()).await;
+        let plan = Workload { account_pairs: 16, offline_accounts: 4, message_interval: Duration::from_millis(100) };
+        let mut workload = WorkloadClients::start(plan, "upgrade", &cluster.endpoints, cluster.endpoints.clone()).await;
         workload.start_sending();
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         let Cluster { routers, managers, .. } = &mut cluster;
@@ -369,7 +373,7 @@ fn cluster_survives_a_rolling_upgrade_with_rollback() {
             let builds = if number == 0 { vec![new.clone(), old, new] } else { vec![new] };
             for program in builds {
                 let step = if program.is_some() { "went back" } else { "is upgraded" };
-                assert_eq!(node.process.terminate().await.code(), Some(0), "{}", node.process.log());
+                assert_eq!(node.process.terminate().await.code(), Some(0), "{}", node.process.read_log());
                 node.process_options.program = program;
                 node.restart();
                 node.wait_until_ready().await;
@@ -381,12 +385,12 @@ fn cluster_survives_a_rolling_upgrade_with_rollback() {
                 );
             }
         }
-        cluster.wait_until_settled().await;
-        println!("{}", cluster.access.ctl_with_retry(&["cluster", "status"], "").await);
+        cluster.wait_for_stable_placement().await;
+        println!("{}", cluster.endpoints.run_ctl_with_retry(&["cluster", "status"], "").await);
         workload.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
         workload.stop_and_drain().await;
-        let history = workload.into_history(Archives::Enabled).await;
-        println!("{:#?}", summary(&history));
-        assert_eq!(check(&history), []);
+        let history = workload.into_history(ArchiveMode::Enabled).await;
+        println!("{:#?}", summarize(&history));
+        assert_eq!(find_violations(&history), []);
     });
 }

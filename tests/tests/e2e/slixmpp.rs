@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
-use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single};
-use vesta_tests::{run, within};
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer};
+use vesta_tests::{run_async_test, with_timeout};
 
 /// The Python interpreter that has slixmpp. `tests/slixmpp/install` installs it if necessary.
-pub async fn python() -> PathBuf {
+pub async fn python_path() -> PathBuf {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("slixmpp");
     let output = Command::new(directory.join("install")).output().await.expect("the script runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -17,88 +17,88 @@ pub async fn python() -> PathBuf {
 }
 
 /// Runs a slixmpp script. Calls `drop_connection` when the script asks for Juliet's connection to be dropped.
-async fn run_script(script: &str, access: &Access, mut drop_connection: impl AsyncFnMut()) {
+async fn run_script(script: &str, access: &Endpoints, mut drop_connection: impl AsyncFnMut()) {
     for name in ["romeo", "juliet"] {
         access.add_user(&format!("{name}@{DOMAIN}")).await;
     }
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("slixmpp").join(script);
-    let (first, last) = (access.starttls[0], access.starttls[access.starttls.len() - 1]);
-    let mut child = Command::new(python().await)
+    let (first, last) = (access.starttls_addresses[0], access.starttls_addresses[access.starttls_addresses.len() - 1]);
+    let mut child = Command::new(python_path().await)
         .arg(script)
         .args([&first.port().to_string(), &last.port().to_string(), DOMAIN, PASSWORD])
-        .arg(&access.certificate.certificate)
+        .arg(&access.certificate.certificate_path)
         .stdout(std::process::Stdio::piped())
         .kill_on_drop(true)
         .spawn()
         .expect("python runs");
     let mut lines = BufReader::new(child.stdout.take().expect("the stream is piped")).lines();
-    while let Some(line) = within("slixmpp's next output line", lines.next_line()).await.expect("text") {
+    while let Some(line) = with_timeout("slixmpp's next output line", lines.next_line()).await.expect("text") {
         println!("{line}");
         if line == "lose juliet" {
             drop_connection().await;
         }
     }
-    let status = within("slixmpp to end", child.wait()).await.expect("the child process can be awaited");
+    let status = with_timeout("slixmpp to end", child.wait()).await.expect("the child process can be awaited");
     assert!(status.success(), "the slixmpp script failed: {status}");
 }
 
 #[test]
 fn slixmpp_xep_conformance_checks_pass() {
-    run(async {
+    run_async_test(async {
         let no_drop = async || panic!("no connection is to be lost");
-        run_script("conform.py", &Single::start().await.access, no_drop).await;
-        run_script("conform.py", &Cluster::start().await.access, no_drop).await;
+        run_script("conform.py", &SingleServer::start().await.endpoints, no_drop).await;
+        run_script("conform.py", &Cluster::start().await.endpoints, no_drop).await;
     });
 }
 
 #[test]
 fn slixmpp_muc_conformance_checks_pass() {
-    run(async {
+    run_async_test(async {
         let no_drop = async || panic!("no connection is to be lost");
-        run_script("rooms.py", &Single::start().await.access, no_drop).await;
-        run_script("rooms.py", &Cluster::start().await.access, no_drop).await;
+        run_script("rooms.py", &SingleServer::start().await.endpoints, no_drop).await;
+        run_script("rooms.py", &Cluster::start().await.endpoints, no_drop).await;
     });
 }
 
 /// Runs each use case of XEP-0045.
 #[test]
 fn slixmpp_completes_every_muc_use_case() {
-    run(async {
+    run_async_test(async {
         let no_drop = async || panic!("no connection is to be lost");
-        run_script("muc.py", &Single::start().await.access, no_drop).await;
-        run_script("muc.py", &Cluster::start().await.access, no_drop).await;
+        run_script("muc.py", &SingleServer::start().await.endpoints, no_drop).await;
+        run_script("muc.py", &Cluster::start().await.endpoints, no_drop).await;
     });
 }
 
 /// XEP-0050: ad-hoc commands on the MUC service.
 #[test]
 fn slixmpp_administers_rooms_with_ad_hoc_commands() {
-    run(async {
+    run_async_test(async {
         let no_drop = async || panic!("no connection is to be lost");
         let options = Options::with_overrides(&format!("modules.muc.administrators = ['juliet@{DOMAIN}']"));
-        run_script("administer.py", &Single::start_with(&options).await.access, no_drop).await;
-        run_script("administer.py", &Cluster::start_with(&options).await.access, no_drop).await;
+        run_script("administer.py", &SingleServer::start_with(&options).await.endpoints, no_drop).await;
+        run_script("administer.py", &Cluster::start_with(&options).await.endpoints, no_drop).await;
     });
 }
 
 #[test]
 fn slixmpp_chats_through_a_single_process_server() {
-    run(async {
-        let single = Single::start().await;
+    run_async_test(async {
+        let single = SingleServer::start().await;
         // Both clients are connected to the same process, so close Juliet's session instead of killing the process.
-        let access = single.access.clone();
+        let access = single.endpoints.clone();
         let close = async || {
-            access.ctl(&["session", "close", &format!("juliet@{DOMAIN}")], "").await.expect_success();
+            access.run_ctl(&["session", "close", &format!("juliet@{DOMAIN}")], "").await.expect_success();
         };
-        run_script("converse.py", &single.access, close).await;
+        run_script("converse.py", &single.endpoints, close).await;
     });
 }
 
 #[test]
 fn slixmpp_chats_across_a_cluster_and_sees_a_killed_connection_manager() {
-    run(async {
+    run_async_test(async {
         let mut cluster = Cluster::start().await;
-        let access = cluster.access.clone();
+        let access = cluster.endpoints.clone();
         run_script("converse.py", &access, async || cluster.managers[1].process.kill().await).await;
     });
 }
@@ -106,12 +106,12 @@ fn slixmpp_chats_across_a_cluster_and_sees_a_killed_connection_manager() {
 /// XEP-0198: resumes after a draining connection manager sent a stream error and closed the stream.
 #[test]
 fn slixmpp_resumes_after_its_connection_manager_drains() {
-    run(async {
+    run_async_test(async {
         let mut cluster = Cluster::start().await;
-        let access = cluster.access.clone();
+        let access = cluster.endpoints.clone();
         let drain = async || {
             let status = cluster.managers[1].process.terminate().await;
-            assert_eq!(status.code(), Some(0), "{}", cluster.managers[1].process.log());
+            assert_eq!(status.code(), Some(0), "{}", cluster.managers[1].process.read_log());
         };
         run_script("resume.py", &access, drain).await;
     });
@@ -120,18 +120,18 @@ fn slixmpp_resumes_after_its_connection_manager_drains() {
 /// XEP-0198: resumes at the other connection manager after the first was killed.
 #[test]
 fn slixmpp_resumes_after_its_connection_manager_is_killed() {
-    run(async {
+    run_async_test(async {
         let mut cluster = Cluster::start().await;
-        let access = cluster.access.clone();
+        let access = cluster.endpoints.clone();
         run_script("resume.py", &access, async || cluster.managers[1].process.kill().await).await;
     });
 }
 
 #[test]
 fn exchanges_omemo_messages_and_uses_pep_pubsub_and_push() {
-    run(async {
+    run_async_test(async {
         let no_drop = async || panic!("no connection is to be lost");
-        run_script("messenger.py", &Single::start().await.access, no_drop).await;
-        run_script("messenger.py", &Cluster::start().await.access, no_drop).await;
+        run_script("messenger.py", &SingleServer::start().await.endpoints, no_drop).await;
+        run_script("messenger.py", &Cluster::start().await.endpoints, no_drop).await;
     });
 }

@@ -5,31 +5,32 @@ use rustls::version::{TLS12, TLS13};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use vesta_client::xmpp::Element;
 use vesta_client::xmpp::sasl::Mechanism;
-use vesta_tests::deployment::{Cluster, DOMAIN, Options, Single};
-use vesta_tests::player::{Incoming, Player, stream_header};
-use vesta_tests::raw::{RawConnection, TlsOffer, direct_tls};
-use vesta_tests::{run, within};
+use vesta_tests::deployment::{Cluster, DOMAIN, Options, SingleServer};
+use vesta_tests::player::{Incoming, TestClient, stream_header};
+use vesta_tests::raw::{RawConnection, TlsOffer, connect_direct_tls};
+use vesta_tests::{run_async_test, with_timeout};
 
 /// The memory growth that these tests allow in a process that no longer holds any of their data: buffers, caches and the allocator's
 /// reserve. Without limits, the data sent would take many times as much.
 const MEMORY_GROWTH_BYTES_MAX: u64 = 96 * 1024 * 1024;
 
-fn address(name: &str) -> String {
+fn account_jid(name: &str) -> String {
     format!("{name}@{DOMAIN}")
 }
 
-async fn log_in(single: &Single, name: &str, resource: &str) -> Player {
-    Player::logged_in(name, single.access.client(&format!("{}/{resource}", address(name)), 0)).await
+async fn log_in(single: &SingleServer, name: &str, resource: &str) -> TestClient {
+    TestClient::new_logged_in(name, single.endpoints.client_config(&format!("{}/{resource}", account_jid(name)), 0))
+        .await
 }
 
 /// Starts a server with Juliet online, as a client who must stay unaffected.
-async fn start_with_bystander() -> (Single, Player) {
-    let single = Single::start().await;
+async fn start_with_bystander() -> (SingleServer, TestClient) {
+    let single = SingleServer::start().await;
     for name in ["juliet", "romeo", "tybalt"] {
-        single.access.add_user(&address(name)).await;
+        single.endpoints.add_user(&account_jid(name)).await;
     }
     let mut juliet = log_in(&single, "juliet", "balcony").await;
-    juliet.come_online().await;
+    juliet.become_available().await;
     (single, juliet)
 }
 
@@ -41,7 +42,7 @@ fn error_condition(element: &Element) -> Option<&str> {
 
 #[test]
 fn t2_a_stanza_nested_5000_deep_ends_one_stream() {
-    run(async {
+    run_async_test(async {
         let (mut single, mut juliet) = start_with_bystander().await;
         for depth in [65, 5_000, 60_000] {
             let mut tybalt = log_in(&single, "tybalt", "street").await;
@@ -57,7 +58,7 @@ fn t2_a_stanza_nested_5000_deep_ends_one_stream() {
 
 #[test]
 fn t1_t3_hostile_xml_ends_its_stream_and_no_other() {
-    run(async {
+    run_async_test(async {
         let (mut single, mut juliet) = start_with_bystander().await;
         let inputs = [
             "<message><!DOCTYPE a [<!ENTITY b 'c'>]></message>",
@@ -83,7 +84,7 @@ fn t1_t3_hostile_xml_ends_its_stream_and_no_other() {
 
 #[test]
 fn t5_oversized_stanzas_are_bounded_in_memory_and_others_are_served() {
-    run(async {
+    run_async_test(async {
         let (single, mut juliet) = start_with_bystander().await;
         // The first round warms up the long-lived allocations.
         send_oversized_stanzas(&single).await;
@@ -98,7 +99,7 @@ fn t5_oversized_stanzas_are_bounded_in_memory_and_others_are_served() {
 }
 
 /// Several concurrent clients each send a stanza that never ends.
-async fn send_oversized_stanzas(single: &Single) {
+async fn send_oversized_stanzas(single: &SingleServer) {
     let mut clients = Vec::new();
     for number in 0..8 {
         let mut tybalt = log_in(single, "tybalt", &format!("street-{number}")).await;
@@ -115,12 +116,12 @@ async fn send_oversized_stanzas(single: &Single) {
 
 #[test]
 fn t6_plaintext_pipelined_after_starttls_is_never_processed() {
-    run(async {
+    run_async_test(async {
         let (single, mut juliet) = start_with_bystander().await;
         let starttls = "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";
         let message = format!("<message to='{}'><body>smuggled</body></message>", juliet.address());
         for pipelined in [message, stream_header(DOMAIN), "<auth".to_owned()] {
-            let mut raw = RawConnection::connect(single.access.starttls[0]).await;
+            let mut raw = RawConnection::connect(single.endpoints.starttls_addresses[0]).await;
             raw.send(stream_header(DOMAIN)).await;
             raw.read_until("</stream:features>").await;
             raw.send(format!("{starttls}{pipelined}")).await;
@@ -133,11 +134,15 @@ fn t6_plaintext_pipelined_after_starttls_is_never_processed() {
 
 #[test]
 fn t8_stalled_handshakes_do_not_block_other_logins() {
-    run(async {
+    run_async_test(async {
         let (single, mut juliet) = start_with_bystander().await;
         let mut stalled = Vec::new();
         for number in 0..400 {
-            let address = if number % 2 == 0 { single.access.direct_tls[0] } else { single.access.starttls[0] };
+            let address = if number % 2 == 0 {
+                single.endpoints.direct_tls_addresses[0]
+            } else {
+                single.endpoints.starttls_addresses[0]
+            };
             let mut raw = RawConnection::connect(address).await;
             // The first bytes of a ClientHello, or of a stream; nothing follows.
             raw.send(if number % 2 == 0 { &b"\x16\x03\x01\x02\x00\x01"[..] } else { b"<stream:stream " }).await;
@@ -151,7 +156,7 @@ fn t8_stalled_handshakes_do_not_block_other_logins() {
 
 #[test]
 fn t10_connection_churn_does_not_leak_memory() {
-    run(async {
+    run_async_test(async {
         let (single, mut juliet) = start_with_bystander().await;
         churn_connections(&single, 200).await;
         let before = single.process.resident_bytes();
@@ -162,20 +167,20 @@ fn t10_connection_churn_does_not_leak_memory() {
     });
 }
 
-async fn churn_connections(single: &Single, count: usize) {
+async fn churn_connections(single: &SingleServer, count: usize) {
     for _ in 0..count {
-        let mut raw = RawConnection::connect(single.access.starttls[0]).await;
+        let mut raw = RawConnection::connect(single.endpoints.starttls_addresses[0]).await;
         raw.send(stream_header(DOMAIN) + "<half").await;
     }
 }
 
 #[test]
 fn t10_slowloris_client_is_disconnected_and_others_are_served() {
-    run(async {
+    run_async_test(async {
         let options = Options::with_overrides("limits.login_time = \"2 s\"");
-        let single = Single::start_with(&options).await;
-        single.access.add_user(&address("romeo")).await;
-        let mut raw = RawConnection::connect(single.access.starttls[0]).await;
+        let single = SingleServer::start_with(&options).await;
+        single.endpoints.add_user(&account_jid("romeo")).await;
+        let mut raw = RawConnection::connect(single.endpoints.starttls_addresses[0]).await;
         raw.send(stream_header(DOMAIN)).await;
         let (mut read, mut write) = tokio::io::split(raw.0);
         // Send one byte at a time until the server closes the connection.
@@ -193,7 +198,7 @@ fn t10_slowloris_client_is_disconnected_and_others_are_served() {
             let _ = read.read_to_end(&mut all).await;
             String::from_utf8_lossy(&all).into_owned()
         };
-        let replies = within("the server to hang up", async {
+        let replies = with_timeout("the server to hang up", async {
             tokio::select! {
                 replies = read_all => replies,
                 () = trickle => String::new(),
@@ -207,9 +212,9 @@ fn t10_slowloris_client_is_disconnected_and_others_are_served() {
 
 #[test]
 fn t11_login_attempts_per_stream_are_limited() {
-    run(async {
+    run_async_test(async {
         let (single, mut juliet) = start_with_bystander().await;
-        let mut tybalt = Player::new("tybalt", single.access.client(&address("tybalt"), 0));
+        let mut tybalt = TestClient::new("tybalt", single.endpoints.client_config(&account_jid("tybalt"), 0));
         tybalt.connect().await;
         tybalt.start_tls().await;
         tybalt.open_stream().await;
@@ -237,7 +242,7 @@ fn t11_login_attempts_per_stream_are_limited() {
 
 #[test]
 fn t14_absent_and_existing_accounts_look_alike_in_every_mechanism() {
-    run(async {
+    run_async_test(async {
         let (single, _juliet) = start_with_bystander().await;
         for mechanism in ["PLAIN", "SCRAM-SHA-1", "SCRAM-SHA-256", "SCRAM-SHA-512"] {
             let known = failed_login_replies(&single, mechanism, "romeo").await;
@@ -251,11 +256,11 @@ fn t14_absent_and_existing_accounts_look_alike_in_every_mechanism() {
 }
 
 /// The server's replies to a wrong password: element names and the structure of the challenges, without their random parts.
-async fn failed_login_replies(single: &Single, mechanism: &str, user: &str) -> Vec<String> {
-    let mut config = single.access.client(&address(user), 0);
+async fn failed_login_replies(single: &SingleServer, mechanism: &str, user: &str) -> Vec<String> {
+    let mut config = single.endpoints.client_config(&account_jid(user), 0);
     config.password = "wrong".into();
     config.mechanisms.clear();
-    let mut player = Player::new(user, config);
+    let mut player = TestClient::new(user, config);
     player.connect().await;
     player.start_tls().await;
     player.open_stream().await;
@@ -279,8 +284,8 @@ async fn failed_login_replies(single: &Single, mechanism: &str, user: &str) -> V
     replies
 }
 
-async fn fetch_scram_salt(single: &Single, user: &str) -> String {
-    let mut player = Player::new(user, single.access.client(&address(user), 0));
+async fn fetch_scram_salt(single: &SingleServer, user: &str) -> String {
+    let mut player = TestClient::new(user, single.endpoints.client_config(&account_jid(user), 0));
     player.connect().await;
     player.start_tls().await;
     player.open_stream().await;
@@ -314,28 +319,28 @@ fn decode_base64(text: &str) -> String {
 
 #[test]
 fn t17_t60_no_log_of_any_process_shows_a_password() {
-    run(async {
+    run_async_test(async {
         // Trace all of Vesta's own code and every library that sees requests. The per-frame traces of Raft and HTTP/2 would only slow the
         // test.
         let log = "telemetry.log = \"trace,openraft=info,h2=info,hyper=info,hyper_util=info,tower=info\"";
         let mut cluster = Cluster::start_with(&Options::with_overrides(log)).await;
-        let (account, canary) = (address("romeo"), "canary-in-the-mine");
-        cluster.access.ctl_with_retry(&["user", "add", &account], &format!("{canary}\n")).await;
+        let (account, canary) = (account_jid("romeo"), "canary-in-the-mine");
+        cluster.endpoints.run_ctl_with_retry(&["user", "add", &account], &format!("{canary}\n")).await;
         for plain in [false, true] {
-            let mut config = cluster.access.client(&account, usize::from(plain));
+            let mut config = cluster.endpoints.client_config(&account, usize::from(plain));
             config.password = canary.into();
             if plain {
                 config.mechanisms = vec![Mechanism::Plain];
             }
-            let mut romeo = Player::logged_in("romeo", config).await;
+            let mut romeo = TestClient::new_logged_in("romeo", config).await;
             romeo.ping().await;
             romeo.close_stream().await;
         }
-        cluster.access.ctl_with_retry(&["user", "passwd", &account], &format!("{canary}-2\n")).await;
+        cluster.endpoints.run_ctl_with_retry(&["user", "passwd", &account], &format!("{canary}-2\n")).await;
         cluster.wait_until_ready().await;
         let encoded = encode_base64(&format!("\0romeo\0{canary}"));
         for node in cluster.nodes() {
-            let log = node.process.log();
+            let log = node.process.read_log();
             assert!(!log.is_empty(), "{} logs nothing", node.name);
             assert!(!log.contains(canary) && !log.contains(&encoded), "{} has logged the password", node.name);
         }
@@ -344,30 +349,33 @@ fn t17_t60_no_log_of_any_process_shows_a_password() {
 
 #[test]
 fn t20_password_change_or_account_deletion_closes_sessions_on_every_node() {
-    run(async {
+    run_async_test(async {
         let cluster = Cluster::start().await;
         for name in ["romeo", "juliet"] {
-            cluster.access.add_user(&address(name)).await;
+            cluster.endpoints.add_user(&account_jid(name)).await;
         }
-        let mut here = Player::logged_in("here", cluster.access.client(&address("romeo"), 0)).await;
-        let mut there = Player::logged_in("there", cluster.access.client(&address("romeo"), 1)).await;
-        let mut juliet = Player::logged_in("juliet", cluster.access.client(&address("juliet"), 1)).await;
-        cluster.access.ctl_with_retry(&["user", "passwd", &address("romeo")], "another password\n").await;
+        let mut here =
+            TestClient::new_logged_in("here", cluster.endpoints.client_config(&account_jid("romeo"), 0)).await;
+        let mut there =
+            TestClient::new_logged_in("there", cluster.endpoints.client_config(&account_jid("romeo"), 1)).await;
+        let mut juliet =
+            TestClient::new_logged_in("juliet", cluster.endpoints.client_config(&account_jid("juliet"), 1)).await;
+        cluster.endpoints.run_ctl_with_retry(&["user", "passwd", &account_jid("romeo")], "another password\n").await;
         here.receive_until_closed().await;
         there.receive_until_closed().await;
-        let mut again = Player::new("again", cluster.access.client(&address("romeo"), 0));
+        let mut again = TestClient::new("again", cluster.endpoints.client_config(&account_jid("romeo"), 0));
         assert!(again.try_log_in().await.is_err(), "the old password still works");
-        cluster.access.ctl_with_retry(&["user", "remove", &address("juliet")], "").await;
+        cluster.endpoints.run_ctl_with_retry(&["user", "remove", &account_jid("juliet")], "").await;
         juliet.receive_until_closed().await;
     });
 }
 
 #[test]
 fn t21_a_forged_sender_is_overwritten_or_refused() {
-    run(async {
+    run_async_test(async {
         let (single, mut juliet) = start_with_bystander().await;
         let mut tybalt = log_in(&single, "tybalt", "street").await;
-        for from in [address("romeo"), DOMAIN.to_owned(), "tybalt@vesta.example/elsewhere".into()] {
+        for from in [account_jid("romeo"), DOMAIN.to_owned(), "tybalt@vesta.example/elsewhere".into()] {
             let id = tybalt.fresh_id();
             let to = juliet.address().to_owned();
             tybalt.send(&format!("<message from='{from}' to='{to}' id='{id}'><body>x</body></message>")).await;
@@ -385,11 +393,11 @@ fn t21_a_forged_sender_is_overwritten_or_refused() {
 
 #[test]
 fn t22_a_restarted_stream_can_not_go_to_another_virtual_host() {
-    run(async {
+    run_async_test(async {
         let other = format!("other.{DOMAIN}");
-        let single = Single::start_with(&Options::with_hosts([other.clone()])).await;
-        single.access.add_user(&address("romeo")).await;
-        let mut romeo = Player::new("romeo", single.access.client(&address("romeo"), 0));
+        let single = SingleServer::start_with(&Options::with_hosts([other.clone()])).await;
+        single.endpoints.add_user(&account_jid("romeo")).await;
+        let mut romeo = TestClient::new("romeo", single.endpoints.client_config(&account_jid("romeo"), 0));
         romeo.connect().await;
         romeo.start_tls().await;
         romeo.open_stream().await;
@@ -405,12 +413,13 @@ fn t22_a_restarted_stream_can_not_go_to_another_virtual_host() {
 
 #[test]
 fn t9_direct_tls_supports_tls_1_2_and_1_3_with_xep0368_alpn() {
-    run(async {
+    run_async_test(async {
         let (single, _juliet) = start_with_bystander().await;
         for version in [&TLS12, &TLS13] {
             let offer = TlsOffer { version, alpn_protocol: b"xmpp-client" };
-            let address = single.access.direct_tls[0];
-            let mut raw = direct_tls(address, &single.access.certificate, &offer).await.expect("a handshake");
+            let address = single.endpoints.direct_tls_addresses[0];
+            let mut raw =
+                connect_direct_tls(address, &single.endpoints.certificate, &offer).await.expect("a handshake");
             let connection = raw.0.get_ref().1;
             assert_eq!(connection.alpn_protocol(), Some(&b"xmpp-client"[..]));
             if version.version == rustls::ProtocolVersion::TLSv1_3 {
@@ -422,18 +431,19 @@ fn t9_direct_tls_supports_tls_1_2_and_1_3_with_xep0368_alpn() {
             assert!(features.contains("SCRAM-SHA-256") && !features.contains("<starttls"), "{features}");
         }
         let offer = TlsOffer { version: &TLS13, alpn_protocol: b"http/1.1" };
-        let refused = direct_tls(single.access.direct_tls[0], &single.access.certificate, &offer).await;
+        let refused =
+            connect_direct_tls(single.endpoints.direct_tls_addresses[0], &single.endpoints.certificate, &offer).await;
         assert!(refused.is_err(), "a client of another protocol is served");
     });
 }
 
 #[test]
 fn t61_a_client_that_does_not_read_is_bounded_and_others_are_served() {
-    run(async {
+    run_async_test(async {
         let options = Options::with_overrides("limits.outgoing = \"256 KiB\"");
-        let mut single = Single::start_with(&options).await;
+        let mut single = SingleServer::start_with(&options).await;
         for name in ["romeo", "juliet", "tybalt"] {
-            single.access.add_user(&address(name)).await;
+            single.endpoints.add_user(&account_jid(name)).await;
         }
         let mut non_reader = log_in(&single, "juliet", "deaf").await;
         let mut romeo = log_in(&single, "romeo", "orchard").await;

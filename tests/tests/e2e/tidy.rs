@@ -113,7 +113,7 @@ fn tracked_files(root: &Path) -> Vec<String> {
 }
 
 #[test]
-fn every_cited_threat_and_fault_has_a_row() {
+fn every_cited_threat_and_fault_id_is_documented() {
     const THREATS_PAGE: &str = "docs/developers/threats.md";
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let page = std::fs::read_to_string(root.join(THREATS_PAGE)).expect("the page exists");

@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use vesta_client::xmpp::ns;
 use vesta_tests::deployment::{Cluster, DOMAIN, Options};
 use vesta_tests::otlp::{Receiver, Span};
-use vesta_tests::player::Player;
+use vesta_tests::player::TestClient;
 use vesta_tests::process::{Process, ProcessOptions};
-use vesta_tests::{postgres, run, until};
+use vesta_tests::{poll_until, postgres, run_async_test};
 
 const BODY: &str = "wherefore art thou";
 
 async fn start_traced_cluster(receiver: &Receiver, ratio: f64, slow_after: &str) -> Cluster {
     let settings = format!(
         "[telemetry]\notlp = 'http://{}'\ntrace_ratio = {ratio:?}\ntrace_slow_after = '{slow_after}'",
-        receiver.grpc
+        receiver.grpc_address
     );
     let variables =
         [("OTEL_BSP_SCHEDULE_DELAY", "100"), ("OTEL_LOGS_EXPORTER", "none"), ("OTEL_METRICS_EXPORTER", "none")];
@@ -31,27 +31,29 @@ async fn start_traced_cluster(receiver: &Receiver, ratio: f64, slow_after: &str)
     .await
 }
 
-async fn new_user(cluster: &Cluster, name: &str, manager: usize) -> Player {
-    cluster.access.add_user(&format!("{name}@{DOMAIN}")).await;
-    Player::online(name, cluster.access.client(&format!("{name}@{DOMAIN}/pc"), manager)).await
+async fn new_user(cluster: &Cluster, name: &str, manager: usize) -> TestClient {
+    cluster.endpoints.add_user(&format!("{name}@{DOMAIN}")).await;
+    TestClient::new_online(name, cluster.endpoints.client_config(&format!("{name}@{DOMAIN}/pc"), manager)).await
 }
 
-async fn deliver_message(sender: &mut Player, to: &str, kind: &str, recipient: &mut Player) {
+async fn deliver_message(sender: &mut TestClient, to: &str, kind: &str, recipient: &mut TestClient) {
     sender.send(&format!("<message to='{to}' type='{kind}'><body>{BODY}</body></message>")).await;
     recipient.wait_for("the message", |it| it.child(ns::CLIENT, "body").is_some()).await;
 }
 
 /// Waits for a trace with this root and sampling reason whose spans form one tree and include `steps`.
 async fn wait_for_trace(receiver: &Receiver, root: &str, reason: &str, steps: &[&str]) -> Vec<Span> {
-    until(&format!("a {reason} trace of a {root} with {steps:?}"), async || {
-        let spans = &receiver.received().spans;
-        let roots = spans
-            .iter()
-            .filter(|it| it.name == root && it.parent.is_empty() && it.attributes["vesta.sampling.reason"] == reason);
+    poll_until(&format!("a {reason} trace of a {root} with {steps:?}"), async || {
+        let spans = &receiver.received_telemetry().spans;
+        let roots = spans.iter().filter(|it| {
+            it.name == root && it.parent_span_id.is_empty() && it.attributes["vesta.sampling.reason"] == reason
+        });
         let mut traces =
-            roots.map(|root| spans.iter().filter(|it| it.trace == root.trace).cloned().collect::<Vec<_>>());
+            roots.map(|root| spans.iter().filter(|it| it.trace_id == root.trace_id).cloned().collect::<Vec<_>>());
         traces.find(|trace| {
-            trace.iter().all(|span| span.parent.is_empty() || trace.iter().any(|it| it.id == span.parent))
+            trace
+                .iter()
+                .all(|span| span.parent_span_id.is_empty() || trace.iter().any(|it| it.id == span.parent_span_id))
                 && steps.iter().all(|step| trace.iter().any(|it| it.name == *step))
         })
     })
@@ -66,7 +68,7 @@ const MESSAGE_SPANS: [&str; 4] = ["sender's shard", "database write", "recipient
 
 #[test]
 fn message_login_and_room_message_each_form_one_trace_across_processes() {
-    run(async {
+    run_async_test(async {
         let receiver = Receiver::start().await;
         let cluster = start_traced_cluster(&receiver, 1.0, "1 h").await;
         let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
@@ -86,9 +88,9 @@ fn message_login_and_room_message_each_form_one_trace_across_processes() {
         deliver_message(&mut romeo, &room, "groupchat", &mut juliet).await;
         let room_nodes =
             async || node_names(&wait_for_trace(&receiver, "room message", "ratio", &MESSAGE_SPANS).await).len();
-        until("both occupants' managers to export", async || (room_nodes().await >= 3).then_some(())).await;
+        poll_until("both occupants' managers to export", async || (room_nodes().await >= 3).then_some(())).await;
 
-        let spans = receiver.received().spans.clone();
+        let spans = receiver.received_telemetry().spans.clone();
         assert!(spans.iter().any(|span| span.name == "take over a shard"));
         let all = format!("{spans:?}");
         assert!(![BODY, "romeo", "juliet"].iter().any(|private| all.contains(private)), "{all}");
@@ -97,7 +99,7 @@ fn message_login_and_room_message_each_form_one_trace_across_processes() {
 
 #[test]
 fn without_sampling_only_failed_and_requested_traces_are_exported() {
-    run(async {
+    run_async_test(async {
         let receiver = Receiver::start().await;
         let cluster = start_traced_cluster(&receiver, 0.0, "1 h").await;
         let (mut romeo, mut juliet) = (new_user(&cluster, "romeo", 0).await, new_user(&cluster, "juliet", 1).await);
@@ -107,9 +109,9 @@ fn without_sampling_only_failed_and_requested_traces_are_exported() {
         romeo.send("<message to='tybalt@elsewhere.example' type='chat' id='1'><body/></message>").await;
         let failed = wait_for_trace(&receiver, "message", "failed", &["sender's shard"]).await;
         assert!(failed.iter().all(|span| span.attributes["error.type"] == "remote-server-not-found"), "{failed:#?}");
-        assert_eq!(receiver.received().spans.len(), failed.len());
+        assert_eq!(receiver.received_telemetry().spans.len(), failed.len());
 
-        cluster.access.ctl_with_retry(&["trace", &address, "--for", "5m"], "").await;
+        cluster.endpoints.run_ctl_with_retry(&["trace", &address, "--for", "5m"], "").await;
         let mut cluster = cluster;
         cluster.managers[0].process.wait_for_log("tracing an account").await;
         deliver_message(&mut romeo, &address, "chat", &mut juliet).await;
@@ -119,7 +121,7 @@ fn without_sampling_only_failed_and_requested_traces_are_exported() {
 
 #[test]
 fn slow_message_is_traced_without_being_sampled() {
-    run(async {
+    run_async_test(async {
         let receiver = Receiver::start().await;
         // With a threshold of zero, every message counts as slow.
         let cluster = start_traced_cluster(&receiver, 0.0, "0 s").await;
@@ -130,11 +132,11 @@ fn slow_message_is_traced_without_being_sampled() {
 }
 
 #[test]
-fn standard_variables_configure_the_export_of_all_signals_over_http() {
-    run(async {
+fn otel_environment_variables_configure_export_of_all_signals_over_http() {
+    run_async_test(async {
         let (receiver, directory) = (Receiver::start().await, tempfile::tempdir().unwrap());
         let variables = [
-            ("OTEL_EXPORTER_OTLP_ENDPOINT", &*format!("http://{}/otlp", receiver.http)),
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", &*format!("http://{}/otlp", receiver.http_address)),
             ("OTEL_EXPORTER_OTLP_HEADERS", "authorization=Bearer%20s3cret"),
             ("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip"),
             ("OTEL_SERVICE_NAME", "chat"),
@@ -157,9 +159,9 @@ fn standard_variables_configure_the_export_of_all_signals_over_http() {
         );
         server.wait_for_log("clients can connect").await;
         assert!(server.terminate().await.success());
-        assert!(server.log().contains("ignoring OTEL_TRACES_SAMPLER") && !server.log().contains("s3cret"));
+        assert!(server.read_log().contains("ignoring OTEL_TRACES_SAMPLER") && !server.read_log().contains("s3cret"));
 
-        let requests = &receiver.received().requests;
+        let requests = &receiver.received_telemetry().last_request_by_path;
         assert_eq!(Vec::from_iter(requests.keys()), ["/otlp/v1/logs", "/otlp/v1/metrics", "/otlp/v1/traces"]);
         for (headers, resource) in requests.values() {
             assert_eq!([&headers["authorization"], &headers["content-encoding"]], ["Bearer s3cret", "gzip"]);

@@ -2,32 +2,32 @@
 
 use std::panic::AssertUnwindSafe;
 
-use vesta_tests::deployment::{Access, Cluster, Options, Single};
-use vesta_tests::run;
-use vesta_tests::transcript::{Transcript, all, run_transcript};
+use vesta_tests::deployment::{Cluster, Endpoints, Options, SingleServer};
+use vesta_tests::run_async_test;
+use vesta_tests::transcript::{Transcript, load_all, run_transcript};
 
 #[test]
 fn transcripts_pass_on_one_process() {
-    run(async {
+    run_async_test(async {
         let transcripts = selected_transcripts();
-        let single = Single::start_with(&options_with_hosts(&transcripts)).await;
-        run_all(&transcripts, &single.access).await;
+        let single = SingleServer::start_with(&options_with_hosts(&transcripts)).await;
+        run_transcripts(&transcripts, &single.endpoints).await;
     });
 }
 
 #[test]
 fn transcripts_pass_on_a_cluster() {
-    run(async {
+    run_async_test(async {
         let transcripts = selected_transcripts();
         let cluster = Cluster::start_with(&options_with_hosts(&transcripts)).await;
-        run_all(&transcripts, &cluster.access).await;
+        run_transcripts(&transcripts, &cluster.endpoints).await;
     });
 }
 
 /// All transcripts, or those whose name contains the value of `VESTA_TRANSCRIPT`.
 fn selected_transcripts() -> Vec<Transcript> {
     let part = std::env::var("VESTA_TRANSCRIPT").unwrap_or_default();
-    let mut transcripts = all();
+    let mut transcripts = load_all();
     transcripts.retain(|transcript| transcript.name.contains(&part));
     assert!(!transcripts.is_empty(), "no transcript's name contains {part:?}");
     transcripts
@@ -38,7 +38,7 @@ fn options_with_hosts(transcripts: &[Transcript]) -> Options {
 }
 
 /// Runs the transcripts one after the other, and continues after a failure.
-async fn run_all(transcripts: &[Transcript], access: &Access) {
+async fn run_transcripts(transcripts: &[Transcript], access: &Endpoints) {
     let mut failed = Vec::new();
     for transcript in transcripts {
         let mut future = std::pin::pin!(run_transcript(transcript, access));

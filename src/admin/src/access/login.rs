@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use vesta_engine::login::{Generation, Identity, Lookup, Outcome};
+use vesta_engine::login::{CredentialGeneration, DirectoryLookup, Identity, Outcome};
 use vesta_engine::store::Verifier;
 use vesta_engine::{Store, verify_password};
 use vesta_xmpp::sasl::Hash;
@@ -30,7 +30,7 @@ impl Admin {
             tracing::warn!(%account, %client, via, "an administrator's login has failed");
             return Err(refused());
         };
-        self.login_succeeded(attempt).await?;
+        self.record_login_success(attempt).await?;
         Ok(Caller::for_account(&account, grant, Some(generation), via))
     }
 
@@ -40,18 +40,19 @@ impl Admin {
         if !expected.matches(given.as_bytes()) {
             return Err(ErrorKind::Unauthenticated.with_detail("the secret is wrong"));
         }
-        self.login_succeeded(attempt).await
+        self.record_login_success(attempt).await
     }
 
     /// Checks a password with the host's providers, as an XMPP login does. Returns the account's credential generation on success.
-    async fn verify_with_providers(&self, account: &BareJid, password: Secret) -> Result<Option<Generation>> {
+    async fn verify_with_providers(&self, account: &BareJid, password: Secret) -> Result<Option<CredentialGeneration>> {
         let engine = self.router.engine().clone();
-        let (internal, generation) = self.verify_stored(account, password.clone()).await?;
+        let (internal, generation) = self.verify_stored_password(account, password.clone()).await?;
         let Some(policy) = engine.login_policy(account.domain()) else { return Ok(None) };
         let access = self.store.access(account).await?;
-        let owner = access.as_ref().and_then(|access| policy.password_owner(access, engine.is_privileged(account)));
-        match policy.check_owned_password(owner, account, &password, internal).await.0 {
-            Outcome::Accepted(None) => self.check_access(account, generation).await,
+        let owner =
+            access.as_ref().and_then(|access| policy.sole_password_provider(access, engine.is_privileged(account)));
+        match policy.check_password_with_providers(owner, account, &password, internal).await.0 {
+            Outcome::Accepted(None) => self.validate_credential_generation(account, generation).await,
             Outcome::Accepted(Some(identity)) => match self.provision_account(&identity, None).await {
                 Err(error) if error.kind == ErrorKind::Forbidden => Ok(None),
                 admitted => admitted.map(Some),
@@ -64,12 +65,16 @@ impl Admin {
     }
 
     /// Creates, updates or takes over the local account of an identity provider's user, and returns its credential generation.
-    pub(crate) async fn provision_account(&self, identity: &Identity, lookup: Option<&Lookup>) -> Result<Generation> {
+    pub(crate) async fn provision_account(
+        &self,
+        identity: &Identity,
+        lookup: Option<&DirectoryLookup>,
+    ) -> Result<CredentialGeneration> {
         let account = &identity.account;
         if self.store.is_locked(account).await? {
             return Err(ErrorKind::Forbidden.with_detail(format!("{account} is locked")));
         }
-        if let Some(Lookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
+        if let Some(DirectoryLookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
             // A conflict means that the directory does not own the account. The login's own provider may still be allowed to open it.
             match self.send_iq(account, true, listed.to_request()).await {
                 Err(error) if error.kind != ErrorKind::Conflict => return Err(error),
@@ -85,14 +90,14 @@ impl Admin {
             }
             _ => error,
         })?;
-        self.check_access(account, None)
+        self.validate_credential_generation(account, None)
             .await?
             .ok_or_else(|| ErrorKind::Forbidden.with_detail(format!("{account} is disabled")))
     }
 
     /// Returns any SCRAM verifier of the account; an imported account may have only one. It reads the verifiers of all hash functions, so
     /// that timing does not reveal whether the account exists.
-    async fn any_verifier(&self, account: &BareJid) -> Result<Option<(Hash, (Verifier, Generation))>> {
+    async fn find_scram_verifier(&self, account: &BareJid) -> Result<Option<(Hash, (Verifier, CredentialGeneration))>> {
         let mut found = None;
         for hash in [Hash::Sha1, Hash::Sha512, Hash::Sha256] {
             found = self.store.login_verifier(account, hash).await?.map(|verifier| (hash, verifier)).or(found);
@@ -101,8 +106,12 @@ impl Admin {
     }
 
     /// Checks a password against the stored SCRAM verifiers. Also returns the credential generation that they belong to.
-    async fn verify_stored(&self, account: &BareJid, password: Secret) -> Result<(Outcome, Option<Generation>)> {
-        let found = self.any_verifier(account).await?;
+    async fn verify_stored_password(
+        &self,
+        account: &BareJid,
+        password: Secret,
+    ) -> Result<(Outcome, Option<CredentialGeneration>)> {
+        let found = self.find_scram_verifier(account).await?;
         let (verifier, generation) = found.map(|(hash, (verifier, generation))| ((hash, verifier), generation)).unzip();
         let iterations = self.router.engine().settings().scram_iterations;
         // For a missing account, verify against a decoy, so that the check takes the same time.
@@ -127,7 +136,7 @@ impl Admin {
     /// The password fingerprint that routers of release 0.1.1 expect in a console session's name, during a rolling upgrade.
     pub(super) async fn password_fingerprint(&self, account: &BareJid) -> Result<String> {
         Ok(self
-            .any_verifier(account)
+            .find_scram_verifier(account)
             .await?
             .map_or_else(|| "external".into(), |(_, (verifier, _))| digest(&verifier.salt)))
     }

@@ -6,7 +6,7 @@ mod throttle;
 pub(crate) mod tokens;
 
 use vesta_engine::Store;
-use vesta_engine::login::{Cause, Generation};
+use vesta_engine::login::{CredentialGeneration, RevocationCause};
 pub use vesta_management::Role;
 use vesta_storage::roles::StoredRole;
 use vesta_xmpp::{BareJid, Element};
@@ -23,7 +23,7 @@ pub(crate) struct Grant {
 }
 
 impl Grant {
-    pub(crate) const ALL: Grant = Grant { role: Role::Administrator, domain: None };
+    pub(crate) const UNRESTRICTED: Grant = Grant { role: Role::Administrator, domain: None };
 
     pub(crate) fn from_stored(stored: &StoredRole) -> Result<Self> {
         let role = serde_json::from_value(stored.role.as_str().into());
@@ -50,9 +50,9 @@ pub struct Caller {
     pub(crate) account: Option<BareJid>,
     pub(crate) grant: Grant,
     /// The front end that the command came through, such as `console` or `ctl`.
-    pub(crate) via: &'static str,
+    pub(crate) front_end: &'static str,
     /// The account's credential generation that this caller was checked against. Its new sessions and tokens record it.
-    pub(crate) generation: Option<Generation>,
+    pub(crate) credential_generation: Option<CredentialGeneration>,
     /// The API token that the caller has presented.
     pub(crate) token: Option<tokens::ParentToken>,
 }
@@ -64,17 +64,31 @@ impl Caller {
     }
 
     /// An administrator of all domains who has no account.
-    pub(crate) fn unrestricted(name: &str, via: &'static str) -> Self {
-        Self { name: name.into(), account: None, grant: Grant::ALL, via, generation: None, token: None }
+    pub(crate) fn unrestricted(name: &str, front_end: &'static str) -> Self {
+        Self {
+            name: name.into(),
+            account: None,
+            grant: Grant::UNRESTRICTED,
+            front_end,
+            credential_generation: None,
+            token: None,
+        }
     }
 
     pub(crate) fn for_account(
         account: &BareJid,
         grant: Grant,
-        generation: Option<Generation>,
-        via: &'static str,
+        credential_generation: Option<CredentialGeneration>,
+        front_end: &'static str,
     ) -> Self {
-        Self { name: account.to_string(), account: Some(account.clone()), grant, via, generation, token: None }
+        Self {
+            name: account.to_string(),
+            account: Some(account.clone()),
+            grant,
+            front_end,
+            credential_generation,
+            token: None,
+        }
     }
 }
 
@@ -85,26 +99,26 @@ impl Admin {
     }
 
     /// Returns the account's current credential generation, or `None` if a credential from generation `issued` is not valid now.
-    pub(crate) async fn check_access(
+    pub(crate) async fn validate_credential_generation(
         &self,
         account: &BareJid,
-        issued: Option<Generation>,
-    ) -> Result<Option<Generation>> {
+        issued: Option<CredentialGeneration>,
+    ) -> Result<Option<CredentialGeneration>> {
         let access = self.store.access(account).await?;
-        Ok(access.filter(|access| access.check(issued).is_ok()).map(|access| access.generation))
+        Ok(access.filter(|access| access.check_credential(issued).is_ok()).map(|access| access.generation))
     }
 
     /// The sender of a stanza as a caller, if it has a role. `administration.admins` may name users of other servers.
     pub(crate) async fn caller_for_account(&self, account: &BareJid, via: &'static str) -> Result<Option<Caller>> {
         let Some(grant) = self.grant_of(account).await? else { return Ok(None) };
-        let generation = self.check_access(account, None).await?;
+        let generation = self.validate_credential_generation(account, None).await?;
         let is_allowed = generation.is_some() || self.check_host(account.domain()).is_err();
         Ok(is_allowed.then(|| Caller::for_account(account, grant, generation, via)))
     }
 
     /// Increments an account's credential generation, and has its shard leader end the sessions and tokens of earlier generations.
-    pub(crate) async fn revoke_logins(&self, account: &BareJid, cause: Cause) -> Result<()> {
-        self.store.end_generation(account).await?;
+    pub(crate) async fn revoke_logins(&self, account: &BareJid, cause: RevocationCause) -> Result<()> {
+        self.store.revoke_derived_credentials(account).await?;
         let request = Element::new(vesta_engine::admin_requests::NAMESPACE, "revoke").with("cause", cause.name());
         self.send_iq(account, true, request).await.map(drop)
     }
@@ -112,6 +126,6 @@ impl Admin {
     /// Increments the database counter `name` and returns its new value. The counter resets after `seconds`.
     pub(crate) async fn increment_counter(&self, name: &str, seconds: u64) -> Result<u64> {
         let now = crate::types::now();
-        Ok(self.store.raise_counter(name, now, now + seconds * 1000).await?)
+        Ok(self.store.increment_counter(name, now, now + seconds * 1000).await?)
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use vesta_engine::hooks::{Hooks, Privilege};
-use vesta_engine::login::Cause;
+use vesta_engine::login::RevocationCause;
 use vesta_engine::module::{Module, Spec};
 use vesta_identity::oidc;
 use vesta_xmpp::BareJid;
@@ -27,7 +27,7 @@ impl Module for ConfiguredAdministrators {
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         let host = hooks.host().domain.clone();
         for account in self.0.iter().filter(|account| account.domain() == host) {
-            hooks.privilege(account.clone(), Privilege::Administrator);
+            hooks.grant_privilege(account.clone(), Privilege::Administrator);
         }
     }
 }
@@ -44,11 +44,14 @@ impl Admin {
     /// The role with which an account runs commands.
     pub(crate) async fn grant_of(&self, account: &BareJid) -> Result<Option<Grant>> {
         if self.config.admins.contains(account) {
-            return Ok(Some(Grant::ALL));
+            return Ok(Some(Grant::UNRESTRICTED));
         }
         // A role from single sign-on applies only to the console session of that login.
-        let granted =
-            self.roles(Some(account), "").await?.into_iter().find(|assignment| assignment.provider != oidc::NAME);
+        let granted = self
+            .roles(Some(account), "")
+            .await?
+            .into_iter()
+            .find(|assignment| assignment.provider != oidc::PROVIDER_NAME);
         Ok(granted.map(|assignment| assignment.grant))
     }
 
@@ -69,7 +72,7 @@ impl Admin {
     }
 
     /// All privileges of the account, each expressed as the role with equivalent rights.
-    async fn rights_of(&self, account: &BareJid) -> Result<Vec<Grant>> {
+    async fn effective_grants(&self, account: &BareJid) -> Result<Vec<Grant>> {
         let as_grant = |(host, privilege): &(String, Privilege)| {
             let role = match privilege {
                 Privilege::UserManager => Role::UserManager,
@@ -79,7 +82,7 @@ impl Admin {
             Grant { role, domain: Some(host.clone()) }
         };
         let mut rights: Vec<_> = self.router.engine().privileges(account).iter().map(as_grant).collect();
-        rights.extend(self.config.admins.contains(account).then_some(Grant::ALL));
+        rights.extend(self.config.admins.contains(account).then_some(Grant::UNRESTRICTED));
         // Include roles from providers that the host has disabled, because they may be enabled again.
         for (_, role, _) in self.store.roles(Some(account), "").await? {
             rights.push(Grant::from_stored(&role)?);
@@ -89,12 +92,12 @@ impl Admin {
 
     /// Fails if `account` has more rights than the caller, who then must not change or create it.
     pub(crate) async fn check_may_manage(&self, caller: &Caller, account: &BareJid) -> Result<()> {
-        if caller.grant == Grant::ALL {
+        if caller.grant == Grant::UNRESTRICTED {
             return Ok(());
         }
         // A caller gains no rights by changing its own account, unless it acts through a token, which may have a lesser role.
         let is_own = caller.account.as_ref() == Some(account) && caller.token.is_none();
-        match is_own || self.rights_of(account).await?.iter().all(|grant| caller.grant.covers(grant)) {
+        match is_own || self.effective_grants(account).await?.iter().all(|grant| caller.grant.covers(grant)) {
             true => Ok(()),
             false => Err(ErrorKind::Forbidden.with_detail(format!("{account} has more rights than you"))),
         }
@@ -108,10 +111,10 @@ impl Admin {
         }
         // Revoke logins before granting, so that no earlier login gains the role even if a later step fails.
         if role.is_some() {
-            self.revoke_logins(account, Cause::Role).await?;
+            self.revoke_logins(account, RevocationCause::Role).await?;
             return Ok(self.store.set_role(account, role.as_ref(), source).await?);
         }
         self.store.set_role(account, None, source).await?;
-        self.revoke_logins(account, Cause::Role).await
+        self.revoke_logins(account, RevocationCause::Role).await
     }
 }

@@ -10,14 +10,14 @@ use vesta_xmpp::sasl::Hash;
 use super::rights::RoleAssignment;
 use super::{Caller, Grant};
 use crate::Admin;
-use crate::error::{ErrorKind, Result, invalid};
+use crate::error::{ErrorKind, Result, invalid_input};
 use crate::types::{DAY_MS, now};
 
 /// The name prefix of a console session whose role comes from single sign-on and is stored with the session.
 const EXTERNAL_ROLE_PREFIX: &str = "sso ";
 const SESSION_LIFETIME_MS: u64 = DAY_MS / 2;
-const SESSION_IDLE_MS: u64 = 30 * 60 * 1000;
-/// `used_at` is updated at most this often.
+const SESSION_IDLE_TIMEOUT_MS: u64 = 30 * 60 * 1000;
+/// `last_used_at` is updated at most this often.
 const LAST_USED_UPDATE_INTERVAL_MS: u64 = 60 * 1000;
 /// The maximum length of a chain of tokens created by tokens. Each use of a token checks its whole chain.
 const TOKEN_CHAIN_DEPTH_MAX: usize = 8;
@@ -33,7 +33,7 @@ pub(crate) struct ParentToken {
 
 /// The SHA-256 digest of `bytes`, in hexadecimal.
 pub(crate) fn digest(bytes: impl AsRef<[u8]>) -> String {
-    Hash::Sha256.of(bytes.as_ref()).iter().map(|byte| format!("{byte:02x}")).collect()
+    Hash::Sha256.compute_digest(bytes.as_ref()).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 pub(crate) fn random_secret() -> Result<String> {
@@ -58,7 +58,7 @@ impl Admin {
     ) -> Result<String> {
         let (secret, now, parent) = (random_secret()?, now(), caller.token.as_ref());
         if parent.is_some_and(|parent| parent.depth >= TOKEN_CHAIN_DEPTH_MAX) {
-            return Err(invalid(format!(
+            return Err(invalid_input(format!(
                 "at most {TOKEN_CHAIN_DEPTH_MAX} tokens can descend from one another; use the console or `vesta ctl`"
             )));
         }
@@ -67,11 +67,11 @@ impl Admin {
             kind: kind.into(),
             name: name.into(),
             account: caller.account.clone(),
-            generation: caller.generation,
+            generation: caller.credential_generation,
             parent: parent.map(|parent| parent.hash.clone()),
             role: grant.to_stored(),
             expires_at: (now + lifetime_ms).min(parent.map_or(u64::MAX, |parent| parent.expires_at)),
-            used_at: if kind == "session" { now } else { 0 },
+            last_used_at: if kind == "session" { now } else { 0 },
         };
         self.store.insert_token(&token).await?;
         Ok(secret)
@@ -90,7 +90,7 @@ impl Admin {
     }
 
     async fn update_last_used(&self, token: &StoredToken) -> Result<()> {
-        if token.used_at + LAST_USED_UPDATE_INTERVAL_MS < now() {
+        if token.last_used_at + LAST_USED_UPDATE_INTERVAL_MS < now() {
             self.store.touch_token(&token.hash, now()).await?;
         }
         Ok(())
@@ -102,18 +102,19 @@ impl Admin {
     }
 
     /// Authenticates an API token. An account's token is valid only in its credential generation, and while the account still has its role.
-    pub(crate) async fn token_caller(&self, secret: &str, via: &'static str) -> Result<Caller> {
+    pub(crate) async fn caller_for_token(&self, secret: &str, front_end: &'static str) -> Result<Caller> {
         let (token, depth) = self.find_valid_token("api", secret).await?;
-        let (grant, mut generation) = (Grant::from_stored(&token.role)?, None);
+        let (grant, mut credential_generation) = (Grant::from_stored(&token.role)?, None);
         if let Some(account) = &token.account {
             self.grant_of(account).await?.filter(|own| own.covers(&grant)).ok_or_else(expired_error)?;
-            generation = Some(self.check_access(account, token.generation).await?.ok_or_else(expired_error)?);
+            credential_generation =
+                Some(self.validate_credential_generation(account, token.generation).await?.ok_or_else(expired_error)?);
         }
         self.update_last_used(&token).await?;
         let StoredToken { hash, name, account, expires_at, .. } = token;
         let owner = account.as_ref().map(|account| format!(" of {account}")).unwrap_or_default();
         let token = Some(ParentToken { hash, expires_at, depth });
-        Ok(Caller { name: format!("token {name:?}{owner}"), account, grant, via, generation, token })
+        Ok(Caller { name: format!("token {name:?}{owner}"), account, grant, front_end, credential_generation, token })
     }
 
     /// Creates a console session and returns its secret. `is_role_external` means that the role comes from an OpenID provider's groups.
@@ -124,14 +125,15 @@ impl Admin {
     }
 
     /// Authenticates a console session, which is valid only in its login's credential generation. Only a user action resets its idle timer.
-    pub(crate) async fn session_caller(&self, secret: &str, is_user_action: bool) -> Result<Caller> {
+    pub(crate) async fn caller_for_session(&self, secret: &str, is_user_action: bool) -> Result<Caller> {
         let (session, _) = self.find_valid_token("session", secret).await?;
         let account = session
             .account
             .as_ref()
-            .filter(|_| session.used_at + SESSION_IDLE_MS >= now())
+            .filter(|_| session.last_used_at + SESSION_IDLE_TIMEOUT_MS >= now())
             .ok_or_else(expired_error)?;
-        let generation = self.check_access(account, session.generation).await?.ok_or_else(expired_error)?;
+        let generation =
+            self.validate_credential_generation(account, session.generation).await?.ok_or_else(expired_error)?;
         // A router of release 0.1.1 changes a password without raising the generation.
         if self.password_fingerprint(account).await? != session.name.trim_start_matches(EXTERNAL_ROLE_PREFIX) {
             return Err(expired_error());
@@ -140,7 +142,7 @@ impl Admin {
             self.update_last_used(&session).await?;
         }
         let grant = match session.name.starts_with(EXTERNAL_ROLE_PREFIX) {
-            true if self.has_provider(account, oidc::NAME) => Some(Grant::from_stored(&session.role)?),
+            true if self.has_provider(account, oidc::PROVIDER_NAME) => Some(Grant::from_stored(&session.role)?),
             true => None,
             false => self.grant_of(account).await?,
         };
@@ -148,8 +150,9 @@ impl Admin {
     }
 
     async fn has_administrator(&self) -> Result<bool> {
-        let is_administrator =
-            |assignment: &RoleAssignment| assignment.grant == Grant::ALL && assignment.provider != oidc::NAME;
+        let is_administrator = |assignment: &RoleAssignment| {
+            assignment.grant == Grant::UNRESTRICTED && assignment.provider != oidc::PROVIDER_NAME
+        };
         Ok(!self.config.admins.is_empty() || self.roles(None, "").await?.iter().any(is_administrator))
     }
 
@@ -165,7 +168,7 @@ impl Admin {
         if self.has_administrator().await? {
             return Ok(None);
         }
-        let secret = self.issue_token(caller, "setup", "", &Grant::ALL, DAY_MS).await?;
+        let secret = self.issue_token(caller, "setup", "", &Grant::UNRESTRICTED, DAY_MS).await?;
         Ok(Some(format!("{}/setup?token={secret}", self.config.console_url)))
     }
 

@@ -29,7 +29,7 @@ pub(crate) struct PendingEntry {
 pub(crate) fn redacted_input(command: &Command, input: &Input) -> String {
     let is_secret = |text: &str| text.to_lowercase().contains("roomsecret");
     let sets_secret = input.get("name").is_some_and(|name| is_secret(&text_of(name)))
-        || input.get("key").is_some_and(|key| crate::settings::SECRETS.contains(&text_of(key).as_str()));
+        || input.get("key").is_some_and(|key| crate::settings::SECRET_KEYS.contains(&text_of(key).as_str()));
     let entries = input.iter().map(|(name, value)| {
         let is_hidden = command.input(name).is_some_and(|field| field.format == "password" || field.is_file())
             || (name == "value" && sets_secret)
@@ -39,7 +39,7 @@ pub(crate) fn redacted_input(command: &Command, input: &Input) -> String {
     Value::Object(entries.collect()).to_string()
 }
 
-pub(crate) async fn begin(
+pub(crate) async fn begin_entry(
     admin: &Admin,
     caller: &Caller,
     command: &str,
@@ -52,14 +52,14 @@ pub(crate) async fn begin(
         domain: domain.into(),
         input: input.into(),
         outcome: "started".into(),
-        subjects: None,
+        mentioned_accounts: None,
     };
-    let subjects = json!(subjects::find(&entry, &admin.config.default_domain)).to_string();
-    entry.subjects = Some(subjects.clone());
-    Ok(PendingEntry { id: admin.store.append_audit_entry(now(), caller.via, &entry).await?, subjects })
+    let subjects = json!(subjects::find_subjects(&entry, &admin.config.default_domain)).to_string();
+    entry.mentioned_accounts = Some(subjects.clone());
+    Ok(PendingEntry { id: admin.store.append_audit_entry(now(), caller.front_end, &entry).await?, subjects })
 }
 
-pub(crate) async fn finish(admin: &Admin, PendingEntry { id, subjects }: PendingEntry, error: Option<String>) {
+pub(crate) async fn finish_entry(admin: &Admin, PendingEntry { id, subjects }: PendingEntry, error: Option<String>) {
     // An error may name an account that was erased while the command ran.
     let (outcome, if_erased) = match error {
         Some(error) => (format!("failed: {}", error.escape_debug()), "failed: (erased)"),
@@ -71,7 +71,7 @@ pub(crate) async fn finish(admin: &Admin, PendingEntry { id, subjects }: Pending
 }
 
 /// Records an action that has already finished. If the database is unavailable, logs a warning with the entry instead.
-pub(crate) async fn record(
+pub(crate) async fn record_entry(
     admin: &Admin,
     caller: &Caller,
     command: &str,
@@ -79,8 +79,8 @@ pub(crate) async fn record(
     input: &Value,
     error: Option<String>,
 ) {
-    match begin(admin, caller, command, domain, &input.to_string()).await {
-        Ok(entry) => finish(admin, entry, error).await,
+    match begin_entry(admin, caller, command, domain, &input.to_string()).await {
+        Ok(entry) => finish_entry(admin, entry, error).await,
         Err(error) => tracing::warn!(actor = caller.name, command, %input, %error, "cannot write to the audit log"),
     }
 }

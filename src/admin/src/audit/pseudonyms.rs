@@ -45,7 +45,7 @@ impl<'a> ErasureScope<'a> {
         Self { domain: caller.grant.domain.as_deref(), includes_actor: caller.account.is_none() }
     }
 
-    fn includes(self, old: &Entry, new: &Entry) -> bool {
+    fn permits_rewrite(self, old: &Entry, new: &Entry) -> bool {
         self.domain.is_none_or(|domain| domain == old.domain) && (self.includes_actor || old.actor == new.actor)
     }
 }
@@ -81,7 +81,7 @@ async fn pseudonymize_batch(
         let (mut skipped, mut is_complete) = (0, true);
         for (id, old) in entries {
             let Some(new) = erasure.rewrite(&old) else { continue };
-            match scope.includes(&old, &new) {
+            match scope.permits_rewrite(&old, &new) {
                 true => is_complete &= admin.store.replace_audit_entry(id, &old, &new).await?,
                 false => skipped += 1,
             }
@@ -103,8 +103,8 @@ struct Erasure<'a> {
 impl Erasure<'_> {
     /// The entry with the pseudonym. `None` if the account is not one of its subjects.
     fn rewrite(&self, old: &Entry) -> Option<Entry> {
-        let recorded = old.subjects.as_deref().and_then(|subjects| serde_json::from_str(subjects).ok());
-        let mut subjects: Vec<Subject> = recorded.unwrap_or_else(|| subjects::find(old, self.default_domain));
+        let recorded = old.mentioned_accounts.as_deref().and_then(|subjects| serde_json::from_str(subjects).ok());
+        let mut subjects: Vec<Subject> = recorded.unwrap_or_else(|| subjects::find_subjects(old, self.default_domain));
         let matching =
             Vec::from_iter((0..subjects.len()).filter(|index| subjects[*index].account == self.account.as_str()));
         if matching.is_empty() {
@@ -135,7 +135,7 @@ impl Erasure<'_> {
         if !input.is_empty() {
             entry.input = Value::Object(input).to_string();
         }
-        Some(Entry { subjects: Some(json!(subjects).to_string()), ..entry })
+        Some(Entry { mentioned_accounts: Some(json!(subjects).to_string()), ..entry })
     }
 
     /// Replaces the subject at `index` with the pseudonym, and returns the original text. `None` if release 0.1.1 already erased that text.

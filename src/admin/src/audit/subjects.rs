@@ -25,7 +25,7 @@ pub(super) struct Subject {
 
 /// The syntax in which an input field contains addresses.
 #[derive(Clone, Copy)]
-enum Syntax {
+enum AddressSyntax {
     /// One address.
     Address,
     /// One address, or a user name at the command's domain.
@@ -33,30 +33,30 @@ enum Syntax {
     /// Values separated by commas or line breaks.
     List,
     /// One address after this character, as in `NAME=VALUE`.
-    After(char),
+    AfterSeparator(char),
     /// XML without text, with addresses in the attributes that [`find_in_request`] lists.
-    Request,
+    XmlRequest,
 }
 
 /// The syntax of fields whose declared type does not mark them as addresses, and of entries that no registered command writes.
-fn untyped_field_syntax(command: &str, field: &str) -> Option<Syntax> {
+fn untyped_field_syntax(command: &str, field: &str) -> Option<AddressSyntax> {
     Some(match (command.split('.').next()?, field) {
-        (_, "account") | ("group", "accounts") | ("ldap", "user") => Syntax::User,
-        ("rule" | "plugin", "senders" | "recipients" | "notify") | ("service", "to") => Syntax::Address,
-        ("setting" | "room" | "pubsub", "value") => Syntax::List,
-        ("room" | "pubsub", "settings") | ("user" | "group", "properties") => Syntax::After('='),
-        ("archive", "cursor") => Syntax::After(' '),
-        ("service", "request") => Syntax::Request,
+        (_, "account") | ("group", "accounts") | ("ldap", "user") => AddressSyntax::User,
+        ("rule" | "plugin", "senders" | "recipients" | "notify") | ("service", "to") => AddressSyntax::Address,
+        ("setting" | "room" | "pubsub", "value") => AddressSyntax::List,
+        ("room" | "pubsub", "settings") | ("user" | "group", "properties") => AddressSyntax::AfterSeparator('='),
+        ("archive", "cursor") => AddressSyntax::AfterSeparator(' '),
+        ("service", "request") => AddressSyntax::XmlRequest,
         _ => return None,
     })
 }
 
-fn field_syntax(command: &str, field: &str) -> Option<Syntax> {
+fn field_syntax(command: &str, field: &str) -> Option<AddressSyntax> {
     let typed = registry::command(command).ok().and_then(|command| command.input(field));
     match typed.map(|field| field.item_format()) {
-        Some("account") => Some(Syntax::User),
+        Some("account") => Some(AddressSyntax::User),
         // A room field also accepts an account, and a domain field is audited before validation, so either may hold an account.
-        Some("address" | "room" | "domain") => Some(Syntax::Address),
+        Some("address" | "room" | "domain") => Some(AddressSyntax::Address),
         _ => untyped_field_syntax(command, field),
     }
 }
@@ -71,7 +71,7 @@ pub(super) fn strings_mut(value: &mut Value) -> Vec<&mut String> {
 }
 
 /// Derives an entry's subjects from its actor and input, so it also works for entries that were stored without subjects.
-pub(super) fn find(entry: &Entry, default_domain: &str) -> Vec<Subject> {
+pub(super) fn find_subjects(entry: &Entry, default_domain: &str) -> Vec<Subject> {
     let subject =
         |field, item, (account, bytes): AddressMatch| Subject { account: account.to_string(), field, item, bytes };
     let mut subjects = Vec::from_iter(find_in_actor(&entry.actor).map(|found| subject(None, 0, found)));
@@ -102,15 +102,15 @@ fn find_in_actor(actor: &str) -> Option<AddressMatch> {
     parse_address(actor, start..actor.len(), None)
 }
 
-fn find_in_text(text: &str, syntax: Syntax, domain: &str) -> Vec<AddressMatch> {
+fn find_in_text(text: &str, syntax: AddressSyntax, domain: &str) -> Vec<AddressMatch> {
     match syntax {
-        Syntax::Address => Vec::from_iter(parse_address(text, 0..text.len(), None)),
-        Syntax::User => Vec::from_iter(parse_address(text, 0..text.len(), Some(domain))),
-        Syntax::After(separator) => Vec::from_iter(
+        AddressSyntax::Address => Vec::from_iter(parse_address(text, 0..text.len(), None)),
+        AddressSyntax::User => Vec::from_iter(parse_address(text, 0..text.len(), Some(domain))),
+        AddressSyntax::AfterSeparator(separator) => Vec::from_iter(
             text.find(separator).and_then(|at| parse_address(text, at + separator.len_utf8()..text.len(), None)),
         ),
-        Syntax::Request => find_in_request(text, domain),
-        Syntax::List => {
+        AddressSyntax::XmlRequest => find_in_request(text, domain),
+        AddressSyntax::List => {
             let mut start = 0;
             let ranges = text.split([',', '\n']).map(|value| {
                 let range = start..start + value.len();

@@ -2,17 +2,19 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use vesta_engine::login::Cause;
+use vesta_engine::login::RevocationCause;
 use vesta_storage::tokens::StoredToken;
 use vesta_xmpp::BareJid;
 
 use super::{Nothing, OneAccount, domain_or_empty, users};
 use crate::access::Role::{self, Administrator};
 use crate::access::{Grant, tokens};
-use crate::error::{ErrorKind, Result, invalid, missing};
+use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
 use crate::registry::{Call, Effect, Registry};
 use crate::settings::Source;
-use crate::types::{Account, DAY_MS, Domain, Done, Listing, Page, Paging, Period, Saved, Time, done, saved};
+use crate::types::{
+    Account, DAY_MS, Domain, Done, Listing, Page, Paging, Period, Saved, Time, done_response, saved_response,
+};
 
 /// The length of a token's id, which is a prefix of its hash.
 const TOKEN_ID_DIGITS: usize = 12;
@@ -97,7 +99,7 @@ struct RoleList {
     listing: Listing,
 }
 
-async fn role_holders(call: &Call, account: Option<&BareJid>, domain: &Option<Domain>) -> Result<Vec<Holder>> {
+async fn list_role_assignments(call: &Call, account: Option<&BareJid>, domain: &Option<Domain>) -> Result<Vec<Holder>> {
     let configured =
         call.config.admins.iter().filter(|it| domain.is_none() && account.is_none_or(|account| account == *it));
     let mut holders: Vec<_> = configured
@@ -126,8 +128,10 @@ async fn role_holders(call: &Call, account: Option<&BareJid>, domain: &Option<Do
 }
 
 async fn list_roles(call: Call, RoleList { domain, listing }: RoleList) -> Result<Page<Holder>> {
-    let found =
-        role_holders(&call, None, &domain).await?.into_iter().filter(|holder| listing.matches_search(&holder.account));
+    let found = list_role_assignments(&call, None, &domain)
+        .await?
+        .into_iter()
+        .filter(|holder| listing.matches_search(&holder.account));
     listing
         .sort_and_page(found, |holder| format!("{} {}", holder.account, holder.provider.as_deref().unwrap_or_default()))
 }
@@ -135,8 +139,8 @@ async fn list_roles(call: Call, RoleList { domain, listing }: RoleList) -> Resul
 /// Returns the account's highest role among those that the caller may see.
 async fn get_role(call: Call, OneAccount { account }: OneAccount) -> Result<Holder> {
     let is_visible = |it: &Holder| call.caller.grant.domain.is_none() || it.domain == call.caller.grant.domain;
-    let holders = role_holders(&call, Some(&account), &None).await?.into_iter().filter(is_visible);
-    holders.max_by_key(|it| (it.role, it.domain.is_none())).ok_or_else(|| missing(format!("role of {account}")))
+    let holders = list_role_assignments(&call, Some(&account), &None).await?.into_iter().filter(is_visible);
+    holders.max_by_key(|it| (it.role, it.domain.is_none())).ok_or_else(|| not_found_error(format!("role of {account}")))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -155,7 +159,11 @@ fn check_role_changeable(call: &Call, account: &Account) -> Result<()> {
             ErrorKind::Conflict.with_detail(format!("{account} is in administration.admins, which takes precedence"))
         );
     }
-    if call.caller.account.as_ref() == Some(account) { Err(invalid("you cannot change your own role")) } else { Ok(()) }
+    if call.caller.account.as_ref() == Some(account) {
+        Err(invalid_input("you cannot change your own role"))
+    } else {
+        Ok(())
+    }
 }
 
 async fn grant_role(call: Call, NewRole { account, role, domain }: NewRole) -> Result<Saved<Holder>> {
@@ -165,11 +173,11 @@ async fn grant_role(call: Call, NewRole { account, role, domain }: NewRole) -> R
     let domain = domain.map(|it| it.to_string());
     call.change_role(&account, Some(&Grant { role, domain: domain.clone() }), "").await?;
     let holder = Holder { account: account.to_string(), role, domain, source: Source::Database, provider: None };
-    saved(format!("{account} has the role {}.", role.name()), holder)
+    saved_response(format!("{account} has the role {}.", role.name()), holder)
 }
 
 #[derive(Deserialize, JsonSchema)]
-#[schemars(transform = crate::types::keep_missing_fields)]
+#[schemars(transform = crate::types::mark_fields_unchanged_if_omitted)]
 struct RoleUpdate {
     /// The account, as user@domain.
     account: Account,
@@ -187,10 +195,11 @@ async fn update_role(call: Call, RoleUpdate { account, role, domain }: RoleUpdat
     )
     .await?;
     let domain = domain.or(old.domain.clone()).filter(|domain| !domain.trim().is_empty());
-    let domain: Option<Domain> = serde_json::from_value(domain.into()).map_err(|error| invalid(error.to_string()))?;
+    let domain: Option<Domain> =
+        serde_json::from_value(domain.into()).map_err(|error| invalid_input(error.to_string()))?;
     let role = role.unwrap_or(old.role);
     if role == old.role && domain.as_ref().map(|it| it.as_str()) == old.domain.as_deref() {
-        return saved(format!("{account} has the role {}.", role.name()), old);
+        return saved_response(format!("{account} has the role {}.", role.name()), old);
     }
     grant_role(call, NewRole { account, role, domain }).await
 }
@@ -199,15 +208,15 @@ async fn revoke_role(call: Call, OneAccount { account }: OneAccount) -> Result<D
     check_role_changeable(&call, &account)?;
     let roles = call.store.roles(Some(&account), "").await?;
     if roles.is_empty() {
-        return Err(missing(format!("role of {account}")));
+        return Err(not_found_error(format!("role of {account}")));
     }
     // Revoke logins first, so that a failure cannot leave a console session with a role that is no longer listed.
     if call.store.sso_role(&account).await?.is_some() {
-        call.revoke_logins(&account, Cause::Role).await?;
+        call.revoke_logins(&account, RevocationCause::Role).await?;
         call.store.set_sso_role(&account, None).await?;
     }
     call.change_role(&account, None, "").await?;
-    done(match roles.iter().map(|(.., provider)| provider).find(|it| !it.is_empty()) {
+    done_response(match roles.iter().map(|(.., provider)| provider).find(|it| !it.is_empty()) {
         Some(provider) => format!(
             "{account} has no role. It comes back unless the user leaves their group at the provider {provider}."
         ),
@@ -237,12 +246,12 @@ async fn list_tokens(call: Call, List { domain, paging }: List) -> Result<Page<T
             domain,
             creator: stored.account.map(|account| account.to_string()),
             expires: Time(stored.expires_at),
-            last_used: Some(stored.used_at).filter(|time| *time > 0).map(Time),
+            last_used: Some(stored.last_used_at).filter(|time| *time > 0).map(Time),
         })
     };
     let tokens =
         call.store.api_tokens(domain_or_empty(&domain)).await?.into_iter().map(token).collect::<Result<Vec<_>>>()?;
-    Ok(paging.select(tokens, |token| format!("{} {}", token.name, token.id)))
+    Ok(paging.sort_and_page(tokens, |token| format!("{} {}", token.name, token.id)))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -268,7 +277,7 @@ struct Issued {
 async fn create_token(call: Call, NewToken { name, role, domain, lifetime }: NewToken) -> Result<Issued> {
     domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
     if !(1..=100).contains(&name.trim().chars().count()) {
-        return Err(invalid("the name must have 1 to 100 characters"));
+        return Err(invalid_input("the name must have 1 to 100 characters"));
     }
     let grant = Grant { role, domain: domain.map(|domain| domain.to_string()) };
     // A token with more rights than its account's granted role would be refused at its first use.
@@ -294,7 +303,7 @@ struct OneToken {
 async fn revoke_token(call: Call, OneToken { id, domain }: OneToken) -> Result<Done> {
     let name = call.store.delete_api_token(&id, domain_or_empty(&domain)).await?;
     call.store.delete_orphaned_tokens().await?;
-    done(format!("Revoked the token {:?}.", name.ok_or_else(|| missing(format!("token {id:?}")))?))
+    done_response(format!("Revoked the token {:?}.", name.ok_or_else(|| not_found_error(format!("token {id:?}")))?))
 }
 
 #[derive(Serialize, JsonSchema)]

@@ -9,7 +9,7 @@ use crate::error::Result;
 use crate::peers::Request;
 use crate::registry::{Call, Registry};
 use crate::statistics;
-use crate::types::{DAY_MS, Day, Domain, Done, Page, done, now};
+use crate::types::{DAY_MS, Day, Domain, Done, Page, done_response, now};
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add(
@@ -38,7 +38,7 @@ pub(super) fn register(registry: &mut Registry) {
         "POST /domains/{domain}/analytics/refresh",
         Operator,
         "Refresh. Updates today's figures now. Storage use is measured in the background.",
-        refresh,
+        refresh_statistics,
     );
 }
 
@@ -75,7 +75,7 @@ struct DailyFigures {
 async fn list_daily_figures(call: Call, range: DayRange) -> Result<Page<DailyFigures>> {
     call.check_host(range.domain.as_str())?;
     let first = range.first_day();
-    let values = call.store.daily_figures(range.domain.as_str(), first).await?;
+    let values = call.store.daily_totals(range.domain.as_str(), first).await?;
     let figures = |day| {
         let value = |metric: &str| values.get(&(day, metric.to_owned())).copied().unwrap_or(0);
         DailyFigures {
@@ -117,7 +117,7 @@ async fn list_client_usage(call: Call, OneDomain { domain }: OneDomain) -> Resul
     Ok(clients.into_iter().map(|(client, users)| ClientUsage { client, users }).collect())
 }
 
-async fn refresh(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
+async fn refresh_statistics(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
     call.check_host(domain.as_str())?;
     call.query_all_routers::<()>(Request::FlushStatistics).await?;
     statistics::roll_up(&call, domain.as_str()).await?;
@@ -129,5 +129,5 @@ async fn refresh(call: Call, OneDomain { domain }: OneDomain) -> Result<Done> {
             }
         });
     }
-    done("Updated today's figures.")
+    done_response("Updated today's figures.")
 }

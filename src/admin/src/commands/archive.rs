@@ -9,13 +9,13 @@ use vesta_engine::{Store, Timestamp};
 use vesta_modules::xep0045_muc::administration as rooms;
 use vesta_xmpp::{BareJid, Element, ns};
 
-use super::{OneAccount, attribute, users};
+use super::{OneAccount, attribute_or_empty, users};
 use crate::Admin;
 use crate::access::Role::{Administrator, Operator};
-use crate::error::{ErrorKind, Result, invalid, missing};
+use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
 use crate::peers::Request;
 use crate::registry::{Call, Effect, Registry};
-use crate::types::{Account, Address, DAY_MS, Day, Domain, Done, Page, Paging, Period, Room, Time, done};
+use crate::types::{Account, Address, DAY_MS, Day, Domain, Done, Page, Paging, Period, Room, Time, done_response};
 
 const TRACE_DURATION_MAX: Duration = Duration::from_secs(3600);
 const ALL_ARCHIVED_QUERY: StoredQuery =
@@ -95,23 +95,30 @@ fn message_row(archive: &str, id: StoredId, stanza: &[u8]) -> Message {
     let stanza = Element::parse(stanza).unwrap_or_else(|_| Element::new(ns::CLIENT, "message"));
     let body = stanza.child(ns::CLIENT, "body").map(Element::text).unwrap_or_default();
     let to = stanza.attribute("to").unwrap_or(archive).into();
-    Message { time: Time(id.arrival_time().0), from: attribute(&stanza, "from"), to, body, archive: archive.into(), id }
+    Message {
+        time: Time(id.arrival_time().0),
+        from: attribute_or_empty(&stanza, "from"),
+        to,
+        body,
+        archive: archive.into(),
+        id,
+    }
 }
 
 /// Parses the cursor, `ID ARCHIVE`, which names the page's first message. Returns the exclusive upper bound just above that message.
-fn upper_bound(paging: &Paging, end: StoredId) -> Result<(StoredId, String)> {
+fn upper_bound_from_cursor(paging: &Paging, end: StoredId) -> Result<(StoredId, String)> {
     let Some(cursor) = &paging.cursor else { return Ok((end, String::new())) };
     let parsed =
         cursor.split_once(' ').and_then(|(id, archive)| Some((StoredId(id.parse().ok()?), format!("{archive} "))));
-    parsed.ok_or_else(|| invalid("invalid cursor"))
+    parsed.ok_or_else(|| invalid_input("invalid cursor"))
 }
 
 fn message_page(paging: &Paging, messages: Vec<Message>) -> Page<Message> {
-    paging.page(messages, |message| format!("{} {}", message.id.0, message.archive))
+    paging.build_page(messages, |message| format!("{} {}", message.id.0, message.archive))
 }
 
 fn no_index_error() -> crate::Error {
-    invalid("a search for text needs storage.search_index; without it, specify an account or a room")
+    invalid_input("a search for text needs storage.search_index; without it, specify an account or a room")
 }
 
 /// One archive's messages, newest first.
@@ -123,7 +130,7 @@ async fn read_archive(
     paging: &Paging,
 ) -> Result<Page<Message>> {
     if paging.cursor.is_some() {
-        query.before = Some(StoredId(upper_bound(paging, StoredId(0))?.0.0.saturating_add(1)));
+        query.before = Some(StoredId(upper_bound_from_cursor(paging, StoredId(0))?.0.0.saturating_add(1)));
     }
     query.limit = paging.fetch_limit() as u32;
     if let Some(text) = text {
@@ -139,23 +146,23 @@ async fn search(
 ) -> Result<Page<Message>> {
     call.check_host(domain.as_str())?;
     if reason.trim().is_empty() {
-        return Err(invalid("a search needs a reason"));
+        return Err(invalid_input("a search needs a reason"));
     }
-    let first_of = |day: u64| StoredId::first_of(Timestamp(day * DAY_MS));
+    let first_of = |day: u64| StoredId::first_at_or_after(Timestamp(day * DAY_MS));
     let after = start.map(|day| StoredId(first_of(day.0).0.saturating_sub(1)));
     let before = end.map(|day| first_of(day.0 + 1));
     let query = StoredQuery { peer: with.map(|with| with.0), after, before, ..ALL_ARCHIVED_QUERY };
     match (account.map(|it| it.0), room.map(|it| it.0), text) {
-        (Some(_), Some(_), _) => Err(invalid("specify either an account or a room")),
+        (Some(_), Some(_), _) => Err(invalid_input("specify either an account or a room")),
         (Some(owner), None, text) | (None, Some(owner), text) => {
             read_archive(&call, &owner, query, text.as_deref(), &paging).await
         }
-        _ if query.peer.is_some() => Err(invalid("`with` needs an account")),
-        (None, None, None) => Err(invalid("specify an account, a room or some text")),
+        _ if query.peer.is_some() => Err(invalid_input("`with` needs an account")),
+        (None, None, None) => Err(invalid_input("specify an account, a room or some text")),
         _ if !call.store.has_search_index() => Err(no_index_error()),
         (None, None, Some(text)) => {
-            let rooms = rooms::services(&call.for_modules(), domain.as_str())?;
-            let (id, owner) = upper_bound(&paging, before.unwrap_or(StoredId(u64::MAX)))?;
+            let rooms = rooms::services(&call.to_module_call(), domain.as_str())?;
+            let (id, owner) = upper_bound_from_cursor(&paging, before.unwrap_or(StoredId(u64::MAX)))?;
             let domains = Vec::from_iter(rooms.iter().chain([&domain.0]).map(|it| it.as_str()));
             let found = call
                 .store
@@ -175,9 +182,9 @@ struct RoomHistoryQuery {
 }
 
 async fn list_room_history(call: Call, RoomHistoryQuery { room, paging }: RoomHistoryQuery) -> Result<Page<Message>> {
-    rooms::check_room(&call.for_modules(), &room)?;
+    rooms::check_room(&call.to_module_call(), &room)?;
     if !call.store.account_exists(&room).await? {
-        return Err(missing(format!("room {room}")));
+        return Err(not_found_error(format!("room {room}")));
     }
     read_archive(&call, &room, ALL_ARCHIVED_QUERY, None, &paging).await
 }
@@ -187,7 +194,7 @@ async fn reindex(call: Call, super::OneDomain { domain }: super::OneDomain) -> R
     if !call.store.has_search_index() {
         return Err(ErrorKind::Conflict.with_detail("storage.search_index is off"));
     }
-    let (admin, rooms) = (call.admin.clone(), rooms::services(&call.for_modules(), domain.as_str())?);
+    let (admin, rooms) = (call.admin.clone(), rooms::services(&call.to_module_call(), domain.as_str())?);
     call.router.spawn(async move {
         for domain in [domain.0].into_iter().chain(rooms) {
             match index_domain(&admin, domain.as_str()).await {
@@ -196,7 +203,7 @@ async fn reindex(call: Call, super::OneDomain { domain }: super::OneDomain) -> R
             }
         }
     });
-    done("Indexing has begun. The log says when it is complete.")
+    done_response("Indexing has begun. The log says when it is complete.")
 }
 
 async fn index_domain(admin: &Admin, domain: &str) -> Result<usize> {
@@ -229,12 +236,12 @@ async fn start_trace(call: Call, StartTrace { account, duration }: StartTrace) -
     users::require_account(&call, &account).await?;
     let duration = duration.map_or(Duration::from_secs(600), |period| period.0);
     if duration > TRACE_DURATION_MAX {
-        return Err(invalid("a trace may last at most one hour"));
+        return Err(invalid_input("a trace may last at most one hour"));
     }
     if call.query_all_routers::<bool>(Request::Trace { account: account.clone(), duration }).await?.contains(&false) {
         return Err(ErrorKind::Conflict.with_detail("too many accounts are being traced"));
     }
-    done(if duration.is_zero() {
+    done_response(if duration.is_zero() {
         format!("Stopped tracing {account}.")
     } else {
         format!("Tracing {account} for {}.", Period(duration))
@@ -252,8 +259,8 @@ pub(crate) struct Stanza {
 }
 
 pub(crate) fn local_traced_stanzas(admin: &Admin, account: &Account) -> Vec<Stanza> {
-    let stanzas = admin.router.inspection.tap.stanzas(account).into_iter().rev().map(|it| Stanza {
-        time: Time(it.at.0),
+    let stanzas = admin.router.inspection.stanza_tracer.stanzas(account).into_iter().rev().map(|it| Stanza {
+        time: Time(it.recorded_at.0),
         resource: it.session.resource().into(),
         direction: if it.is_from_client { "sent" } else { "received" }.into(),
         stanza: it.xml,

@@ -42,10 +42,12 @@ async fn list_entries(
     AuditSearch { search, list: List { domain, paging } }: AuditSearch,
 ) -> Result<Page<Entry>> {
     let text = search.as_deref().unwrap_or_default().trim();
-    let rows =
-        call.store.audit_page(domain_or_empty(&domain), text, paging.start_number()?, paging.fetch_limit()).await?;
-    let entry = |ListedEntry { id, at, actor, via, command, input, outcome }| Entry {
-        time: Time(at),
+    let rows = call
+        .store
+        .audit_page(domain_or_empty(&domain), text, paging.descending_cursor()?, paging.fetch_limit())
+        .await?;
+    let entry = |ListedEntry { id, recorded_at, actor, interface: via, command, input, outcome }| Entry {
+        time: Time(recorded_at),
         actor,
         via,
         command,
@@ -54,5 +56,5 @@ async fn list_entries(
         id,
     };
     let entries = rows.into_iter().map(entry).collect();
-    Ok(paging.page(entries, |entry| entry.id.to_string()))
+    Ok(paging.build_page(entries, |entry| entry.id.to_string()))
 }

@@ -7,10 +7,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::access::Role::{Operator, Viewer};
-use crate::error::{Result, invalid};
+use crate::error::{Result, invalid_input};
 use crate::registry::{Call, Effect, Registry};
-use crate::settings::BAN;
-use crate::types::{Done, Page, Paging, Period, Time, done, now};
+use crate::settings::BAN_KEY;
+use crate::types::{Done, Page, Paging, Period, Time, done_response, now};
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add("ban.list", "GET /bans", Viewer, "Banned addresses", list_bans);
@@ -19,7 +19,7 @@ pub(super) fn register(registry: &mut Registry) {
         "POST /bans",
         Operator,
         "Ban address. New connections are refused, and open ones stay.",
-        ban,
+        ban_network,
     );
     registry.add("ban.lift", "DELETE /bans/{network}", Operator, "Lift", lift_ban).effect = Effect::Change;
 }
@@ -35,7 +35,7 @@ struct Ban {
 async fn list_bans(call: Call, paging: Paging) -> Result<Page<Ban>> {
     let reported = call.nodes.reports().into_iter().flat_map(|(_, report)| report.bans);
     let mut bans: BTreeMap<_, _> = reported.map(|(network, until)| (network, (until, "automatic"))).collect();
-    for entry in call.load_setting_entries().await?.into_iter().filter(|entry| entry.key == BAN) {
+    for entry in call.load_setting_entries().await?.into_iter().filter(|entry| entry.key == BAN_KEY) {
         let until = entry.value.parse().unwrap_or(0);
         // For 10 s a lifted ban still overrides the connection managers' reports, which lag behind.
         if until > now() || entry.changed_at + 10_000 > now() {
@@ -43,7 +43,7 @@ async fn list_bans(call: Call, paging: Paging) -> Result<Page<Ban>> {
         }
     }
     let bans = bans.into_iter().filter(|(_, (until, _))| *until > now());
-    Ok(paging.select(bans.map(|(network, (until, source))| Ban { network, until: Time(until), source }), |it| {
+    Ok(paging.sort_and_page(bans.map(|(network, (until, source))| Ban { network, until: Time(until), source }), |it| {
         it.network.clone()
     }))
 }
@@ -56,10 +56,13 @@ struct Network {
 
 impl Network {
     async fn ban_until(&self, call: &Call, until: u64) -> Result<IpAddr> {
-        let address: IpAddr =
-            self.network.trim().parse().map_err(|_| invalid(format!("{:?} is not an IP address", self.network)))?;
+        let address: IpAddr = self
+            .network
+            .trim()
+            .parse()
+            .map_err(|_| invalid_input(format!("{:?} is not an IP address", self.network)))?;
         let network = vesta_common::client_address::network_of(address);
-        call.put_entry(&network.to_string(), BAN, Some(&until.to_string())).await?;
+        call.put_entry(&network.to_string(), BAN_KEY, Some(&until.to_string())).await?;
         Ok(network)
     }
 }
@@ -72,11 +75,11 @@ struct NewBan {
     duration: Option<Period>,
 }
 
-async fn ban(call: Call, NewBan { network, duration }: NewBan) -> Result<Done> {
+async fn ban_network(call: Call, NewBan { network, duration }: NewBan) -> Result<Done> {
     let until = now() + duration.map_or(3_600_000, |duration| duration.as_millis() as u64);
-    done(format!("Banned {} until {}.", network.ban_until(&call, until).await?, Time(until)))
+    done_response(format!("Banned {} until {}.", network.ban_until(&call, until).await?, Time(until)))
 }
 
 async fn lift_ban(call: Call, network: Network) -> Result<Done> {
-    done(format!("{} is not banned.", network.ban_until(&call, now()).await?))
+    done_response(format!("{} is not banned.", network.ban_until(&call, now()).await?))
 }

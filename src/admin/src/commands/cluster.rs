@@ -7,11 +7,11 @@ use vesta_wire::administration::{ClusterCommand, ClusterStatus, GroupStatus};
 
 use super::Nothing;
 use crate::access::Role::{Administrator, Operator, Viewer};
-use crate::error::{ErrorKind, Result, missing};
+use crate::error::{ErrorKind, Result, not_found_error};
 use crate::nodes::{Load, Order, Warning};
 use crate::peers::Request;
 use crate::registry::{Call, Effect, Registry};
-use crate::types::{Done, Page, Paging, Time, done, matches};
+use crate::types::{Done, Page, Paging, Time, done_response, matches};
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add(
@@ -51,7 +51,7 @@ pub(super) fn register(registry: &mut Registry) {
         "DELETE /cluster/managers/{manager}",
         Operator,
         "Drain. The connection manager moves its clients to the others, and exits.",
-        drain,
+        drain_manager,
     );
     registry.add(
         "cluster.decommission",
@@ -68,7 +68,13 @@ pub(super) fn register(registry: &mut Registry) {
         clear_cache,
     );
     registry
-        .add("cluster.size", "PUT /cluster/size", Operator, "Set size. Surplus routers are decommissioned.", resize)
+        .add(
+            "cluster.size",
+            "PUT /cluster/size",
+            Operator,
+            "Set size. Surplus routers are decommissioned.",
+            resize_cluster,
+        )
         .effect = Effect::Destructive;
     registry
         .add(
@@ -91,9 +97,9 @@ pub(super) fn register(registry: &mut Registry) {
 }
 
 async fn clear_cache(call: Call, _: Nothing) -> Result<Done> {
-    call.store.raise_cache_epoch().await?;
+    call.store.increment_cache_epoch().await?;
     call.router.clear_caches();
-    done("All routers clear their caches within a second.")
+    done_response("All routers clear their caches within a second.")
 }
 
 async fn show_load(call: Call, _: Nothing) -> Result<Load> {
@@ -130,7 +136,7 @@ async fn show_health(call: Call, _: Nothing) -> Result<Health> {
     let is_degraded =
         leaderless > 0 || !status.database.reachable || status.routers.iter().any(|it| it.problem.is_some());
     Ok(Health {
-        status: match (is_degraded, status.is_settled()) {
+        status: match (is_degraded, status.is_stable()) {
             (true, _) => "degraded",
             (false, true) => "healthy",
             (false, false) => "changing",
@@ -139,7 +145,7 @@ async fn show_health(call: Call, _: Nothing) -> Result<Health> {
         version: status.version,
         feature_level: status.feature_level,
         size: status.max_routers,
-        shards_moving: status.unsettled_shards,
+        shards_moving: status.rebalancing_shards,
         shards_without_leader: leaderless,
     })
 }
@@ -218,9 +224,9 @@ async fn list_shards(call: Call, paging: Paging) -> Result<Page<Shard>> {
         term: group.term.0,
         replicas: group.voters.iter().map(name).collect(),
         moving_to: group.next_voters.iter().map(name).collect(),
-        sessions: group.sessions,
+        sessions: group.session_count,
     });
-    Ok(paging.select(shards, |it| format!("{:04}", it.shard)))
+    Ok(paging.sort_and_page(shards, |it| format!("{:04}", it.shard)))
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -245,7 +251,7 @@ async fn list_certificates(call: Call, paging: Paging) -> Result<Page<Certificat
             certificates.push(Certificate { name, manager: manager.clone(), status, expires: Time(expires) });
         }
     }
-    Ok(paging.select(certificates, |it| format!("{} {}", it.name, it.manager)))
+    Ok(paging.sort_and_page(certificates, |it| format!("{} {}", it.name, it.manager)))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -271,13 +277,13 @@ struct OneManager {
     manager: String,
 }
 
-async fn drain(call: Call, OneManager { manager }: OneManager) -> Result<Done> {
+async fn drain_manager(call: Call, OneManager { manager }: OneManager) -> Result<Done> {
     if call.nodes.reports().iter().all(|(name, _)| *name == manager) {
         return Err(ErrorKind::Conflict.with_detail("no other connection manager could take the clients"));
     }
     match call.nodes.queue_order(Some(&manager), Order::Stop) {
-        0 => Err(missing(format!("connection manager {manager:?}"))),
-        _ => done(format!("{manager} is being drained.")),
+        0 => Err(not_found_error(format!("connection manager {manager:?}"))),
+        _ => done_response(format!("{manager} is being drained.")),
     }
 }
 
@@ -289,7 +295,7 @@ struct OneRouter {
 
 async fn decommission(call: Call, OneRouter { router }: OneRouter) -> Result<Done> {
     call.backend.run_cluster_command(ClusterCommand::Decommission { router: router.clone() }).await?;
-    done(format!("{router} is handing over its shards."))
+    done_response(format!("{router} is handing over its shards."))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -298,18 +304,18 @@ struct ClusterSize {
     routers: Option<u32>,
 }
 
-async fn resize(call: Call, ClusterSize { routers }: ClusterSize) -> Result<Done> {
+async fn resize_cluster(call: Call, ClusterSize { routers }: ClusterSize) -> Result<Done> {
     call.backend.run_cluster_command(ClusterCommand::Resize { size: routers }).await?;
-    done(routers.map_or_else(
+    done_response(routers.map_or_else(
         || "The cluster has no maximum size.".into(),
         |size| format!("The cluster has at most {size} routers."),
     ))
 }
 
 async fn restart(call: Call, _: Nothing) -> Result<Done> {
-    done(format!("Restarting {} nodes.", call.nodes.queue_order(None, Order::Restart)))
+    done_response(format!("Restarting {} nodes.", call.nodes.queue_order(None, Order::Restart)))
 }
 
 async fn shutdown(call: Call, _: Nothing) -> Result<Done> {
-    done(format!("Stopping {} nodes.", call.nodes.queue_order(None, Order::Stop)))
+    done_response(format!("Stopping {} nodes.", call.nodes.queue_order(None, Order::Stop)))
 }

@@ -5,16 +5,16 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::admin_requests::NAMESPACE;
 use vesta_xmpp::Element;
 
-use super::{OneAccount, attribute, users};
+use super::{OneAccount, attribute_or_empty, users};
 use crate::access::Role::{UserManager, Viewer};
-use crate::error::{Result, missing, optional};
+use crate::error::{Result, none_if_not_found, not_found_error};
 use crate::registry::{Call, Registry};
-use crate::types::{Account, Done, Page, Time, done};
+use crate::types::{Account, Done, Page, Time, done_response};
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("user.clients", "GET /users/{account}/clients", Viewer, "Logged-in devices", list);
+    registry.add("user.clients", "GET /users/{account}/clients", Viewer, "Logged-in devices", list_devices);
     let text = "Revoke. The device's tokens and sessions end. It can log in again if it knows the password.";
-    registry.add("user.revoke", "DELETE /users/{account}/clients/{id}", UserManager, text, revoke);
+    registry.add("user.revoke", "DELETE /users/{account}/clients/{id}", UserManager, text, revoke_device);
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -30,12 +30,14 @@ struct Client {
     last_seen: Time,
 }
 
-async fn list(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Client>> {
+async fn list_devices(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Client>> {
     users::require_account(&call, &account).await?;
     let client = |it: &Element| {
-        let [id, software, device, provider] = ["id", "software", "name", "provider"].map(|name| attribute(it, name));
+        let [id, software, device, provider] =
+            ["id", "software", "name", "provider"].map(|name| attribute_or_empty(it, name));
         let [connected, has_token] = ["connected", "token"].map(|name| it.attribute(name) == Some("true"));
-        let [first_seen, last_seen] = ["first", "last"].map(|name| Time(attribute(it, name).parse().unwrap_or(0)));
+        let [first_seen, last_seen] =
+            ["first", "last"].map(|name| Time(attribute_or_empty(it, name).parse().unwrap_or(0)));
         Client { id, software, device, connected, has_token, provider, first_seen, last_seen }
     };
     Ok(call.send_iq(&account, false, Element::new(NAMESPACE, "devices")).await?.children().map(client).collect())
@@ -49,8 +51,9 @@ struct OneClient {
     id: String,
 }
 
-async fn revoke(call: Call, OneClient { account, id }: OneClient) -> Result<Done> {
-    let revoked = optional(call.send_iq(&account, true, Element::new(NAMESPACE, "revoke").with("id", &id)).await)?;
-    revoked.ok_or_else(|| missing(format!("device {id:?} of {account}")))?;
-    done(format!("Revoked the device {id}."))
+async fn revoke_device(call: Call, OneClient { account, id }: OneClient) -> Result<Done> {
+    let revoked =
+        none_if_not_found(call.send_iq(&account, true, Element::new(NAMESPACE, "revoke").with("id", &id)).await)?;
+    revoked.ok_or_else(|| not_found_error(format!("device {id:?} of {account}")))?;
+    done_response(format!("Revoked the device {id}."))
 }

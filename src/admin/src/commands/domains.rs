@@ -8,33 +8,33 @@ use vesta_xmpp::BareJid;
 
 use super::domain_or_empty;
 use crate::access::Role::{Administrator, Viewer};
-use crate::error::{ErrorKind, Result, invalid, missing};
+use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
 use crate::registry::{Call, Effect, Registry};
-use crate::settings::{Entry, HOST, Setting, Source};
-use crate::types::{Domain, Done, Listing, Page, Paging, Prose, Saved, done, matches, saved};
+use crate::settings::{Entry, HOST_KEY, Setting, Source};
+use crate::types::{Domain, Done, Listing, Page, Paging, Prose, Saved, done_response, matches, saved_response};
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("domain.list", "GET /domains", Viewer, "Domains. Lists the hosted domains.", list);
+    registry.add("domain.list", "GET /domains", Viewer, "Domains. Lists the hosted domains.", list_hosts);
     registry.add(
         "domain.add",
         "POST /domains",
         Administrator,
         "Add domain. All nodes serve it within seconds, with a certificate from a local CA or by ACME.",
-        add,
+        add_host,
     );
     registry.add(
         "domain.get",
         "GET /domains/{name}",
         Viewer,
         "Domain. Shows one hosted domain and where it is configured.",
-        get,
+        get_host,
     );
     registry.add(
         "domain.remove",
         "DELETE /domains/{name}",
         Administrator,
         "Remove domain. It must have no accounts and no rooms.",
-        remove,
+        remove_host,
     );
     registry.add(
         "setting.list",
@@ -70,22 +70,22 @@ struct Host {
 async fn host_rows(call: &Call) -> Result<Vec<Host>> {
     let entries = call.load_setting_entries().await?;
     let host = |name: String| {
-        let is_added = entries.iter().any(|entry| entry.key == HOST && entry.scope == name);
+        let is_added = entries.iter().any(|entry| entry.key == HOST_KEY && entry.scope == name);
         Host { name, source: if is_added { Source::Database } else { Source::File } }
     };
     Ok(call.hosts().into_iter().map(host).collect())
 }
 
-async fn list(call: Call, listing: Listing) -> Result<Page<Host>> {
-    listing.select(host_rows(&call).await?, |host| host.name.clone())
+async fn list_hosts(call: Call, listing: Listing) -> Result<Page<Host>> {
+    listing.search_and_page(host_rows(&call).await?, |host| host.name.clone())
 }
 
-async fn get(call: Call, OneHost { name }: OneHost) -> Result<Host> {
+async fn get_host(call: Call, OneHost { name }: OneHost) -> Result<Host> {
     host_rows(&call)
         .await?
         .into_iter()
         .find(|host| host.name == name.as_str())
-        .ok_or_else(|| missing(format!("domain {name}")))
+        .ok_or_else(|| not_found_error(format!("domain {name}")))
 }
 
 /// Its field is not called `domain`, because a domain's own administrator may not run these commands.
@@ -95,21 +95,21 @@ struct OneHost {
     name: Domain,
 }
 
-async fn add(call: Call, OneHost { name }: OneHost) -> Result<Saved<Host>> {
+async fn add_host(call: Call, OneHost { name }: OneHost) -> Result<Saved<Host>> {
     if let Some(host) = call.host_of(name.as_str()) {
         return Err(ErrorKind::Conflict.with_detail(format!("{name} is served already, by {host}")));
     }
-    check_stored_data(&call, name.as_str(), HOST, Some("")).await?;
-    call.put_entry(name.as_str(), HOST, Some("")).await?;
-    saved(format!("Added {name}."), Host { name: name.to_string(), source: Source::Database })
+    check_data_ownership(&call, name.as_str(), HOST_KEY, Some("")).await?;
+    call.put_entry(name.as_str(), HOST_KEY, Some("")).await?;
+    saved_response(format!("Added {name}."), Host { name: name.to_string(), source: Source::Database })
 }
 
 /// Fails if writing or deleting this row would give a host the stored data of another one (threat T63). Data whose owner is unknown,
 /// because its host or service was removed, can be claimed by an administrator of all domains.
-async fn check_stored_data(call: &Call, scope: &str, key: &str, value: Option<&str>) -> Result<()> {
+async fn check_data_ownership(call: &Call, scope: &str, key: &str, value: Option<&str>) -> Result<()> {
     let mut entries = call.load_setting_entries().await?;
     // If the stored settings are invalid, the owners are unknown. Allow the change, so that the settings can be corrected.
-    let Ok(before) = call.configuration.data_owners(&entries) else { return Ok(()) };
+    let Ok(before) = call.configuration.data_owners_by_domain(&entries) else { return Ok(()) };
     entries.retain(|entry| entry.scope != scope || entry.key != key);
     entries.extend(value.map(|value| Entry {
         scope: scope.into(),
@@ -117,7 +117,7 @@ async fn check_stored_data(call: &Call, scope: &str, key: &str, value: Option<&s
         value: value.into(),
         changed_at: 0,
     }));
-    for (domain, host) in call.configuration.data_owners(&entries).map_err(invalid)? {
+    for (domain, host) in call.configuration.data_owners_by_domain(&entries).map_err(invalid_input)? {
         let cause = match before.get(&domain) {
             Some(owner) if *owner == host => continue,
             Some(owner) => format!("{domain} holds data of {owner}, so it cannot be assigned to {host}"),
@@ -131,9 +131,9 @@ async fn check_stored_data(call: &Call, scope: &str, key: &str, value: Option<&s
     Ok(())
 }
 
-async fn remove(call: Call, OneHost { name }: OneHost) -> Result<Done> {
+async fn remove_host(call: Call, OneHost { name }: OneHost) -> Result<Done> {
     call.check_host(name.as_str())?;
-    if !call.load_setting_entries().await?.iter().any(|entry| entry.key == HOST && entry.scope == name.as_str()) {
+    if !call.load_setting_entries().await?.iter().any(|entry| entry.key == HOST_KEY && entry.scope == name.as_str()) {
         return Err(ErrorKind::Conflict.with_detail(format!("{name} is in the configuration file; remove it there")));
     }
     let room_services = rooms::claimed_domains(&call.router.engine(), name.as_str());
@@ -143,10 +143,10 @@ async fn remove(call: Call, OneHost { name }: OneHost) -> Result<Done> {
                 .with_detail(format!("{name} still has accounts or rooms, such as {}", record.account)));
         }
     }
-    check_stored_data(&call, name.as_str(), HOST, None).await?;
+    check_data_ownership(&call, name.as_str(), HOST_KEY, None).await?;
     call.store.remove_host(name.as_str()).await?;
     call.refresh_settings().await?;
-    done(format!("Removed {name}."))
+    done_response(format!("Removed {name}."))
 }
 
 pub(super) async fn describe_settings(call: &Call, domain: &Option<Domain>) -> Result<Vec<Setting>> {
@@ -154,7 +154,7 @@ pub(super) async fn describe_settings(call: &Call, domain: &Option<Domain>) -> R
     let domain = domain.as_ref().map(|domain| domain.as_str());
     let described = call.configuration.describe(&call.load_setting_entries().await?, domain);
     // If the stored settings are invalid, list the keys without them, so that they can still be reset.
-    described.or_else(|_| call.configuration.describe(&[], None)).map_err(invalid)
+    described.or_else(|_| call.configuration.describe(&[], None)).map_err(invalid_input)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -169,14 +169,15 @@ struct SettingSearch {
 
 async fn list_settings(call: Call, SettingSearch { domain, search, paging }: SettingSearch) -> Result<Page<Setting>> {
     let all = describe_settings(&call, &domain).await?.into_iter();
-    Ok(paging.select(all.filter(|it| matches(search.as_deref(), &format!("{} {}", it.key, it.description))), |it| {
-        it.key.clone()
-    }))
+    Ok(paging
+        .sort_and_page(all.filter(|it| matches(search.as_deref(), &format!("{} {}", it.key, it.description))), |it| {
+            it.key.clone()
+        }))
 }
 
 pub(super) async fn change_setting(call: &Call, domain: &Option<Domain>, key: &str, value: Option<&str>) -> Result<()> {
     let setting = describe_settings(call, domain).await?.into_iter().find(|setting| setting.key == key);
-    let setting = setting.ok_or_else(|| missing(format!("setting {key:?} that can change at run time")))?;
+    let setting = setting.ok_or_else(|| not_found_error(format!("setting {key:?} that can change at run time")))?;
     if key.starts_with("authentication.") {
         super::identity::require_all_domains(call)?;
     }
@@ -200,14 +201,14 @@ pub(super) async fn change_setting(call: &Call, domain: &Option<Domain>, key: &s
             && !name.split('.').any(str::is_empty)
     };
     if let Some(name) = subdomains.split([',', '\n']).map(str::trim).find(|it| !it.is_empty() && !is_subdomain(it)) {
-        return Err(invalid(format!("{name:?} is not a subdomain, such as \"conference\"")));
+        return Err(invalid_input(format!("{name:?} is not a subdomain, such as \"conference\"")));
     }
     if setting.source == Source::File && value.is_some() {
         return Err(
             ErrorKind::Conflict.with_detail(format!("{key} is set in the configuration file, which takes precedence"))
         );
     }
-    check_stored_data(call, domain_or_empty(domain), key, value).await?;
+    check_data_ownership(call, domain_or_empty(domain), key, value).await?;
     call.put_entry(domain_or_empty(domain), key, value).await
 }
 
@@ -229,10 +230,10 @@ struct NewValue {
 
 async fn set_setting(call: Call, NewValue { target, value }: NewValue) -> Result<Done> {
     change_setting(&call, &target.domain, &target.key, Some(&value)).await?;
-    done(format!("Changed {}.", target.key))
+    done_response(format!("Changed {}.", target.key))
 }
 
 async fn reset_setting(call: Call, OneSetting { key, domain }: OneSetting) -> Result<Done> {
     change_setting(&call, &domain, &key, None).await?;
-    done(format!("Reset {key}."))
+    done_response(format!("Reset {key}."))
 }

@@ -15,10 +15,10 @@ use crate::registry::{Call, Registry};
 use crate::types::{Domain, Page, Paging, Time, matches};
 
 /// The interval at which `federation.test` polls for the outcome of its connection attempt, and the maximum number of polls.
-const TEST_POLLING: (Duration, u32) = (Duration::from_millis(200), 125);
+const PEER_TEST_POLL_SCHEDULE: (Duration, u32) = (Duration::from_millis(200), 125);
 
 pub(super) fn register(registry: &mut Registry) {
-    registry.add("federation.list", "GET /federation/peers", Viewer, "Servers and components", list);
+    registry.add("federation.list", "GET /federation/peers", Viewer, "Servers and components", list_peers);
     let text = "Test connection. Connects to another server unless a stream exists, and reports each step.";
     registry.add("federation.test", "POST /federation/tests", Operator, text, test_peer);
 }
@@ -48,19 +48,19 @@ pub(crate) struct Peer {
 /// connection attempt for that queue starts first.
 pub(crate) fn local_peers(admin: &Admin, dial: Option<&str>) -> Vec<(Peer, String)> {
     dial.and_then(|queue| BareJid::parse(queue).ok()).iter().for_each(|queue| admin.router.dial_peer(queue));
-    let peers = admin.router.peers().into_iter().map(|(queue, it)| {
+    let peers = admin.router.peer_statuses().into_iter().map(|(queue, it)| {
         let peer = Peer {
             peer: queue.domain().into(),
             local: queue.local().map(Into::into),
             status: it.state.into(),
-            outgoing: it.outgoing.as_deref().map(Into::into),
-            incoming: it.incoming.as_deref().map(Into::into),
-            queued: it.messages,
-            waiting_since: it.oldest.map(|since| Time(since.0)),
+            outgoing: it.outgoing_auth_method.as_deref().map(Into::into),
+            incoming: it.incoming_auth_method.as_deref().map(Into::into),
+            queued: it.stored_message_count,
+            waiting_since: it.oldest_queued_at.map(|since| Time(since.0)),
             managers: it.managers.iter().map(ToString::to_string).collect(),
-            description: it.steps.lines().last().unwrap_or_default().into(),
+            description: it.connection_trace.lines().last().unwrap_or_default().into(),
         };
-        (peer, it.steps.to_string())
+        (peer, it.connection_trace.to_string())
     });
     peers.collect()
 }
@@ -77,7 +77,7 @@ struct PeerSearch {
     paging: Paging,
 }
 
-async fn list(call: Call, PeerSearch { search, paging }: PeerSearch) -> Result<Page<Peer>> {
+async fn list_peers(call: Call, PeerSearch { search, paging }: PeerSearch) -> Result<Page<Peer>> {
     let mut peers: Vec<_> = all_peers(&call, None).await?.into_iter().map(|(peer, _)| peer).collect();
     for component in call.router.engine().routes().domains(DomainKind::Component) {
         if !peers.iter().any(|it| it.peer == component) {
@@ -87,7 +87,7 @@ async fn list(call: Call, PeerSearch { search, paging }: PeerSearch) -> Result<P
         }
     }
     peers.retain(|it| matches(search.as_deref(), &it.peer));
-    Ok(paging.select(peers, |it| format!("{} {}", it.peer, it.local.as_deref().unwrap_or_default())))
+    Ok(paging.sort_and_page(peers, |it| format!("{} {}", it.peer, it.local.as_deref().unwrap_or_default())))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -130,8 +130,8 @@ async fn test_peer(call: Call, TestPeer { peer, local }: TestPeer) -> Result<Pag
         return Err(ErrorKind::Invalid.with_detail(problem));
     }
     all_peers(&call, Some(format!("{local}@{peer}"))).await?;
-    for _ in 0..TEST_POLLING.1 {
-        tokio::time::sleep(TEST_POLLING.0).await;
+    for _ in 0..PEER_TEST_POLL_SCHEDULE.1 {
+        tokio::time::sleep(PEER_TEST_POLL_SCHEDULE.0).await;
         let has_outcome = |it: &Peer| it.peer == peer && it.local.as_ref() == Some(&local) && it.status != "connecting";
         if let Some((_, steps)) = all_peers(&call, None).await?.into_iter().find(|(it, _)| has_outcome(it)) {
             let outcome =

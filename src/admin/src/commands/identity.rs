@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use vesta_identity::TestSteps;
+use vesta_identity::DiagnosticSteps;
 use vesta_identity::ldap::{self, Ldap};
 use vesta_identity::oidc::{self, Oidc};
 
@@ -12,10 +12,10 @@ use super::federation::Step;
 use super::{OneDomain, domains};
 use crate::access::Role::{Administrator, Operator, Viewer};
 use crate::directory::{self, Report};
-use crate::error::{ErrorKind, Result, invalid};
+use crate::error::{ErrorKind, Result, invalid_input};
 use crate::registry::{Call, Registry, text_of};
 use crate::settings::Source;
-use crate::types::{Domain, Done, Page, Password, done};
+use crate::types::{Domain, Done, Page, Password, done_response};
 
 const PROVIDERS_KEY: &str = "authentication.providers";
 
@@ -25,7 +25,7 @@ pub(super) fn register(registry: &mut Registry) {
         "GET /domains/{domain}/ldap",
         Administrator,
         "Directory. Shows the domain's LDAP settings.",
-        |call, domain| show::<LdapForm>(call, domain, ldap::NAME),
+        |call, domain| show_provider::<LdapForm>(call, domain, ldap::PROVIDER_NAME),
     );
     registry.add(
         "ldap.configure",
@@ -50,7 +50,7 @@ pub(super) fn register(registry: &mut Registry) {
     );
     registry.add("ldap.sync", "POST /domains/{domain}/ldap/synchronization", Operator, "Synchronize now", synchronize);
     registry.add("oidc.show", "GET /domains/{domain}/oidc", Administrator, "OpenID provider", |call, domain| {
-        show::<OidcForm>(call, domain, oidc::NAME)
+        show_provider::<OidcForm>(call, domain, oidc::PROVIDER_NAME)
     });
     registry.add(
         "oidc.configure",
@@ -97,13 +97,13 @@ struct LdapForm {
     bind_dn: Option<String>,
     /// Where users are searched, such as dc=example,dc=com.
     base_dn: Option<String>,
-    /// For Active Directory: (&(objectCategory=person)(objectClass=user)).
+    /// The LDAP filter for users. For Active Directory: (&(objectCategory=person)(objectClass=user)).
     user_filter: Option<String>,
-    /// uid, sAMAccountName or userPrincipalName.
+    /// The attribute with the user name: uid, sAMAccountName or userPrincipalName.
     username_attribute: Option<String>,
     /// The groups to show in rosters, or * for all.
     shared_groups: Option<Vec<String>>,
-    /// Each as ROOM=GROUP.
+    /// Groups whose users become room members, each as ROOM=GROUP.
     room_members: Option<Vec<String>>,
     /// The groups whose members are administrators.
     administrators: Option<Vec<String>>,
@@ -136,7 +136,7 @@ struct OidcForm {
 /// Returns the provider's current settings as form values.
 fn provider_settings(call: &Call, domain: &Domain, provider: &str) -> Result<Value> {
     let settings = call.identity_settings(domain.as_str())?;
-    let mut values = if provider == ldap::NAME { json!(settings.ldap) } else { json!(settings.oidc) };
+    let mut values = if provider == ldap::PROVIDER_NAME { json!(settings.ldap) } else { json!(settings.oidc) };
     values["administrators"] = values["roles"]["administrator"].take();
     values["logins"] = call.hosts_with_provider(provider).contains(&domain.to_string()).into();
     for value in values.as_object_mut().into_iter().flat_map(|values| values.values_mut()) {
@@ -147,13 +147,17 @@ fn provider_settings(call: &Call, domain: &Domain, provider: &str) -> Result<Val
     Ok(values)
 }
 
-async fn show<Form: DeserializeOwned>(call: Call, OneDomain { domain }: OneDomain, provider: &str) -> Result<Form> {
+async fn show_provider<Form: DeserializeOwned>(
+    call: Call,
+    OneDomain { domain }: OneDomain,
+    provider: &str,
+) -> Result<Form> {
     serde_json::from_value(provider_settings(&call, &domain, provider)?)
         .map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))
 }
 
 /// Saves the fields that differ from the current values.
-async fn configure(
+async fn configure_provider(
     call: &Call,
     domain: Domain,
     provider: &str,
@@ -199,7 +203,7 @@ async fn configure(
         &Vec::from_iter(changes.iter().map(|(key, value)| (key.as_str(), Some(value.as_str())))),
     )
     .await?;
-    done("Saved the settings. Test them next.")
+    done_response("Saved the settings. Test them next.")
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -213,7 +217,7 @@ struct LdapChange {
 }
 
 async fn configure_ldap(call: Call, LdapChange { domain, form, bind_password }: LdapChange) -> Result<Done> {
-    configure(&call, domain, ldap::NAME, json!(form), ("bind_password", bind_password)).await
+    configure_provider(&call, domain, ldap::PROVIDER_NAME, json!(form), ("bind_password", bind_password)).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -227,10 +231,10 @@ struct OidcChange {
 }
 
 async fn configure_oidc(call: Call, OidcChange { domain, form, client_secret }: OidcChange) -> Result<Done> {
-    configure(&call, domain, oidc::NAME, json!(form), ("client_secret", client_secret)).await
+    configure_provider(&call, domain, oidc::PROVIDER_NAME, json!(form), ("client_secret", client_secret)).await
 }
 
-fn numbered_steps(steps: TestSteps) -> Page<Step> {
+fn numbered_steps(steps: DiagnosticSteps) -> Page<Step> {
     (1..).zip(steps.0).map(Step::new).collect()
 }
 
@@ -248,11 +252,11 @@ async fn test_ldap(call: Call, LdapTest { domain, user, password }: LdapTest) ->
     require_all_domains(&call)?;
     let parse = |user: String| {
         vesta_xmpp::BareJid::parse(&if user.contains('@') { user.clone() } else { format!("{user}@{domain}") })
-            .map_err(|error| invalid(format!("{user:?} is not a user name: {error}")))
+            .map_err(|error| invalid_input(format!("{user:?} is not a user name: {error}")))
     };
     let account = user.map(|user| parse(user.trim().into())).transpose()?;
-    let ldap = Ldap::new(&call.identity_settings(domain.as_str())?.ldap, domain.as_str()).map_err(invalid)?;
-    Ok(numbered_steps(ldap.test(account.as_ref(), password.as_deref()).await))
+    let ldap = Ldap::new(&call.identity_settings(domain.as_str())?.ldap, domain.as_str()).map_err(invalid_input)?;
+    Ok(numbered_steps(ldap.run_diagnostics(account.as_ref(), password.as_deref()).await))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -265,8 +269,8 @@ struct OidcTest {
 
 async fn test_oidc(call: Call, OidcTest { domain, token }: OidcTest) -> Result<Page<Step>> {
     require_all_domains(&call)?;
-    let oidc = Oidc::new(&call.identity_settings(domain.as_str())?.oidc, domain.as_str()).map_err(invalid)?;
-    Ok(numbered_steps(oidc.test(token.as_deref(), &crate::console::redirect_uri(&call)).await))
+    let oidc = Oidc::new(&call.identity_settings(domain.as_str())?.oidc, domain.as_str()).map_err(invalid_input)?;
+    Ok(numbered_steps(oidc.run_diagnostics(token.as_deref(), &crate::console::redirect_uri(&call)).await))
 }
 
 async fn show_sync_status(call: Call, OneDomain { domain }: OneDomain) -> Result<Report> {
@@ -275,7 +279,7 @@ async fn show_sync_status(call: Call, OneDomain { domain }: OneDomain) -> Result
 }
 
 async fn synchronize(call: Call, OneDomain { domain }: OneDomain) -> Result<Report> {
-    if !call.hosts_with_provider(ldap::NAME).contains(&domain.to_string()) {
+    if !call.hosts_with_provider(ldap::PROVIDER_NAME).contains(&domain.to_string()) {
         return Err(ErrorKind::Conflict.with_detail(format!("\"ldap\" is not among the providers of {domain}")));
     }
     directory::synchronize(&call.admin, domain.as_str()).await

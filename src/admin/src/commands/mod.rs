@@ -24,7 +24,7 @@ use crate::registry::Registry;
 pub(crate) use crate::types::Nothing;
 use crate::types::{Domain, OneAccount, OneDomain};
 
-pub(crate) fn all() -> Registry {
+pub(crate) fn builtin_registry() -> Registry {
     let mut registry = Registry::default();
     for register in [
         users::register,
@@ -49,7 +49,7 @@ pub(crate) fn all() -> Registry {
     registry
 }
 
-fn attribute(element: &Element, name: &str) -> String {
+fn attribute_or_empty(element: &Element, name: &str) -> String {
     element.attribute(name).unwrap_or_default().to_owned()
 }
 

@@ -20,15 +20,15 @@ use crate::Admin;
 use crate::access::Role::Administrator;
 use crate::audit::pseudonyms::ErasureScope;
 use crate::erasure::{self, Options, Report};
-use crate::error::{Result, invalid, missing};
+use crate::error::{Result, invalid_input, not_found_error};
 use crate::registry::{Call, Effect, Registry, text_of};
-use crate::types::{Account, Done, done};
+use crate::types::{Account, Done, done_response};
 
 pub(super) fn register(registry: &mut Registry) {
     let text = "Export data. Downloads everything about the account, with its messages and files, as a ZIP archive.";
     let command = registry.add("user.export", "GET /users/{account}/export", Administrator, text, export);
     command.effect = Effect::AuditedRead;
-    command.download = Some(download);
+    command.download = Some(export_download_response);
     let text = "Erase. Removes the account, and also its messages in rooms and in others' archives, its entries in rosters, and its name in the audit log.";
     registry.add("user.erase", "DELETE /users/{account}/personal-data", Administrator, text, erase);
 }
@@ -51,9 +51,9 @@ impl Write for BodyWriter {
     }
 }
 
-fn download(admin: Arc<Admin>, output: Value) -> Response {
+fn export_download_response(admin: Arc<Admin>, output: Value) -> Response {
     let Ok(account) = BareJid::parse(&text_of(&output["account"])) else {
-        return missing("such account").into_response();
+        return not_found_error("such account").into_response();
     };
     let name = account.as_str().replace(|it: char| !it.is_ascii_alphanumeric() && !".@-".contains(it), "_");
     let ((sender, mut parts), runtime) = (mpsc::channel(4), tokio::runtime::Handle::current());
@@ -62,7 +62,7 @@ fn download(admin: Arc<Admin>, output: Value) -> Response {
         let exporter = Exporter { runtime: &runtime, store: &admin.store, dialect: Dialect::Personal };
         match personal::export(
             &exporter,
-            crate::registry::modules(),
+            crate::registry::module_declarations(),
             &admin.files,
             &account,
             BufWriter::with_capacity(1 << 16, BodyWriter(sender.clone())),
@@ -98,20 +98,27 @@ async fn erase(call: Call, EraseAccount { account, keep_conversations }: EraseAc
     call.check_host(account.domain())?;
     // Erasing the caller would remove their name from the audit log, including the entry for this erasure.
     if call.caller.account.as_ref() == Some(&account) {
-        return Err(invalid("you cannot erase your own account; ask another administrator"));
+        return Err(invalid_input("you cannot erase your own account; ask another administrator"));
     }
     let options = Options { keep_conversations, audit_scope: ErasureScope::for_caller(&call.caller) };
-    done(describe_erasure(&account, &erasure::erase(&call, &account, options).await?))
+    done_response(describe_erasure(&account, &erasure::erase(&call, &account, options).await?))
 }
 
 fn describe_erasure(account: &BareJid, report: &Report) -> String {
     let Report {
-        erasure: Erasure { files, files_left, messages, refused, .. },
-        roster_entries,
-        audit_entries_left,
+        erasure:
+            Erasure {
+                deleted_file_count: files,
+                remaining_file_count: files_left,
+                deleted_message_count: messages,
+                refused_request_count: refused,
+                ..
+            },
+        roster_entry_count: roster_entries,
+        remaining_audit_entry_count: audit_entries_left,
         ..
     } = report;
-    let start = match report.existed {
+    let start = match report.account_existed {
         true => format!("Erased {account}"),
         false => format!("There is no account {account}. Erased what was left"),
     };
@@ -130,7 +137,7 @@ fn describe_erasure(account: &BareJid, report: &Report) -> String {
             " {audit_entries_left} audit entries keep the name until `vesta ctl user erase` runs, because they record the account's own actions or are outside your domain."
         );
     }
-    if !report.is_purged {
+    if !report.is_purged_from_disk {
         text += " SQLite's write-ahead log is in use and still has the data: run the command again.";
     }
     text

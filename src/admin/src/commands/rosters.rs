@@ -5,11 +5,11 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::admin_requests;
 use vesta_xmpp::{Element, ns};
 
-use super::{attribute, users};
+use super::{attribute_or_empty, users};
 use crate::access::Role::UserManager;
-use crate::error::{Result, invalid};
+use crate::error::{Result, invalid_input};
 use crate::registry::{Call, Registry};
-use crate::types::{Account, Address, Done, Listing, Page, done};
+use crate::types::{Account, Address, Done, Listing, Page, done_response};
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add(
@@ -49,12 +49,12 @@ async fn list_contacts(call: Call, RosterSearch { account, listing }: RosterSear
     users::require_account(&call, &account).await?;
     let roster = call.send_iq_as_owner(&account, false, Element::new(ns::ROSTER, "query")).await?;
     let contacts = roster.children().map(|item| Contact {
-        contact: attribute(item, "jid"),
+        contact: attribute_or_empty(item, "jid"),
         name: item.attribute("name").map(str::to_owned),
         subscription: item.attribute("subscription").unwrap_or("none").into(),
         groups: item.children().map(Element::text).collect(),
     });
-    listing.select(contacts, |it| it.contact.clone())
+    listing.search_and_page(contacts, |it| it.contact.clone())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -86,7 +86,7 @@ async fn change_roster(call: &Call, OneContact { account, contact }: &OneContact
 
 async fn set_contact(call: Call, NewContact { target, name, subscription, groups }: NewContact) -> Result<Done> {
     if subscription.as_deref().is_some_and(|it| !["none", "to", "from", "both"].contains(&it)) {
-        return Err(invalid("subscription must be none, to, from or both"));
+        return Err(invalid_input("subscription must be none, to, from or both"));
     }
     let groups = groups.into_iter().map(|group| Element::new(ns::ROSTER, "group").with_text(group));
     change_roster(&call, &target, Element::new(ns::ROSTER, "item").with_optional("name", name).with_children(groups))
@@ -95,10 +95,10 @@ async fn set_contact(call: Call, NewContact { target, name, subscription, groups
         let request = Element::new(admin_requests::NAMESPACE, "subscription").with("jid", target.contact.as_str());
         call.send_iq(&target.account, true, request.with("value", value)).await?;
     }
-    done(format!("Saved the contact {}.", target.contact))
+    done_response(format!("Saved the contact {}.", target.contact))
 }
 
 async fn remove_contact(call: Call, target: OneContact) -> Result<Done> {
     change_roster(&call, &target, Element::new(ns::ROSTER, "item").with("subscription", "remove")).await?;
-    done(format!("Removed the contact {}.", target.contact))
+    done_response(format!("Removed the contact {}.", target.contact))
 }

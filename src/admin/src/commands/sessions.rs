@@ -13,15 +13,21 @@ use vesta_xmpp::{Element, ns};
 use super::{domains, users};
 use crate::Admin;
 use crate::access::Role::{Operator, UserManager, Viewer};
-use crate::error::{Result, missing};
+use crate::error::{Result, not_found_error};
 use crate::peers::Request;
 use crate::registry::{Call, Registry};
-use crate::types::{Account, Address, Domain, Done, Page, Paging, Prose, Time, done};
+use crate::types::{Account, Address, Domain, Done, Page, Paging, Prose, Time, done_response};
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add("session.list", "GET /sessions", Viewer, "Sessions", list);
-    registry.add("session.count", "GET /session-count", Viewer, "Count sessions", count);
-    registry.add("session.show", "GET /sessions/{session}", Viewer, "Session. Shows one session's details.", show);
+    registry.add("session.count", "GET /session-count", Viewer, "Count sessions", count_sessions);
+    registry.add(
+        "session.show",
+        "GET /sessions/{session}",
+        Viewer,
+        "Session. Shows one session's details.",
+        show_session,
+    );
     registry.add(
         "session.close",
         "DELETE /sessions/{session}",
@@ -34,7 +40,7 @@ pub(super) fn register(registry: &mut Registry) {
         "POST /messages",
         UserManager,
         "Send message. It comes from the user's domain, and waits if the user is offline.",
-        send,
+        send_message,
     );
     registry.add(
         "message.broadcast",
@@ -141,9 +147,9 @@ pub(crate) fn local_session_page(admin: &Admin, filter: &Filter, from: &str, lim
         client: crate::statistics::client_name(&session),
         manager,
         since: Time(session.bound_at.0),
-        mechanism: SessionLogin::of(&session).mechanism.into(),
-        key_exchange: SessionLogin::of(&session).key_exchange.into(),
-        tls_version: SessionLogin::of(&session).tls.into(),
+        mechanism: SessionLogin::from_session(&session).mechanism.into(),
+        key_exchange: SessionLogin::from_session(&session).key_exchange.into(),
+        tls_version: SessionLogin::from_session(&session).tls.into(),
         priority: session.priority(),
         shard,
         resumable,
@@ -161,8 +167,9 @@ struct ListSessions {
 
 async fn list(call: Call, ListSessions { filter, paging }: ListSessions) -> Result<Page<Row>> {
     let request = Request::Sessions { filter, from: paging.start_key().into(), limit: paging.fetch_limit() as usize };
-    Ok(paging
-        .select(call.query_all_routers::<Vec<Row>>(request).await?.into_iter().flatten(), |row| row.session.clone()))
+    Ok(paging.sort_and_page(call.query_all_routers::<Vec<Row>>(request).await?.into_iter().flatten(), |row| {
+        row.session.clone()
+    }))
 }
 
 #[derive(Default, Serialize, Deserialize, JsonSchema)]
@@ -186,24 +193,24 @@ pub(super) async fn count_in_cluster(call: &Call, filter: Filter) -> Result<Coun
     Ok(Count { sessions: counts.iter().map(|it| it.sessions).sum(), users: counts.iter().map(|it| it.users).sum() })
 }
 
-async fn count(call: Call, filter: Filter) -> Result<Count> {
+async fn count_sessions(call: Call, filter: Filter) -> Result<Count> {
     count_in_cluster(&call, filter).await
 }
 
 #[derive(Deserialize, JsonSchema)]
 struct OneSession {
-    /// The session, as user@domain/resource. To close all of an account's sessions, leave the resource out.
+    /// The session, as user@domain/resource. `session close` also takes user@domain, for all of the account's sessions.
     session: Address,
 }
 
-async fn show(call: Call, OneSession { session }: OneSession) -> Result<Row> {
+async fn show_session(call: Call, OneSession { session }: OneSession) -> Result<Row> {
     let filter = Filter { account: Some(Account(session.to_bare())), ..Filter::default() };
     let rows =
         call.query_all_routers::<Vec<Row>>(Request::Sessions { filter, from: session.to_string(), limit: 1 }).await?;
     rows.into_iter()
         .flatten()
         .find(|row| row.session == session.as_str())
-        .ok_or_else(|| missing(format!("session {session}")))
+        .ok_or_else(|| not_found_error(format!("session {session}")))
 }
 
 async fn close(call: Call, OneSession { session }: OneSession) -> Result<Done> {
@@ -212,7 +219,7 @@ async fn close(call: Call, OneSession { session }: OneSession) -> Result<Done> {
         AccountAction::CloseSessions { resource: session.resource().map(str::to_owned) },
     )
     .await?;
-    done(format!("Closed {session}."))
+    done_response(format!("Closed {session}."))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -223,10 +230,10 @@ struct Message {
     body: Prose,
 }
 
-async fn send(call: Call, Message { to, body }: Message) -> Result<Done> {
+async fn send_message(call: Call, Message { to, body }: Message) -> Result<Done> {
     users::require_account(&call, &Account(to.to_bare())).await?;
     call.send_message(to.domain(), &body, &[to.to_string()]).await?;
-    done(format!("Sent the message to {to}."))
+    done_response(format!("Sent the message to {to}."))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -237,7 +244,7 @@ struct Broadcast {
     domain: Option<Domain>,
 }
 
-pub(crate) async fn local_broadcast(admin: &Admin, domain: Option<String>, body: &str) -> Result<usize> {
+pub(crate) async fn broadcast_locally(admin: &Admin, domain: Option<String>, body: &str) -> Result<usize> {
     let mut by_host = BTreeMap::<String, Vec<String>>::new();
     admin.router.visit_sessions(None, |SessionView { session, .. }| {
         if session.available.is_some() && domain.as_ref().is_none_or(|domain| domain == session.jid.domain()) {
@@ -257,7 +264,7 @@ async fn broadcast(call: Call, Broadcast { body, domain }: Broadcast) -> Result<
     let counts = call
         .query_all_routers::<usize>(Request::Broadcast { domain: domain.map(|it| it.to_string()), body: body.0 })
         .await?;
-    done(format!("Sent the message to {} sessions.", counts.iter().sum::<usize>()))
+    done_response(format!("Sent the message to {} sessions.", counts.iter().sum::<usize>()))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -270,7 +277,7 @@ struct Announcement {
 
 async fn save_announcement(call: &Call, key: &str, Announcement { domain, body }: Announcement) -> Result<Done> {
     domains::change_setting(call, &Some(domain), key, body.as_ref().map(|body| body.as_str())).await?;
-    done(if body.is_some() { "Saved the message." } else { "Removed the message." })
+    done_response(if body.is_some() { "Saved the message." } else { "Removed the message." })
 }
 
 async fn set_motd(call: Call, announcement: Announcement) -> Result<Done> {

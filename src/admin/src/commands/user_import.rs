@@ -10,14 +10,14 @@ use vesta_migration::{Line, Report};
 
 use crate::ErrorKind;
 use crate::access::Role::UserManager;
-use crate::error::{Result, invalid};
+use crate::error::{Result, invalid_input};
 use crate::registry::{Call, Registry};
 use crate::types::{Domain, File, Page};
-use vesta_modules::xep0054_vcard::commands::vcard;
+use vesta_modules::xep0054_vcard::commands::fetch_vcard;
 
 /// The maximum number of users in one import. A larger import would exceed the request timeout.
-const USERS_MAX: usize = 2_000;
-const CONCURRENCY: usize = 8;
+const USERS_PER_IMPORT_MAX: usize = 2_000;
+const CONCURRENT_IMPORTS: usize = 8;
 
 pub(super) fn register(registry: &mut Registry) {
     let text = "Import users. Reads up to 2,000 users from a CSV file with the columns username and password, and optionally name and email.";
@@ -54,9 +54,9 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
         )
     };
     let users = users::read(&input.file, input.domain.as_str(), &rules, &mut report)
-        .map_err(|error| invalid(error.to_string()))?;
-    if users.len() > USERS_MAX {
-        return Err(invalid(format!(
+        .map_err(|error| invalid_input(error.to_string()))?;
+    if users.len() > USERS_PER_IMPORT_MAX {
+        return Err(invalid_input(format!(
             "the file has {} users, and the limit is 2,000; use `vesta import csv`",
             users.len()
         )));
@@ -64,12 +64,12 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
     let (call, input) = (&call, &input);
     let mut outcomes = stream::iter(users)
         .map(|user| async move { (import_user(call, input, &user).await, user) })
-        .buffered(CONCURRENCY);
+        .buffered(CONCURRENT_IMPORTS);
     while let Some((outcome, user)) = outcomes.next().await {
         match outcome {
-            Ok(true) => report.imported("accounts", 1),
-            Ok(false) => report.changed("accounts", user.subject, "got the new password and profile"),
-            Err(error) => report.skipped("accounts", user.subject, error.detail),
+            Ok(true) => report.record_imported("accounts", 1),
+            Ok(false) => report.record_changed("accounts", user.report_label, "got the new password and profile"),
+            Err(error) => report.record_skipped("accounts", user.report_label, error.detail),
         }
     }
     Ok(report.lines().collect())
@@ -84,9 +84,13 @@ async fn import_user(call: &Call, input: &Import, user: &User) -> Result<bool> {
     if !input.dry_run {
         let command = if is_new { "user.add" } else { "user.passwd" };
         call.admin
-            .run(&call.caller, command, json!({ "account": user.account.as_str(), "password": user.password }))
+            .call_with_json(
+                &call.caller,
+                command,
+                json!({ "account": user.account.as_str(), "password": user.password }),
+            )
             .await?;
-        if let Some(card) = user.vcard(Some(vcard(&call.for_modules(), &user.account).await?)) {
+        if let Some(card) = user.vcard(Some(fetch_vcard(&call.to_module_call(), &user.account).await?)) {
             call.send_iq_as_owner(&user.account, true, card).await?;
         }
     }

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::Store;
 use vesta_engine::admin_requests::NAMESPACE;
-use vesta_engine::login::{Cause, INTERNAL};
+use vesta_engine::login::{INTERNAL_PROVIDER, RevocationCause};
 use vesta_modules::xep0054_vcard::commands::{self as profiles, Profile};
 use vesta_storage::administration::users::{StoredUser, UserQuery};
 use vesta_wire::administration::AccountAction;
@@ -13,17 +13,18 @@ use vesta_xmpp::Element;
 use super::sessions::{self, Filter};
 use super::{OneAccount, OneDomain};
 use crate::access::Role::{self, Administrator, UserManager, Viewer};
-use crate::error::{Result, invalid, missing};
+use crate::error::{Result, invalid_input, not_found_error};
 use crate::registry::{Call, Effect, Registry};
 use crate::types::{
-    Account, Domain, Done, Listing, Page, Password, Properties, Saved, Time, done, keep_missing_fields, saved,
+    Account, Domain, Done, Listing, Page, Password, Properties, Saved, Time, done_response,
+    mark_fields_unchanged_if_omitted, saved_response,
 };
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add("user.list", "GET /users", Viewer, "Users", list);
-    registry.add("user.count", "GET /domains/{domain}/user-count", Viewer, "Count users", count);
+    registry.add("user.count", "GET /domains/{domain}/user-count", Viewer, "Count users", count_users);
     registry.add("user.add", "POST /users", UserManager, "Create user", add);
-    registry.add("user.show", "GET /users/{account}", Viewer, "Account. Shows one account's details.", show);
+    registry.add("user.show", "GET /users/{account}", Viewer, "Account. Shows one account's details.", show_user);
     registry.add(
         "user.update",
         "PATCH /users/{account}",
@@ -113,7 +114,7 @@ fn user_row(stored: StoredUser) -> User {
         account: stored.account,
         status: if stored.is_locked { "locked" } else { "active" },
         created: Time(stored.created_at),
-        last_seen: stored.seen_at.map(Time),
+        last_seen: stored.last_seen_at.map(Time),
         client: stored.client,
     }
 }
@@ -132,7 +133,7 @@ async fn list(call: Call, ListUsers { domain, locked, listing }: ListUsers) -> R
             .into_iter()
             .map(user_row)
             .collect();
-        return Ok(Page { total: Some(total), ..paging.page(users, |user| user.account.clone()) });
+        return Ok(Page { total: Some(total), ..paging.build_page(users, |user| user.account.clone()) });
     }
     let order = (listing.sort_field::<User>()?.unwrap_or("account"), listing.descending);
     let users = call.store.sorted_users(query, order, paging.offset()?, paging.fetch_limit()).await?;
@@ -145,7 +146,7 @@ struct Count {
     locked: u64,
 }
 
-async fn count(call: Call, OneDomain { domain }: OneDomain) -> Result<Count> {
+async fn count_users(call: Call, OneDomain { domain }: OneDomain) -> Result<Count> {
     call.check_host(domain.as_str())?;
     let (users, locked) = call.store.count_users(domain.as_str()).await?;
     Ok(Count { users, locked })
@@ -171,18 +172,20 @@ struct Details {
 /// Returns the stored account, or fails if there is none. The host check excludes rooms and other entities, which share the table.
 pub(super) async fn require_account(call: &Call, account: &Account) -> Result<StoredUser> {
     let stored = call.store.user(account).await?;
-    stored.filter(|_| call.check_host(account.domain()).is_ok()).ok_or_else(|| missing(format!("account {account}")))
+    stored
+        .filter(|_| call.check_host(account.domain()).is_ok())
+        .ok_or_else(|| not_found_error(format!("account {account}")))
 }
 
-async fn show(call: Call, OneAccount { account }: OneAccount) -> Result<Details> {
+async fn show_user(call: Call, OneAccount { account }: OneAccount) -> Result<Details> {
     let stored = require_account(&call, &account).await?;
     let (locked, user) = (stored.is_locked, user_row(stored));
-    let Profile { name, email, .. } = Profile::stored(&call.for_modules(), &account).await?;
+    let Profile { name, email, .. } = Profile::load_from_database(&call.to_module_call(), &account).await?;
     let offline_messages = call.store.count_offline_messages(&account).await?;
     let stored = call.roles(Some(&account), "").await?.into_iter().map(|assignment| assignment.grant.role);
     let role = stored.chain(call.config.admins.contains(&account).then_some(Role::Administrator)).max();
     let access = call.store.access(&account).await?.unwrap_or_default();
-    let provider = access.owner().or(access.has_password.then_some(INTERNAL)).map(str::to_owned);
+    let provider = access.owning_provider().or(access.has_password.then_some(INTERNAL_PROVIDER)).map(str::to_owned);
     let sessions =
         sessions::count_in_cluster(&call, Filter { account: Some(account), ..Filter::default() }).await?.sessions;
     Ok(Details { user, role, sessions, offline_messages, provider, name, email, locked })
@@ -209,14 +212,16 @@ async fn add(call: Call, NewUser { account, password, name, email, locked }: New
         set_locked(&call, &account, true).await?;
     }
     if name.is_some() || email.is_some() {
-        let saved = profiles::save(&call.for_modules(), &account, Profile { name, email, ..Profile::default() }).await;
-        saved.map_err(|error| invalid(format!("{account} was created without a profile: {error}")))?;
+        let saved =
+            profiles::save_profile(&call.to_module_call(), &account, Profile { name, email, ..Profile::default() })
+                .await;
+        saved.map_err(|error| invalid_input(format!("{account} was created without a profile: {error}")))?;
     }
-    saved(format!("Created {account}."), show(call, OneAccount { account }).await?)
+    saved_response(format!("Created {account}."), show_user(call, OneAccount { account }).await?)
 }
 
 #[derive(Deserialize, JsonSchema)]
-#[schemars(transform = keep_missing_fields)]
+#[schemars(transform = mark_fields_unchanged_if_omitted)]
 struct UserUpdate {
     /// The account, as user@domain.
     account: Account,
@@ -241,14 +246,14 @@ async fn update(
     if let Some(locked) = locked.filter(|locked| *locked != is_locked) {
         set_locked(&call, &account, locked).await?;
     }
-    let old = Profile::stored(&call.for_modules(), &account).await?;
+    let old = Profile::load_from_database(&call.to_module_call(), &account).await?;
     let merged =
         |new: Option<String>, old: &Option<String>| new.map_or(old.clone(), |it| Some(it).filter(|it| !it.is_empty()));
     let new = Profile { name: merged(name, &old.name), email: merged(email, &old.email), ..old.clone() };
     if new != old {
-        profiles::save(&call.for_modules(), &account, new).await?;
+        profiles::save_profile(&call.to_module_call(), &account, new).await?;
     }
-    saved(format!("Saved {account}."), show(call, OneAccount { account }).await?)
+    saved_response(format!("Saved {account}."), show_user(call, OneAccount { account }).await?)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -261,7 +266,7 @@ struct NewPassword {
 
 async fn set_password(call: Call, NewPassword { account, password }: NewPassword) -> Result<Done> {
     call.run_account_action(&account, AccountAction::SetPassword { password: password.0 }).await?;
-    done(format!("{account} has a new password."))
+    done_response(format!("{account} has a new password."))
 }
 
 /// A provider that can own an account.
@@ -288,22 +293,22 @@ struct NewProvider {
 async fn set_provider(call: Call, NewProvider { account, provider, password }: NewProvider) -> Result<Done> {
     require_account(&call, &account).await?;
     if call.caller.account.as_ref() == Some(&account) {
-        return Err(invalid("you cannot change the provider of your own account"));
+        return Err(invalid_input("you cannot change the provider of your own account"));
     }
     let provider = match provider {
-        Provider::Internal => INTERNAL,
-        Provider::Ldap => vesta_identity::ldap::NAME,
-        Provider::Oidc => vesta_identity::oidc::NAME,
+        Provider::Internal => INTERNAL_PROVIDER,
+        Provider::Ldap => vesta_identity::ldap::PROVIDER_NAME,
+        Provider::Oidc => vesta_identity::oidc::PROVIDER_NAME,
         Provider::Plugin => "plugin",
     };
     if !call.hosts_with_provider(provider).iter().any(|host| host == account.domain()) {
-        return Err(invalid(format!("{provider} is not among the providers of {}", account.domain())));
+        return Err(invalid_input(format!("{provider} is not among the providers of {}", account.domain())));
     }
     let password = match (provider, password) {
-        (INTERNAL, None) => return Err(invalid("an internal account needs a new password")),
-        (INTERNAL, Some(password)) => vesta_xmpp::sasl::encode_base64(password.expose()),
+        (INTERNAL_PROVIDER, None) => return Err(invalid_input("an internal account needs a new password")),
+        (INTERNAL_PROVIDER, Some(password)) => vesta_xmpp::sasl::encode_base64(password.expose()),
         (_, None) => String::new(),
-        (_, Some(_)) => return Err(invalid(format!("{provider} manages the password, so leave it out"))),
+        (_, Some(_)) => return Err(invalid_input(format!("{provider} manages the password, so leave it out"))),
     };
     let request = Element::new(NAMESPACE, "set-provider").with("provider", provider).with_text(password);
     call.send_iq(&account, true, request).await?;
@@ -312,21 +317,21 @@ async fn set_provider(call: Call, NewProvider { account, provider, password }: N
     if call.store.roles(Some(&account), "").await?.iter().any(|(.., source)| !source.is_empty() && source != provider) {
         call.store.set_role(&account, None, "").await?;
     }
-    done(format!("{account} belongs to the provider {provider}."))
+    done_response(format!("{account} belongs to the provider {provider}."))
 }
 
 async fn set_locked(call: &Call, account: &Account, locked: bool) -> Result<()> {
     if locked {
         if call.caller.account.as_ref() == Some(account) {
-            return Err(invalid("you cannot lock your own account"));
+            return Err(invalid_input("you cannot lock your own account"));
         }
         call.store.set_locked(account, true).await?;
-        call.revoke_logins(account, Cause::Lock).await?;
+        call.revoke_logins(account, RevocationCause::Lock).await?;
         // A shard leader of release 0.1.1 revokes only the tokens in `revoke_logins`, so close the sessions explicitly.
         call.run_account_action(account, AccountAction::CloseSessions { resource: None }).await?;
     } else if call.store.is_locked(account).await? {
         // An earlier release or an import may have locked the account without ending its sessions and tokens, so end them now.
-        call.revoke_logins(account, Cause::Lock).await?;
+        call.revoke_logins(account, RevocationCause::Lock).await?;
         call.store.set_locked(account, false).await?;
     }
     Ok(())
@@ -335,23 +340,23 @@ async fn set_locked(call: &Call, account: &Account, locked: bool) -> Result<()> 
 async fn lock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     require_account(&call, &account).await?;
     set_locked(&call, &account, true).await?;
-    done(format!("Locked {account}."))
+    done_response(format!("Locked {account}."))
 }
 
 async fn unlock(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     require_account(&call, &account).await?;
     set_locked(&call, &account, false).await?;
-    done(format!("Unlocked {account}."))
+    done_response(format!("Unlocked {account}."))
 }
 
 async fn remove(call: Call, OneAccount { account }: OneAccount) -> Result<Done> {
     call.run_account_action(&account, AccountAction::Remove).await?;
-    done(format!("Removed {account}."))
+    done_response(format!("Removed {account}."))
 }
 
 async fn show_properties(call: Call, OneAccount { account }: OneAccount) -> Result<Properties> {
     require_account(&call, &account).await?;
-    call.for_modules().properties(&account).await
+    call.to_module_call().properties(&account).await
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -364,6 +369,6 @@ struct NewProperties {
 
 async fn set_properties(call: Call, NewProperties { account, properties }: NewProperties) -> Result<Done> {
     require_account(&call, &account).await?;
-    call.for_modules().set_properties(&account, &properties).await?;
-    done(format!("Saved the properties of {account}."))
+    call.to_module_call().set_properties(&account, &properties).await?;
+    done_response(format!("Saved the properties of {account}."))
 }

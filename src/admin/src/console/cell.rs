@@ -15,7 +15,6 @@ pub(super) struct Cell {
 pub(super) fn label(field: &Field) -> String {
     match field.name.as_str() {
         "latency_ms" => "Latency p99, ms".into(),
-        "id" => "ID".into(),
         _ => field.label().replace(" per second", "/s"),
     }
 }

@@ -8,7 +8,7 @@ use crate::registry::{Field, text_of};
 
 const SERIES_COLOR: RGBColor = RGBColor(1, 1, 1);
 const GRID_COLOR: RGBColor = RGBColor(2, 2, 2);
-const SIZE: (u32, u32) = (480, 160);
+const CHART_SIZE_PIXELS: (u32, u32) = (480, 160);
 
 pub(super) struct Chart {
     pub(super) title: String,
@@ -40,7 +40,7 @@ fn draw(rows: &[Value], time: &Field, field: &Field) -> Result<String, DrawingAr
     };
     let mut svg = String::new();
     {
-        let area = SVGBackend::with_string(&mut svg, SIZE).into_drawing_area();
+        let area = SVGBackend::with_string(&mut svg, CHART_SIZE_PIXELS).into_drawing_area();
         let mut builder = ChartBuilder::on(&area);
         builder.margin_top(8).margin_right(26).x_label_area_size(22).y_label_area_size(40);
         let mut chart = builder.build_cartesian_2d(0..points.len().max(2) - 1, 0.0..y_max)?;

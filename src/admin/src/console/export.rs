@@ -7,10 +7,10 @@ use serde_json::Value;
 
 use super::login::ConsoleRequest;
 use crate::ErrorKind;
-use crate::error::{Result, invalid};
+use crate::error::{Result, invalid_input};
 use crate::registry::{command, text_of};
 
-const ROWS_MAX: usize = 100_000;
+const EXPORT_ROWS_MAX: usize = 100_000;
 
 pub(super) async fn download(Path(name): Path<String>, request: ConsoleRequest) -> Response {
     match export(&request, &name).await {
@@ -29,11 +29,13 @@ pub(super) async fn download(Path(name): Path<String>, request: ConsoleRequest) 
 async fn export(request: &ConsoleRequest, name: &str) -> Result<Vec<u8>> {
     let command = Some(command(name)?)
         .filter(|it| it.is_read() && it.is_list)
-        .ok_or_else(|| invalid("only lists can be exported"))?;
+        .ok_or_else(|| invalid_input("only lists can be exported"))?;
     let input = command.input_from_text(request.parameters.iter().cloned());
-    let rows = request.admin.list(&request.caller, name, input.into(), ROWS_MAX + 1).await?;
-    if rows.len() > ROWS_MAX {
-        return Err(invalid(format!("the list has more than {ROWS_MAX} rows; narrow the search, or use vesta ctl")));
+    let rows = request.admin.call_list_command(&request.caller, name, input.into(), EXPORT_ROWS_MAX + 1).await?;
+    if rows.len() > EXPORT_ROWS_MAX {
+        return Err(invalid_input(format!(
+            "the list has more than {EXPORT_ROWS_MAX} rows; narrow the search, or use vesta ctl"
+        )));
     }
     let write_error =
         |error: &dyn std::fmt::Display| ErrorKind::Unavailable.with_detail(format!("cannot write the file: {error}"));

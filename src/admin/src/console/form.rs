@@ -7,7 +7,7 @@ use axum::response::Response;
 
 use super::login::{ConsoleRequest, local_path_or_root, redirect_with_notice};
 use super::{Layout, Link, as_sentence, pages, panel, render, url};
-use crate::error::{Result, invalid};
+use crate::error::{Result, invalid_input};
 use crate::registry::{Command, Effect, Field, Kind, command, commands, text_of};
 use crate::{Error, ErrorKind};
 
@@ -68,7 +68,7 @@ impl Control {
 }
 
 /// Finds the command input for a page parameter. Some commands name it differently, such as `to` for `account`.
-fn input_for<'a>(command: &'a Command, name: &str) -> Option<&'a Field> {
+fn input_field_for_parameter<'a>(command: &'a Command, name: &str) -> Option<&'a Field> {
     let other = match name {
         "account" => command.input("accounts").or(command.input("to")),
         "session" => command.input("to"),
@@ -86,8 +86,9 @@ pub(super) fn command_link(
     back: &str,
 ) -> Option<Link> {
     let command = command(name).ok().filter(|command| command.is_permitted_for(&request.caller))?;
-    let values =
-        values.iter().filter_map(|(name, value)| Some((input_for(command, name)?.name.as_str(), value.as_str())));
+    let values = values
+        .iter()
+        .filter_map(|(name, value)| Some((input_field_for_parameter(command, name)?.name.as_str(), value.as_str())));
     let href = url(&format!("/run/{name}"), values.chain(Some(("_back", back)).filter(|_| !back.is_empty())));
     let class = match command.effect {
         Effect::Destructive => "danger",
@@ -122,8 +123,8 @@ fn permitted_command(request: &ConsoleRequest, name: &str) -> Result<&'static Co
         return Err(ErrorKind::Forbidden.with_detail("your role does not allow this command"));
     }
     match selected_rows(request).len() {
-        0 if request.get("_field").is_some() => Err(invalid("select at least one row first")),
-        count if count > BULK_ROWS_MAX => Err(invalid(format!("select at most {BULK_ROWS_MAX} rows"))),
+        0 if request.parameter("_field").is_some() => Err(invalid_input("select at least one row first")),
+        count if count > BULK_ROWS_MAX => Err(invalid_input(format!("select at most {BULK_ROWS_MAX} rows"))),
         _ => Ok(command),
     }
 }
@@ -134,8 +135,8 @@ fn render_form(
     bulk_values: Vec<String>,
     error: Option<&Error>,
 ) -> Response {
-    let field = request.get("_field").unwrap_or_default();
-    let bulk_input = input_for(command, field).map(|it| &it.name);
+    let field = request.parameter("_field").unwrap_or_default();
+    let bulk_input = input_field_for_parameter(command, field).map(|it| &it.name);
     let control = |field: &Field| {
         let mut control = Control::new(field, &request.parameters, 0);
         if command.name.ends_with(".create") && field.is_kept_if_missing() {
@@ -159,13 +160,13 @@ fn render_form(
         controls: command.inputs.iter().filter(|it| Some(&it.name) != bulk_input).map(control).collect(),
         bulk_values,
         field: field.into(),
-        back_path: local_path_or_root(request.get("_back").unwrap_or("/commands")).into(),
+        back_path: local_path_or_root(request.parameter("_back").unwrap_or("/commands")).into(),
         error: error.map(|error| as_sentence(&error.detail)).unwrap_or_default(),
     };
-    render(error.map_or(StatusCode::OK, |error| error.kind.status()), &view)
+    render(error.map_or(StatusCode::OK, |error| error.kind.http_status()), &view)
 }
 
-pub(super) async fn show(Path(name): Path<String>, request: ConsoleRequest) -> Response {
+pub(super) async fn show_form(Path(name): Path<String>, request: ConsoleRequest) -> Response {
     permitted_command(&request, &name).map_or_else(
         |error| request.error_page(&error),
         |command| render_form(&request, command, selected_rows(&request), None),
@@ -183,8 +184,8 @@ pub(super) async fn submit(Path(name): Path<String>, request: ConsoleRequest) ->
         !name.starts_with('_') && !is_unchanged
     };
     let values = || request.parameters.iter().filter(is_given).map(|(name, value)| (name, value));
-    let back = local_path_or_root(request.get("_back").unwrap_or("/commands"));
-    if let Some(field) = input_for(command, request.get("_field").unwrap_or_default()) {
+    let back = local_path_or_root(request.parameter("_back").unwrap_or("/commands"));
+    if let Some(field) = input_field_for_parameter(command, request.parameter("_field").unwrap_or_default()) {
         let bulk_values = selected_rows(&request);
         for (done, value) in bulk_values.iter().enumerate() {
             if let Err(error) = request

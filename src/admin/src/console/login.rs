@@ -16,7 +16,7 @@ use super::pages::{DomainScope, Page};
 use super::{as_sentence, render};
 use crate::access::Caller;
 use crate::access::tokens::digest;
-use crate::error::{Result, invalid};
+use crate::error::{Result, invalid_input};
 use crate::listener::{ClientAddress, header_text, parse_urlencoded, read_body};
 use crate::{Admin, Error, ErrorKind, audit};
 
@@ -31,7 +31,7 @@ const CONTEXT_PARAMETERS: [&str; 6] = ["domain", "account", "room", "name", "nod
 pub(super) struct ConsoleRequest {
     pub(super) admin: Arc<Admin>,
     pub(super) caller: Caller,
-    pub(super) secret: String,
+    pub(super) session_secret: String,
     /// The query of a GET, or the form of a POST.
     pub(super) parameters: Vec<(String, String)>,
     /// The path and query.
@@ -73,9 +73,9 @@ async fn read_same_origin_form(
     }
     let content = read_body(content).await?;
     match multer::parse_boundary(header_text(&head.headers, header::CONTENT_TYPE)) {
-        Ok(boundary) => {
-            parse_multipart(content, boundary).await.map_err(|error| invalid(format!("the form is malformed: {error}")))
-        }
+        Ok(boundary) => parse_multipart(content, boundary)
+            .await
+            .map_err(|error| invalid_input(format!("the form is malformed: {error}"))),
         Err(_) => Ok(parse_urlencoded(&content)),
     }
 }
@@ -101,23 +101,25 @@ impl FromRequest<Arc<Admin>> for ConsoleRequest {
 
     async fn from_request(request: Request, admin: &Arc<Admin>) -> std::result::Result<Self, Response> {
         let (head, content) = request.into_parts();
-        let (secret, path_and_query) = (
+        let (session_secret, path_and_query) = (
             cookie(&head.headers, SESSION_COOKIE).to_owned(),
             head.uri.path_and_query().map_or("/", |it| it.as_str()).to_owned(),
         );
-        let caller = admin.session_caller(&secret, !path_and_query.starts_with("/live")).await.map_err(|error| {
-            let text =
-                if error.kind == ErrorKind::Unauthenticated { String::new() } else { as_sentence(&error.detail) };
-            let next = if head.method == Method::GET && head.uri.path() != "/login" {
-                path_and_query.clone()
-            } else {
-                "/".into()
-            };
-            render(error.kind.status(), &LoginView { next, error: text, ..LoginView::new(admin) })
-        })?;
+        let caller =
+            admin.caller_for_session(&session_secret, !path_and_query.starts_with("/live")).await.map_err(|error| {
+                let text =
+                    if error.kind == ErrorKind::Unauthenticated { String::new() } else { as_sentence(&error.detail) };
+                let next = if head.method == Method::GET && head.uri.path() != "/login" {
+                    path_and_query.clone()
+                } else {
+                    "/".into()
+                };
+                render(error.kind.http_status(), &LoginView { next, error: text, ..LoginView::new(admin) })
+            })?;
         let notice = percent_decode_str(cookie(&head.headers, NOTICE_COOKIE)).decode_utf8_lossy().into_owned();
         let parameters = parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes());
-        let mut console_request = Self { admin: admin.clone(), caller, secret, parameters, path_and_query, notice };
+        let mut console_request =
+            Self { admin: admin.clone(), caller, session_secret, parameters, path_and_query, notice };
         if !head.method.is_safe() {
             console_request.parameters = read_same_origin_form(admin, &head, content)
                 .await
@@ -136,20 +138,23 @@ impl FromRequest<Arc<Admin>> for ConsoleRequest {
 
 impl ConsoleRequest {
     pub(super) fn csrf_token(&self) -> String {
-        digest(format!("csrf {}", self.secret))
+        digest(format!("csrf {}", self.session_secret))
     }
 
-    pub(super) fn get(&self, name: &str) -> Option<&str> {
+    pub(super) fn parameter(&self, name: &str) -> Option<&str> {
         Some(parameter_value(&self.parameters, name)).filter(|value| !value.is_empty())
     }
 
     pub(super) fn context_parameters(&self) -> Vec<(String, String)> {
-        CONTEXT_PARAMETERS.iter().filter_map(|name| Some((name.to_string(), self.get(name)?.to_owned()))).collect()
+        CONTEXT_PARAMETERS
+            .iter()
+            .filter_map(|name| Some((name.to_string(), self.parameter(name)?.to_owned())))
+            .collect()
     }
 
     /// Adds the caller's domain, or else the default domain, if the page needs a domain and the request names none.
     pub(super) fn with_default_domain(mut self, page: &Page) -> Self {
-        if page.scope == DomainScope::OneDomain && self.get("domain").is_none() {
+        if page.scope == DomainScope::OneDomain && self.parameter("domain").is_none() {
             let domain = self.caller.grant.domain.as_ref().unwrap_or(&self.admin.config.default_domain);
             self.parameters.insert(0, ("domain".into(), domain.clone()));
         }
@@ -181,12 +186,12 @@ pub(super) struct LoginView {
 
 impl LoginView {
     pub(super) fn new(admin: &Admin) -> Self {
-        Self { providers: admin.hosts_with_provider(vesta_identity::oidc::NAME), ..Self::default() }
+        Self { providers: admin.hosts_with_provider(vesta_identity::oidc::PROVIDER_NAME), ..Self::default() }
     }
 }
 
 pub(super) fn login_error_page(error: &Error, view: LoginView) -> Response {
-    render(error.kind.status(), &LoginView { error: as_sentence(&error.detail), ..view })
+    render(error.kind.http_status(), &LoginView { error: as_sentence(&error.detail), ..view })
 }
 
 /// Returns the session cookie's attributes. The cookie is `Secure` unless the browser uses loopback or a configured `http://` URL. The
@@ -198,7 +203,7 @@ pub(super) fn cookie_attributes(admin: &Admin, headers: &HeaderMap) -> Result<&'
         ["localhost", "127.0.0.1", "[::1]"].contains(&name) || admin.config.console_url == format!("http://{host}");
     match origin {
         _ if is_plain_http_allowed && !origin.starts_with("https:") => Ok("Path=/; HttpOnly; SameSite=Strict"),
-        _ if origin.starts_with("http:") => Err(invalid(
+        _ if origin.starts_with("http:") => Err(invalid_input(
             "the console needs HTTPS; set console.https, or to allow plain HTTP, set console.public_url to this address",
         )),
         _ => Ok("Path=/; HttpOnly; SameSite=Strict; Secure"),
@@ -228,7 +233,7 @@ pub(super) async fn start_session(
     attributes: &str,
 ) -> Result<String> {
     let cookie = format!("{SESSION_COOKIE}={}; {attributes}", admin.begin_session(caller, is_role_external).await?);
-    audit::record(
+    audit::record_entry(
         admin,
         caller,
         "console.login",
@@ -262,7 +267,7 @@ pub(super) async fn log_in(
 }
 
 pub(super) async fn log_out(console_request: ConsoleRequest) -> Response {
-    match console_request.admin.revoke_token(&console_request.secret).await {
+    match console_request.admin.revoke_token(&console_request.session_secret).await {
         Ok(_) => {
             ([(header::SET_COOKIE, format!("{SESSION_COOKIE}=; Path=/; Max-Age=0"))], Redirect::to("/")).into_response()
         }
@@ -289,7 +294,7 @@ pub(super) async fn show_setup(State(admin): State<Arc<Admin>>, RawQuery(query):
     }
 }
 
-pub(super) async fn set_up(
+pub(super) async fn submit_setup(
     State(admin): State<Arc<Admin>>,
     Extension(client): Extension<ClientAddress>,
     request: Request,
@@ -308,15 +313,15 @@ pub(super) async fn set_up(
             .map_err(|error| if error.kind == ErrorKind::Unauthenticated { expired_link_error() } else { error })?;
         cookie_attributes(&admin, &head.headers)?;
         if password != repeated {
-            return Err(invalid("the two passwords differ"));
+            return Err(invalid_input("the two passwords differ"));
         }
         let caller = Caller::unrestricted("set-up link", "console");
-        admin.run(&caller, "user.add", json!({ "account": account, "password": password })).await?;
+        admin.call_with_json(&caller, "user.add", json!({ "account": account, "password": password })).await?;
         // If two requests use the same set-up link, only the one that revokes the token gets the role.
         if !admin.revoke_token(token).await? {
             return Err(expired_link_error());
         }
-        admin.run(&caller, "role.grant", json!({ "account": account, "role": "administrator" })).await?;
+        admin.call_with_json(&caller, "role.grant", json!({ "account": account, "role": "administrator" })).await?;
         log_in_with_password(&admin, &head, client, &form).await
     };
     outcome.await.unwrap_or_else(|error| {

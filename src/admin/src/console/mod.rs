@@ -36,7 +36,7 @@ use self::login::ConsoleRequest;
 use self::pages::{DomainScope, PAGES, Page};
 use self::panel::PanelView;
 pub(crate) use self::sso::redirect_uri;
-use crate::error::missing;
+use crate::error::not_found_error;
 use crate::nodes::REPORT_INTERVAL;
 use crate::{Admin, Error, ErrorKind};
 
@@ -53,12 +53,12 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
         .route("/login", post(login::log_in))
         .route("/login/oidc", get(sso::begin_login))
         .route(sso::CALLBACK_PATH, get(sso::finish_login))
-        .route("/setup", get(login::show_setup).post(login::set_up))
+        .route("/setup", get(login::show_setup).post(login::submit_setup))
         .route("/logout", post(login::log_out))
-        .route("/run/{command}", get(form::show).post(form::submit))
+        .route("/run/{command}", get(form::show_form).post(form::submit))
         .route("/export/{command}", get(export::download))
         .route("/commands", get(form::show_command_index))
-        .fallback(async |request: ConsoleRequest| request.error_page(&missing("such page")));
+        .fallback(async |request: ConsoleRequest| request.error_page(&not_found_error("such page")));
     PAGES.iter().fold(routes, |routes, page| {
         let routes = routes.route(page.path, get(move |request| show_page(request, page)));
         routes.route(&format!("/live{}", page.path), get(async move |request| live_updates(request, page)))
@@ -129,7 +129,7 @@ impl ConsoleRequest {
             icon: page.icon,
             href: url(
                 page.path,
-                self.get("domain").filter(|_| page.scope == DomainScope::OneDomain).map(|it| ("domain", it)),
+                self.parameter("domain").filter(|_| page.scope == DomainScope::OneDomain).map(|it| ("domain", it)),
             ),
             is_current: page.path == current,
         };
@@ -154,7 +154,7 @@ impl ConsoleRequest {
     }
 
     fn error_page(&self, error: &Error) -> Response {
-        let status = error.kind.status();
+        let status = error.kind.http_status();
         let page = self.plain_page(status.canonical_reason().unwrap_or_default(), Vec::new(), None);
         render(status, &PageView { error: as_sentence(&error.detail), ..page })
     }
@@ -176,7 +176,7 @@ async fn show_page(request: ConsoleRequest, page: &'static Page) -> Response {
     }
     let request = request.with_default_domain(page);
     let panels = join_all(
-        page.permitted_panels(&request.caller).map(|(index, panel)| panel::load(&request, page, index, panel)),
+        page.permitted_panels(&request.caller).map(|(index, panel)| panel::load_panel(&request, page, index, panel)),
     )
     .await;
     let parent = PAGES.iter().find(|other| Some(other.path) == page.parent);
@@ -184,7 +184,7 @@ async fn show_page(request: ConsoleRequest, page: &'static Page) -> Response {
     if let Some(error) = panels.first().and_then(|panel| panel.failure.as_ref()).filter(|_| parent.is_some()) {
         return request.error_page(error);
     }
-    let domain = request.get("domain");
+    let domain = request.parameter("domain");
     let parent = parent.map(|it| Link {
         label: it.title.into(),
         href: url(it.path, domain.map(|it| ("domain", it))),
@@ -206,7 +206,7 @@ async fn show_page(request: ConsoleRequest, page: &'static Page) -> Response {
         .filter(|hosts| hosts.len() > 1 && page.scope != DomainScope::None && request.caller.grant.domain.is_none());
     let view = PageView {
         layout: request.layout(
-            page.parent.and_then(|_| request.get(page.title)).unwrap_or(page.title),
+            page.parent.and_then(|_| request.parameter(page.title)).unwrap_or(page.title),
             page.parent.unwrap_or(page.path),
         ),
         domains: hosts
@@ -238,9 +238,9 @@ fn live_updates(request: ConsoleRequest, page: &'static Page) -> Sse<impl Stream
         ConsoleRequest { path_and_query, ..request }.with_default_domain(page),
         move |mut request| async move {
             tokio::time::sleep(REPORT_INTERVAL).await;
-            request.caller = request.admin.session_caller(&request.secret, false).await.ok()?;
+            request.caller = request.admin.caller_for_session(&request.session_secret, false).await.ok()?;
             let panels = page.permitted_panels(&request.caller).filter(|(_, panel)| panel.is_live);
-            let panels = join_all(panels.map(|(index, panel)| panel::load(&request, page, index, panel))).await;
+            let panels = join_all(panels.map(|(index, panel)| panel::load_panel(&request, page, index, panel))).await;
             let html: Vec<_> = panels.iter().map(|panel| (&panel.id, panel.render().unwrap_or_default())).collect();
             Some((Ok(Event::default().data(serde_json::json!(html).to_string())), request))
         },

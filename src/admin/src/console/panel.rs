@@ -50,12 +50,12 @@ pub(super) struct PanelView {
 }
 
 /// Runs a panel's command with the page's parameters.
-pub(super) async fn load(request: &ConsoleRequest, page: &Page, index: usize, panel: &Panel) -> PanelView {
+pub(super) async fn load_panel(request: &ConsoleRequest, page: &Page, index: usize, panel: &Panel) -> PanelView {
     let command = command(panel.command).expect("a test checks the pages' commands");
     let (cursor, show_parameter) = (format!("cursor{index}"), format!("show{index}"));
     let mut context = request.context_parameters();
     context.retain(|(name, _)| !panel.filters.contains(&name.as_str()));
-    let filters = panel.filters.iter().filter_map(|name| Some((name.to_string(), request.get(name)?.to_owned())));
+    let filters = panel.filters.iter().filter_map(|name| Some((name.to_string(), request.parameter(name)?.to_owned())));
     let arguments: NameValuePairs =
         context.iter().cloned().chain(filters).filter(|(name, _)| command.input(name).is_some()).collect();
     let link = |label: &str, href| Link { label: label.into(), href, class: "" };
@@ -68,8 +68,8 @@ pub(super) async fn load(request: &ConsoleRequest, page: &Page, index: usize, pa
         format!("{}#panel-{index}", url(page.path, kept.chain(extra)))
     };
     let (mut view, mut facts) = (empty_view(command, index, panel), Value::Null);
-    if !panel.is_on_demand || request.get(&show_parameter).is_some() {
-        let paging = request.get(&cursor).map(|value| ("cursor".to_owned(), value.to_owned()));
+    if !panel.is_on_demand || request.parameter(&show_parameter).is_some() {
+        let paging = request.parameter(&cursor).map(|value| ("cursor".to_owned(), value.to_owned()));
         match request
             .admin
             .call(&request.caller, command.name, command.input_from_text(arguments.iter().cloned().chain(paging)))
@@ -77,7 +77,7 @@ pub(super) async fn load(request: &ConsoleRequest, page: &Page, index: usize, pa
         {
             Ok(output) => {
                 view.fill(request, command, panel, &context, &output);
-                view.footer.extend(request.get(&cursor).map(|_| link("First page", page_url(None))));
+                view.footer.extend(request.parameter(&cursor).map(|_| link("First page", page_url(None))));
                 view.footer
                     .extend(output["next"].as_str().map(|next| link("Next page", page_url(Some((&cursor, next))))));
                 let has_rows = output["items"].as_array().is_some_and(|items| !items.is_empty());
@@ -91,7 +91,7 @@ pub(super) async fn load(request: &ConsoleRequest, page: &Page, index: usize, pa
     } else if panel.filters.is_empty() {
         view.footer.push(link("Show (recorded in the audit log)", page_url(Some((&show_parameter, "1")))));
     }
-    let form_values = if command.is_list { context.clone() } else { merge_row(&context, &facts) };
+    let form_values = if command.is_list { context.clone() } else { merge_row_with_context(&context, &facts) };
     view.actions = panel
         .actions
         .iter()
@@ -123,7 +123,7 @@ pub(super) fn empty_view(command: &Command, index: usize, panel: &Panel) -> Pane
 }
 
 /// Merges a row's values with the page's parameters. The row's values take precedence.
-fn merge_row(context: &NameValuePairs, row: &Value) -> NameValuePairs {
+fn merge_row_with_context(context: &NameValuePairs, row: &Value) -> NameValuePairs {
     let fields = row.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
     let mut pairs: NameValuePairs = fields.map(|(name, value)| (name.clone(), text_of(value))).collect();
     pairs.extend(context.iter().filter(|(name, _)| row[name].is_null()).cloned());
@@ -159,9 +159,10 @@ impl PanelView {
             return;
         }
         let row = |item: &Value| {
-            let (mut cells, form_values) = (cells(item), merge_row(context, item));
+            let (mut cells, form_values) = (cells(item), merge_row_with_context(context, item));
             if let Some(path) = panel.link {
-                let domain = request.get("domain").or_else(|| Some(request.get("account")?.rsplit_once('@')?.1));
+                let domain =
+                    request.parameter("domain").or_else(|| Some(request.parameter("account")?.rsplit_once('@')?.1));
                 cells[0].href = url(path, [("domain", domain.unwrap_or_default()), (&first.name, &cells[0].text)]);
             }
             let actions = panel.row_actions.iter().filter(|name| action_applies(name, item));

@@ -7,7 +7,7 @@ use axum::Extension;
 use axum::extract::{RawQuery, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
-use vesta_engine::login::Cause;
+use vesta_engine::login::RevocationCause;
 use vesta_identity::oidc::{self, Failure, Oidc, User};
 
 use super::login::{
@@ -16,7 +16,7 @@ use super::login::{
 use super::{render, url};
 use crate::access::tokens::random_secret;
 use crate::access::{Caller, Grant};
-use crate::error::{Result, invalid, missing};
+use crate::error::{Result, invalid_input, not_found_error};
 use crate::listener::{ClientAddress, parse_urlencoded};
 use crate::{Admin, Error, ErrorKind};
 
@@ -41,10 +41,10 @@ fn login_error(failure: Failure) -> Error {
 
 async fn oidc_provider(admin: &Admin, domain: &str, ClientAddress(client): ClientAddress) -> Result<Oidc> {
     admin.throttle_sso(client).await?;
-    if !admin.hosts_with_provider(oidc::NAME).iter().any(|host| host == domain) {
-        return Err(missing("single sign-on for this domain, or the login has expired"));
+    if !admin.hosts_with_provider(oidc::PROVIDER_NAME).iter().any(|host| host == domain) {
+        return Err(not_found_error("single sign-on for this domain, or the login has expired"));
     }
-    Oidc::new(&admin.identity_settings(domain)?.oidc, domain).map_err(invalid)
+    Oidc::new(&admin.identity_settings(domain)?.oidc, domain).map_err(invalid_input)
 }
 
 pub(super) async fn begin_login(
@@ -93,14 +93,14 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
     if group_grant.is_none() && stored_role.is_none() && admin.grant_of(account).await?.is_none() {
         return Err(no_role());
     }
-    let lookup = engine.login_policy(domain).ok_or_else(|| missing("such domain"))?.look_up(account).await;
+    let lookup = engine.login_policy(domain).ok_or_else(|| not_found_error("such domain"))?.look_up(account).await;
     let mut generation = admin.provision_account(&user.identity, lookup.as_ref()).await?;
     let role = group_grant.as_ref().map(Grant::to_stored);
     if role != stored_role {
         // Only console sessions use this role, so no session has to end when the account gets it for the first time.
         if stored_role.is_some() {
-            admin.revoke_logins(account, Cause::Role).await?;
-            generation = admin.check_access(account, None).await?.ok_or_else(no_role)?;
+            admin.revoke_logins(account, RevocationCause::Role).await?;
+            generation = admin.validate_credential_generation(account, None).await?.ok_or_else(no_role)?;
         }
         admin.store.set_sso_role(account, role.as_ref()).await?;
     }

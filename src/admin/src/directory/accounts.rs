@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use vesta_engine::admin_requests;
 use vesta_engine::login::Identity;
-use vesta_identity::ldap::{self, Listing};
+use vesta_identity::ldap::{self, DirectoryListing};
 use vesta_xmpp::{BareJid, Element};
 
 use super::Report;
@@ -14,18 +14,24 @@ use crate::Admin;
 use crate::error::{ErrorKind, Result};
 
 const PAGE_SIZE: u32 = 2_000;
-const CONCURRENCY: usize = 64;
+const CONCURRENT_UPDATES: usize = 64;
 
 /// A host's accounts. If the directory owns an account, the value is its stored identity record.
-pub(super) type Accounts = BTreeMap<BareJid, Option<Bytes>>;
+pub(super) type IdentityRecordsByAccount = BTreeMap<BareJid, Option<Bytes>>;
 
-pub(super) async fn read(admin: &Admin, host: &str) -> Result<Accounts> {
-    let (mut accounts, mut after) = (Accounts::new(), None);
+pub(super) async fn read_accounts(admin: &Admin, host: &str) -> Result<IdentityRecordsByAccount> {
+    let (mut accounts, mut after) = (IdentityRecordsByAccount::new(), None);
     loop {
         let page = admin.store.access_by_account(host, after.as_ref(), PAGE_SIZE).await?;
         after = page.get(PAGE_SIZE as usize - 1).map(|(account, _)| account.clone());
         for (account, access) in page {
-            accounts.insert(account, access.link(ldap::NAME).filter(|_| access.owner() == Some(ldap::NAME)).cloned());
+            accounts.insert(
+                account,
+                access
+                    .provider_link(ldap::PROVIDER_NAME)
+                    .filter(|_| access.owning_provider() == Some(ldap::PROVIDER_NAME))
+                    .cloned(),
+            );
         }
         if after.is_none() {
             return Ok(accounts);
@@ -37,27 +43,27 @@ pub(super) async fn read(admin: &Admin, host: &str) -> Result<Accounts> {
 /// that a stored password cannot bypass it. `to_create` lists the accounts to create before their first login.
 ///
 /// Returns the directory users whose accounts the directory does not own.
-pub(super) async fn apply<'a>(
+pub(super) async fn synchronize_accounts<'a>(
     admin: &Admin,
-    listing: &'a Listing,
-    accounts: &'a Accounts,
+    listing: &'a DirectoryListing,
+    accounts: &'a IdentityRecordsByAccount,
     to_create: &BTreeSet<&BareJid>,
     report: &mut Report,
 ) -> BTreeSet<&'a BareJid> {
     let to_disable = accounts.iter().filter(|(account, link)| match link {
         _ if listing.users.contains_key(*account) => false,
         Some(link) => !Identity::is_disabled(link),
-        None => listing.disabled.contains(*account),
+        None => listing.disabled_accounts.contains(*account),
     });
     let changed = listing.users.iter().filter(|(account, user)| match accounts.get(*account) {
-        Some(link) => link.as_ref() != Some(&user.identity.record()),
+        Some(link) => link.as_ref() != Some(&user.identity.to_stored_bytes()),
         None => to_create.contains(account),
     });
     let updates = to_disable
         .map(|(account, _)| (account, None))
         .chain(changed.map(|(account, user)| (account, Some(&user.identity))));
-    let updates: Vec<_> = updates.map(|(account, identity)| update(admin, account, identity)).collect();
-    let (mut outcomes, mut unowned) = (stream::iter(updates).buffered(CONCURRENCY), BTreeSet::new());
+    let updates: Vec<_> = updates.map(|(account, identity)| update_account(admin, account, identity)).collect();
+    let (mut outcomes, mut unowned) = (stream::iter(updates).buffered(CONCURRENT_UPDATES), BTreeSet::new());
     while let Some((account, outcome)) = outcomes.next().await {
         match report.record_failure(account, outcome) {
             Some(true) => report.updated += 1,
@@ -70,8 +76,12 @@ pub(super) async fn apply<'a>(
 }
 
 /// Applies `identity` to the account, or disables the account if it is `None`. Returns whether the account is enabled.
-async fn update<'a>(admin: &Admin, account: &'a BareJid, identity: Option<&Identity>) -> (&'a BareJid, Result<bool>) {
-    let disable = || Element::new(admin_requests::NAMESPACE, "disable").with("provider", ldap::NAME);
+async fn update_account<'a>(
+    admin: &Admin,
+    account: &'a BareJid,
+    identity: Option<&Identity>,
+) -> (&'a BareJid, Result<bool>) {
+    let disable = || Element::new(admin_requests::NAMESPACE, "disable").with("provider", ldap::PROVIDER_NAME);
     let outcome = match admin.send_iq(account, true, identity.map_or_else(disable, Identity::to_request)).await {
         Ok(_) if identity.is_some() => Ok(true),
         Ok(_) => {

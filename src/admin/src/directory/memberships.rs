@@ -4,18 +4,18 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use vesta_identity::ldap::{Config, Listing, NAME};
-use vesta_management::Call;
+use vesta_identity::ldap::{Config, DirectoryListing, PROVIDER_NAME};
+use vesta_management::CommandContext;
 use vesta_modules::groups::commands::Group;
 use vesta_modules::xep0045_muc::administration as rooms;
 use vesta_storage::roles::StoredRole;
 use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::Affiliation;
 
-use super::{Report, State};
+use super::{Report, SyncState};
 use crate::Admin;
 use crate::access::Grant;
-use crate::error::{Result, invalid, missing, optional};
+use crate::error::{Result, invalid_input, none_if_not_found, not_found_error};
 use crate::types::Domain;
 
 /// The number of room affiliations that one request changes.
@@ -33,9 +33,10 @@ pub(super) struct DesiredMemberships<'a> {
 
 impl<'a> DesiredMemberships<'a> {
     /// Resolves the configured groups in the listing. A missing or ambiguous group is reported and has no members.
-    pub(super) fn new(config: &Config, listing: &'a Listing, report: &mut Report) -> Self {
-        let (mut wanted, mut members) =
-            (Self::default(), |name: &str| report.record_failure("a group", listing.members(name).map_err(invalid)));
+    pub(super) fn new(config: &Config, listing: &'a DirectoryListing, report: &mut Report) -> Self {
+        let (mut wanted, mut members) = (Self::default(), |name: &str| {
+            report.record_failure("a group", listing.members(name).map_err(invalid_input))
+        });
         let all = config.shared_groups.iter().any(|name| name == "*").then(|| listing.group_names());
         for name in all.unwrap_or_else(|| config.shared_groups.iter().map(String::as_str).collect()) {
             wanted.groups.extend(members(name).map(|members| (listing.display_name(name).to_owned(), members)));
@@ -43,7 +44,7 @@ impl<'a> DesiredMemberships<'a> {
         for (room, group) in config.rooms() {
             wanted.rooms.entry(room.to_string()).or_default().extend(members(group).unwrap_or_default());
         }
-        for (role, groups) in config.roles.by_rank() {
+        for (role, groups) in config.roles.groups_by_role() {
             for account in groups.iter().filter_map(|group| members(group)).flatten() {
                 wanted.roles.entry(account).or_insert(role);
             }
@@ -56,14 +57,14 @@ impl<'a> DesiredMemberships<'a> {
     }
 
     /// Removes the accounts that the directory does not own. Sharing a directory user's name must not confer that user's memberships.
-    pub(super) fn exclude(&mut self, unowned: &Members<'_>) {
+    pub(super) fn exclude_accounts(&mut self, unowned: &Members<'_>) {
         for members in self.groups.values_mut().chain(self.rooms.values_mut()) {
             members.retain(|account| !unowned.contains(account));
         }
         self.roles.retain(|account, _| !unowned.contains(account));
     }
 
-    pub(super) async fn apply(&self, admin: &Arc<Admin>, host: &str, state: &mut State) {
+    pub(super) async fn apply(&self, admin: &Arc<Admin>, host: &str, state: &mut SyncState) {
         state.report.record_failure("the roles", self.apply_roles(admin, host).await);
         state.groups.extend(self.groups.keys().cloned());
         for name in state.groups.clone() {
@@ -72,7 +73,7 @@ impl<'a> DesiredMemberships<'a> {
                 .report
                 .record_failure(
                     format!("the group {name:?}"),
-                    apply_group(&admin.server_call(), host, &name, members).await,
+                    apply_group(&admin.unrestricted_module_call(), host, &name, members).await,
                 )
                 .is_some()
                 && members.is_none()
@@ -83,9 +84,10 @@ impl<'a> DesiredMemberships<'a> {
         state.report.groups = self.groups.len();
         self.rooms.keys().for_each(|room| _ = state.rooms.entry(room.clone()).or_default());
         for (room, added) in &mut state.rooms {
-            state
-                .report
-                .record_failure(room, apply_room(&admin.server_call(), room, self.rooms.get(room), added).await);
+            state.report.record_failure(
+                room,
+                apply_room(&admin.unrestricted_module_call(), room, self.rooms.get(room), added).await,
+            );
         }
         state.rooms.retain(|_, added| !added.is_empty());
     }
@@ -98,15 +100,17 @@ impl<'a> DesiredMemberships<'a> {
         }
         for (account, role, source) in admin.store.roles_of_host(host).await? {
             match changes.entry(account) {
-                Entry::Occupied(wanted) if source != NAME || *wanted.get() == Some(role) => drop(wanted.remove()),
-                Entry::Vacant(unwanted) if source == NAME => _ = unwanted.insert(None),
+                Entry::Occupied(wanted) if source != PROVIDER_NAME || *wanted.get() == Some(role) => {
+                    drop(wanted.remove())
+                }
+                Entry::Vacant(unwanted) if source == PROVIDER_NAME => _ = unwanted.insert(None),
                 _ => {}
             }
         }
         let mut outcome = Ok(());
         for (account, role) in changes {
             let grant = role.as_ref().map(Grant::from_stored).transpose()?;
-            match admin.change_role(&account, grant.as_ref(), NAME).await {
+            match admin.change_role(&account, grant.as_ref(), PROVIDER_NAME).await {
                 Ok(()) => tracing::info!(%account, role = role.map(|it| it.role), "the directory has changed a role"),
                 Err(error) => outcome = Err(error),
             }
@@ -116,26 +120,26 @@ impl<'a> DesiredMemberships<'a> {
 }
 
 /// Sets a shared group's members, or deletes the group if `members` is `None`.
-async fn apply_group(call: &Call, host: &str, name: &str, members: Option<&Members<'_>>) -> Result<()> {
-    let domain = Domain(BareJid::parse(host).map_err(|_| missing(format!("domain {host}")))?);
+async fn apply_group(call: &CommandContext, host: &str, name: &str, members: Option<&Members<'_>>) -> Result<()> {
+    let domain = Domain(BareJid::parse(host).map_err(|_| not_found_error(format!("domain {host}")))?);
     let group = Group { domain, name: name.into() };
     match members {
         Some(members) => group.set_members(call, &members.iter().map(|it| (*it).clone().into()).collect()).await,
-        None => optional(group.delete(call).await).map(drop),
+        None => none_if_not_found(group.delete(call).await).map(drop),
     }
 }
 
 /// Adds the members who have no affiliation, and removes those in `added` who have left the group. Owners, admins and bans stay.
 async fn apply_room(
-    call: &Call,
+    call: &CommandContext,
     room: &str,
     members: Option<&Members<'_>>,
     added: &mut BTreeSet<String>,
 ) -> Result<()> {
-    let room = BareJid::parse(room).map_err(|_| missing("such room"))?;
-    let Some(affiliations) = optional(rooms::affiliations_of(call, &room).await)? else {
+    let room = BareJid::parse(room).map_err(|_| not_found_error("such room"))?;
+    let Some(affiliations) = none_if_not_found(rooms::affiliations_of(call, &room).await)? else {
         added.clear();
-        return members.map_or(Ok(()), |_| Err(missing("such room; create it first")));
+        return members.map_or(Ok(()), |_| Err(not_found_error("such room; create it first")));
     };
     let (no_members, was_added) = (Members::new(), |account: &BareJid| added.contains(account.as_str()));
     let members = members.unwrap_or(&no_members);

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use vesta_identity::ldap::{self, Ldap};
 
 use crate::Admin;
-use crate::error::{ErrorKind, Result, invalid};
+use crate::error::{ErrorKind, Result, invalid_input};
 use crate::types::{Time, now};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -55,7 +55,7 @@ impl Report {
 /// that only those are ever removed.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct State {
+pub(crate) struct SyncState {
     pub(crate) report: Report,
     groups: BTreeSet<String>,
     rooms: BTreeMap<String, BTreeSet<String>>,
@@ -67,7 +67,9 @@ pub(crate) async fn run(admin: Arc<Admin>) {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let mut due = Vec::new();
-        for host in admin.hosts_with_provider(ldap::NAME).into_iter().filter(|_| admin.router.feature_level() > 0) {
+        for host in
+            admin.hosts_with_provider(ldap::PROVIDER_NAME).into_iter().filter(|_| admin.router.feature_level() > 0)
+        {
             let Ok(settings) = admin.identity_settings(&host) else { continue };
             let interval = settings.ldap.sync_interval.0;
             if last_lease_attempt.get(&host).is_none_or(|at| at + interval.as_millis() as u64 / 20 < now()) {
@@ -89,17 +91,17 @@ async fn synchronize_if_due(admin: &Arc<Admin>, host: String, interval: Duration
     }
 }
 
-pub(crate) async fn load_state(admin: &Admin, host: &str) -> Result<State> {
-    let text = admin.store.directory_state(host).await?.unwrap_or_else(|| "{}".into());
+pub(crate) async fn load_state(admin: &Admin, host: &str) -> Result<SyncState> {
+    let text = admin.store.directory_sync_state(host).await?.unwrap_or_else(|| "{}".into());
     serde_json::from_str(&text)
-        .map_err(|error| invalid(format!("the stored state of the directory is corrupt: {error}")))
+        .map_err(|error| invalid_input(format!("the stored state of the directory is corrupt: {error}")))
 }
 
 /// Synchronizes one host with its directory. If the directory cannot be read in full, nothing changes.
 pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str) -> Result<Report> {
     let config = admin.identity_settings(host)?.ldap;
     // Read the accounts before the directory, so that a user created after the listing is not mistaken for a removed one.
-    let existing = accounts::read(admin, host).await?;
+    let existing = accounts::read_accounts(admin, host).await?;
     let listing = async { Ldap::new(&config, host)?.list().await }
         .await
         .map_err(|cause| ErrorKind::Unavailable.with_detail(cause));
@@ -109,13 +111,15 @@ pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str) -> Result<Report
         let mut desired = memberships::DesiredMemberships::new(&config, &listing, &mut state.report);
         let to_create = if config.create_accounts { listing.users.keys().collect() } else { desired.accounts() };
         state.report.users = listing.users.len();
-        desired.exclude(&accounts::apply(admin, &listing, &existing, &to_create, &mut state.report).await);
+        desired.exclude_accounts(
+            &accounts::synchronize_accounts(admin, &listing, &existing, &to_create, &mut state.report).await,
+        );
         desired.apply(admin, host, &mut state).await;
     }
     if !state.report.problems.is_empty() && state.report.problems != previous_report.problems {
         tracing::warn!(host, problems = ?state.report.problems, "the directory synchronization is incomplete; run `vesta ctl ldap test`");
     }
     state.report.finished = Some(Time(now()));
-    admin.store.put_directory_state(host, &serde_json::json!(state).to_string()).await?;
+    admin.store.put_directory_sync_state(host, &serde_json::json!(state).to_string()).await?;
     Ok(state.report)
 }

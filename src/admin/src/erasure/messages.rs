@@ -1,6 +1,6 @@
 //! Deletes an erased account's messages from other accounts' archives and offline messages.
 
-use vesta_management::Call;
+use vesta_management::CommandContext;
 use vesta_storage::traces::MessageCursor;
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
@@ -8,13 +8,13 @@ use crate::error::Result;
 use crate::{Admin, mentions, registry};
 
 /// Deletes the account's messages from other accounts, and returns their number.
-pub(super) async fn erase(admin: &Admin, call: &Call, account: &BareJid) -> Result<u64> {
+pub(super) async fn erase(admin: &Admin, call: &CommandContext, account: &BareJid) -> Result<u64> {
     let mut count = admin.store.erase_conversations(account).await?;
     // Messages that a module relayed or the server sent are not indexed by this account, so scan for them.
     let (hosts, mut next) = (admin.hosts(), Some(MessageCursor::default()));
     while let Some(after) = next {
         let messages;
-        (messages, next) = admin.store.messages_with_traces(&hosts, account, after).await?;
+        (messages, next) = admin.store.scan_messages_for_mentions(&hosts, account, after).await?;
         for message in messages {
             if let (Ok(owner), Ok(stanza)) = (BareJid::parse(&message.owner), Element::parse(&message.stanza))
                 && involves_account(admin, call, &stanza, account).await?
@@ -25,21 +25,21 @@ pub(super) async fn erase(admin: &Admin, call: &Call, account: &BareJid) -> Resu
     }
     if count > 0 {
         // Leaders cache the number of each account's offline messages.
-        admin.store.raise_cache_epoch().await?;
+        admin.store.increment_cache_epoch().await?;
     }
     Ok(count)
 }
 
 /// Whether the account sent the message, directly or through a module, or the message is a server notice that names the account.
-async fn involves_account(admin: &Admin, call: &Call, message: &Element, account: &BareJid) -> Result<bool> {
+async fn involves_account(admin: &Admin, call: &CommandContext, message: &Element, account: &BareJid) -> Result<bool> {
     let Some(from) = message.attribute("from").and_then(|from| Jid::parse(from).ok()) else { return Ok(false) };
     let body = || message.child(ns::CLIENT, "body").map(Element::text).unwrap_or_default();
     let is_notice = from.is_domain() && admin.host_of(from.domain()).is_some();
     if from.bare_str() == account.as_str() || (is_notice && mentions::contains(&body(), account)) {
         return Ok(true);
     }
-    for module in &registry::modules().personal_data {
-        if module.has_relayed(call, message, account).await? {
+    for module in &registry::module_declarations().personal_data {
+        if module.has_relayed_message(call, message, account).await? {
             return Ok(true);
         }
     }

@@ -18,7 +18,7 @@ use vesta_wire::administration::AccountAction;
 use vesta_xmpp::BareJid;
 
 use crate::audit;
-use crate::error::{Result, optional};
+use crate::error::{Result, none_if_not_found};
 use crate::registry::{self, Call};
 
 /// The maximum number of messages of removed accounts that one SQL statement deletes.
@@ -34,36 +34,44 @@ pub(crate) struct Options<'a> {
 
 /// Counts of the data that an erasure deleted, and of the data that it had to keep.
 pub(crate) struct Report {
-    pub(crate) existed: bool,
+    pub(crate) account_existed: bool,
     pub(crate) erasure: Erasure,
-    pub(crate) roster_entries: usize,
-    pub(crate) audit_entries_left: u64,
+    pub(crate) roster_entry_count: usize,
+    pub(crate) remaining_audit_entry_count: u64,
     /// Whether the deleted rows are gone from SQLite's files too.
-    pub(crate) is_purged: bool,
+    pub(crate) is_purged_from_disk: bool,
 }
 
 pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>) -> Result<Report> {
-    let (call, modules) = (admin.for_modules(), &registry::modules().personal_data);
+    let (call, modules) = (admin.to_module_call(), &registry::module_declarations().personal_data);
     let mut erasure = Erasure::new(account.clone(), options.keep_conversations);
     for module in modules {
         module.prepare_erasure(&call, &mut erasure).await?;
     }
-    let existed = admin.store.account_exists(account).await?;
-    if existed {
+    let account_existed = admin.store.account_exists(account).await?;
+    if account_existed {
         admin.run_account_action(account, AccountAction::Remove).await?;
     }
     // An older router does not support this request, and completes the removal later.
-    erasure.refused += u64::from(optional(admin.finish_removal(account).await)?.is_none());
+    erasure.refused_request_count +=
+        u64::from(none_if_not_found(admin.finish_account_removal(account).await)?.is_none());
     // With a cutoff of zero, this deletes only the stored messages of removed accounts.
     while admin.store.log_prune("", StoredId(0), PRUNE_BATCH_SIZE).await? > 0 {}
-    let roster_entries = rosters::erase(admin, account).await?;
+    let roster_entry_count = rosters::erase(admin, account).await?;
     for module in modules {
         module.erase(&call, &mut erasure).await?;
     }
     if !options.keep_conversations {
-        erasure.messages += messages::erase(admin, &call, account).await?;
+        erasure.deleted_message_count += messages::erase(admin, &call, account).await?;
     }
     records::erase(admin, account).await?;
-    let audit_entries_left = audit::pseudonyms::pseudonymize_account(admin, account, options.audit_scope).await?;
-    Ok(Report { existed, erasure, roster_entries, audit_entries_left, is_purged: admin.store.purge_deleted().await? })
+    let remaining_audit_entry_count =
+        audit::pseudonyms::pseudonymize_account(admin, account, options.audit_scope).await?;
+    Ok(Report {
+        account_existed,
+        erasure,
+        roster_entry_count,
+        remaining_audit_entry_count,
+        is_purged_from_disk: admin.store.purge_deleted().await?,
+    })
 }

@@ -1,7 +1,7 @@
 //! Removes an erased account from the administration layer's tables, except the audit log.
 
 use serde_json::Value;
-use vesta_storage::traces::{Delivery, Documents};
+use vesta_storage::traces::{DocumentTable, WebhookDelivery};
 use vesta_xmpp::{BareJid, Jid};
 
 use crate::access::tokens::digest;
@@ -11,7 +11,7 @@ use crate::{Admin, mentions, statistics};
 
 pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<()> {
     erase_deliveries(admin, account).await?;
-    for table in [Documents::Properties, Documents::DirectoryStates] {
+    for table in [DocumentTable::Properties, DocumentTable::DirectoryStates] {
         erase_from_documents(admin, table, account).await?;
     }
     // The statistics hold client names, which may come from a resource that the user chose.
@@ -22,7 +22,7 @@ pub(super) async fn erase(admin: &Admin, account: &BareJid) -> Result<()> {
 }
 
 async fn erase_deliveries(admin: &Admin, account: &BareJid) -> Result<()> {
-    let mut after = Delivery::default();
+    let mut after = WebhookDelivery::default();
     loop {
         let mut deliveries = admin.store.deliveries_after(&after).await?;
         for delivery in deliveries.iter().filter(|delivery| event_involves(&delivery.body, account)) {
@@ -40,7 +40,7 @@ fn event_involves(body: &str, account: &BareJid) -> bool {
     fields.filter_map(|(_, value)| Jid::parse(value.as_str()?).ok()).any(|jid| jid.bare_str() == account.as_str())
 }
 
-async fn erase_from_documents(admin: &Admin, table: Documents, account: &BareJid) -> Result<()> {
+async fn erase_from_documents(admin: &Admin, table: DocumentTable, account: &BareJid) -> Result<()> {
     let mut after = String::new();
     loop {
         let mut documents = admin.store.documents_after(table, &after).await?;

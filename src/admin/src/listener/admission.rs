@@ -7,8 +7,8 @@ use std::time::Duration;
 use ipnet::IpNet;
 use parking_lot::Mutex;
 use tokio::time::Instant;
-use vesta_common::client_address::{is_in, network_of};
-use vesta_common::per_address::{PerAddress, Refusal};
+use vesta_common::client_address::{is_in_ranges, network_of};
+use vesta_common::per_address::{PerAddressLimiter, Refusal};
 use vesta_common::rate::Rate;
 
 /// Caps the configured per-address limit at a quarter of this listener's 256 connections. The configured limit is sized for XMPP
@@ -21,13 +21,13 @@ const RATE_LIMIT_DELAY_MAX: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug)]
 pub struct Limits {
     /// The ranges to which no per-address limit or ban applies.
-    pub exempt: Vec<IpNet>,
+    pub exempt_networks: Vec<IpNet>,
     /// The maximum number of connections from one address to one listener. Values above 64 count as 64.
     pub connections_per_address: u32,
     /// The rate limit for new connections from one address.
     pub connection_rate: Rate,
     /// The maximum number of failed logins from one address within five minutes. Values above 100 count as 100.
-    pub failed_logins: u32,
+    pub failed_logins_max: u32,
     /// Timeout for reading a PROXY protocol header, and for a TLS handshake.
     pub handshake_timeout: Duration,
     /// Timeout for reading a request's headers, and for an idle connection. Values above 15 s count as 15 s.
@@ -39,10 +39,10 @@ pub struct Limits {
 impl Default for Limits {
     fn default() -> Self {
         Self {
-            exempt: Vec::new(),
+            exempt_networks: Vec::new(),
             connections_per_address: CONNECTIONS_PER_ADDRESS_MAX,
             connection_rate: Rate { per_second: 50.0, burst: 500.0 },
-            failed_logins: 100,
+            failed_logins_max: 100,
             handshake_timeout: Duration::from_secs(10),
             header_timeout: Duration::from_secs(15),
             tcp_user_timeout: Duration::from_secs(60),
@@ -52,26 +52,26 @@ impl Default for Limits {
 
 impl Limits {
     pub(crate) fn is_exempt(&self, client: IpAddr) -> bool {
-        is_in(&self.exempt, client)
+        is_in_ranges(&self.exempt_networks, client)
     }
 }
 
 /// Counts each address's connections to one listener.
 pub(super) struct Admission {
     limits: Limits,
-    table: Arc<Mutex<PerAddress>>,
+    per_address: Arc<Mutex<PerAddressLimiter>>,
 }
 
 /// One connection of an address, released on drop.
 pub(super) struct ConnectionSlot {
-    table: Arc<Mutex<PerAddress>>,
+    per_address: Arc<Mutex<PerAddressLimiter>>,
     network: IpAddr,
 }
 
 impl Admission {
     pub(super) fn new(mut limits: Limits) -> Self {
         limits.connections_per_address = limits.connections_per_address.min(CONNECTIONS_PER_ADDRESS_MAX);
-        Self { table: Arc::new(Mutex::new(PerAddress::new(limits.connection_rate))), limits }
+        Self { per_address: Arc::new(Mutex::new(PerAddressLimiter::new(limits.connection_rate))), limits }
     }
 
     /// Admits a connection, after any delay that the rate limit requires. An exempt address needs no slot.
@@ -81,14 +81,14 @@ impl Admission {
         is_banned: bool,
     ) -> Result<Option<ConnectionSlot>, Refusal> {
         /// A banned address keeps enough connections for an operator to see the ban and lift it.
-        const CONNECTIONS_WHILE_BANNED: u32 = 4;
+        const CONNECTIONS_WHILE_BANNED_MAX: u32 = 4;
         if self.limits.is_exempt(client) {
             return Ok(None);
         }
         let (network, configured_max) = (network_of(client), self.limits.connections_per_address);
-        let connections_max = if is_banned { configured_max.min(CONNECTIONS_WHILE_BANNED) } else { configured_max };
-        let wait = self.table.lock().admit(network, connections_max, RATE_LIMIT_DELAY_MAX, Instant::now())?;
-        let slot = ConnectionSlot { table: self.table.clone(), network };
+        let connections_max = if is_banned { configured_max.min(CONNECTIONS_WHILE_BANNED_MAX) } else { configured_max };
+        let wait = self.per_address.lock().admit(network, connections_max, RATE_LIMIT_DELAY_MAX, Instant::now())?;
+        let slot = ConnectionSlot { per_address: self.per_address.clone(), network };
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;
         }
@@ -102,13 +102,17 @@ impl Admission {
             return Ok(None);
         }
         let network = network_of(client);
-        self.table.lock().occupy(network, self.limits.connections_per_address, Instant::now())?;
-        Ok(Some(ConnectionSlot { table: self.table.clone(), network }))
+        self.per_address.lock().admit_without_rate_limit(
+            network,
+            self.limits.connections_per_address,
+            Instant::now(),
+        )?;
+        Ok(Some(ConnectionSlot { per_address: self.per_address.clone(), network }))
     }
 }
 
 impl Drop for ConnectionSlot {
     fn drop(&mut self) {
-        self.table.lock().release(self.network);
+        self.per_address.lock().release(self.network);
     }
 }

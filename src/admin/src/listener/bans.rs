@@ -5,11 +5,11 @@ use std::net::IpAddr;
 use vesta_common::client_address::network_of;
 
 use crate::Admin;
-use crate::settings::BAN;
+use crate::settings::BAN_KEY;
 use crate::types::now;
 
 /// The longest time for which connection managers may still report a ban after it is lifted.
-const REPORT_LAG_MS: u64 = 10_000;
+const BAN_REPORT_LAG_MS: u64 = 10_000;
 
 impl Admin {
     /// Checks the stored bans, and then the connection managers' reports, which cover automatic bans and bans that are only in Redis.
@@ -19,10 +19,10 @@ impl Admin {
         }
         let (network, now) = (network_of(client).to_string(), now());
         let entries = self.settings.get().map(|(_, entries)| entries).unwrap_or_default();
-        match entries.iter().find(|entry| entry.key == BAN && entry.scope == network) {
+        match entries.iter().find(|entry| entry.key == BAN_KEY && entry.scope == network) {
             Some(entry) if entry.value.parse().is_ok_and(|until: u64| until > now) => true,
-            Some(entry) if entry.changed_at + REPORT_LAG_MS > now => false,
-            _ => self.nodes.reports_ban(&network),
+            Some(entry) if entry.changed_at + BAN_REPORT_LAG_MS > now => false,
+            _ => self.nodes.is_ban_reported(&network),
         }
     }
 }

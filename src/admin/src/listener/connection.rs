@@ -47,7 +47,7 @@ pub(super) async fn serve(
 
 /// Returns the client address from the PROXY protocol header, or the proxy's address if there is none.
 async fn read_proxy_header(socket: &mut TcpStream, proxy: IpAddr) -> io::Result<IpAddr> {
-    let client = proxy_protocol::client_address(socket).await.inspect_err(|error| {
+    let client = proxy_protocol::read_client_address(socket).await.inspect_err(|error| {
         if error.kind() == io::ErrorKind::InvalidData {
             tracing::warn!(%proxy, %error, "invalid PROXY protocol header at the console; correct the proxy, or remove it from clients.trusted_proxies");
         }

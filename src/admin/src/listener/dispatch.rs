@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use tower::ServiceExt;
-use vesta_common::client_address::{behind_proxies, is_in};
+use vesta_common::client_address::{from_forwarded_for, is_in_ranges};
 
 use super::admission::{Admission, ConnectionSlot};
 use super::request::ClientAddress;
@@ -45,7 +45,7 @@ impl Dispatcher {
     }
 
     pub(super) fn is_trusted_proxy(&self, address: IpAddr) -> bool {
-        is_in(&self.admin.config.trusted_proxies, address)
+        is_in_ranges(&self.admin.config.trusted_proxies, address)
     }
 
     pub(super) async fn respond(&self, peer: IpAddr, request: Request<Incoming>) -> Response {
@@ -54,14 +54,14 @@ impl Dispatcher {
             response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
         }
         if self.has_tls {
-            secure_cookies(response.headers_mut());
+            mark_cookies_secure(response.headers_mut());
         }
         response
     }
 
     async fn route(&self, peer: IpAddr, mut request: Request<Incoming>) -> Response {
         let hops = request.headers().get_all("x-forwarded-for").iter().map(HeaderValue::as_bytes);
-        let client = behind_proxies(peer, hops, |hop| self.is_trusted_proxy(hop));
+        let client = from_forwarded_for(peer, hops, |hop| self.is_trusted_proxy(hop));
         if self.admin.is_banned(client) && !is_ban_route(request.uri().path()) {
             return refusal_response(ErrorKind::Forbidden, "this address is banned");
         }
@@ -99,7 +99,7 @@ fn hold_slot_until_sent(slot: Option<ConnectionSlot>, body: Body) -> Body {
 }
 
 /// Marks every cookie `Secure`, whichever route has set it.
-fn secure_cookies(headers: &mut HeaderMap) {
+fn mark_cookies_secure(headers: &mut HeaderMap) {
     const SECURE_ATTRIBUTE: &[u8] = b"; Secure";
     for (_, cookie) in headers.iter_mut().filter(|(name, _)| *name == header::SET_COOKIE) {
         if !cookie.as_bytes().ends_with(SECURE_ATTRIBUTE) {

@@ -5,7 +5,7 @@ use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value, json};
 use vesta_xmpp::Element;
 
-use crate::error::{Result, invalid};
+use crate::error::{Result, invalid_input};
 use crate::registry::text_of;
 use crate::types::parse_document;
 
@@ -23,7 +23,7 @@ impl Reply {
         Reply::Document(name, json!({ name: Value::from_iter(items) }))
     }
 
-    pub(super) fn write(self, status: StatusCode, wants_json: bool) -> Response {
+    pub(super) fn into_http_response(self, status: StatusCode, wants_json: bool) -> Response {
         let (kind, text) = match self {
             Reply::Done | Reply::Created => return status.into_response(),
             Reply::Document(_, value) if wants_json => ("application/json", without_nulls(value).to_string()),
@@ -78,7 +78,7 @@ pub(super) fn parse_body(text: &str) -> Result<Value> {
     match text.trim_start_matches('\u{feff}').trim() {
         "" => Ok(Value::Null),
         xml if xml.starts_with('<') => Ok(from_xml_element(&parse_document(xml)?)),
-        json => serde_json::from_str(json).map_err(|error| invalid(format!("invalid JSON: {error}"))),
+        json => serde_json::from_str(json).map_err(|error| invalid_input(format!("invalid JSON: {error}"))),
     }
 }
 
@@ -95,7 +95,7 @@ fn from_xml_element(element: &Element) -> Value {
 }
 
 /// Returns the items of the list `name`, whether it came as XML or in either of Openfire's two JSON layouts.
-pub(super) fn items<'a>(parent: &'a Value, name: &str) -> Vec<&'a Value> {
+pub(super) fn list_items<'a>(parent: &'a Value, name: &str) -> Vec<&'a Value> {
     let outer = parent.get(name).unwrap_or(parent);
     match outer.get(singular(name)).or(parent.get(name)) {
         Some(Value::Array(items)) => items.iter().collect(),
@@ -106,7 +106,7 @@ pub(super) fn items<'a>(parent: &'a Value, name: &str) -> Vec<&'a Value> {
 }
 
 pub(super) fn string_items(parent: &Value, name: &str) -> Vec<String> {
-    items(parent, name).into_iter().map(text_of).collect()
+    list_items(parent, name).into_iter().map(text_of).collect()
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use self::format::Reply;
 use crate::access::Caller;
-use crate::error::{Result, invalid, missing};
+use crate::error::{Result, invalid_input, not_found_error};
 use crate::listener::{ClientAddress, credentials, header_text, parse_urlencoded, read_body};
 use crate::{Admin, Error, ErrorKind};
 
@@ -27,7 +27,7 @@ const BASE_PATH: &str = "/plugins/restapi/v1";
 /// The maximum number of items in one list response. These routes have no paging.
 const LIST_ITEMS_MAX: usize = 100_000;
 /// The maximum number of commands that run concurrently to build one list.
-const CONCURRENCY: usize = 8;
+const CONCURRENT_COMMANDS: usize = 8;
 
 pub(crate) fn routes() -> Router<Arc<Admin>> {
     let readiness = async |State(admin): State<Arc<Admin>>| match admin.router.not_ready_reason() {
@@ -37,7 +37,7 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
     Router::new()
         .route(&format!("{BASE_PATH}/system/liveness"), get(async || StatusCode::OK))
         .route(&format!("{BASE_PATH}/system/readiness"), get(readiness))
-        .route(&format!("{BASE_PATH}/{{*rest}}"), any(handle))
+        .route(&format!("{BASE_PATH}/{{*rest}}"), any(handle_request))
 }
 
 /// An authenticated request.
@@ -51,14 +51,14 @@ struct Call {
 }
 
 impl Call {
-    async fn run(&self, command: &str, input: Value) -> Result<Value> {
-        self.admin.run(&self.caller, command, input).await
+    async fn run_command(&self, command: &str, input: Value) -> Result<Value> {
+        self.admin.call_with_json(&self.caller, command, input).await
     }
 
-    async fn list(&self, command: &str, input: Value) -> Result<Vec<Value>> {
-        let items = self.admin.list(&self.caller, command, input, LIST_ITEMS_MAX + 1).await?;
+    async fn run_list_command(&self, command: &str, input: Value) -> Result<Vec<Value>> {
+        let items = self.admin.call_list_command(&self.caller, command, input, LIST_ITEMS_MAX + 1).await?;
         if items.len() > LIST_ITEMS_MAX {
-            Err(invalid(format!("there are more than {LIST_ITEMS_MAX} items; use /api/v1, which has paging")))
+            Err(invalid_input(format!("there are more than {LIST_ITEMS_MAX} items; use /api/v1, which has paging")))
         } else {
             Ok(items)
         }
@@ -69,12 +69,15 @@ impl Call {
     }
 
     /// Converts a user name to a JID in this call's domain. A JID is returned unchanged.
-    fn account(&self, name: &str) -> String {
+    fn account_jid(&self, name: &str) -> String {
         if name.contains('@') { name.to_owned() } else { format!("{name}@{}", self.domain) }
     }
 
     fn required_field(&self, field: &str) -> Result<&str> {
-        self.body[field].as_str().filter(|text| !text.is_empty()).ok_or_else(|| invalid(format!("{field} is required")))
+        self.body[field]
+            .as_str()
+            .filter(|text| !text.is_empty())
+            .ok_or_else(|| invalid_input(format!("{field} is required")))
     }
 }
 
@@ -82,11 +85,11 @@ fn localpart(address: &Value) -> &str {
     address.as_str().unwrap_or_default().split('@').next().unwrap_or_default()
 }
 
-fn unknown_route() -> Error {
-    missing("such route")
+fn unknown_route_error() -> Error {
+    not_found_error("such route")
 }
 
-async fn handle(
+async fn handle_request(
     State(admin): State<Arc<Admin>>,
     Extension(client): Extension<ClientAddress>,
     request: Request,
@@ -98,7 +101,7 @@ async fn handle(
     let outcome = async {
         let caller = authenticate(&admin, &head, client).await?;
         let body_text =
-            String::from_utf8(read_body(content).await?.into()).map_err(|_| invalid("the body is not UTF-8"))?;
+            String::from_utf8(read_body(content).await?.into()).map_err(|_| invalid_input("the body is not UTF-8"))?;
         let domain = caller.grant.domain.clone().unwrap_or_else(|| admin.config.default_domain.clone());
         let query = parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes());
         let (call, method) = (
@@ -118,10 +121,10 @@ async fn handle(
         Ok(reply) => (StatusCode::OK, reply),
         Err(error) => {
             let body = json!({ "resource": path.get(1), "message": error.detail, "exception": exception_name(&error, path[0]) });
-            (error.kind.status(), Reply::Document("error", body))
+            (error.kind.http_status(), Reply::Document("error", body))
         }
     };
-    let mut response = reply.write(status, wants_json);
+    let mut response = reply.into_http_response(status, wants_json);
     if status == StatusCode::UNAUTHORIZED {
         response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"Vesta\""));
     }
@@ -130,7 +133,7 @@ async fn handle(
 
 /// Authenticates a request by HTTP Basic for an account that has a role, by the shared secret, or by an API token.
 async fn authenticate(admin: &Admin, head: &Parts, ClientAddress(client): ClientAddress) -> Result<Caller> {
-    const VIA: &str = "openfire-rest";
+    const FRONT_END_NAME: &str = "openfire-rest";
     // A browser that has cached Basic credentials would attach them to another site's request.
     if head.headers.contains_key(header::ORIGIN)
         || header_text(&head.headers, header::HeaderName::from_static("sec-fetch-site")) == "cross-site"
@@ -141,7 +144,7 @@ async fn authenticate(admin: &Admin, head: &Parts, ClientAddress(client): Client
         let decoded = base64::engine::general_purpose::STANDARD.decode(basic).unwrap_or_default();
         let decoded = String::from_utf8_lossy(&decoded);
         let (name, password) = decoded.split_once(':').unwrap_or_default();
-        return admin.log_in(name, password, client, VIA).await;
+        return admin.log_in(name, password, client, FRONT_END_NAME).await;
     }
     let secret =
         credentials(&head.headers, "Bearer").unwrap_or_else(|| header_text(&head.headers, header::AUTHORIZATION));
@@ -149,9 +152,9 @@ async fn authenticate(admin: &Admin, head: &Parts, ClientAddress(client): Client
         // A request without credentials only asks for the challenge, so it does not count as a failed attempt.
         Some(shared) if !secret.is_empty() && !secret.starts_with("vesta_") => {
             admin.check_secret(shared, secret, client).await?;
-            Ok(Caller::unrestricted("shared secret", VIA))
+            Ok(Caller::unrestricted("shared secret", FRONT_END_NAME))
         }
-        _ => admin.token_caller(secret, VIA).await,
+        _ => admin.caller_for_token(secret, FRONT_END_NAME).await,
     }
 }
 

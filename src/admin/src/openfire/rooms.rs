@@ -5,10 +5,10 @@ use serde_json::{Value, json};
 use vesta_modules::xep0045_muc::administration::{main_service, services};
 use vesta_xmpp::BareJid;
 
-use super::format::{Reply, items, string_items};
+use super::format::{Reply, list_items, string_items};
 use super::sessions::to_unix_millis;
-use super::{Call, groups, localpart, unknown_route};
-use crate::error::{Result, invalid, missing};
+use super::{Call, groups, localpart, unknown_route_error};
+use crate::error::{Result, invalid_input, not_found_error};
 use crate::registry::text_of;
 use crate::types::matches;
 
@@ -33,13 +33,13 @@ const AFFILIATION_LISTS: [(&str, &str, &str); 4] = [
 ];
 
 pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Reply> {
-    let server_call = call.admin.server_call();
+    let server_call = call.admin.unrestricted_module_call();
     let (main, services) = (main_service(&server_call, &call.domain)?, services(&server_call, &call.domain)?);
     let subdomain = |service: &BareJid| service.as_str().split('.').next().unwrap_or_default().to_owned();
     // Openfire's default name, `conference`, means the main service, unless a service has that name.
     let name = call.parameter("servicename").unwrap_or("conference");
     let named = services.iter().find(|service| subdomain(service) == name).or((name == "conference").then_some(&main));
-    let service = named.ok_or_else(|| missing(format!("room service {name:?}")))?;
+    let service = named.ok_or_else(|| not_found_error(format!("room service {name:?}")))?;
     let address = |name: &str| format!("{}@{service}", name.to_lowercase());
     let room = &address(path.get(1).unwrap_or(&""));
     match (method, path) {
@@ -53,7 +53,7 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
         ("POST", ["chatrooms"]) => create(call, &address(call.required_field("roomName")?), &call.body).await?,
         ("POST", ["chatrooms", "bulk"]) => {
             let (mut success, mut failure) = (Vec::new(), Vec::new());
-            for fields in items(&call.body, "chatRooms") {
+            for fields in list_items(&call.body, "chatRooms") {
                 match create(call, &address(&text_of(&fields["roomName"])), fields).await {
                     Ok(()) => success.push(
                         json!({ "roomName": fields["roomName"], "resultType": "Success", "message": "Created." }),
@@ -67,17 +67,21 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
         }
         ("GET", ["chatrooms", name]) => {
             // A page starts at its cursor, so the first row is this room if it exists.
-            let rows =
-                call.admin.list(&call.caller, "room.list", json!({ "domain": call.domain, "cursor": room }), 1).await?;
-            let row =
-                rows.first().filter(|row| row["room"] == *room).ok_or_else(|| missing(format!("room {name:?}")))?;
-            return Ok(Reply::Document("chatRoom", show(call, row).await?));
+            let rows = call
+                .admin
+                .call_list_command(&call.caller, "room.list", json!({ "domain": call.domain, "cursor": room }), 1)
+                .await?;
+            let row = rows
+                .first()
+                .filter(|row| row["room"] == *room)
+                .ok_or_else(|| not_found_error(format!("room {name:?}")))?;
+            return Ok(Reply::Document("chatRoom", room_details(call, row).await?));
         }
         ("PUT", ["chatrooms", _]) if call.required_field("roomName").is_ok_and(|name| address(name) != *room) => {
-            return Err(invalid("rooms cannot be renamed"));
+            return Err(invalid_input("rooms cannot be renamed"));
         }
         ("PUT", ["chatrooms", _]) => update(call, room, &call.body).await?,
-        ("DELETE", ["chatrooms", _]) => drop(call.run("room.close", json!({ "room": room })).await?),
+        ("DELETE", ["chatrooms", _]) => drop(call.run_command("room.close", json!({ "room": room })).await?),
         ("GET", ["chatrooms", _, "participants"]) => {
             return Ok(Reply::list("participants", occupants(call, room).await?));
         }
@@ -86,38 +90,40 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
         ("POST", ["chatrooms", _, "invite", named @ ..]) => {
             for user in named.iter().map(|name| name.to_string()).chain(string_items(&call.body, "jidsToInvite")) {
                 let body = format!("You are invited to xmpp:{room}?join {}", text_of(&call.body["reason"]));
-                call.run("message.send", json!({ "to": call.account(&user), "body": body.trim() })).await?;
+                call.run_command("message.send", json!({ "to": call.account_jid(&user), "body": body.trim() })).await?;
             }
             return Ok(Reply::Done);
         }
         (_, ["chatrooms", _, list, rest @ ..]) => return route_affiliations(call, method, room, list, rest).await,
-        _ => return Err(unknown_route()),
+        _ => return Err(unknown_route_error()),
     }
     Ok(if method == "POST" { Reply::Created } else { Reply::Done })
 }
 
 async fn list(call: &Call) -> Result<Reply> {
     let mut rooms = Vec::new();
-    for row in call.list("room.list", json!({ "domain": call.domain })).await? {
+    for row in call.run_list_command("room.list", json!({ "domain": call.domain })).await? {
         let matches_search = [localpart(&row["room"]), &text_of(&row["title"])]
             .iter()
             .any(|text| matches(call.parameter("search"), text));
         if matches_search && (row["public"] == true || call.parameter("type") == Some("all")) {
-            rooms.extend(crate::error::optional(show(call, &row).await)?);
+            rooms.extend(crate::error::none_if_not_found(room_details(call, &row).await)?);
         }
     }
     Ok(Reply::list("chatRooms", rooms))
 }
 
-async fn show(call: &Call, row: &Value) -> Result<Value> {
+async fn room_details(call: &Call, row: &Value) -> Result<Value> {
     let input = json!({ "room": row["room"] });
-    let (settings, affiliates) =
-        (call.list("room.show", input.clone()).await?, call.list("room.affiliations", input).await?);
+    let (settings, affiliates) = (
+        call.run_list_command("room.show", input.clone()).await?,
+        call.run_list_command("room.affiliations", input).await?,
+    );
     let setting =
         |name: &str| settings.iter().find(|it| it["name"] == name).map(|it| text_of(&it["value"])).unwrap_or_default();
     let mut room = json!({
         "roomName": localpart(&row["room"]),
-        "subject": call.run("room.subject", json!({ "room": row["room"] })).await?["subject"],
+        "subject": call.run_command("room.subject", json!({ "room": row["room"] })).await?["subject"],
         "creationDate": to_unix_millis(&row["created"]),
         "modificationDate": to_unix_millis(&row["created"]),
         "maxUsers": setting("maxusers").parse::<u64>().unwrap_or(0),
@@ -154,22 +160,23 @@ fn settings_from_fields(fields: &Value) -> Vec<String> {
 }
 
 async fn create(call: &Call, room: &str, fields: &Value) -> Result<()> {
-    let mut owners: Vec<_> = string_items(fields, "owners").iter().map(|owner| call.account(owner)).collect();
+    let mut owners: Vec<_> = string_items(fields, "owners").iter().map(|owner| call.account_jid(owner)).collect();
     if owners.is_empty() {
         owners.push(call.caller.account.as_ref().map_or_else(|| call.domain.clone(), ToString::to_string));
     }
-    call.run("room.create", json!({ "room": room, "owner": owners, "settings": settings_from_fields(fields) })).await?;
-    set_subject_and_lists(call, room, fields).await
+    call.run_command("room.create", json!({ "room": room, "owner": owners, "settings": settings_from_fields(fields) }))
+        .await?;
+    set_subject_and_affiliations(call, room, fields).await
 }
 
 async fn update(call: &Call, room: &str, fields: &Value) -> Result<()> {
-    call.run("room.configure", json!({ "room": room, "settings": settings_from_fields(fields) })).await?;
-    set_subject_and_lists(call, room, fields).await
+    call.run_command("room.configure", json!({ "room": room, "settings": settings_from_fields(fields) })).await?;
+    set_subject_and_affiliations(call, room, fields).await
 }
 
-async fn set_subject_and_lists(call: &Call, room: &str, fields: &Value) -> Result<()> {
+async fn set_subject_and_affiliations(call: &Call, room: &str, fields: &Value) -> Result<()> {
     if let Some(subject) = fields["subject"].as_str() {
-        call.run("room.set-subject", json!({ "room": room, "subject": subject })).await?;
+        call.run_command("room.set-subject", json!({ "room": room, "subject": subject })).await?;
     }
     for (list, group_list, affiliation) in
         AFFILIATION_LISTS.into_iter().filter(|(list, groups, _)| !fields[list].is_null() || !fields[groups].is_null())
@@ -179,63 +186,65 @@ async fn set_subject_and_lists(call: &Call, room: &str, fields: &Value) -> Resul
             users.extend(groups::members(call, &group).await?);
         }
         if !users.is_empty() || affiliation != "owner" {
-            replace_affiliates(call, room, affiliation, &users).await?;
+            replace_affiliation_list(call, room, affiliation, &users).await?;
         }
     }
     Ok(())
 }
 
 async fn users_with_affiliation(call: &Call, room: &str, affiliation: &str) -> Result<Vec<String>> {
-    let all = call.list("room.affiliations", json!({ "room": room })).await?;
+    let all = call.run_list_command("room.affiliations", json!({ "room": room })).await?;
     Ok(all.iter().filter(|it| it["affiliation"] == affiliation).map(|it| text_of(&it["member"])).collect())
 }
 
 async fn set_affiliation(call: &Call, room: &str, affiliation: &str, users: &[String]) -> Result<()> {
     for user in users {
-        let member = if *user == call.domain { user.clone() } else { call.account(user) };
-        call.run("room.affiliation", json!({ "room": room, "member": member, "affiliation": affiliation })).await?;
+        let member = if *user == call.domain { user.clone() } else { call.account_jid(user) };
+        call.run_command("room.affiliation", json!({ "room": room, "member": member, "affiliation": affiliation }))
+            .await?;
     }
     Ok(())
 }
 
-async fn replace_affiliates(call: &Call, room: &str, affiliation: &str, users: &[String]) -> Result<()> {
+async fn replace_affiliation_list(call: &Call, room: &str, affiliation: &str, users: &[String]) -> Result<()> {
     let mut to_remove = users_with_affiliation(call, room, affiliation).await?;
-    to_remove.retain(|holder| !users.iter().any(|user| user == holder || call.account(user).to_lowercase() == *holder));
+    to_remove
+        .retain(|holder| !users.iter().any(|user| user == holder || call.account_jid(user).to_lowercase() == *holder));
     set_affiliation(call, room, affiliation, users).await?;
     set_affiliation(call, room, "none", &to_remove).await
 }
 
 async fn route_affiliations(call: &Call, method: &str, room: &str, list: &str, rest: &[&str]) -> Result<Reply> {
     let (list, _, affiliation) =
-        AFFILIATION_LISTS.into_iter().find(|(name, ..)| *name == list).ok_or_else(unknown_route)?;
+        AFFILIATION_LISTS.into_iter().find(|(name, ..)| *name == list).ok_or_else(unknown_route_error)?;
     let mut users = match rest {
         [] => string_items(&call.body, list),
         [user] => vec![user.to_string()],
         ["group", group] => groups::members(call, group).await?,
-        _ => return Err(unknown_route()),
+        _ => return Err(unknown_route_error()),
     };
     match method {
         "GET" => {
             Ok(Reply::list(list, users_with_affiliation(call, room, affiliation).await?.into_iter().map(Value::from)))
         }
         "POST" => set_affiliation(call, room, affiliation, &users).await.map(|()| Reply::Created),
-        "PUT" => replace_affiliates(call, room, affiliation, &users).await.map(|()| Reply::Created),
+        "PUT" => replace_affiliation_list(call, room, affiliation, &users).await.map(|()| Reply::Created),
         "DELETE" => {
             let holders = users_with_affiliation(call, room, affiliation).await?;
-            users.retain(|user| holders.contains(&call.account(user).to_lowercase()));
+            users.retain(|user| holders.contains(&call.account_jid(user).to_lowercase()));
             set_affiliation(call, room, "none", &users).await.map(|()| Reply::Done)
         }
-        _ => Err(unknown_route()),
+        _ => Err(unknown_route_error()),
     }
 }
 
 async fn occupants(call: &Call, room: &str) -> Result<Vec<Value>> {
     let occupant = |it: &Value| json!({ "jid": format!("{room}/{}", text_of(&it["nick"])), "userAddress": it["address"], "role": it["role"], "affiliation": it["affiliation"] });
-    Ok(call.list("room.occupants", json!({ "room": room })).await?.iter().map(occupant).collect())
+    Ok(call.run_list_command("room.occupants", json!({ "room": room })).await?.iter().map(occupant).collect())
 }
 
 async fn show_history(call: &Call, room: &str) -> Result<Reply> {
-    let newest = call.admin.list(&call.caller, "room.history", json!({ "room": room }), 100).await?;
+    let newest = call.admin.call_list_command(&call.caller, "room.history", json!({ "room": room }), 100).await?;
     let messages = newest.iter().rev().map(|it| {
         json!({ "to": room, "from": it["from"], "type": "groupchat", "body": it["body"], "delay_stamp": it["time"], "delay_from": room })
     });

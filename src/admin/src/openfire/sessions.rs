@@ -3,38 +3,43 @@
 use serde_json::{Value, json};
 
 use super::format::Reply;
-use super::{Call, localpart, unknown_route};
+use super::{Call, localpart, unknown_route_error};
 use crate::error::Result;
 use crate::registry::text_of;
 
 pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Reply> {
     match (method, path) {
         ("GET", ["sessions", user @ ..]) if user.len() < 2 => {
-            let filter = json!({ "domain": call.domain, "account": user.first().map(|name| call.account(name)) });
-            Ok(Reply::list("sessions", call.list("session.list", filter).await?.iter().map(to_openfire_session)))
+            let filter = json!({ "domain": call.domain, "account": user.first().map(|name| call.account_jid(name)) });
+            Ok(Reply::list(
+                "sessions",
+                call.run_list_command("session.list", filter).await?.iter().map(to_openfire_session),
+            ))
         }
         ("DELETE", ["sessions", user]) => {
-            for session in call.list("session.list", json!({ "account": call.account(user) })).await? {
-                crate::error::optional(call.run("session.close", json!({ "session": session["session"] })).await)?;
+            for session in call.run_list_command("session.list", json!({ "account": call.account_jid(user) })).await? {
+                crate::error::none_if_not_found(
+                    call.run_command("session.close", json!({ "session": session["session"] })).await,
+                )?;
             }
             Ok(Reply::Done)
         }
         ("POST", ["messages", "users"]) => call
-            .run("message.broadcast", json!({ "domain": call.domain, "body": call.required_field("body")? }))
+            .run_command("message.broadcast", json!({ "domain": call.domain, "body": call.required_field("body")? }))
             .await
             .map(|_| Reply::Created),
         ("GET", ["archive", "messages", "unread", jid]) => {
-            let user = call.run("user.show", json!({ "account": call.account(jid) })).await?;
+            let user = call.run_command("user.show", json!({ "account": call.account_jid(jid) })).await?;
             Ok(Reply::Document("archive", json!({ "jid": jid, "count": user["offline_messages"] })))
         }
         ("GET", ["system", "statistics", "sessions"]) => {
-            let count = call.run("session.count", json!({ "domain": call.domain })).await?;
+            let count = call.run_command("session.count", json!({ "domain": call.domain })).await?;
             Ok(Reply::Document(
                 "sessions",
                 json!({ "localSessions": count["sessions"], "clusterSessions": count["sessions"] }),
             ))
         }
-        _ => Err(unknown_route()),
+        _ => Err(unknown_route_error()),
     }
 }
 

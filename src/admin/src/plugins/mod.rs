@@ -16,7 +16,7 @@ use vesta_xmpp::Jid;
 
 use crate::Admin;
 use crate::access::Caller;
-use crate::error::{Result, optional};
+use crate::error::{Result, none_if_not_found};
 use crate::registry::text_of;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -24,10 +24,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const GROUPS_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(crate) fn start(admin: &Arc<Admin>) {
-    admin.hub.set_rooms(Box::new(rooms::ClusterRooms(Arc::downgrade(admin))));
+    admin.plugin_hub.set_occupant_resolver(Box::new(rooms::ClusterRooms(Arc::downgrade(admin))));
     admin.router.spawn(watch_config(admin.clone()));
     admin.router.spawn(route_outbox(admin.clone()));
-    admin.router.spawn(webhooks::enqueue(admin.clone(), admin.hub.events()));
+    admin.router.spawn(webhooks::enqueue_events(admin.clone(), admin.plugin_hub.subscribe()));
 }
 
 async fn watch_config(admin: Arc<Admin>) {
@@ -46,7 +46,7 @@ async fn watch_config(admin: Arc<Admin>) {
         }
         if config.rules != current.rules {
             groups.shutdown().await;
-            groups.spawn(refresh_groups(admin.clone(), config.groups().into_iter().collect()));
+            groups.spawn(refresh_groups(admin.clone(), config.referenced_groups().into_iter().collect()));
         }
         current = config;
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -64,7 +64,7 @@ fn update_streams(admin: &Admin, config: &Config, streams: &mut PluginStreams) {
         if streams.iter().any(|(running, _)| running == plugin) {
             continue;
         }
-        match Client::new(plugin, config.ca_file.as_deref(), admin.hub.clone()) {
+        match Client::new(plugin, config.ca_file.as_deref(), admin.plugin_hub.clone()) {
             Ok(client) => drop(streams.push_mut((plugin.clone(), JoinSet::new())).1.spawn(client.maintain_stream())),
             Err(error) => tracing::error!(error, "cannot attach a plug-in; correct its entry"),
         }
@@ -75,7 +75,7 @@ async fn refresh_groups(admin: Arc<Admin>, groups: Vec<String>) {
     while !groups.is_empty() {
         let pause = match load_group_members(&admin, &groups).await {
             Ok(members) => {
-                admin.hub.set_groups(members);
+                admin.plugin_hub.set_groups(members);
                 GROUPS_REFRESH_INTERVAL
             }
             Err(error) => {
@@ -91,8 +91,10 @@ async fn refresh_groups(admin: Arc<Admin>, groups: Vec<String>) {
 async fn load_group_members(admin: &Arc<Admin>, groups: &[String]) -> Result<HashMap<String, HashSet<String>>> {
     let mut all = HashMap::new();
     for (name, domain) in groups.iter().filter_map(|it| it.rsplit_once('@')) {
-        let members = optional(
-            admin.list(&Caller::ctl(), "group.show", json!({ "domain": domain, "name": name }), usize::MAX).await,
+        let members = none_if_not_found(
+            admin
+                .call_list_command(&Caller::ctl(), "group.show", json!({ "domain": domain, "name": name }), usize::MAX)
+                .await,
         )?;
         all.insert(format!("{name}@{domain}"), members.iter().flatten().map(|it| text_of(&it["account"])).collect());
     }
@@ -101,7 +103,8 @@ async fn load_group_members(admin: &Arc<Admin>, groups: &[String]) -> Result<Has
 
 /// Routes the stanzas that plug-ins and rules send.
 async fn route_outbox(admin: Arc<Admin>) {
-    let (Some(mut outbox), Ok(default_sender)) = (admin.hub.take_outbox(), Jid::parse(&admin.config.default_domain))
+    let (Some(mut outbox), Ok(default_sender)) =
+        (admin.plugin_hub.take_outbox(), Jid::parse(&admin.config.default_domain))
     else {
         return;
     };

@@ -15,7 +15,7 @@ pub(super) struct ClusterRooms(pub(super) Weak<Admin>);
 impl OccupantResolver for ClusterRooms {
     async fn real_addresses(&self, room: &BareJid, targets: Vec<Jid>) -> Result<Vec<Jid>, String> {
         let Some(admin) = self.0.upgrade() else { return Ok(Vec::new()) };
-        real_addresses(&admin.server_call(), room, &targets)
+        real_addresses(&admin.unrestricted_module_call(), room, &targets)
             .await
             .map_err(|_| "The room is unavailable. Try again later.".into())
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use vesta_plugins::config::Webhook;
-use vesta_plugins::hub::{Event, Events, PerAccountEventLimit};
+use vesta_plugins::hub::{Event, EventSubscription, PerAccountEventLimit};
 use vesta_plugins::webhook::{self, Sender};
 use vesta_plugins::{Config, metrics};
 use vesta_storage::administration::webhooks::ClaimedDelivery;
@@ -30,7 +30,7 @@ pub(crate) fn new_delivery_id(time: u64) -> String {
 }
 
 /// Writes events to the database queue as they arrive. During a database outage they wait in memory.
-pub(super) async fn enqueue(admin: Arc<Admin>, mut events: Events) {
+pub(super) async fn enqueue_events(admin: Arc<Admin>, mut events: EventSubscription) {
     let mut fair_shares: HashMap<String, PerAccountEventLimit> = HashMap::new();
     while let Some(first) = events.next().await {
         let mut batch = vec![first];
@@ -38,8 +38,11 @@ pub(super) async fn enqueue(admin: Arc<Admin>, mut events: Events) {
             batch.extend(events.next().await);
         }
         for webhook in admin.configuration.plugins().webhooks {
-            let wanted: Vec<_> =
-                batch.iter().filter(|it| webhook.wants(it.kind)).map(|it| (new_delivery_id(it.time), it)).collect();
+            let wanted: Vec<_> = batch
+                .iter()
+                .filter(|it| webhook.subscribes_to(it.kind))
+                .map(|it| (new_delivery_id(it.timestamp_ms), it))
+                .collect();
             while !wanted.is_empty()
                 && let Err(error) =
                     store_events(&admin, &webhook, &wanted, fair_shares.entry(webhook.name.clone()).or_default()).await
@@ -66,8 +69,8 @@ async fn store_events(
             continue;
         }
         pending += 1;
-        let body = webhook::body(webhook, event);
-        admin.store.queue_delivery(&webhook.name, id, event.kind.name(), &body, event.time).await?;
+        let body = webhook::request_body(webhook, event);
+        admin.store.queue_delivery(&webhook.name, id, event.kind.name(), &body, event.timestamp_ms).await?;
     }
     Ok(())
 }
@@ -87,7 +90,7 @@ pub(super) async fn deliver(admin: Arc<Admin>, webhook: Webhook, config: Config)
 
 /// Claims and attempts the deliveries that are due. Returns whether there were any.
 async fn deliver_due(admin: &Admin, name: &str, sender: &std::result::Result<Sender, String>) -> Result<bool> {
-    let lease_until = now() + 2 * webhook::TIMEOUT.as_millis() as u64;
+    let lease_until = now() + 2 * webhook::REQUEST_TIMEOUT.as_millis() as u64;
     let rows = admin.store.claim_deliveries(name, now(), lease_until).await?;
     if rows.is_empty() {
         return Ok(false);
@@ -126,5 +129,5 @@ async fn attempt_delivery(
     };
     metrics::count_delivery(name, if status == "pending" { "retried" } else { status });
     let due = now() + 1000 * retry_delay.unwrap_or(&0);
-    Ok(admin.store.finish_attempt(name, id, status, body, &response, due).await?)
+    Ok(admin.store.finish_delivery_attempt(name, id, status, body, &response, due).await?)
 }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::Input;
-use crate::error::{Result, invalid};
+use crate::error::{Result, invalid_input};
 
 const TEXT_BYTES_MAX: usize = 64 * 1024;
 /// The largest file in an input.
@@ -100,9 +100,28 @@ impl Field {
         self.schema["items"]["format"].as_str().unwrap_or(&self.format)
     }
 
-    /// The field's name as a label, such as `Base dn` for `base_dn`.
+    /// The field's name as a label, such as `Base DN` for `base_dn`.
     pub fn label(&self) -> String {
-        let text = self.name.replace('_', " ");
+        let spell = |word| match word {
+            "dn" => "DN",
+            "id" => "ID",
+            "ip" => "IP",
+            "jid" => "JID",
+            "starttls" => "StartTLS",
+            "tls" => "TLS",
+            "url" => "URL",
+            "urls" => "URLs",
+            word => word,
+        };
+        let text = match &*self.name {
+            "itemreply" => "Reply recipient".into(),
+            "notify_sub" => "Notify of subscriptions".into(),
+            "presence_of" => "Roles whose presence is broadcast".into(),
+            "publish_node_full" => "When the node is full".into(),
+            "real_addresses_for" => "Who can see real addresses".into(),
+            "vcard" => return "vCard".into(),
+            name => name.split('_').map(spell).collect::<Vec<_>>().join(" "),
+        };
         text[..1].to_uppercase() + &text[1..]
     }
 
@@ -130,13 +149,13 @@ impl Field {
 /// Refuses unknown and missing fields, values of the wrong type, and text that XML or SQL cannot hold.
 pub(super) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
     if let Some(field) = fields.iter().find(|field| field.is_required && !input.contains_key(&field.name)) {
-        return Err(invalid(format!("{} is required", field.name)));
+        return Err(invalid_input(format!("{} is required", field.name)));
     }
     for (name, value) in input {
         let field = fields.iter().find(|field| field.name == *name);
-        let field = field.ok_or_else(|| invalid(format!("there is no field {name:?}")))?;
+        let field = field.ok_or_else(|| invalid_input(format!("there is no field {name:?}")))?;
         if field.is_file() && value.as_str().is_some_and(|text| text.len() > FILE_BYTES_MAX.div_ceil(3) * 4) {
-            return Err(invalid(format!("{name} must be at most 512 KiB")));
+            return Err(invalid_input(format!("{name} must be at most 512 KiB")));
         }
         let expected = match (field.kind, value) {
             (Kind::Text, Value::String(_)) | (Kind::Number, Value::Number(_)) | (Kind::Flag, Value::Bool(_)) => None,
@@ -151,7 +170,7 @@ pub(super) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
         let text = text_of(value);
         let is_storable = (field.is_file() || text.len() <= TEXT_BYTES_MAX) && !text.contains(is_forbidden);
         if let Some(expected) = expected.or((!is_storable).then_some("at most 64 KiB, without control characters")) {
-            return Err(invalid(format!("{name} must be {expected}")));
+            return Err(invalid_input(format!("{name} must be {expected}")));
         }
     }
     Ok(())

@@ -18,7 +18,7 @@ pub use vesta_management::command::{Effect, Input};
 
 pub use self::fields::{FILE_BYTES_MAX, Field, Kind, text_of};
 use crate::access::{Caller, Role};
-use crate::error::{ErrorKind, Result, missing};
+use crate::error::{ErrorKind, Result, not_found_error};
 use crate::{Admin, audit};
 
 /// The input fields that hold a local address or domain.
@@ -64,7 +64,7 @@ pub struct Command {
     pub download: Option<fn(Arc<Admin>, Value) -> axum::response::Response>,
     pub(crate) output_schema: Value,
     /// The read-only fields of the object that the command writes. An input may include them, so that a GET's result can be written back.
-    read_only: Vec<String>,
+    read_only_fields: Vec<String>,
     handler: Handler<Call>,
 }
 
@@ -77,11 +77,11 @@ static EXTENSION_COMMANDS: OnceLock<fn(&mut Registry)> = OnceLock::new();
 static EXTENSION_MODULES: OnceLock<fn(&mut Declarations)> = OnceLock::new();
 
 static REGISTRY: LazyLock<(Vec<Command>, Declarations)> = LazyLock::new(|| {
-    let (mut registry, mut modules) = (crate::commands::all(), Declarations::default());
+    let (mut registry, mut modules) = (crate::commands::builtin_registry(), Declarations::default());
     vesta_modules::declare(&mut modules);
     EXTENSION_MODULES.get().inspect(|declare| declare(&mut modules));
     for command in std::mem::take(&mut modules.commands) {
-        registry.insert(command.map_context(|call: Call| call.for_modules()));
+        registry.insert(command.map_context(|call: Call| call.to_module_call()));
     }
     EXTENSION_COMMANDS.get().inspect(|register| register(&mut registry));
     registry.find_read_only_fields();
@@ -94,7 +94,7 @@ pub fn extend_modules(declare: fn(&mut Declarations)) {
 }
 
 /// The modules' jobs and personal data.
-pub fn modules() -> &'static Declarations {
+pub fn module_declarations() -> &'static Declarations {
     &REGISTRY.1
 }
 
@@ -113,7 +113,7 @@ pub fn commands() -> &'static [Command] {
 /// # Errors
 /// No command has this name.
 pub fn command(name: &str) -> Result<&'static Command> {
-    commands().iter().find(|command| command.name == name).ok_or_else(|| missing(format!("command {name:?}")))
+    commands().iter().find(|command| command.name == name).ok_or_else(|| not_found_error(format!("command {name:?}")))
 }
 
 impl Registry {
@@ -156,12 +156,12 @@ impl Registry {
             is_list,
             download: None,
             output_schema,
-            read_only: Vec::new(),
+            read_only_fields: Vec::new(),
             handler,
         })
     }
 
-    /// Fills in `read_only` for each command that writes an object: a PUT or PATCH of the path that GET reads, or a POST to its parent.
+    /// Fills in `read_only_fields` for each command that writes an object: a PUT or PATCH of the path that GET reads, or a POST to its parent.
     fn find_read_only_fields(&mut self) {
         let readers = self.0.iter().filter(|it| it.method == "GET" && !it.is_list && it.path.ends_with('}'));
         let objects = Vec::from_iter(readers.map(|it| (it.path, it.outputs.clone())));
@@ -172,7 +172,7 @@ impl Registry {
             };
             let fields = objects.iter().filter(|(path, _)| writes_object(path)).flat_map(|(_, fields)| fields);
             let message = command.name.ends_with(".update").then(|| "message".to_owned());
-            command.read_only =
+            command.read_only_fields =
                 fields.map(|it| it.name.clone()).chain(message).filter(|name| command.input(name).is_none()).collect();
         }
     }
@@ -218,7 +218,7 @@ impl Admin {
         let command = command(name)?;
         input.retain(|_, value| !value.is_null());
         let ignored = Vec::from_iter(
-            command.read_only.iter().filter(|name| input.shift_remove(*name).is_some()).map(String::as_str),
+            command.read_only_fields.iter().filter(|name| input.shift_remove(*name).is_some()).map(String::as_str),
         );
         let domain = self.authorize(caller, command, &mut input).await?;
         fields::validate_input(&command.inputs, &input)?;
@@ -232,9 +232,9 @@ impl Admin {
             let admin = call.admin.clone();
             let audited = async {
                 let recorded = audit::redacted_input(command, &input);
-                let entry = audit::begin(&admin, &call.caller, command.name, &domain, &recorded).await?;
+                let entry = audit::begin_entry(&admin, &call.caller, command.name, &domain, &recorded).await?;
                 let outcome = (command.handler)(call, input).await;
-                audit::finish(&admin, entry, outcome.as_ref().err().map(ToString::to_string)).await;
+                audit::finish_entry(&admin, entry, outcome.as_ref().err().map(ToString::to_string)).await;
                 outcome
             };
             let _ = sender.send(audited.await);
@@ -247,12 +247,12 @@ impl Admin {
     }
 
     /// [`Admin::call`] with a JSON object.
-    pub(crate) async fn run(self: &Arc<Self>, caller: &Caller, name: &str, input: Value) -> Result<Value> {
+    pub(crate) async fn call_with_json(self: &Arc<Self>, caller: &Caller, name: &str, input: Value) -> Result<Value> {
         self.call(caller, name, if let Value::Object(input) = input { input } else { Input::new() }).await
     }
 
     /// The items of all pages of a list, up to `limit`.
-    pub(crate) async fn list(
+    pub(crate) async fn call_list_command(
         self: &Arc<Self>,
         caller: &Caller,
         name: &str,
@@ -264,7 +264,7 @@ impl Admin {
             input["limit"] = limit.min(1000).into();
         }
         loop {
-            let mut page = self.run(caller, name, input.clone()).await?;
+            let mut page = self.call_with_json(caller, name, input.clone()).await?;
             items.append(page["items"].as_array_mut().unwrap_or(&mut Vec::new()));
             input["cursor"] = page["next"].take();
             if input["cursor"].is_null() || items.len() >= limit {

@@ -11,17 +11,17 @@ use axum::response::IntoResponse;
 use axum::routing::{MethodFilter, any, get, on};
 use axum::{Json, Router};
 use serde_json::Value;
-use vesta_management::front_ends::problem;
+use vesta_management::front_ends::problem_response;
 
 use crate::Admin;
-use crate::error::{Result, invalid, missing};
+use crate::error::{Result, invalid_input, not_found_error};
 use crate::listener::{credentials, parse_urlencoded, read_body};
 use crate::registry::{Command, Input, commands, text_of};
 
 const BASE_PATH: &str = "/api/v1";
 
 pub(crate) fn routes() -> Router<Arc<Admin>> {
-    let mut routes = Router::new().route("/openapi.json", get(async || Json(openapi::document())));
+    let mut routes = Router::new().route("/openapi.json", get(async || Json(openapi::openapi_document())));
     for command in commands() {
         let method = Method::from_bytes(command.method.as_bytes()).ok().and_then(|it| MethodFilter::try_from(it).ok());
         let handler = move |State(admin): State<Arc<Admin>>, path, request| async move {
@@ -33,8 +33,8 @@ pub(crate) fn routes() -> Router<Arc<Admin>> {
         };
         routes = routes.route(command.path, on(method.expect("commands use standard methods"), handler));
     }
-    let wrong_method = async || problem(StatusCode::METHOD_NOT_ALLOWED, "this path does not take that method");
-    let unknown = any(async || missing("such route; see /api/v1/openapi.json"));
+    let wrong_method = async || problem_response(StatusCode::METHOD_NOT_ALLOWED, "this path does not take that method");
+    let unknown = any(async || not_found_error("such route; see /api/v1/openapi.json"));
     Router::new().nest(BASE_PATH, routes.method_not_allowed_fallback(wrong_method).fallback(unknown))
 }
 
@@ -45,19 +45,19 @@ async fn handle_command_request(
     request: Request,
 ) -> Result<Value> {
     let (head, content) = request.into_parts();
-    let caller = admin.token_caller(credentials(&head.headers, "Bearer").unwrap_or_default(), "rest").await?;
+    let caller = admin.caller_for_token(credentials(&head.headers, "Bearer").unwrap_or_default(), "rest").await?;
     let mut input = match read_body(content).await? {
         bytes if bytes.is_empty() => Input::new(),
         bytes => serde_json::from_slice(&bytes)
-            .map_err(|error| invalid(format!("the body is not a JSON object: {error}")))?,
+            .map_err(|error| invalid_input(format!("the body is not a JSON object: {error}")))?,
     };
     input.extend(command.input_from_text(parse_urlencoded(head.uri.query().unwrap_or_default().as_bytes())));
-    for (name, value) in command.input_from_text(&path.map_err(|_| invalid("the path is not UTF-8"))?) {
+    for (name, value) in command.input_from_text(&path.map_err(|_| invalid_input("the path is not UTF-8"))?) {
         let differs =
             |other: &Value| !other.is_null() && text_of(other).to_lowercase() != text_of(&value).to_lowercase();
         // Only `.update` commands refuse a body value that differs from the path. Routes from earlier releases ignore it.
         if command.name.ends_with(".update") && input.get(&name).is_some_and(differs) {
-            return Err(invalid(format!("{name} differs from the path, and cannot be changed")));
+            return Err(invalid_input(format!("{name} differs from the path, and cannot be changed")));
         }
         input.insert(name, value);
     }

@@ -4,10 +4,10 @@ use serde_json::{Map, Value, json};
 
 use crate::registry::{Command, Effect, Field, commands};
 
-pub(super) fn document() -> Value {
+pub(super) fn openapi_document() -> Value {
     let mut paths = json!({});
     for command in commands() {
-        paths[command.path][command.method.to_lowercase()] = operation(command);
+        paths[command.path][command.method.to_lowercase()] = openapi_operation(command);
     }
     let text = json!({ "type": "string" });
     let problem = json!({
@@ -33,7 +33,7 @@ pub(super) fn document() -> Value {
     })
 }
 
-fn operation(command: &Command) -> Value {
+fn openapi_operation(command: &Command) -> Value {
     let is_in_path = |field: &Field| command.path.contains(&format!("{{{}}}", field.name));
     // The server fills in a missing domain.
     let is_required = |field: &Field| is_in_path(field) || (field.is_required && field.name != "domain");
@@ -47,7 +47,7 @@ fn operation(command: &Command) -> Value {
         "operationId": command.name,
         "tags": [command.name.split('.').next()],
         "summary": command.title,
-        "description": format!("{} Least role: {}.", command.details, command.role.name()).trim(),
+        "description": format!("{} Minimum role: {}.", command.details, command.role.name()).trim(),
         "x-role": command.role,
         "x-audited": command.effect != Effect::Read,
         "parameters": parameters.into_iter().map(parameter).collect::<Value>(),

@@ -10,7 +10,7 @@ use vesta_xmpp::{Element, ns};
 
 use crate::Admin;
 use crate::access::Caller;
-use crate::error::{Result, invalid};
+use crate::error::{Result, invalid_input};
 use crate::registry::text_of;
 
 /// A form field's name, type and label.
@@ -24,7 +24,7 @@ pub(super) struct CommandDefinition {
     pub(super) fields: &'static [FieldDefinition],
 }
 
-const fn define(
+const fn define_command(
     name: &'static str,
     title: &'static str,
     required_command: &'static str,
@@ -53,36 +53,36 @@ const NEW_USER_FIELDS: [FieldDefinition; 6] = [
 
 #[rustfmt::skip]
 pub(super) const COMMANDS: [CommandDefinition; 30] = [
-    define("add-user", "Add user", "user.add", &NEW_USER_FIELDS),
-    define("delete-user", "Delete users", "user.remove", &[ACCOUNTS_FIELD]),
-    define("disable-user", "Disable users", "user.lock", &[ACCOUNTS_FIELD]),
-    define("reenable-user", "Re-enable users", "user.unlock", &[ACCOUNTS_FIELD]),
-    define("end-user-session", "End sessions", "session.close", &[ACCOUNTS_FIELD]),
-    define("change-user-password", "Change password", "user.passwd", &[ACCOUNT_FIELD, PASSWORD_FIELD]),
-    define("get-user-roster", "Get roster", "user.roster", &[ACCOUNTS_FIELD]),
-    define("get-user-lastlogin", "Get last login", "user.show", &[ACCOUNTS_FIELD]),
-    define("user-stats", "Get user statistics", "user.roster", &[ACCOUNT_FIELD]),
-    define("edit-blacklist", "Edit blocked addresses", "setting.set", &[("blacklistjids", JidMulti, "Blocked")]),
-    define("edit-whitelist", "Edit allowed addresses", "setting.set", &[("whitelistjids", JidMulti, "Allowed")]),
-    define("get-registered-users-num", "Count registered users", "user.count", &[]),
-    define("get-disabled-users-num", "Count disabled users", "user.count", &[]),
-    define("get-online-users-num", "Count online users", "session.count", &[]),
-    define("get-active-users-num", "Count active users", "session.count", &[]),
-    define("get-idle-users-num", "Count idle users", "session.count", &[]),
-    define("get-registered-users-list", "List registered users", "user.list", &[MAX_ITEMS_FIELD]),
-    define("get-disabled-users-list", "List disabled users", "user.list", &[MAX_ITEMS_FIELD]),
-    define("get-online-users-list", "List online users", "session.list", &[MAX_ITEMS_FIELD]),
-    define("get-active-users", "List active users", "session.list", &[MAX_ITEMS_FIELD]),
-    define("get-idle-users", "List idle users", "session.list", &[MAX_ITEMS_FIELD]),
-    define("announce", "Send announcement", "message.broadcast", &[ANNOUNCEMENT_FIELD]),
-    define("set-motd", "Set message of the day", "message.motd", &[MOTD_FIELD]),
-    define("edit-motd", "Edit message of the day", "message.motd", &[MOTD_FIELD]),
-    define("delete-motd", "Delete message of the day", "message.motd", &[]),
-    define("set-welcome", "Set welcome message", "message.welcome", &[("welcome", TextMulti, "Welcome message")]),
-    define("delete-welcome", "Delete welcome message", "message.welcome", &[]),
-    define("edit-admin", "Edit administrators", "role.grant", &[("adminjids", JidMulti, "Administrators")]),
-    define("restart", "Restart service", "cluster.restart", &[DELAY_FIELD, ANNOUNCEMENT_FIELD]),
-    define("shutdown", "Shut down service", "cluster.shutdown", &[DELAY_FIELD, ANNOUNCEMENT_FIELD]),
+    define_command("add-user", "Add user", "user.add", &NEW_USER_FIELDS),
+    define_command("delete-user", "Delete users", "user.remove", &[ACCOUNTS_FIELD]),
+    define_command("disable-user", "Disable users", "user.lock", &[ACCOUNTS_FIELD]),
+    define_command("reenable-user", "Re-enable users", "user.unlock", &[ACCOUNTS_FIELD]),
+    define_command("end-user-session", "End sessions", "session.close", &[ACCOUNTS_FIELD]),
+    define_command("change-user-password", "Change password", "user.passwd", &[ACCOUNT_FIELD, PASSWORD_FIELD]),
+    define_command("get-user-roster", "Get roster", "user.roster", &[ACCOUNTS_FIELD]),
+    define_command("get-user-lastlogin", "Get last login", "user.show", &[ACCOUNTS_FIELD]),
+    define_command("user-stats", "Get user statistics", "user.roster", &[ACCOUNT_FIELD]),
+    define_command("edit-blacklist", "Edit blocked addresses", "setting.set", &[("blacklistjids", JidMulti, "Blocked addresses")]),
+    define_command("edit-whitelist", "Edit allowed addresses", "setting.set", &[("whitelistjids", JidMulti, "Allowed addresses")]),
+    define_command("get-registered-users-num", "Count registered users", "user.count", &[]),
+    define_command("get-disabled-users-num", "Count disabled users", "user.count", &[]),
+    define_command("get-online-users-num", "Count online users", "session.count", &[]),
+    define_command("get-active-users-num", "Count active users", "session.count", &[]),
+    define_command("get-idle-users-num", "Count idle users", "session.count", &[]),
+    define_command("get-registered-users-list", "List registered users", "user.list", &[MAX_ITEMS_FIELD]),
+    define_command("get-disabled-users-list", "List disabled users", "user.list", &[MAX_ITEMS_FIELD]),
+    define_command("get-online-users-list", "List online users", "session.list", &[MAX_ITEMS_FIELD]),
+    define_command("get-active-users", "List active users", "session.list", &[MAX_ITEMS_FIELD]),
+    define_command("get-idle-users", "List idle users", "session.list", &[MAX_ITEMS_FIELD]),
+    define_command("announce", "Send announcement", "message.broadcast", &[ANNOUNCEMENT_FIELD]),
+    define_command("set-motd", "Set message of the day", "message.motd", &[MOTD_FIELD]),
+    define_command("edit-motd", "Edit message of the day", "message.motd", &[MOTD_FIELD]),
+    define_command("delete-motd", "Delete message of the day", "message.motd", &[]),
+    define_command("set-welcome", "Set welcome message", "message.welcome", &[("welcome", TextMulti, "Welcome message")]),
+    define_command("delete-welcome", "Delete welcome message", "message.welcome", &[]),
+    define_command("edit-admin", "Edit administrators", "role.grant", &[("adminjids", JidMulti, "Administrators")]),
+    define_command("restart", "Restart service", "cluster.restart", &[DELAY_FIELD, ANNOUNCEMENT_FIELD]),
+    define_command("shutdown", "Shut down service", "cluster.shutdown", &[DELAY_FIELD, ANNOUNCEMENT_FIELD]),
 ];
 
 /// One execution of an ad-hoc command, for the domain that the request was sent to.
@@ -93,42 +93,43 @@ pub(super) struct Execution<'a> {
     pub(super) form: Option<&'a Form>,
 }
 
-fn form_field(name: &str, kind: FieldKind, values: impl IntoIterator<Item = String>) -> Field {
-    Field { kind: Some(kind), ..Field::new(name, values) }
+fn form_field(name: &str, label: &str, kind: FieldKind, values: impl IntoIterator<Item = String>) -> Field {
+    Field { kind: Some(kind), label: Some(label.into()), ..Field::new(name, values) }
 }
 
 impl Execution<'_> {
-    async fn call(&self, command: &str, input: Value) -> Result<Value> {
-        self.admin.run(self.caller, command, input).await
+    async fn run_command(&self, command: &str, input: Value) -> Result<Value> {
+        self.admin.call_with_json(self.caller, command, input).await
     }
 
-    async fn list(&self, command: &str, input: Value) -> Result<Vec<Value>> {
-        let limit = self.text("max_items").and_then(|text| text.parse().ok()).unwrap_or(LIST_ITEMS_MAX);
-        self.admin.list(self.caller, command, input, limit.min(LIST_ITEMS_MAX)).await
+    async fn run_list_command(&self, command: &str, input: Value) -> Result<Vec<Value>> {
+        let limit = self.field_text("max_items").and_then(|text| text.parse().ok()).unwrap_or(LIST_ITEMS_MAX);
+        self.admin.call_list_command(self.caller, command, input, limit.min(LIST_ITEMS_MAX)).await
     }
 
-    fn values(&self, name: &str) -> &[String] {
+    fn field_values(&self, name: &str) -> &[String] {
         self.form.and_then(|form| form.field(name)).map_or(&[], |field| &field.values)
     }
 
-    fn text(&self, name: &str) -> Option<String> {
-        Some(self.values(name).join("\n")).filter(|text| !text.is_empty())
+    fn field_text(&self, name: &str) -> Option<String> {
+        Some(self.field_values(name).join("\n")).filter(|text| !text.is_empty())
     }
 
     fn accounts(&self) -> Result<&[String]> {
-        let given =
-            [self.values("accountjids"), self.values("accountjid")].into_iter().find(|values| !values.is_empty());
-        given.ok_or_else(|| invalid("specify an account"))
+        let given = [self.field_values("accountjids"), self.field_values("accountjid")]
+            .into_iter()
+            .find(|values| !values.is_empty());
+        given.ok_or_else(|| invalid_input("specify an account"))
     }
 
     async fn setting(&self, key: &str) -> Result<String> {
-        let settings = self.list("setting.list", json!({ "domain": self.domain, "search": key })).await?;
+        let settings = self.run_list_command("setting.list", json!({ "domain": self.domain, "search": key })).await?;
         Ok(settings.iter().find(|it| it["key"] == key).map(|it| text_of(&it["value"])).unwrap_or_default())
     }
 
     /// Returns the administrators whose role is limited to this domain. Roles for all domains are changed in the console.
     async fn administrators(&self) -> Result<Vec<String>> {
-        let roles = self.list("role.list", json!({ "domain": self.domain })).await?;
+        let roles = self.run_list_command("role.list", json!({ "domain": self.domain })).await?;
         Ok(roles.iter().filter(|it| it["role"] == "administrator").map(|it| text_of(&it["account"])).collect())
     }
 
@@ -150,13 +151,13 @@ impl Execution<'_> {
             };
             let options = options.iter().map(|value| FieldOption { label: None, value: value.to_string() }).collect();
             let required = name.starts_with("account") || name == "password";
-            fields.push(Field { label: Some(label.into()), options, required, ..form_field(name, kind, values) });
+            fields.push(Field { options, required, ..form_field(name, label, kind, values) });
         }
         Ok(fields)
     }
 
     /// Executes the command. Returns the result's fields, and the roster for `get-user-roster`.
-    pub(super) async fn complete(&self, name: &str) -> Result<(Vec<Field>, Option<Element>)> {
+    pub(super) async fn execute(&self, name: &str) -> Result<(Vec<Field>, Option<Element>)> {
         let fields = match name {
             "get-user-roster" => return self.roster().await,
             "get-user-lastlogin" | "user-stats" => self.user_details(name).await?,
@@ -168,7 +169,7 @@ impl Execution<'_> {
 
     async fn roster(&self) -> Result<(Vec<Field>, Option<Element>)> {
         let account = &self.accounts()?[0];
-        let items = self.list("user.roster", json!({ "account": account })).await?.into_iter().map(|it| {
+        let items = self.run_list_command("user.roster", json!({ "account": account })).await?.into_iter().map(|it| {
             let groups = text_of(&it["groups"]);
             let groups = groups.lines().map(|group| Element::new(ns::ROSTER, "group").with_text(group));
             let item = Element::new(ns::ROSTER, "item")
@@ -177,7 +178,7 @@ impl Execution<'_> {
             item.with("subscription", text_of(&it["subscription"])).with_children(groups)
         });
         Ok((
-            vec![form_field("accountjids", JidMulti, [account.clone()])],
+            vec![form_field("accountjids", "Account", JidMulti, [account.clone()])],
             Some(Element::new(ns::ROSTER, "query").with_children(items)),
         ))
     }
@@ -186,21 +187,21 @@ impl Execution<'_> {
         let account = &self.accounts()?[0];
         let input = json!({ "account": account });
         if name == "get-user-lastlogin" {
-            let time = text_of(&self.call("user.show", input).await?["last_seen"]);
+            let time = text_of(&self.run_command("user.show", input).await?["last_seen"]);
             return Ok(vec![
-                form_field("accountjids", JidMulti, [account.clone()]),
-                form_field("lastlogin", TextSingle, [time]),
+                form_field("accountjids", "Account", JidMulti, [account.clone()]),
+                form_field("lastlogin", "Last login", TextSingle, [time]),
             ]);
         }
         let (contacts, sessions) = (
-            self.admin.list(self.caller, "user.roster", input.clone(), usize::MAX).await?,
-            self.list("session.list", input).await?,
+            self.admin.call_list_command(self.caller, "user.roster", input.clone(), usize::MAX).await?,
+            self.run_list_command("session.list", input).await?,
         );
         let resources = sessions.iter().filter_map(|it| Some(it["session"].as_str()?.split_once('/')?.1.to_owned()));
         Ok(vec![
-            form_field("accountjid", JidSingle, [account.clone()]),
-            form_field("rostersize", TextSingle, [contacts.len().to_string()]),
-            form_field("onlineresources", TextMulti, resources),
+            form_field("accountjid", "Account", JidSingle, [account.clone()]),
+            form_field("rostersize", "Number of contacts", TextSingle, [contacts.len().to_string()]),
+            form_field("onlineresources", "Online resources", TextMulti, resources),
         ])
     }
 
@@ -211,21 +212,21 @@ impl Execution<'_> {
         let sessions = json!({ "domain": self.domain, "away": (kind != "online").then_some(kind == "idle") });
         if name.ends_with("-num") {
             let counts = if is_about_accounts {
-                self.call("user.count", json!({ "domain": self.domain })).await?
+                self.run_command("user.count", json!({ "domain": self.domain })).await?
             } else {
-                self.call("session.count", sessions).await?
+                self.run_command("session.count", sessions).await?
             };
             let count = text_of(&counts[if kind == "disabled" { "locked" } else { "users" }]);
-            return Ok(form_field(&format!("{kind}usersnum"), TextSingle, [count]));
+            return Ok(form_field(&format!("{kind}usersnum"), &format!("Number of {kind} users"), TextSingle, [count]));
         }
         let (command, input, column) = match is_about_accounts {
             true => ("user.list", json!({ "domain": self.domain, "locked": kind == "disabled" }), "account"),
             false => ("session.list", sessions, "session"),
         };
-        let rows = self.list(command, input).await?;
+        let rows = self.run_list_command(command, input).await?;
         let accounts: BTreeSet<_> =
             rows.iter().filter_map(|it| Some(it[column].as_str()?.split('/').next()?.to_owned())).collect();
-        Ok(form_field(&format!("{kind}userjids"), JidMulti, accounts))
+        Ok(form_field(&format!("{kind}userjids"), &format!("List of {kind} users"), JidMulti, accounts))
     }
 
     async fn apply_change(&self, name: &str) -> Result<()> {
@@ -234,22 +235,24 @@ impl Execution<'_> {
             Result::Ok(self.accounts()?.iter().map(|it| (command, json!({ field: it }))).collect())
         };
         let access_list = |key, field| {
-            vec![("setting.set", json!({ "domain": domain, "key": key, "value": self.values(field).join(",") }))]
+            vec![("setting.set", json!({ "domain": domain, "key": key, "value": self.field_values(field).join(",") }))]
         };
         let calls: Vec<(&str, Value)> = match name {
             "add-user"
-                if self.text("password-verify").is_some_and(|repeated| Some(repeated) != self.text("password")) =>
+                if self
+                    .field_text("password-verify")
+                    .is_some_and(|repeated| Some(repeated) != self.field_text("password")) =>
             {
-                return Err(invalid("the two passwords differ"));
+                return Err(invalid_input("the two passwords differ"));
             }
             "add-user" => {
-                let name = [self.text("given_name"), self.text("surname")]
+                let name = [self.field_text("given_name"), self.field_text("surname")]
                     .into_iter()
                     .flatten()
                     .reduce(|a, b| format!("{a} {b}"));
                 vec![(
                     "user.add",
-                    json!({ "account": self.text("accountjid"), "password": self.text("password"), "name": name, "email": self.text("email") }),
+                    json!({ "account": self.field_text("accountjid"), "password": self.field_text("password"), "name": name, "email": self.field_text("email") }),
                 )]
             }
             "delete-user" => for_each_account("user.remove", "account")?,
@@ -257,19 +260,24 @@ impl Execution<'_> {
             "reenable-user" => for_each_account("user.unlock", "account")?,
             "end-user-session" => for_each_account("session.close", "session")?,
             "change-user-password" => {
-                vec![("user.passwd", json!({ "account": self.text("accountjid"), "password": self.text("password") }))]
+                vec![(
+                    "user.passwd",
+                    json!({ "account": self.field_text("accountjid"), "password": self.field_text("password") }),
+                )]
             }
             "edit-blacklist" => access_list("modules.access_lists.blocked", "blacklistjids"),
             "edit-whitelist" => access_list("modules.access_lists.allowed", "whitelistjids"),
-            "announce" => vec![("message.broadcast", json!({ "domain": domain, "body": self.text("announcement") }))],
+            "announce" => {
+                vec![("message.broadcast", json!({ "domain": domain, "body": self.field_text("announcement") }))]
+            }
             "set-motd" | "edit-motd" | "delete-motd" => {
-                vec![("message.motd", json!({ "domain": domain, "body": self.text("motd") }))]
+                vec![("message.motd", json!({ "domain": domain, "body": self.field_text("motd") }))]
             }
             "set-welcome" | "delete-welcome" => {
-                vec![("message.welcome", json!({ "domain": domain, "body": self.text("welcome") }))]
+                vec![("message.welcome", json!({ "domain": domain, "body": self.field_text("welcome") }))]
             }
             "edit-admin" => {
-                let (old, new) = (self.administrators().await?, self.values("adminjids"));
+                let (old, new) = (self.administrators().await?, self.field_values("adminjids"));
                 let granted = new.iter().filter(|it| !old.contains(it));
                 let granted = granted
                     .map(|it| ("role.grant", json!({ "account": it, "role": "administrator", "domain": domain })));
@@ -286,23 +294,23 @@ impl Execution<'_> {
             }
         };
         for (command, input) in calls {
-            self.call(command, input).await?;
+            self.run_command(command, input).await?;
         }
         Ok(())
     }
 
     async fn schedule_stop(&self, command: &'static str) -> Result<()> {
         let delay = self
-            .text("delay")
+            .field_text("delay")
             .map_or(Ok(0), |text| text.parse::<u16>())
-            .map_err(|_| invalid("the delay must be a number of seconds"))?;
-        if let Some(body) = self.text("announcement") {
-            self.call("message.broadcast", json!({ "body": body })).await?;
+            .map_err(|_| invalid_input("the delay must be a number of seconds"))?;
+        if let Some(body) = self.field_text("announcement") {
+            self.run_command("message.broadcast", json!({ "body": body })).await?;
         }
         let (admin, caller) = (self.admin.clone(), self.caller.clone());
         self.admin.router.spawn(async move {
             tokio::time::sleep(std::time::Duration::from_secs(delay.into())).await;
-            if let Err(error) = admin.run(&caller, command, Value::Null).await {
+            if let Err(error) = admin.call_with_json(&caller, command, Value::Null).await {
                 tracing::warn!(command, %error, "a delayed administrative command has failed");
             }
         });

@@ -19,10 +19,10 @@ use crate::access::Caller;
 use crate::{Admin, Error, ErrorKind, registry};
 
 const NAMESPACE: &str = "http://jabber.org/protocol/admin";
-const FRONT_END: &str = "xmpp";
+const FRONT_END_NAME: &str = "xmpp";
 /// The maximum number of concurrent commands per router, and per sender (guarantee P7). The limit applies before the sender's role is
 /// checked. Further requests are answered as unknown commands.
-const CONCURRENCY_BUDGET: Budget = Budget { capacity: 64, share: 8 };
+const CONCURRENCY_BUDGET: Budget = Budget { capacity: 64, per_party_max: 8 };
 
 /// The XEP-0133 module. One instance serves all hosts, and is kept when the engine is replaced.
 pub struct ServiceAdministration {
@@ -81,7 +81,7 @@ impl DiscoNodes for ServiceAdministration {
         let is_list = node == ns::COMMANDS && query.namespace() == ns::DISCO_ITEMS;
         let is_for_this_module = request.scope == Scope::Server && (is_list || command_name(node).is_some());
         let Some(admin) = self.admin().filter(|_| is_for_this_module) else { return Ok(None) };
-        let caller = admin.caller_for_account(&request.from.to_bare(), FRONT_END).await?;
+        let caller = admin.caller_for_account(&request.from.to_bare(), FRONT_END_NAME).await?;
         let mut commands = caller.iter().flat_map(permitted_commands);
         if is_list {
             let host = request.stanza.to.clone().unwrap_or_else(|| context.account.jid.to_domain().into());
@@ -112,7 +112,7 @@ impl DeferredIq for ServiceAdministration {
         let Some((command, admin)) = command.filter(|it| command_name(&it.node).is_some()).zip(self.admin()) else {
             return false;
         };
-        let party = admin.router.engine().routes().party(request.from).to_owned();
+        let party = admin.router.engine().routes().sender_quota_key(request.from).to_owned();
         let Some(permit) = self.execution_permits.try_take(Some(party), 1) else { return false };
         let (stanza, account) = (request.stanza.clone(), request.from.to_bare());
         admin.clone().router.spawn(async move {
@@ -138,9 +138,9 @@ async fn execute(
     command: &Command,
 ) -> Result<Element, Error> {
     let forbidden = || ErrorKind::Forbidden.with_detail("your role does not allow this command");
-    let caller = admin.caller_for_account(account, FRONT_END).await?.ok_or_else(forbidden)?;
+    let caller = admin.caller_for_account(account, FRONT_END_NAME).await?.ok_or_else(forbidden)?;
     let definition = COMMANDS.iter().find(|it| command_name(&command.node) == Some(it.name));
-    let definition = definition.ok_or_else(|| crate::error::missing("such command"))?;
+    let definition = definition.ok_or_else(|| crate::error::not_found_error("such command"))?;
     permitted_commands(&caller).find(|(name, _)| *name == definition.name).ok_or_else(forbidden)?;
     let domain = stanza.to.as_ref().map_or(account.domain(), |to| to.domain());
     let submitted = command.form.as_ref().filter(|form| form.kind == FormKind::Submit);
@@ -157,7 +157,7 @@ async fn execute(
             .answer(Status::Executing, Some(form(FormKind::Form, execution.form_fields(definition).await?)))
             .to_element());
     }
-    let (fields, roster) = execution.complete(definition.name).await?;
+    let (fields, roster) = execution.execute(definition.name).await?;
     let mut answer = command.answer(Status::Completed, None).to_element();
     if !fields.is_empty() {
         answer.push(form(FormKind::Result, fields).to_element().with_children(roster));

@@ -54,14 +54,14 @@ pub(super) fn is_middle_parameter(text: &str) -> bool {
 }
 
 /// Removes line breaks, CTCP delimiters and other control characters, so that the text cannot inject an IRC command.
-pub(super) fn one_line(text: &str) -> String {
+pub(super) fn strip_control_characters(text: &str) -> String {
     text.chars().filter_map(|it| if it.is_control() { it.is_whitespace().then_some(' ') } else { Some(it) }).collect()
 }
 
 /// Splits text at line breaks, and at spaces or characters so that no piece exceeds `bytes_max`.
-pub(super) fn split(text: &str, bytes_max: usize) -> Vec<String> {
+pub(super) fn split_into_lines(text: &str, bytes_max: usize) -> Vec<String> {
     let mut pieces = Vec::new();
-    for line in text.split(['\r', '\n']).map(one_line) {
+    for line in text.split(['\r', '\n']).map(strip_control_characters) {
         let mut rest = line.trim_end();
         while !rest.is_empty() {
             if pieces.len() == LINES_PER_MESSAGE_MAX {
@@ -81,7 +81,7 @@ pub(super) fn split(text: &str, bytes_max: usize) -> Vec<String> {
 }
 
 /// A message's text for XMPP, without colors and other formatting. `None` for CTCP other than an action.
-pub(super) fn plain_text(text: &str) -> Option<String> {
+pub(super) fn strip_formatting(text: &str) -> Option<String> {
     let text = match text.strip_prefix('\u{1}') {
         Some(request) => format!("/me {}", request.strip_prefix("ACTION ")?),
         None => text.to_owned(),
@@ -94,7 +94,7 @@ pub(super) fn plain_text(text: &str) -> Option<String> {
         let background = rest.strip_prefix(',').filter(|it| digits(part) > 0 && digits(it) > 0);
         plain.push_str(background.map_or(rest, |it| &it[digits(it)..]));
     }
-    Some(one_line(&plain)).filter(|it| !it.trim().is_empty())
+    Some(strip_control_characters(&plain)).filter(|it| !it.trim().is_empty())
 }
 
 #[cfg(test)]
@@ -114,14 +114,14 @@ mod tests {
 
     #[test]
     fn split_respects_the_byte_limit_and_strips_control_characters() {
-        let pieces = split(&format!("a\rQUIT\n\n\u{1}b\0 {}", "é".repeat(9_000)), 101);
+        let pieces = split_into_lines(&format!("a\rQUIT\n\n\u{1}b\0 {}", "é".repeat(9_000)), 101);
         assert_eq!((&*pieces[0], &*pieces[1], pieces.len()), ("a", "QUIT", LINES_PER_MESSAGE_MAX + 1));
         assert!(pieces.iter().all(|it| it.len() <= 101 && !it.contains(char::is_control)));
     }
 
     #[test]
     fn formatting_is_removed() {
-        assert_eq!(plain_text("\u{1}ACTION \u{3}04,12is\u{3}, \u{2}red\u{1}").unwrap(), "/me is, red");
-        assert_eq!(plain_text("\u{1}VERSION\u{1}"), None);
+        assert_eq!(strip_formatting("\u{1}ACTION \u{3}04,12is\u{3}, \u{2}red\u{1}").unwrap(), "/me is, red");
+        assert_eq!(strip_formatting("\u{1}VERSION\u{1}"), None);
     }
 }

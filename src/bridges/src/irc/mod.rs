@@ -23,7 +23,7 @@ use self::login::Login;
 use self::relay::{Channel, Relay};
 use crate::net::{self, Endpoint};
 use crate::protocol::Protocol;
-use crate::xmpp::{ComponentConfig, Events, RoomConfig, Xmpp};
+use crate::xmpp::{ComponentConfig, Events, RoomConfig, XmppHandle};
 
 /// The longest accepted line; longer ones are skipped. IRCv3 allows 8,191 bytes of tags plus 512 for the rest.
 const LINE_BYTES_MAX: usize = 8_703;
@@ -62,7 +62,7 @@ pub struct Config {
 impl Default for Config {
     fn default() -> Self {
         let (component, url, ca_file, account, password, password_file, links) = Default::default();
-        let (nick, line_interval) = ("xmpp".into(), Period::seconds(1));
+        let (nick, line_interval) = ("xmpp".into(), Period::from_secs(1));
         Self {
             component,
             url,
@@ -105,7 +105,7 @@ impl Protocol for Irc {
     const NAME: &'static str = "irc";
     type Config = Config;
 
-    fn endpoints(config: &Config) -> (&ComponentConfig, &str) {
+    fn component_and_remote_url(config: &Config) -> (&ComponentConfig, &str) {
         (&config.component, &config.url)
     }
 
@@ -139,15 +139,15 @@ impl Protocol for Irc {
         ))
     }
 
-    async fn run_session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
+    async fn run_session(&mut self, xmpp: &Arc<XmppHandle>, events: &mut Events) -> Result<Infallible, String> {
         let outcome = self.run_connection(xmpp, events).await;
-        self.relay.disconnected(xmpp);
+        self.relay.on_disconnect(xmpp);
         outcome
     }
 }
 
 impl Irc {
-    async fn run_connection(&mut self, xmpp: &Xmpp, events: &mut Events) -> Result<Infallible, String> {
+    async fn run_connection(&mut self, xmpp: &XmppHandle, events: &mut Events) -> Result<Infallible, String> {
         let (mut connection, mut output, mut input) = (self.endpoint.connect().await?, Vec::new(), Vec::new());
         let mut login = Some(Login::begin(&self.config, self.password.as_deref(), &mut output));
         let (interval, mut is_skipping) = (self.config.line_interval.0, false);
@@ -160,7 +160,7 @@ impl Irc {
             input.reserve(4_096);
             tokio::select! {
                 read = connection.read_buf(&mut input) => {
-                    net::check_read(read)?;
+                    net::fail_on_eof(read)?;
                     last_contact = Instant::now();
                     while let Some(end) = input.iter().position(|it| *it == b'\n') {
                         let line = Line::parse(input.drain(..=end).as_slice());
@@ -169,7 +169,7 @@ impl Irc {
                         }
                     }
                     if input.len() > LINE_BYTES_MAX {
-                        xmpp.status.drop_message("an IRC line is too long");
+                        xmpp.status.record_dropped_message("an IRC line is too long");
                         (input, is_skipping) = (Vec::new(), true);
                     }
                 }
@@ -193,13 +193,15 @@ impl Irc {
 
     fn on_line(
         &mut self,
-        xmpp: &Xmpp,
+        xmpp: &XmppHandle,
         line: &Line,
         login: &mut Option<Login>,
         output: &mut Vec<u8>,
     ) -> Result<(), String> {
         match (line.command.as_str(), login.as_mut()) {
-            ("PING", _) => write_line(output, &format!("PONG :{}", line::one_line(line.last_parameter()))),
+            ("PING", _) => {
+                write_line(output, &format!("PONG :{}", line::strip_control_characters(line.last_parameter())))
+            }
             ("ERROR", _) => return Err(format!("the server closed the connection: {}", line.last_parameter())),
             (_, None) => self.relay.on_line(xmpp, line),
             (_, Some(state)) => {

@@ -3,15 +3,15 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use vesta_common::secret::Hidden;
-use vesta_common::text::{for_xml, truncated};
+use vesta_common::text::{strip_invalid_xml_chars, truncated};
 use vesta_xmpp::{BareJid, Element, MessageType, ns};
 
-use super::line::{Line, is_middle_parameter, one_line, plain_text, split};
-use crate::xmpp::{Action, Event, RemoteUser, RoomEvent, Xmpp, message};
+use super::line::{Line, is_middle_parameter, split_into_lines, strip_control_characters, strip_formatting};
+use crate::xmpp::{Action, Event, RemoteUser, RoomEvent, XmppHandle, new_message};
 
 /// The usable part of a line's 512 bytes. The rest is reserved for the longest prefix that the server may add.
 const LINE_BYTES_MAX: usize = 400;
-const MEMBERS_MAX: usize = 20_000;
+const CHANNEL_MEMBERS_MAX: usize = 20_000;
 
 pub(super) struct Channel {
     pub(super) room: BareJid,
@@ -31,27 +31,27 @@ impl Channel {
         Self { room, name: name.into(), key: key.cloned(), is_joined: false, members: BTreeSet::new() }
     }
 
-    fn add_member(&mut self, xmpp: &Xmpp, nick: &str) {
-        if self.members.len() < MEMBERS_MAX {
+    fn add_member(&mut self, xmpp: &XmppHandle, nick: &str) {
+        if self.members.len() < CHANNEL_MEMBERS_MAX {
             self.members.insert(nick.to_ascii_lowercase());
             // Skip the join when the queue is half full, so that a long NAMES reply leaves space for messages.
-            if xmpp.capacity() > 5_000 {
-                xmpp.try_queue(Action::join(&self.room, remote_user(nick)));
+            if xmpp.free_queue_capacity() > 5_000 {
+                xmpp.try_enqueue(Action::join(&self.room, remote_user(nick)));
             }
         }
     }
 
     /// Removes a user from the channel and the room. Returns whether the user was a member.
-    fn remove_member(&mut self, xmpp: &Xmpp, nick: &str) -> bool {
+    fn remove_member(&mut self, xmpp: &XmppHandle, nick: &str) -> bool {
         self.members
             .take(&nick.to_ascii_lowercase())
-            .inspect(|id| _ = xmpp.try_queue(Action::leave(&self.room, id)))
+            .inspect(|id| _ = xmpp.try_enqueue(Action::leave(&self.room, id)))
             .is_some()
     }
 
-    fn clear(&mut self, xmpp: &Xmpp) {
+    fn clear(&mut self, xmpp: &XmppHandle) {
         self.is_joined = false;
-        std::mem::take(&mut self.members).iter().for_each(|id| _ = xmpp.try_queue(Action::leave(&self.room, id)));
+        std::mem::take(&mut self.members).iter().for_each(|id| _ = xmpp.try_enqueue(Action::leave(&self.room, id)));
     }
 }
 
@@ -79,11 +79,11 @@ impl Relay {
         }
     }
 
-    pub(super) fn disconnected(&mut self, xmpp: &Xmpp) {
+    pub(super) fn on_disconnect(&mut self, xmpp: &XmppHandle) {
         self.channels.iter_mut().for_each(|channel| channel.clear(xmpp));
     }
 
-    pub(super) fn on_line(&mut self, xmpp: &Xmpp, line: &Line) {
+    pub(super) fn on_line(&mut self, xmpp: &XmppHandle, line: &Line) {
         let (nick, own_nick) = (line.nick.as_str(), self.nick.clone());
         let is_own = |nick: &str| nick.eq_ignore_ascii_case(&own_nick);
         let name = line.parameter(match line.command.as_str() {
@@ -117,31 +117,37 @@ impl Relay {
                 departed => _ = channel.remove_member(xmpp, departed),
             },
             "PRIVMSG" | "NOTICE" if !is_own(nick) && !nick.is_empty() => {
-                if let Some(text) = plain_text(line.parameter(1)) {
+                if let Some(text) = strip_formatting(line.parameter(1)) {
                     // A sender outside the channel gets no room occupant, because no PART or QUIT would ever remove it.
                     let member = channel.members.contains(&nick.to_ascii_lowercase()).then(|| remote_user(nick));
                     let text = if member.is_some() { text } else { format!("<{nick}> {text}") };
-                    xmpp.try_queue(Action::room_message(&channel.room, member, message(MessageType::Groupchat, &text)));
+                    xmpp.try_enqueue(Action::room_message(
+                        &channel.room,
+                        member,
+                        new_message(MessageType::Groupchat, &text),
+                    ));
                 }
             }
             "TOPIC" if !is_own(nick) => {
-                let mut change = message(MessageType::Groupchat, "");
+                let mut change = new_message(MessageType::Groupchat, "");
                 change.append(
                     &Element::new(ns::CLIENT, "subject")
-                        .with_text(for_xml(&plain_text(line.parameter(1)).unwrap_or_default())),
+                        .with_text(strip_invalid_xml_chars(&strip_formatting(line.parameter(1)).unwrap_or_default())),
                 );
-                xmpp.try_queue(Action::room_message(&channel.room, None, change));
+                xmpp.try_enqueue(Action::room_message(&channel.room, None, change));
             }
             "403" | "405" | "471" | "473" | "474" | "475" | "477" => {
                 xmpp.status.set_problem(&channel.name, Some(format!("cannot join: {}", line.last_parameter())))
             }
-            "404" | "442" | "482" => xmpp.status.drop_message(&format!("{}: {}", channel.name, line.last_parameter())),
+            "404" | "442" | "482" => {
+                xmpp.status.record_dropped_message(&format!("{}: {}", channel.name, line.last_parameter()))
+            }
             _ => {}
         }
     }
 
     /// Handles a line that names no linked channel: a nick change, a quit or a private message.
-    fn on_user_line(&mut self, xmpp: &Xmpp, line: &Line) {
+    fn on_user_line(&mut self, xmpp: &XmppHandle, line: &Line) {
         let nick = line.nick.as_str();
         match line.command.as_str() {
             "NICK" if nick.eq_ignore_ascii_case(&self.nick) => self.nick = line.parameter(0).into(),
@@ -153,18 +159,18 @@ impl Relay {
                 }
             }
             "PRIVMSG" if is_middle_parameter(nick) && line.parameter(0).eq_ignore_ascii_case(&self.nick) => {
-                let Some(text) = plain_text(line.parameter(1)) else { return };
+                let Some(text) = strip_formatting(line.parameter(1)) else { return };
                 let private = text.split_once(": ").and_then(|(to, text)| {
                     let is_shared = |it: &&Channel| {
                         it.members.contains(&nick.to_ascii_lowercase()) && xmpp.has_occupant(&it.room, to)
                     };
                     let room = &self.channels.iter().find(is_shared)?.room;
-                    let mut private = message(MessageType::Chat, text).with_to(room.with_resource(to).ok()?);
+                    let mut private = new_message(MessageType::Chat, text).with_to(room.with_resource(to).ok()?);
                     private.append(&Element::new(ns::MUC_USER, "x"));
                     Some(Action::room_message(room, Some(remote_user(nick)), private))
                 });
                 match private {
-                    Some(action) => _ = xmpp.try_queue(action),
+                    Some(action) => _ = xmpp.try_enqueue(action),
                     None if self.pending_lines.is_empty() => {
                         self.pending_lines.push_back(format!("NOTICE {nick} :Write \"NICKNAME: text\" to reach someone in a room that is linked with your channel."));
                     }
@@ -175,9 +181,9 @@ impl Relay {
         }
     }
 
-    pub(super) fn on_event(&mut self, xmpp: &Xmpp, event: Event) {
+    pub(super) fn on_event(&mut self, xmpp: &XmppHandle, event: Event) {
         let (room, nick, event) = match event {
-            Event::Room { room, nick, event } => (room, one_line(truncated(&nick, 60)), event),
+            Event::Room { room, nick, event } => (room, strip_control_characters(truncated(&nick, 60)), event),
             // Request NAMES again, because the replies make the bridge rejoin the IRC users to the rooms.
             Event::Connected => {
                 return self
@@ -185,7 +191,7 @@ impl Relay {
                     .extend(self.channels.iter().filter(|it| it.is_joined).map(|it| format!("NAMES {}", it.name)));
             }
             Event::Chat { stanza, .. } => {
-                return xmpp.refuse(&stanza, "Send private messages through the linked room.");
+                return xmpp.reply_forbidden(&stanza, "Send private messages through the linked room.");
             }
             Event::Presence { .. } | Event::Item { .. } => return,
         };
@@ -200,13 +206,13 @@ impl Relay {
             RoomEvent::Subject(subject) => {
                 return self
                     .pending_lines
-                    .push_back(format!("TOPIC {channel} :{}", truncated(&one_line(&subject), 300)));
+                    .push_back(format!("TOPIC {channel} :{}", truncated(&strip_control_characters(&subject), 300)));
             }
-            RoomEvent::Post(post) if post.is_text() && post.replaces.is_some() => {
+            RoomEvent::Message(post) if post.is_text() && post.replaced_id.is_some() => {
                 (channel, format!("{} (edited)", post.body))
             }
-            RoomEvent::Post(post) if post.is_text() && !nick.is_empty() => (channel, post.body),
-            RoomEvent::Private { to, body }
+            RoomEvent::Message(post) if post.is_text() && !nick.is_empty() => (channel, post.body),
+            RoomEvent::PrivateMessage { to, body }
                 if is_middle_parameter(&to) && self.channels.iter().any(|it| it.members.contains(&to)) =>
             {
                 (to, body)
@@ -219,8 +225,10 @@ impl Relay {
             None => (format!("PRIVMSG {target} :<{nick}> "), text.as_str(), ""),
         };
         self.pending_lines.extend(
-            split(text, LINE_BYTES_MAX.saturating_sub(start.len())).iter().map(|piece| format!("{start}{piece}{end}")),
+            split_into_lines(text, LINE_BYTES_MAX.saturating_sub(start.len()))
+                .iter()
+                .map(|piece| format!("{start}{piece}{end}")),
         );
-        xmpp.status.sent.inc();
+        xmpp.status.sent_messages.inc();
     }
 }

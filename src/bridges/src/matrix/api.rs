@@ -6,7 +6,7 @@ use reqwest::{Method, RequestBuilder, StatusCode};
 use serde::Serialize;
 use serde_json::Value;
 use url::Url;
-use vesta_common::http::{self, Allowed};
+use vesta_common::http::{self, AllowList};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
@@ -38,17 +38,17 @@ pub(super) fn ignore_errcode<T>(code: &str, outcome: Result<T, ApiError>) -> Res
 
 pub(super) struct Api {
     client: http::Client,
-    base: Url,
+    base_url: Url,
     token: String,
 }
 
 impl Api {
     pub(super) fn new(url: &str, ca: Option<&std::path::Path>, token: String) -> Result<Self, String> {
-        let base =
+        let base_url =
             Url::parse(url).ok().filter(|it| ["http", "https"].contains(&it.scheme()) && it.password().is_none());
-        let base = base.ok_or("the URL must begin with https:// or http://")?;
-        let allowed = Allowed { host: base.host_str().map(str::to_owned), ..Allowed::default() };
-        Ok(Self { client: http::Client::new(allowed, ca, REQUEST_TIMEOUT)?, base, token })
+        let base_url = base_url.ok_or("the URL must begin with https:// or http://")?;
+        let allowed = AllowList { host: base_url.host_str().map(str::to_owned), ..AllowList::default() };
+        Ok(Self { client: http::Client::new(allowed, ca, REQUEST_TIMEOUT)?, base_url, token })
     }
 
     /// A request to `/_matrix/PATH`, as `user` or as the bridge itself. Each segment is escaped.
@@ -58,7 +58,7 @@ impl Api {
         path: &[&str],
         user: Option<&str>,
     ) -> Result<RequestBuilder, ApiError> {
-        let mut url = self.base.clone();
+        let mut url = self.base_url.clone();
         url.path_segments_mut()
             .iter_mut()
             .for_each(|segments| _ = segments.pop_if_empty().push("_matrix").extend(path));

@@ -13,16 +13,16 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{Service, sign};
-use crate::xmpp::Xmpp;
+use crate::xmpp::XmppHandle;
 
 /// The largest transaction body: enough for 100 Matrix events of the maximum size.
 const TRANSACTION_BYTES_MAX: usize = 8 << 20;
 /// The media types that a browser may display inline instead of downloading.
 const INLINE_MEDIA_TYPES: [&str; 6] = ["image/png", "image/jpeg", "image/gif", "image/webp", "audio/", "video/"];
 
-type SharedState = State<(Arc<Service>, Arc<Xmpp>)>;
+type SharedState = State<(Arc<Service>, Arc<XmppHandle>)>;
 
-pub(super) fn routes(service: Arc<Service>, xmpp: Arc<Xmpp>) -> Router {
+pub(super) fn routes(service: Arc<Service>, xmpp: Arc<XmppHandle>) -> Router {
     Router::new()
         .route("/_matrix/app/v1/transactions/{id}", put(handle_transaction))
         .route("/_matrix/app/v1/ping", post(handle_transaction))
@@ -37,7 +37,7 @@ fn error_response(status: StatusCode, code: &str) -> Response {
 
 impl Service {
     fn is_valid_signature(&self, purpose: &str, given: &[u8]) -> bool {
-        verify_slices_are_equal(sign(&self.key, purpose).as_bytes(), given).is_ok()
+        verify_slices_are_equal(sign(&self.signing_key, purpose).as_bytes(), given).is_ok()
     }
 
     /// Returns a signed URL through which anyone can fetch one file. The homeserver's own media URLs require a login.
@@ -49,7 +49,7 @@ impl Service {
             .unwrap_or("file");
         url.path_segments_mut().ok()?.pop_if_empty().extend([
             "media",
-            &sign(&self.key, &format!("media {server}/{id}")),
+            &sign(&self.signing_key, &format!("media {server}/{id}")),
             server,
             id,
             name,
@@ -80,7 +80,7 @@ async fn handle_transaction(State((service, xmpp)): SharedState, request: Reques
     for event in events {
         match serde_json::from_str(event.json().get()) {
             Ok(event) => service.relay_to_xmpp(&xmpp, event).await,
-            Err(_) => xmpp.status.drop_message("a Matrix event cannot be read"),
+            Err(_) => xmpp.status.record_dropped_message("a Matrix event cannot be read"),
         }
     }
     xmpp.flush().await;

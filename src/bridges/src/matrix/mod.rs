@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::task::JoinSet;
 use vesta_common::address::IpRange;
-use vesta_common::http::{self, Allowed};
+use vesta_common::http::{self, AllowList};
 use vesta_common::secret::{self, Hidden};
 use vesta_xmpp::{BareJid, MessageType};
 
@@ -34,7 +34,7 @@ use self::api::{Api, ApiError, ignore_errcode};
 use crate::names::hex;
 use crate::protocol::Protocol;
 use crate::recent::BoundedMap;
-use crate::xmpp::{Action, ComponentConfig, Event, Events, RemoteUser, RoomConfig, Xmpp, message, new_id};
+use crate::xmpp::{Action, ComponentConfig, Event, Events, RemoteUser, RoomConfig, XmppHandle, new_id, new_message};
 
 /// The localpart prefix of the Matrix users that the bridge creates.
 const USER_PREFIX: &str = "_xmpp_";
@@ -108,7 +108,7 @@ pub struct Link {
 }
 
 impl Config {
-    fn key(&self) -> Result<hmac::Key, String> {
+    fn signing_key(&self) -> Result<hmac::Key, String> {
         let token = secret::resolve(self.token.as_ref(), self.token_file.as_deref())?.filter(|it| it.len() >= 16);
         Ok(hmac::Key::new(
             hmac::HMAC_SHA256,
@@ -124,8 +124,8 @@ impl Config {
     ///
     /// # Errors
     /// The token is missing or too short.
-    pub fn registration(&self) -> Result<String, String> {
-        let (key, users) = (self.key()?, format!("@{USER_PREFIX}.*:{}", self.server_name.replace('.', "\\.")));
+    pub fn registration_file(&self) -> Result<String, String> {
+        let (key, users) = (self.signing_key()?, format!("@{USER_PREFIX}.*:{}", self.server_name.replace('.', "\\.")));
         let registration = json!({
             "id": self.component.domain, "url": self.callback_url(), "as_token": sign(&key, "as_token"), "hs_token": sign(&key, "hs_token"),
             "sender_localpart": format!("{USER_PREFIX}bridge"), "rate_limited": false,
@@ -155,10 +155,10 @@ struct State {
     user_is_joined: BoundedMap<(String, String), bool>,
     display_names: BoundedMap<(String, String), String>,
     /// The events that have been queued for XMPP, with their authors.
-    authors: BoundedMap<String, RemoteUser>,
-    /// Maps an XMPP message's stanza id, or its sender and `id`, to its Matrix event and sender. `stanza_ids` is the reverse map.
-    events: BoundedMap<String, (String, String)>,
-    stanza_ids: BoundedMap<String, String>,
+    author_by_event_id: BoundedMap<String, RemoteUser>,
+    /// Maps an XMPP message's stanza id, or its sender and `id`, to its Matrix event and sender. `stanza_id_by_event_id` is the reverse map.
+    event_by_xmpp_id: BoundedMap<String, (String, String)>,
+    stanza_id_by_event_id: BoundedMap<String, String>,
     /// Each user's reactions to a message, with their event ids. The key is the target event and the reacting user.
     reactions: BoundedMap<(String, String), Vec<(String, String)>>,
     /// The target of each reaction event from Matrix.
@@ -169,7 +169,7 @@ struct State {
 struct Service {
     config: Config,
     api: Api,
-    key: hmac::Key,
+    signing_key: hmac::Key,
     file_client: http::Client,
     rooms: Vec<BareJid>,
     state: Mutex<State>,
@@ -186,7 +186,7 @@ impl Protocol for Matrix {
     const NAME: &'static str = "matrix";
     type Config = Config;
 
-    fn endpoints(config: &Config) -> (&ComponentConfig, &str) {
+    fn component_and_remote_url(config: &Config) -> (&ComponentConfig, &str) {
         (&config.component, &config.url)
     }
 
@@ -201,18 +201,20 @@ impl Protocol for Matrix {
             .iter()
             .map(|it| RoomConfig::new(&it.room, it.room_password.as_ref()))
             .collect::<Result<Vec<_>, _>>()?;
-        let (key, ca) = (config.key()?, config.ca_file.as_deref());
+        let (signing_key, ca) = (config.signing_key()?, config.ca_file.as_deref());
         let file_client = http::Client::new(
-            Allowed { ranges: config.private_ranges.iter().map(|it| it.0).collect(), host: None },
+            AllowList { ranges: config.private_ranges.iter().map(|it| it.0).collect(), host: None },
             ca,
             DOWNLOAD_TIMEOUT,
         )?;
-        let (api, addresses) =
-            (Api::new(&config.url, ca, sign(&key, "as_token"))?, rooms.iter().map(|it| it.room.clone()).collect());
+        let (api, addresses) = (
+            Api::new(&config.url, ca, sign(&signing_key, "as_token"))?,
+            rooms.iter().map(|it| it.room.clone()).collect(),
+        );
         let service = Arc::new(Service {
             config: config.clone(),
             api,
-            key,
+            signing_key,
             file_client,
             rooms: addresses,
             state: Mutex::default(),
@@ -220,7 +222,7 @@ impl Protocol for Matrix {
         Ok((Self { service, listener: JoinSet::new(), pending_event: None }, rooms))
     }
 
-    async fn run_session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
+    async fn run_session(&mut self, xmpp: &Arc<XmppHandle>, events: &mut Events) -> Result<Infallible, String> {
         let service = &self.service;
         service.join_rooms(xmpp).await?;
         // Start listening only after joining the rooms, because events for unknown rooms are dropped.
@@ -238,9 +240,10 @@ impl Protocol for Matrix {
             if let Some(event) = &self.pending_event {
                 match service.relay_to_matrix(xmpp, event).await {
                     Err(ApiError::Temporary(reason)) => return Err(reason),
-                    Err(refusal) => xmpp
-                        .status
-                        .drop_message(&format!("the homeserver refused the message: {}", String::from(refusal))),
+                    Err(refusal) => xmpp.status.record_dropped_message(&format!(
+                        "the homeserver refused the message: {}",
+                        String::from(refusal)
+                    )),
                     Ok(()) => {}
                 }
                 self.pending_event = None;
@@ -270,7 +273,7 @@ impl Service {
     }
 
     /// Checks the homeserver, and joins the Matrix rooms that the bridge is not in yet.
-    async fn join_rooms(&self, xmpp: &Xmpp) -> Result<(), ApiError> {
+    async fn join_rooms(&self, xmpp: &XmppHandle) -> Result<(), ApiError> {
         self.api.get(&["account", "whoami"]).await?;
         for (Link { matrix, .. }, room) in self.config.links.iter().zip(&self.rooms) {
             if self.state.lock().links.contains_key(matrix) {
@@ -299,16 +302,20 @@ impl Service {
     }
 
     /// Disables the link to an encrypted Matrix room, and posts the reason in both rooms and in the console.
-    async fn disable_encrypted_link(&self, xmpp: &Xmpp, id: &str) {
+    async fn disable_encrypted_link(&self, xmpp: &XmppHandle, id: &str) {
         for (name, link) in self.state.lock().links.iter_mut().filter(|(_, it)| it.id == id) {
             link.is_encrypted = true;
             xmpp.status.set_problem(name, Some(ENCRYPTED_NOTICE.into()));
-            xmpp.try_queue(Action::room_message(&link.room, None, message(MessageType::Groupchat, ENCRYPTED_NOTICE)));
+            xmpp.try_enqueue(Action::room_message(
+                &link.room,
+                None,
+                new_message(MessageType::Groupchat, ENCRYPTED_NOTICE),
+            ));
         }
         if let Err(failure) =
             self.api.send_event(id, None, &new_id(), &RoomMessageEventContent::notice_plain(ENCRYPTED_NOTICE)).await
         {
-            xmpp.status.drop_message(&String::from(failure));
+            xmpp.status.record_dropped_message(&String::from(failure));
         }
     }
 }

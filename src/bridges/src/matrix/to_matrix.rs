@@ -16,7 +16,7 @@ use vesta_xmpp::sasl::Hash;
 use super::api::{Api, ApiError, ignore_errcode};
 use super::{LinkedRoom, Service, USER_PREFIX};
 use crate::names::{escape, hex};
-use crate::xmpp::{Event, Post, RoomEvent, Xmpp};
+use crate::xmpp::{Event, GroupchatMessage, RoomEvent, XmppHandle};
 
 /// The largest file that is copied to the homeserver. A larger one is sent as a link.
 const FILE_BYTES_MAX: usize = 20 << 20;
@@ -24,15 +24,15 @@ const FILE_BYTES_MAX: usize = 20 << 20;
 const TEXT_BYTES_MAX: usize = 24_000;
 
 fn digest(parts: &[&str]) -> String {
-    hex(&Hash::Sha256.of(parts.join("\0").as_bytes())[..12])
+    hex(&Hash::Sha256.compute_digest(parts.join("\0").as_bytes())[..12])
 }
 
 impl Service {
-    pub(super) async fn relay_to_matrix(&self, xmpp: &Xmpp, event: &Event) -> Result<(), ApiError> {
+    pub(super) async fn relay_to_matrix(&self, xmpp: &XmppHandle, event: &Event) -> Result<(), ApiError> {
         let (room, nick, post) = match event {
-            Event::Room { room, nick, event: RoomEvent::Post(post) } => (room, nick, post),
+            Event::Room { room, nick, event: RoomEvent::Message(post) } => (room, nick, post),
             Event::Chat { stanza, .. } => {
-                xmpp.refuse(stanza, "This bridge carries only linked rooms.");
+                xmpp.reply_forbidden(stanza, "This bridge carries only linked rooms.");
                 return Ok(());
             }
             _ => return Ok(()),
@@ -47,7 +47,7 @@ impl Service {
         };
         if nick.is_empty() {
             // The room itself announces a moderator's retraction.
-            let target = post.retracts.as_ref().and_then(|id| self.state.lock().events.get(id).cloned());
+            let target = post.retracted_id.as_ref().and_then(|id| self.state.lock().event_by_xmpp_id.get(id).cloned());
             return match target {
                 Some((event, author)) => self.redact(&link, &author, &event, &transaction).await,
                 None => Ok(()),
@@ -55,17 +55,18 @@ impl Service {
         }
         let user = self.ensure_matrix_user(&link, nick).await?;
         let matrix_event_id = |stanza_id: &str| {
-            xmpp.own_id_of(stanza_id).or_else(|| self.state.lock().events.get(stanza_id).map(|it| it.0.clone()))
+            xmpp.own_id_of(stanza_id)
+                .or_else(|| self.state.lock().event_by_xmpp_id.get(stanza_id).map(|it| it.0.clone()))
         };
         let unknown_message_error =
             || ApiError::Refused("M_NOT_FOUND".into(), "the referenced message is unknown to the bridge".into());
-        match (&post.retracts, &post.reactions) {
+        match (&post.retracted_id, &post.reactions) {
             (Some(target), _) => {
                 self.redact(&link, &user, &matrix_event_id(target).ok_or_else(unknown_message_error)?, &transaction)
                     .await?
             }
             (_, Some((target, wanted))) => {
-                self.react(
+                self.sync_reactions(
                     &link,
                     &user,
                     &matrix_event_id(target).ok_or_else(unknown_message_error)?,
@@ -75,11 +76,17 @@ impl Service {
                 .await?
             }
             _ => {
-                self.send_post(&link, &user, post, post.reply_to.as_deref().and_then(matrix_event_id), &transaction)
-                    .await?
+                self.send_groupchat_message(
+                    &link,
+                    &user,
+                    post,
+                    post.reply_to.as_deref().and_then(matrix_event_id),
+                    &transaction,
+                )
+                .await?
             }
         }
-        xmpp.status.sent.inc();
+        xmpp.status.sent_messages.inc();
         Ok(())
     }
 
@@ -109,11 +116,11 @@ impl Service {
         Ok(user)
     }
 
-    async fn send_post(
+    async fn send_groupchat_message(
         &self,
         link: &LinkedRoom,
         user: &str,
-        post: &Post,
+        post: &GroupchatMessage,
         reply_to: Option<String>,
         transaction: &str,
     ) -> Result<(), ApiError> {
@@ -123,9 +130,9 @@ impl Service {
         } else {
             full_text.clone()
         };
-        let file = match post.file.as_ref().filter(|url| **url == text.trim()) {
+        let file = match post.file_url.as_ref().filter(|url| **url == text.trim()) {
             Some(url) => self
-                .copy_file(user, url)
+                .copy_file_to_homeserver(user, url)
                 .await
                 .inspect_err(|reason| tracing::info!(reason, "cannot copy a file to Matrix; sending its link instead"))
                 .ok(),
@@ -137,9 +144,9 @@ impl Service {
         }));
         let sender_scoped_key = |id: &str| format!("{user} {id}");
         let replaced = post
-            .replaces
+            .replaced_id
             .as_ref()
-            .and_then(|id| EventId::parse(&self.state.lock().events.get(&sender_scoped_key(id))?.0).ok());
+            .and_then(|id| EventId::parse(&self.state.lock().event_by_xmpp_id.get(&sender_scoped_key(id))?.0).ok());
         content.relates_to =
             reply_to.and_then(|it| EventId::parse(it).ok()).map(|it| Relation::Reply(Reply::with_event_id(it)));
         if let Some(original) = replaced.clone() {
@@ -148,14 +155,14 @@ impl Service {
         let sent = self.api.send_event(&link.id, Some(user), transaction, &content).await?;
         let (event, mut state) = (replaced.map_or(sent.clone(), |it| it.to_string()), self.state.lock());
         for key in [sender_scoped_key(&post.id), post.stanza_id.clone()] {
-            state.events.insert(key, (event.clone(), user.into()));
+            state.event_by_xmpp_id.insert(key, (event.clone(), user.into()));
         }
-        state.stanza_ids.insert(sent, post.stanza_id.clone());
+        state.stanza_id_by_event_id.insert(sent, post.stanza_id.clone());
         Ok(())
     }
 
     /// Copies a file to the homeserver. The URL comes from a user, so private addresses are refused (threat T47).
-    async fn copy_file(&self, user: &str, url: &str) -> Result<MessageType, String> {
+    async fn copy_file_to_homeserver(&self, user: &str, url: &str) -> Result<MessageType, String> {
         let (status, bytes) =
             vesta_common::http::send(self.file_client.request(Method::GET, url)?, FILE_BYTES_MAX).await?;
         if !status.is_success() {
@@ -189,7 +196,7 @@ impl Service {
     }
 
     /// Sends the added reactions and redacts the removed ones. XMPP sends the whole set, while Matrix has one event per reaction.
-    async fn react(
+    async fn sync_reactions(
         &self,
         link: &LinkedRoom,
         user: &str,

@@ -7,11 +7,11 @@ use ruma_events::room::message::sanitize::remove_plain_reply_fallback;
 use ruma_events::room::message::{MessageType as Content, Relation, RoomMessageEventContent};
 use serde::Deserialize;
 use serde_json::Value;
-use vesta_common::text::{for_xml, truncated};
+use vesta_common::text::{strip_invalid_xml_chars, truncated};
 use vesta_xmpp::{Element, Envelope, MessageType, ns};
 
 use super::{LinkedRoom, Service};
-use crate::xmpp::{Action, OOB_NAMESPACE, REPLY_NAMESPACE, RemoteUser, Xmpp, message};
+use crate::xmpp::{Action, OOB_NAMESPACE, REPLY_NAMESPACE, RemoteUser, XmppHandle, new_message};
 
 /// The fields common to all Matrix events. The type of `content` depends on `kind`.
 #[derive(Deserialize)]
@@ -37,13 +37,13 @@ fn store_hint() -> Element {
 }
 
 impl Service {
-    pub(super) async fn relay_to_xmpp(&self, xmpp: &Xmpp, event: Event) {
+    pub(super) async fn relay_to_xmpp(&self, xmpp: &XmppHandle, event: Event) {
         let Some(link) = self.find_link(|it| it.id == event.room_id) else { return };
-        let id = for_xml(event.event_id.as_str());
+        let id = strip_invalid_xml_chars(event.event_id.as_str());
         if event.kind == "m.room.member" {
             return self.on_membership(xmpp, &link, &event).await;
         }
-        if self.is_own_user(event.sender.as_str()) || self.state.lock().authors.get(&id).is_some() {
+        if self.is_own_user(event.sender.as_str()) || self.state.lock().author_by_event_id.get(&id).is_some() {
             return;
         }
         let sender = self.remote_user(&link, &event.sender).await;
@@ -67,22 +67,22 @@ impl Service {
         match converted {
             Some((remote_user, message)) => {
                 _ = xmpp
-                    .queue(Action::room_message(
+                    .enqueue(Action::room_message(
                         &link.room,
                         Some(remote_user),
                         Envelope { id: Some(id.as_str().into()), ..message },
                     ))
                     .await
             }
-            None => xmpp
-                .status
-                .drop_message("a Matrix event is malformed, or refers to a message that the bridge does not know"),
+            None => xmpp.status.record_dropped_message(
+                "a Matrix event is malformed, or refers to a message that the bridge does not know",
+            ),
         }
-        self.state.lock().authors.insert(id, sender);
+        self.state.lock().author_by_event_id.insert(id, sender);
     }
 
     /// Handles a membership event. A Matrix user who leaves or is renamed leaves the XMPP room, and rejoins with their next message.
-    async fn on_membership(&self, xmpp: &Xmpp, link: &LinkedRoom, event: &Event) {
+    async fn on_membership(&self, xmpp: &XmppHandle, link: &LinkedRoom, event: &Event) {
         let (Some(user), is_joined) = (&event.state_key, event.content["membership"] == "join") else { return };
         let key = (link.id.clone(), user.clone());
         if *user == self.user_id("bridge")
@@ -96,7 +96,7 @@ impl Service {
             let is_renamed = self.state.lock().display_names.get(&key).is_some_and(|it| it != name);
             self.state.lock().display_names.insert(key, name.into());
             if is_renamed || !is_joined {
-                xmpp.queue(Action::leave(&link.room, user.trim_start_matches('@'))).await;
+                xmpp.enqueue(Action::leave(&link.room, user.trim_start_matches('@'))).await;
             }
         }
     }
@@ -119,21 +119,27 @@ impl Service {
     }
 
     /// Returns the stanza id that the XMPP room assigned to the message for this Matrix event.
-    async fn stanza_id(&self, xmpp: &Xmpp, event: &str) -> Option<String> {
+    async fn stanza_id(&self, xmpp: &XmppHandle, event: &str) -> Option<String> {
         // The message may still be queued, so wait until the queue is confirmed.
         xmpp.flush().await;
-        xmpp.stanza_id_of(event).or_else(|| self.state.lock().stanza_ids.get(event).cloned())
+        xmpp.stanza_id_of(event).or_else(|| self.state.lock().stanza_id_by_event_id.get(event).cloned())
     }
 
-    async fn convert_message(&self, xmpp: &Xmpp, sender: &RemoteUser, content: Value) -> Option<Envelope> {
+    async fn convert_message(&self, xmpp: &XmppHandle, sender: &RemoteUser, content: Value) -> Option<Envelope> {
         let RoomMessageEventContent { mut msgtype, relates_to, .. } = serde_json::from_value(content).ok()?;
         let (mut relation, mut reply_to) = (None, None);
         match relates_to {
             Some(Relation::Replacement(edit)) => {
-                let is_other_author =
-                    self.state.lock().authors.get(edit.event_id.as_str()).is_some_and(|author| author.id != sender.id);
+                let is_other_author = self
+                    .state
+                    .lock()
+                    .author_by_event_id
+                    .get(edit.event_id.as_str())
+                    .is_some_and(|author| author.id != sender.id);
                 msgtype = Some(edit.new_content.msgtype).filter(|_| !is_other_author)?;
-                relation = Some(Element::new(ns::CORRECTION, "replace").with("id", for_xml(edit.event_id.as_str())));
+                relation = Some(
+                    Element::new(ns::CORRECTION, "replace").with("id", strip_invalid_xml_chars(edit.event_id.as_str())),
+                );
             }
             Some(Relation::Reply(reply)) => reply_to = Some(reply.in_reply_to.event_id),
             Some(Relation::Thread(thread)) => reply_to = thread.in_reply_to.map(|it| it.event_id),
@@ -165,13 +171,19 @@ impl Service {
             (None, other) if relation.is_some() => (remove_plain_reply_fallback(other.body()).to_owned(), None),
             (None, other) => (other.body().to_owned(), None),
         };
-        Some(with_children(message(MessageType::Groupchat, &text), relation.into_iter().chain(attachment)))
+        Some(with_children(new_message(MessageType::Groupchat, &text), relation.into_iter().chain(attachment)))
     }
 
-    async fn convert_reaction(&self, xmpp: &Xmpp, sender: &RemoteUser, id: &str, content: Value) -> Option<Envelope> {
+    async fn convert_reaction(
+        &self,
+        xmpp: &XmppHandle,
+        sender: &RemoteUser,
+        id: &str,
+        content: Value,
+    ) -> Option<Envelope> {
         let annotation = serde_json::from_value::<ReactionEventContent>(content).ok()?.relates_to;
         self.state.lock().reaction_targets.insert(id.into(), annotation.event_id.to_string());
-        let added = (for_xml(truncated(&annotation.key, 64)), id.to_owned());
+        let added = (strip_invalid_xml_chars(truncated(&annotation.key, 64)), id.to_owned());
         self.change_reactions(xmpp, sender, annotation.event_id.as_str(), |all| {
             all.extend((all.len() < 20).then_some(added))
         })
@@ -181,7 +193,7 @@ impl Service {
     /// Applies `change` to a sender's reactions to a message. Returns a stanza with the whole set, as XEP-0444 requires.
     async fn change_reactions(
         &self,
-        xmpp: &Xmpp,
+        xmpp: &XmppHandle,
         sender: &RemoteUser,
         target: &str,
         change: impl FnOnce(&mut Vec<(String, String)>),
@@ -193,12 +205,12 @@ impl Service {
         let reactions = all.iter().map(|(reaction, _)| Element::new(ns::REACTIONS, "reaction").with_text(reaction));
         let reactions = Element::new(ns::REACTIONS, "reactions").with("id", stanza_id).with_children(reactions);
         state.reactions.insert(key, all);
-        Some(with_children(message(MessageType::Groupchat, ""), [reactions, store_hint()]))
+        Some(with_children(new_message(MessageType::Groupchat, ""), [reactions, store_hint()]))
     }
 
     /// Converts a redaction. The homeserver has already authorized it, so it is sent as a retraction from the author's occupant.
-    async fn convert_redaction(&self, xmpp: &Xmpp, target: &str) -> Option<(RemoteUser, Envelope)> {
-        let author = self.state.lock().authors.get(target).cloned()?;
+    async fn convert_redaction(&self, xmpp: &XmppHandle, target: &str) -> Option<(RemoteUser, Envelope)> {
+        let author = self.state.lock().author_by_event_id.get(target).cloned()?;
         let reacted_to = self.state.lock().reaction_targets.get(target).cloned();
         let message = match reacted_to {
             Some(reacted_to) => {
@@ -209,7 +221,7 @@ impl Service {
                 let retract = Element::new(ns::RETRACTION, "retract").with("id", self.stanza_id(xmpp, target).await?);
                 let fallback = Element::new("urn:xmpp:fallback:0", "fallback").with("for", ns::RETRACTION);
                 with_children(
-                    message(MessageType::Groupchat, "/me has retracted a message."),
+                    new_message(MessageType::Groupchat, "/me has retracted a message."),
                     [retract, fallback, store_hint()],
                 )
             }

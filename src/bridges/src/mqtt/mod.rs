@@ -26,10 +26,10 @@ use self::route::{Route, Target};
 use crate::net::{self, Endpoint};
 use crate::protocol::Protocol;
 use crate::recent::BoundedMap;
-use crate::xmpp::{Action, ComponentConfig, Event, Events, RoomConfig, Xmpp};
+use crate::xmpp::{Action, ComponentConfig, Event, Events, RoomConfig, XmppHandle};
 
 /// The maximum number of published messages that may await the broker's acknowledgement.
-const UNACKED_MAX: u16 = 20;
+const UNACKED_MESSAGES_MAX: u16 = 20;
 /// The maximum number of entries in `expected_echoes`.
 const EXPECTED_ECHOES_MAX: usize = 10_000;
 /// The packet id of SUBSCRIBE. Published messages use lower ids.
@@ -101,7 +101,7 @@ pub(crate) struct Mqtt {
 struct Session {
     output: Vec<u8>,
     /// The maximum number of unacknowledged messages on this connection. Zero until the broker has accepted the connection.
-    window: usize,
+    send_window: usize,
     /// The received packet ids, each with the number of the XMPP action that must finish before the packet is acknowledged.
     pending_acks: VecDeque<(u16, u64)>,
 }
@@ -117,7 +117,7 @@ impl Protocol for Mqtt {
     const NAME: &'static str = "mqtt";
     type Config = Config;
 
-    fn endpoints(config: &Config) -> (&ComponentConfig, &str) {
+    fn component_and_remote_url(config: &Config) -> (&ComponentConfig, &str) {
         (&config.component, &config.url)
     }
 
@@ -129,7 +129,7 @@ impl Protocol for Mqtt {
         if will_topic.is_some_and(|it| !route::is_valid_topic(it)) {
             return Err("status_topic is not a topic without wildcards".into());
         }
-        let connect = config.version.connect(&Credentials {
+        let connect = config.version.encode_connect(&Credentials {
             client_id,
             user: config.user.as_deref(),
             password: password.as_deref(),
@@ -171,32 +171,32 @@ impl Protocol for Mqtt {
         ))
     }
 
-    async fn run_session(&mut self, xmpp: &Arc<Xmpp>, events: &mut Events) -> Result<Infallible, String> {
+    async fn run_session(&mut self, xmpp: &Arc<XmppHandle>, events: &mut Events) -> Result<Infallible, String> {
         let (mut connection, mut input, mut finished) =
             (self.endpoint.connect().await?, PacketReader::default(), xmpp.watch_finished_actions());
         let (mut session, mut last_contact) =
             (Session { output: self.connect_packet.clone(), ..Session::default() }, Instant::now());
         let mut ticks = tokio::time::interval_at(last_contact + PING_INTERVAL, PING_INTERVAL);
         loop {
-            let has_capacity = || xmpp.capacity() > 1_000;
+            let has_capacity = || xmpp.free_queue_capacity() > 1_000;
             while has_capacity()
-                && let Some(packet) = input.next(self.version)?
+                && let Some(packet) = input.next_packet(self.version)?
             {
                 self.on_packet(xmpp, packet, &mut session).await?;
             }
             let confirmed = *finished.borrow_and_update();
             while let Some((id, _)) = session.pending_acks.pop_front_if(|(_, action)| *action <= confirmed) {
-                session.write(self.version.acknowledge(id))?;
+                session.write(self.version.encode_puback(id))?;
             }
             net::send(&mut *connection, &mut session.output).await?;
-            input.bytes.reserve(32 * 1024);
+            input.buffer.reserve(32 * 1024);
             tokio::select! {
-                read = connection.read_buf(&mut input.bytes), if has_capacity() => {
-                    net::check_read(read)?;
+                read = connection.read_buf(&mut input.buffer), if has_capacity() => {
+                    net::fail_on_eof(read)?;
                     last_contact = Instant::now();
                 }
                 _ = finished.changed() => {}
-                Some(event) = events.recv(), if self.unacked.len() < session.window => self.on_event(xmpp, event, &mut session).await?,
+                Some(event) = events.recv(), if self.unacked.len() < session.send_window => self.on_event(xmpp, event, &mut session).await?,
                 _ = ticks.tick() => {
                     // Backpressure has paused reading, so silence does not mean that the broker is down.
                     if !has_capacity() {
@@ -204,7 +204,7 @@ impl Protocol for Mqtt {
                     } else if last_contact.elapsed() > 4 * PING_INTERVAL {
                         return Err("the broker does not answer".into());
                     }
-                    session.output.extend(self.version.ping());
+                    session.output.extend(self.version.encode_ping());
                     self.subscribe_to_nodes(xmpp).await;
                 }
             }
@@ -214,17 +214,17 @@ impl Protocol for Mqtt {
 
 impl Mqtt {
     fn topic_filters(&self) -> Vec<(&str, bool)> {
-        self.routes.iter().filter_map(|it| Some((it.filter.as_deref()?, it.is_acknowledged))).collect()
+        self.routes.iter().filter_map(|it| Some((it.filter.as_deref()?, it.requires_ack))).collect()
     }
 
-    async fn on_packet(&mut self, xmpp: &Xmpp, packet: Packet, session: &mut Session) -> Result<(), String> {
+    async fn on_packet(&mut self, xmpp: &XmppHandle, packet: Packet, session: &mut Session) -> Result<(), String> {
         match packet {
-            Packet::Connected { window, has_session } => {
-                session.window = window.min(UNACKED_MAX).into();
+            Packet::Connected { receive_maximum, has_session } => {
+                session.send_window = receive_maximum.min(UNACKED_MESSAGES_MAX).into();
                 let must_subscribe = !(self.topic_filters().is_empty() || has_session && self.has_subscribed);
                 if must_subscribe {
                     self.expected_echoes.clear();
-                    session.write(self.version.subscribe(SUBSCRIBE_PACKET_ID, &self.topic_filters()))?;
+                    session.write(self.version.encode_subscribe(SUBSCRIBE_PACKET_ID, &self.topic_filters()))?;
                 } else {
                     xmpp.status.mark_connected();
                 }
@@ -239,23 +239,25 @@ impl Mqtt {
                     )?;
                 }
             }
-            Packet::Subscribed { refused } => {
-                if let Some((filter, _)) = refused.first().and_then(|at| self.topic_filters().get(*at).copied()) {
+            Packet::Subscribed { refused_filter_indexes } => {
+                if let Some((filter, _)) =
+                    refused_filter_indexes.first().and_then(|at| self.topic_filters().get(*at).copied())
+                {
                     return Err(format!("the broker refuses the subscription to {filter}"));
                 }
                 self.has_subscribed = true;
                 xmpp.status.mark_connected();
             }
-            Packet::Acknowledged { id, refusal } => {
+            Packet::Acknowledged { id, refusal_reason } => {
                 self.unacked.retain(|it| it.id != Some(id));
-                refusal
-                    .iter()
-                    .for_each(|reason| xmpp.status.drop_message(&format!("the broker refused the message: {reason}")));
+                refusal_reason.iter().for_each(|reason| {
+                    xmpp.status.record_dropped_message(&format!("the broker refused the message: {reason}"))
+                });
             }
             Packet::Publish(message) => {
                 let mut last_action_number = 0;
                 for action in self.actions_for_message(xmpp, &message) {
-                    last_action_number = xmpp.queue(action).await;
+                    last_action_number = xmpp.enqueue(action).await;
                 }
                 session.pending_acks.extend(message.id.map(|id| (id, last_action_number)));
             }
@@ -264,9 +266,9 @@ impl Mqtt {
         Ok(())
     }
 
-    fn actions_for_message(&mut self, xmpp: &Xmpp, message: &Message) -> Vec<Action> {
+    fn actions_for_message(&mut self, xmpp: &XmppHandle, message: &Message) -> Vec<Action> {
         if message.payload.len() > PAYLOAD_BYTES_MAX {
-            xmpp.status.drop_message("an MQTT payload is larger than 64 KiB");
+            xmpp.status.record_dropped_message("an MQTT payload is larger than 64 KiB");
             return Vec::new();
         }
         if self.is_echo(message) {
@@ -300,26 +302,28 @@ impl Mqtt {
         if message.retain {
             self.retained_fingerprints.insert(message.topic.clone(), fingerprint(&message.payload));
         }
-        session.write(self.version.publish(message, is_retransmission))
+        session.write(self.version.encode_publish(message, is_retransmission))
     }
 
-    async fn on_event(&mut self, xmpp: &Xmpp, event: Event, session: &mut Session) -> Result<(), String> {
+    async fn on_event(&mut self, xmpp: &XmppHandle, event: Event, session: &mut Session) -> Result<(), String> {
         // For a chat message, first try the routes that subscribe to the recipient's topic.
         let subscribes_to_recipient =
             |route: &&Route| matches!(&event, Event::Chat { to, .. } if route.subscribes_to(to));
         let mut routes = self.routes.iter().filter(subscribes_to_recipient).chain(&self.routes);
-        match (routes.find_map(|it| Some((it.to_mqtt(&event)?, it.is_acknowledged))), event) {
+        match (routes.find_map(|it| Some((it.to_mqtt(&event)?, it.requires_ack))), event) {
             (Some((message, _)), _) if message.payload.len() > PAYLOAD_BYTES_MAX => {
-                xmpp.status.drop_message("a message for MQTT is larger than 64 KiB")
+                xmpp.status.record_dropped_message("a message for MQTT is larger than 64 KiB")
             }
             (Some((mut message, is_acknowledged)), _) => {
                 self.last_packet_id = self.last_packet_id % (SUBSCRIBE_PACKET_ID - 1) + 1;
                 message.id = is_acknowledged.then_some(self.last_packet_id);
                 self.publish(&message, false, session)?;
                 self.unacked.extend(is_acknowledged.then_some(message));
-                xmpp.status.sent.inc();
+                xmpp.status.sent_messages.inc();
             }
-            (None, Event::Chat { stanza, .. }) => xmpp.refuse(&stanza, "No route of this bridge lets you publish."),
+            (None, Event::Chat { stanza, .. }) => {
+                xmpp.reply_forbidden(&stanza, "No route of this bridge lets you publish.")
+            }
             (None, Event::Presence { from, to, kind }) => self.answer_presence(xmpp, &from, &to, kind),
             (None, Event::Connected) => {
                 self.nodes_to_subscribe = (0..self.routes.len()).collect();
@@ -330,7 +334,7 @@ impl Mqtt {
         Ok(())
     }
 
-    fn answer_presence(&self, xmpp: &Xmpp, account: &BareJid, topic: &str, kind: PresenceType) {
+    fn answer_presence(&self, xmpp: &XmppHandle, account: &BareJid, topic: &str, kind: PresenceType) {
         let may_watch = self
             .routes
             .iter()
@@ -342,15 +346,17 @@ impl Mqtt {
             } else {
                 PresenceType::Unsubscribed
             }));
-            xmpp.try_queue(Action::send(answer.with_from(from.to_bare()).with_to(account.clone())));
+            xmpp.try_enqueue(Action::send(answer.with_from(from.to_bare()).with_to(account.clone())));
         }
         if let Some(status) = self.presence_payloads.get(topic).filter(|_| may_watch) {
-            xmpp.try_queue(Action::send(route::presence_from_payload(status).with_from(from).with_to(account.clone())));
+            xmpp.try_enqueue(Action::send(
+                route::presence_from_payload(status).with_from(from).with_to(account.clone()),
+            ));
         }
     }
 
     /// Subscribes to the nodes whose items are published. Those that fail are tried again at the next tick.
-    async fn subscribe_to_nodes(&mut self, xmpp: &Xmpp) {
+    async fn subscribe_to_nodes(&mut self, xmpp: &XmppHandle) {
         for at in std::mem::take(&mut self.nodes_to_subscribe) {
             let Route { target: Target::Node(service, node), topic: Some(_), .. } = &self.routes[at] else { continue };
             let subscribe = Element::new(ns::PUBSUB, "subscribe").with("node", node).with("jid", xmpp.own_jid.as_str());
@@ -366,5 +372,5 @@ impl Mqtt {
 }
 
 fn fingerprint(payload: &[u8]) -> Vec<u8> {
-    vesta_xmpp::sasl::Hash::Sha256.of(payload).to_vec()
+    vesta_xmpp::sasl::Hash::Sha256.compute_digest(payload).to_vec()
 }

@@ -31,16 +31,16 @@ pub(super) struct Message {
 pub(super) enum Packet {
     /// CONNACK, with the maximum number of unacknowledged messages that the broker accepts, and whether it has kept the session.
     Connected {
-        window: u16,
+        receive_maximum: u16,
         has_session: bool,
     },
     Subscribed {
-        refused: Vec<usize>,
+        refused_filter_indexes: Vec<usize>,
     },
     Publish(Message),
     Acknowledged {
         id: u16,
-        refusal: Option<String>,
+        refusal_reason: Option<String>,
     },
     Other,
 }
@@ -73,7 +73,7 @@ pub(super) struct Credentials<'a> {
 }
 
 impl Version {
-    pub(super) fn connect(self, it: &Credentials<'_>) -> Result<Vec<u8>, MqttError> {
+    pub(super) fn encode_connect(self, it: &Credentials<'_>) -> Result<Vec<u8>, MqttError> {
         macro_rules! common {
             ($builder:expr) => {{
                 let mut builder = $builder.client_id(it.client_id)?.clean_start(false).keep_alive(KEEP_ALIVE_SECONDS);
@@ -98,7 +98,7 @@ impl Version {
     }
 
     /// Encodes SUBSCRIBE. With MQTT 5 it sets No Local, so that the broker does not echo the bridge's own messages.
-    pub(super) fn subscribe(self, id: u16, filters: &[(&str, bool)]) -> Result<Vec<u8>, MqttError> {
+    pub(super) fn encode_subscribe(self, id: u16, filters: &[(&str, bool)]) -> Result<Vec<u8>, MqttError> {
         let entry = |(filter, is_acknowledged): &(&str, bool)| {
             SubEntry::new(*filter, SubOpts::new().set_qos(qos(*is_acknowledged)).set_nl(self == Version::V5))
         };
@@ -108,32 +108,32 @@ impl Version {
         )
     }
 
-    pub(super) fn publish(self, message: &Message, is_retransmission: bool) -> Result<Vec<u8>, MqttError> {
+    pub(super) fn encode_publish(self, message: &Message, is_retransmission: bool) -> Result<Vec<u8>, MqttError> {
         Ok(with_version_module!(self, it => {
             let builder = it::Publish::builder().topic_name(&message.topic)?.qos(qos(message.id.is_some())).packet_id(message.id);
             builder.dup(is_retransmission).retain(message.retain).payload(&message.payload).build()?.to_continuous_buffer()
         }))
     }
 
-    pub(super) fn acknowledge(self, id: u16) -> Result<Vec<u8>, MqttError> {
+    pub(super) fn encode_puback(self, id: u16) -> Result<Vec<u8>, MqttError> {
         Ok(with_version_module!(self, it => it::Puback::builder().packet_id(id).build()?.to_continuous_buffer()))
     }
 
-    pub(super) fn ping(self) -> Vec<u8> {
+    pub(super) fn encode_ping(self) -> Vec<u8> {
         with_version_module!(self, it => it::Pingreq::new().to_continuous_buffer())
     }
 
     /// Decodes one packet. The outer error is a malformed packet, and the inner one the broker's refusal.
-    fn parse(self, header: u8, body: &[u8]) -> Result<Result<Packet, String>, MqttError> {
+    fn parse_packet(self, header: u8, body: &[u8]) -> Result<Result<Packet, String>, MqttError> {
         let refused = |failures: Vec<bool>| Packet::Subscribed {
-            refused: (0..failures.len()).filter(|at| failures[*at]).collect(),
+            refused_filter_indexes: (0..failures.len()).filter(|at| failures[*at]).collect(),
         };
         Ok(Ok(match (header >> 4, self) {
             (2, Version::V3) => match v3_1_1::Connack::parse(body)?.0 {
                 it if it.return_code().is_failure() => {
                     return Ok(Err(format!("the broker refuses the login: {}", it.return_code())));
                 }
-                it => Packet::Connected { window: u16::MAX, has_session: it.session_present() },
+                it => Packet::Connected { receive_maximum: u16::MAX, has_session: it.session_present() },
             },
             (2, Version::V5) => match v5_0::Connack::parse(body)?.0 {
                 it if it.reason_code() as u8 != 0 => {
@@ -144,7 +144,7 @@ impl Version {
                         .props()
                         .iter()
                         .find_map(|it| if let Property::ReceiveMaximum(it) = it { Some(it.val()) } else { None });
-                    Packet::Connected { window: window.unwrap_or(u16::MAX), has_session: it.session_present() }
+                    Packet::Connected { receive_maximum: window.unwrap_or(u16::MAX), has_session: it.session_present() }
                 }
             },
             (3, _) => with_version_module!(self, it => {
@@ -153,7 +153,7 @@ impl Version {
             }),
             (4, _) => with_version_module!(self, it => {
                 let it = it::Puback::parse(body)?.0;
-                Packet::Acknowledged { id: it.packet_id(), refusal: it.reason_code().filter(|it| it.is_failure()).map(|it| it.to_string()) }
+                Packet::Acknowledged { id: it.packet_id(), refusal_reason: it.reason_code().filter(|it| it.is_failure()).map(|it| it.to_string()) }
             }),
             (9, Version::V3) => {
                 refused(v3_1_1::Suback::parse(body)?.0.return_codes().iter().map(|it| it.is_failure()).collect())
@@ -175,25 +175,25 @@ impl Version {
 /// Splits received bytes into packets. An oversized packet is truncated instead of discarded, so that it can still be acknowledged.
 #[derive(Default)]
 pub(super) struct PacketReader {
-    pub(super) bytes: BytesMut,
+    pub(super) buffer: BytesMut,
     bytes_to_skip: usize,
 }
 
 impl PacketReader {
-    pub(super) fn next(&mut self, version: Version) -> Result<Option<Packet>, String> {
-        let skipped = self.bytes_to_skip.min(self.bytes.len());
-        self.bytes.advance(skipped);
+    pub(super) fn next_packet(&mut self, version: Version) -> Result<Option<Packet>, String> {
+        let skipped = self.bytes_to_skip.min(self.buffer.len());
+        self.buffer.advance(skipped);
         self.bytes_to_skip -= skipped;
-        let Some((&header, rest)) = self.bytes.split_first() else { return Ok(None) };
+        let Some((&header, rest)) = self.buffer.split_first() else { return Ok(None) };
         let (length, start) = match VariableByteInteger::decode_stream(rest) {
             DecodeResult::Ok(length, size) => (length.to_u32() as usize, 1 + size),
             DecodeResult::Incomplete => return Ok(None),
             DecodeResult::Err(reason) => return Err(format!("the broker has sent a malformed packet: {reason}")),
         };
-        let Some(body) = self.bytes.get(start..start + length.min(PACKET_BYTES_MAX)) else { return Ok(None) };
+        let Some(body) = self.buffer.get(start..start + length.min(PACKET_BYTES_MAX)) else { return Ok(None) };
         self.bytes_to_skip = start + length;
         version
-            .parse(header, body)
+            .parse_packet(header, body)
             .map_err(|error| format!("the broker has sent a malformed packet: {error}"))?
             .map(Some)
     }

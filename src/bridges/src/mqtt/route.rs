@@ -5,11 +5,11 @@ use base64::prelude::BASE64_STANDARD;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_common::secret::Hidden;
-use vesta_common::text::{for_xml, is_xml_char, truncated};
+use vesta_common::text::{is_xml_char, strip_invalid_xml_chars, truncated};
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, PresenceType, StanzaType, ns};
 
 use super::packet::Message;
-use crate::xmpp::{Action, Event, RemoteUser, RoomConfig, RoomEvent, Xmpp, message};
+use crate::xmpp::{Action, Event, RemoteUser, RoomConfig, RoomEvent, XmppHandle, new_message};
 
 /// The namespace of a pubsub item's payload.
 const NAMESPACE: &str = "urn:vesta:mqtt";
@@ -47,7 +47,7 @@ pub(super) enum Target {
 pub(super) struct Route {
     pub(super) filter: Option<String>,
     pub(super) topic: Option<String>,
-    pub(super) is_acknowledged: bool,
+    pub(super) requires_ack: bool,
     pub(super) target: Target,
 }
 
@@ -85,7 +85,7 @@ fn is_valid_filter(filter: &str) -> bool {
 }
 
 /// The payload as text, if XML can hold it.
-fn text_of(payload: &[u8]) -> Option<&str> {
+fn payload_as_text(payload: &[u8]) -> Option<&str> {
     str::from_utf8(payload).ok().filter(|text| text.chars().all(|it| is_xml_char(it) && it != '\r'))
 }
 
@@ -137,7 +137,7 @@ impl Route {
             (_, Some(topic), _) if !is_valid_topic(topic) => Err(format!("{topic:?} is not a topic without wildcards")),
             (.., Some(2..)) => Err("qos must be 0 or 1".into()),
             (filter, topic, qos) => {
-                Ok(Self { filter: filter.clone(), topic: topic.clone(), is_acknowledged: qos != Some(0), target })
+                Ok(Self { filter: filter.clone(), topic: topic.clone(), requires_ack: qos != Some(0), target })
             }
         }
     }
@@ -147,25 +147,27 @@ impl Route {
     }
 
     /// Converts an MQTT message to XMPP actions. A retained message is old, so it yields only a pubsub item or a presence.
-    pub(super) fn to_xmpp(&self, xmpp: &Xmpp, Message { topic, payload, retain, id }: &Message) -> Vec<Action> {
+    pub(super) fn to_xmpp(&self, xmpp: &XmppHandle, Message { topic, payload, retain, id }: &Message) -> Vec<Action> {
         let to_each = |accounts: &[BareJid], stanza: Envelope| match xmpp.address_of(topic) {
             Some(from) => accounts
                 .iter()
                 .map(|to| Action::send(stanza.clone().with_from(from.clone()).with_to(to.clone())))
                 .collect(),
             None => {
-                xmpp.status.drop_message("an MQTT topic is too long for an address");
+                xmpp.status.record_dropped_message("an MQTT topic is too long for an address");
                 Vec::new()
             }
         };
         let actions = match &self.target {
             Target::Node(service, node) => {
-                let (item, request) = (Element::new(ns::PUBSUB, "item").with("id", for_xml(topic)), |verb| {
-                    Element::new(ns::PUBSUB, verb).with("node", node)
-                });
-                let content =
-                    Element::new(NAMESPACE, "message").with("topic", for_xml(topic)).with("by", xmpp.own_jid.domain());
-                let content = match text_of(payload) {
+                let (item, request) =
+                    (Element::new(ns::PUBSUB, "item").with("id", strip_invalid_xml_chars(topic)), |verb| {
+                        Element::new(ns::PUBSUB, verb).with("node", node)
+                    });
+                let content = Element::new(NAMESPACE, "message")
+                    .with("topic", strip_invalid_xml_chars(topic))
+                    .with("by", xmpp.own_jid.domain());
+                let content = match payload_as_text(payload) {
                     Some(text) => content.with_text(text),
                     None => content.with("encoding", "base64").with_text(BASE64_STANDARD.encode(payload)),
                 };
@@ -181,12 +183,12 @@ impl Route {
             }
             Target::Presence(accounts) => to_each(accounts, presence_from_payload(payload)),
             _ if *retain || payload.is_empty() => Vec::new(),
-            Target::Chat(accounts) => to_each(accounts, message(MessageType::Chat, &text_or_base64(payload))),
+            Target::Chat(accounts) => to_each(accounts, new_message(MessageType::Chat, &text_or_base64(payload))),
             Target::Room(RoomConfig { room, .. }) => {
                 vec![Action::room_message(
                     room,
                     Some(RemoteUser { id: topic.clone(), name: topic.clone() }),
-                    message(MessageType::Groupchat, &text_or_base64(payload)),
+                    new_message(MessageType::Groupchat, &text_or_base64(payload)),
                 )]
             }
         };
@@ -199,7 +201,7 @@ impl Route {
         let publish = |topic: &str, payload, retain| Some(Message { topic: topic.into(), payload, retain, id: None });
         let topic = self.topic.as_deref()?;
         match (&self.target, event) {
-            (Target::Room(linked), Event::Room { room, event: RoomEvent::Post(post), .. })
+            (Target::Room(linked), Event::Room { room, event: RoomEvent::Message(post), .. })
                 if linked.room == *room && post.is_text() =>
             {
                 publish(topic, post.body.clone().into(), false)

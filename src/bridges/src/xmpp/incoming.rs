@@ -6,7 +6,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, PresenceType, StanzaError, ns};
 
 use super::rooms::Room;
-use super::{Post, State, Xmpp};
+use super::{GroupchatMessage, State, XmppHandle};
 use crate::names;
 
 #[derive(Debug)]
@@ -28,9 +28,9 @@ pub(crate) enum RoomEvent {
     Joined,
     Left,
     Subject(String),
-    Post(Box<Post>),
+    Message(Box<GroupchatMessage>),
     /// A private message to the remote user whose id is `to`.
-    Private {
+    PrivateMessage {
         to: String,
         body: String,
     },
@@ -40,7 +40,7 @@ fn remote_name(address: &Jid) -> String {
     names::unescape(address.local().unwrap_or_default())
 }
 
-impl Xmpp {
+impl XmppHandle {
     /// Converts a message to an event. Returns the stanza to send in response, if any.
     pub(super) fn on_message(&self, Message { from, to, kind, body, stanza }: Message) -> Option<Envelope> {
         let (mut state, room, nick) =
@@ -61,7 +61,7 @@ impl Xmpp {
                 return is_stale.then(|| stanza::presence(PresenceType::Unavailable, Some(from)).with_from(to));
             }
             (_, Some(_), Some(body)) if !nick.is_empty() && to != self.own_jid => {
-                Event::Room { room, nick, event: RoomEvent::Private { to: remote_name(&to), body } }
+                Event::Room { room, nick, event: RoomEvent::PrivateMessage { to: remote_name(&to), body } }
             }
             (_, Some(_), _) => return None,
             (_, None, body) => match (stanza.to_element().ok()?.child(ns::PUBSUB_EVENT, "event"), body) {
@@ -88,7 +88,7 @@ impl Xmpp {
     }
 
     fn on_room_message(&self, state: &mut State, address: &BareJid, message: &Element) -> Option<RoomEvent> {
-        let (post, room) = (Post::parse(message, address), state.rooms.get_mut(address)?);
+        let (post, room) = (GroupchatMessage::parse(message, address), state.rooms.get_mut(address)?);
         if let Some(subject) = message.child(ns::CLIENT, "subject").map(Element::text).filter(|_| post.body.is_empty())
         {
             // The room sends its subject on every join, so the first one is not a change.
@@ -106,7 +106,7 @@ impl Xmpp {
         let is_history = message.child(ns::DELAY, "delay").is_some();
         let is_new = !post.is_empty()
             && (room.record_message(message.attribute("from").unwrap_or_default(), &post) || !is_history);
-        is_new.then(|| RoomEvent::Post(post.into()))
+        is_new.then(|| RoomEvent::Message(post.into()))
     }
 
     pub(super) fn on_presence(&self, Presence { from, to, kind, stanza }: Presence) {

@@ -26,13 +26,13 @@ use tokio::sync::{mpsc, watch};
 use vesta_client::component::{Component, Link};
 use vesta_client::{Error, Trust};
 use vesta_common::secret::{self, Hidden};
-use vesta_common::text::for_xml;
+use vesta_common::text::strip_invalid_xml_chars;
 use vesta_xmpp::payload::disco::Identity;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
 
 pub(crate) use self::incoming::{Event, RoomEvent};
 pub(crate) use self::outbox::Action;
-pub(crate) use self::post::{OOB_NAMESPACE, Post, REPLY_NAMESPACE};
+pub(crate) use self::post::{GroupchatMessage, OOB_NAMESPACE, REPLY_NAMESPACE};
 pub(crate) use self::rooms::{RemoteUser, RoomConfig};
 use crate::net::Endpoint;
 use crate::recent::BoundedMap;
@@ -72,30 +72,30 @@ struct State {
     stanza_id_by_own_id: BoundedMap<String, String>,
     own_id_by_stanza_id: BoundedMap<String, String>,
     /// The number of the last queued action.
-    last_queued_action: u64,
+    last_action_number: u64,
 }
 
-pub(crate) struct Xmpp {
+pub(crate) struct XmppHandle {
     pub(crate) status: Status,
     /// The bridge's own address.
     pub(crate) own_jid: Jid,
     link: Link,
     state: Mutex<State>,
     /// Increases on every connect and disconnect. It is odd while the component is connected.
-    connection_counter: watch::Sender<u64>,
+    connection_generation: watch::Sender<u64>,
     events: mpsc::Sender<Event>,
     actions: mpsc::Sender<Action>,
     /// How many actions are finished. They finish in order.
-    finished: watch::Sender<u64>,
+    finished_action_count: watch::Sender<u64>,
 }
 
 /// Creates a bridge's XMPP side. Returns its handle, its events, and the future that runs the connection. That future ends if the
 /// server refuses the bridge.
-pub(crate) fn prepare(
+pub(crate) fn build_component(
     config: &ComponentConfig,
     rooms: Vec<RoomConfig>,
     status: Status,
-) -> Result<(Arc<Xmpp>, Events, impl Future<Output = Error> + use<>), String> {
+) -> Result<(Arc<XmppHandle>, Events, impl Future<Output = Error> + use<>), String> {
     let server = config.server.as_deref().ok_or("set component.server, such as \"tcp://127.0.0.1:5275\"")?;
     let server = Endpoint::parse(server, [("tcp", 5275), ("tls", 5276)], config.ca_file.as_deref())
         .map_err(|it| format!("component.server: {it}"))?;
@@ -115,16 +115,17 @@ pub(crate) fn prepare(
         rooms: rooms.into_iter().map(|it| (it.room.clone(), rooms::Room::new(it))).collect(),
         ..State::default()
     };
-    let (link, connection_counter, finished) = (component.link(), watch::Sender::new(0), watch::Sender::new(0));
-    let xmpp = Arc::new(Xmpp {
+    let (link, connection_generation, finished_action_count) =
+        (component.link(), watch::Sender::new(0), watch::Sender::new(0));
+    let xmpp = Arc::new(XmppHandle {
         status,
         own_jid,
         link,
         state: Mutex::new(state),
-        connection_counter,
+        connection_generation,
         events,
         actions,
-        finished,
+        finished_action_count,
     });
     let (component, handle) = (with_handlers(component, &xmpp), xmpp.clone());
     let work = async move {
@@ -136,17 +137,17 @@ pub(crate) fn prepare(
     Ok((xmpp, incoming, work))
 }
 
-fn with_handlers(component: Component, xmpp: &Arc<Xmpp>) -> Component {
+fn with_handlers(component: Component, xmpp: &Arc<XmppHandle>) -> Component {
     let [connected, disconnected, messages, presence] = [(); 4].map(|()| xmpp.clone());
     component
         .with_reconnect(Some(protocol::RECONNECT_BACKOFF))
         .with_identity(Identity::new("gateway", xmpp.status.protocol))
         .with_software("Vesta bridge", env!("CARGO_PKG_VERSION"))
         .on_connect(move |link| {
-            connected.set_connected(None);
+            connected.set_connection_state(None);
             send_if_some(link, None)
         })
-        .on_disconnect(move |error| disconnected.set_connected(Some(error)))
+        .on_disconnect(move |error| disconnected.set_connection_state(Some(error)))
         .on_message(move |link, message| send_if_some(link, messages.on_message(message)))
         .on_presence(move |link, stanza| {
             presence.on_presence(stanza);
@@ -167,15 +168,15 @@ pub(crate) fn new_id() -> String {
 }
 
 /// A message with a body, unless the text is empty. Characters that XML forbids are removed.
-pub(crate) fn message(kind: MessageType, text: &str) -> Envelope {
+pub(crate) fn new_message(kind: MessageType, text: &str) -> Envelope {
     let mut message = Envelope::new(StanzaType::Message(kind));
     if !text.is_empty() {
-        message.append(&Element::new(ns::CLIENT, "body").with_text(for_xml(text)));
+        message.append(&Element::new(ns::CLIENT, "body").with_text(strip_invalid_xml_chars(text)));
     }
     message
 }
 
-impl Xmpp {
+impl XmppHandle {
     /// Returns the JID for a name on the other network, or `None` if the name is too long.
     pub(crate) fn address_of(&self, name: &str) -> Option<Jid> {
         Jid::from_parts(Some(&names::escape(name)), self.own_jid.domain(), Some(self.status.protocol)).ok()
@@ -186,7 +187,7 @@ impl Xmpp {
         self.state.lock().stanza_id_by_own_id.get(own_id).cloned()
     }
 
-    /// The reverse of [`Xmpp::stanza_id_of`].
+    /// The reverse of [`XmppHandle::stanza_id_of`].
     pub(crate) fn own_id_of(&self, stanza_id: &str) -> Option<String> {
         self.state.lock().own_id_by_stanza_id.get(stanza_id).cloned()
     }
@@ -199,9 +200,10 @@ impl Xmpp {
         element.children().any(|it| it.is(NAMESPACE, "bridged") && it.attribute("by") == Some(self.own_jid.domain()))
     }
 
-    fn set_connected(&self, error: Option<&Error>) {
+    fn set_connection_state(&self, error: Option<&Error>) {
         self.state.lock().rooms.values_mut().for_each(rooms::Room::reset);
-        self.connection_counter.send_modify(|count| *count += if (*count % 2 == 1) == error.is_some() { 1 } else { 2 });
+        self.connection_generation
+            .send_modify(|count| *count += if (*count % 2 == 1) == error.is_some() { 1 } else { 2 });
         self.status.xmpp_connected.set(error.is_none().into());
         self.status.set_problem("XMPP", error.map(ToString::to_string));
         if error.is_none() {
@@ -211,14 +213,14 @@ impl Xmpp {
 
     /// Waits for a connection, and returns its number.
     async fn wait_until_connected(&self) -> u64 {
-        self.connection_counter.subscribe().wait_for(|count| count % 2 == 1).await.map_or(0, |count| *count)
+        self.connection_generation.subscribe().wait_for(|count| count % 2 == 1).await.map_or(0, |count| *count)
     }
 
     /// Queues an event for the protocol. Returns `false`, and drops the event, if the queue is full.
     fn emit(&self, event: Event) -> bool {
         self.events
             .try_send(event)
-            .inspect_err(|_| self.status.drop_message("too many messages are queued for the other network"))
+            .inspect_err(|_| self.status.record_dropped_message("too many messages are queued for the other network"))
             .is_ok()
     }
 
@@ -227,7 +229,7 @@ impl Xmpp {
         loop {
             self.wait_until_connected().await;
             problems.mark_unchanged();
-            if let Err(error) = self.link.request(IqType::Set, host.clone(), &self.status.report()).await {
+            if let Err(error) = self.link.request(IqType::Set, host.clone(), &self.status.to_report_element()).await {
                 tracing::debug!(%error, "the server did not accept the bridge's status report; only Vesta supports it");
             }
             // Report again when the problems change, or after the interval.

@@ -12,12 +12,12 @@ use vesta_client::Error;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaType, ns};
 
-use super::{RemoteUser, Xmpp, new_id};
+use super::{RemoteUser, XmppHandle, new_id};
 
 const BATCH_SIZE: usize = 512;
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The maximum number of retries of an action that a connected server refuses with a temporary error.
-const ATTEMPTS_MAX: u32 = 10;
+const DELIVERY_ATTEMPTS_MAX: u32 = 10;
 /// The key of the status problem that is reported while an action is retried.
 const DELIVERY_STATUS_KEY: &str = "delivery to XMPP";
 
@@ -38,9 +38,9 @@ enum ActionKind {
 
 /// The response that confirms an action.
 enum Confirmation {
-    Nothing,
+    NotNeeded,
     Response(BoxFuture<'static, Result<Option<Element>, Error>>),
-    Ping { pair: (Jid, BareJid), id: Box<str> },
+    Ping { sender_and_recipient: (Jid, BareJid), id: Box<str> },
 }
 
 impl Action {
@@ -87,27 +87,27 @@ fn with_origin_id(mut stanza: Envelope) -> Envelope {
     stanza
 }
 
-impl Xmpp {
+impl XmppHandle {
     /// Queues an action, and returns its sequence number. Waits while the queue is full.
-    pub(crate) async fn queue(&self, action: Action) -> u64 {
+    pub(crate) async fn enqueue(&self, action: Action) -> u64 {
         let permit = self.actions.reserve().await;
         self.enqueue_with_permit(permit.ok(), action)
     }
 
     /// Queues an action, or drops it if the queue is full.
-    pub(crate) fn try_queue(&self, action: Action) -> u64 {
+    pub(crate) fn try_enqueue(&self, action: Action) -> u64 {
         self.enqueue_with_permit(self.actions.try_reserve().ok(), action)
     }
 
     /// Answers a message with a `forbidden` error that contains `text`.
-    pub(crate) fn refuse(&self, message: &Envelope, text: &str) {
+    pub(crate) fn reply_forbidden(&self, message: &Envelope, text: &str) {
         if let Some(error) = message.error(&vesta_xmpp::StanzaError::new(Condition::Forbidden).with_text(text)) {
-            self.try_queue(Action::send(error));
+            self.try_enqueue(Action::send(error));
         }
     }
 
     /// How many more actions fit into the queue.
-    pub(crate) fn capacity(&self) -> usize {
+    pub(crate) fn free_queue_capacity(&self) -> usize {
         self.actions.capacity()
     }
 
@@ -116,11 +116,11 @@ impl Xmpp {
         match permit {
             Some(permit) => {
                 permit.send(action);
-                state.last_queued_action += 1;
+                state.last_action_number += 1;
             }
-            None => self.status.drop_message("too many messages are queued for the XMPP server"),
+            None => self.status.record_dropped_message("too many messages are queued for the XMPP server"),
         }
-        state.last_queued_action
+        state.last_action_number
     }
 
     /// Sends an IQ set from the bridge's own address, without the queue.
@@ -133,12 +133,12 @@ impl Xmpp {
 
     /// Watches the sequence number of the last action that was confirmed or dropped.
     pub(crate) fn watch_finished_actions(&self) -> watch::Receiver<u64> {
-        self.finished.subscribe()
+        self.finished_action_count.subscribe()
     }
 
     /// Waits until all actions so far are finished.
     pub(crate) async fn flush(&self) {
-        let queued = self.state.lock().last_queued_action;
+        let queued = self.state.lock().last_action_number;
         // This cannot fail, because `self` owns the watch channel's sender.
         let _ = self.watch_finished_actions().wait_for(|finished| *finished >= queued).await;
     }
@@ -146,18 +146,18 @@ impl Xmpp {
     pub(super) async fn run_outbox(&self, mut actions: mpsc::Receiver<Action>) {
         let mut batch = Vec::new();
         while let count @ 1.. = actions.recv_many(&mut batch, BATCH_SIZE).await {
-            while let Some(problem) = self.try_batch(&mut batch).await {
+            while let Some(problem) = self.try_send_batch(&mut batch).await {
                 self.status.set_problem(DELIVERY_STATUS_KEY, Some(problem));
                 tokio::time::sleep(RETRY_AFTER).await;
             }
             self.status.set_problem(DELIVERY_STATUS_KEY, None);
-            self.finished.send_modify(|finished| *finished += count as u64);
+            self.finished_action_count.send_modify(|finished| *finished += count as u64);
         }
     }
 
     /// Sends the batch once, and keeps in it only the actions that must be retried. Returns the reason if any remain.
-    async fn try_batch(&self, batch: &mut Vec<Action>) -> Option<String> {
-        let (connection, mut changes) = (self.wait_until_connected().await, self.connection_counter.subscribe());
+    async fn try_send_batch(&self, batch: &mut Vec<Action>) -> Option<String> {
+        let (connection, mut changes) = (self.wait_until_connected().await, self.connection_generation.subscribe());
         self.state.lock().bounces.clear();
         let outcomes = tokio::select! {
             biased;
@@ -167,7 +167,7 @@ impl Xmpp {
         let (mut outcomes, mut problem) = (outcomes.into_iter(), None);
         batch.retain_mut(|action| match outcomes.next().and_then(Result::err) {
             None => {
-                self.status.received.inc_by(action.is_message().into());
+                self.status.received_messages.inc_by(action.is_message().into());
                 false
             }
             Some(error) if self.should_retry(action, &error) => {
@@ -175,7 +175,7 @@ impl Xmpp {
                 true
             }
             Some(error) => {
-                self.status.drop_message(&format!("the XMPP server refused the stanza: {error}"));
+                self.status.record_dropped_message(&format!("the XMPP server refused the stanza: {error}"));
                 false
             }
         });
@@ -190,13 +190,13 @@ impl Xmpp {
                 if error.condition == Condition::NotAcceptable =>
             {
                 message.from.iter().for_each(|from| drop(self.forget_occupant(room, from)));
-                return action.attempts <= ATTEMPTS_MAX;
+                return action.attempts <= DELIVERY_ATTEMPTS_MAX;
             }
             (Error::Refused(error), _) if error.kind == ErrorType::Modify => return false,
             (Error::Refused(error), _) => error.kind == ErrorType::Wait,
             _ => true,
         };
-        action.retries_forever || (is_temporary && action.attempts <= ATTEMPTS_MAX)
+        action.retries_forever || (is_temporary && action.attempts <= DELIVERY_ATTEMPTS_MAX)
     }
 
     async fn send_batch(&self, batch: &mut [Action]) -> Vec<Result<(), Error>> {
@@ -204,29 +204,33 @@ impl Xmpp {
         for action in batch {
             confirmations.push(self.start_action(&mut action.kind).await);
         }
-        let pairs = Vec::from_iter(
-            confirmations
-                .iter()
-                .filter_map(|it| if let Ok(Confirmation::Ping { pair, .. }) = it { Some(pair.clone()) } else { None }),
-        );
-        for pair in pairs {
-            if let std::collections::hash_map::Entry::Vacant(entry) = pings.entry(pair) {
+        let pairs = Vec::from_iter(confirmations.iter().filter_map(|it| {
+            if let Ok(Confirmation::Ping { sender_and_recipient, .. }) = it {
+                Some(sender_and_recipient.clone())
+            } else {
+                None
+            }
+        }));
+        for sender_and_recipient in pairs {
+            if let std::collections::hash_map::Entry::Vacant(entry) = pings.entry(sender_and_recipient) {
                 let (ping, (from, to)) =
                     (Envelope::iq(IqType::Get, &new_id(), Some(&Element::new(ns::PING, "ping"))), entry.key().clone());
                 entry.insert(self.link.send_request(ping.with_from(from).with_to(to)).await);
             }
         }
-        for (pair, response) in pings {
+        for (sender_and_recipient, response) in pings {
             let response = async { response?.await }.await;
-            confirmed.insert(pair, matches!(response, Ok(_) | Err(Error::Refused(_))));
+            confirmed.insert(sender_and_recipient, matches!(response, Ok(_) | Err(Error::Refused(_))));
         }
         let mut outcomes = Vec::new();
         for confirmation in confirmations {
             outcomes.push(match confirmation {
                 Err(error) => Err(error),
-                Ok(Confirmation::Nothing) => Ok(()),
+                Ok(Confirmation::NotNeeded) => Ok(()),
                 Ok(Confirmation::Response(response)) => response.await.map(drop),
-                Ok(Confirmation::Ping { pair, .. }) if confirmed.get(&pair) != Some(&true) => {
+                Ok(Confirmation::Ping { sender_and_recipient, .. })
+                    if confirmed.get(&sender_and_recipient) != Some(&true) =>
+                {
                     Err(Error::TimedOut("the confirmation"))
                 }
                 Ok(Confirmation::Ping { id, .. }) => {
@@ -240,11 +244,11 @@ impl Xmpp {
     async fn start_action(&self, kind: &mut ActionKind) -> Result<Confirmation, Error> {
         let mut stanza = match kind {
             ActionKind::Join(room, remote_user) => {
-                return self.ensure_joined(room, Some(remote_user), false).await.map(|_| Confirmation::Nothing);
+                return self.ensure_joined(room, Some(remote_user), false).await.map(|_| Confirmation::NotNeeded);
             }
             ActionKind::Leave(room, id) => match self.address_of(id) {
-                Some(address) => return self.leave(room, &address).await.map(|()| Confirmation::Nothing),
-                None => return Ok(Confirmation::Nothing),
+                Some(address) => return self.leave(room, &address).await.map(|()| Confirmation::NotNeeded),
+                None => return Ok(Confirmation::NotNeeded),
             },
             ActionKind::RoomMessage(room, remote_user, message) => {
                 message.from = Some(self.ensure_joined(room, remote_user.as_ref(), true).await?);
@@ -258,9 +262,9 @@ impl Xmpp {
             }
             (StanzaType::Message(_), Some(from), Some(to), Some(id)) if !stanza.kind.is_error() => {
                 self.state.lock().bounces.insert(id.clone(), None);
-                Confirmation::Ping { pair: (from.clone(), to.to_bare()), id: id.clone() }
+                Confirmation::Ping { sender_and_recipient: (from.clone(), to.to_bare()), id: id.clone() }
             }
-            _ => Confirmation::Nothing,
+            _ => Confirmation::NotNeeded,
         };
         stanza.append(&self.bridge_marker());
         self.link.send(stanza).await.map(|()| confirmation)

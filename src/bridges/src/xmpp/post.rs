@@ -7,7 +7,7 @@ pub(crate) const OOB_NAMESPACE: &str = "jabber:x:oob";
 const FALLBACK_NAMESPACE: &str = "urn:xmpp:fallback:0";
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Post {
+pub(crate) struct GroupchatMessage {
     /// The message's `id` attribute, as set by the sender.
     pub(crate) id: String,
     /// The stanza id that the room assigned (XEP-0359), or `id` if there is none.
@@ -16,18 +16,18 @@ pub(crate) struct Post {
     /// The body without the fallback quotation of a reply.
     pub(crate) body_without_quote: String,
     /// The `id` of the message that it corrects (XEP-0308).
-    pub(crate) replaces: Option<String>,
+    pub(crate) replaced_id: Option<String>,
     /// The `stanza_id` of the message that it replies to (XEP-0461).
     pub(crate) reply_to: Option<String>,
     /// A message's `stanza_id`, and all the sender's reactions to it (XEP-0444).
     pub(crate) reactions: Option<(String, Vec<String>)>,
     /// The `stanza_id` of the message that it retracts (XEP-0424).
-    pub(crate) retracts: Option<String>,
+    pub(crate) retracted_id: Option<String>,
     /// The URL of an attached file (XEP-0066).
-    pub(crate) file: Option<String>,
+    pub(crate) file_url: Option<String>,
 }
 
-impl Post {
+impl GroupchatMessage {
     pub(super) fn parse(message: &Element, room: &BareJid) -> Self {
         let id_of = |namespace, name| message.child(namespace, name)?.attribute("id").map(str::to_owned);
         let stanza_id_element = message
@@ -54,21 +54,24 @@ impl Post {
                 .map(|(_, it)| it)
                 .collect(),
             body,
-            replaces: id_of(ns::CORRECTION, "replace"),
+            replaced_id: id_of(ns::CORRECTION, "replace"),
             reply_to: id_of(REPLY_NAMESPACE, "reply"),
             reactions: id_of(ns::REACTIONS, "reactions").zip(reactions),
-            retracts: id_of(ns::RETRACTION, "retract"),
-            file: message.child(OOB_NAMESPACE, "x").and_then(|it| it.child(OOB_NAMESPACE, "url")).map(Element::text),
+            retracted_id: id_of(ns::RETRACTION, "retract"),
+            file_url: message
+                .child(OOB_NAMESPACE, "x")
+                .and_then(|it| it.child(OOB_NAMESPACE, "url"))
+                .map(Element::text),
         }
     }
 
     /// Whether the message has nothing to relay, such as a bare chat state or chat marker.
     pub(super) fn is_empty(&self) -> bool {
-        self.body.is_empty() && self.reactions.is_none() && self.retracts.is_none()
+        self.body.is_empty() && self.reactions.is_none() && self.retracted_id.is_none()
     }
 
     /// Whether the message is neither a reaction nor a retraction, so a text-only network should show it.
     pub(crate) fn is_text(&self) -> bool {
-        self.reactions.is_none() && self.retracts.is_none()
+        self.reactions.is_none() && self.retracted_id.is_none()
     }
 }

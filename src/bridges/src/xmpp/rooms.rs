@@ -12,7 +12,7 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, PresenceType, StanzaError, ns};
 
-use super::{Post, Xmpp, new_id};
+use super::{GroupchatMessage, XmppHandle, new_id};
 use crate::names;
 use crate::recent::BoundedMap;
 
@@ -67,7 +67,7 @@ pub(super) struct Room {
 }
 
 #[allow(clippy::disallowed_methods, reason = "a bridge is outside the deterministic core")]
-fn now() -> u64 {
+fn now_ms() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |it| it.as_millis() as u64)
 }
 
@@ -96,8 +96,8 @@ impl Room {
     }
 
     /// Records a message for deduplication, and advances `history_since_ms`. Returns whether the message is new.
-    pub(super) fn record_message(&mut self, from: &str, post: &Post) -> bool {
-        self.history_since_ms = self.history_since_ms.max(Some(now().saturating_sub(HISTORY_OVERLAP_MS)));
+    pub(super) fn record_message(&mut self, from: &str, post: &GroupchatMessage) -> bool {
+        self.history_since_ms = self.history_since_ms.max(Some(now_ms().saturating_sub(HISTORY_OVERLAP_MS)));
         self.seen_messages.insert(self.hasher.hash_one((from, &post.stanza_id, &post.body)), ())
     }
 
@@ -111,7 +111,7 @@ impl Room {
     }
 }
 
-impl Xmpp {
+impl XmppHandle {
     fn with_room<T>(&self, room: &BareJid, act: impl FnOnce(&mut Room) -> T) -> Result<T, Error> {
         self.state.lock().rooms.get_mut(room).map(act).ok_or_else(|| StanzaError::new(Condition::ItemNotFound).into())
     }
@@ -128,7 +128,7 @@ impl Xmpp {
     /// Keeps the bridge's own occupant in each room.
     pub(super) async fn stay_in_rooms(&self) {
         let (rooms, mut connection) =
-            (Vec::from_iter(self.state.lock().rooms.keys().cloned()), self.connection_counter.subscribe());
+            (Vec::from_iter(self.state.lock().rooms.keys().cloned()), self.connection_generation.subscribe());
         loop {
             self.wait_until_connected().await;
             connection.mark_unchanged();
@@ -153,7 +153,7 @@ impl Xmpp {
     ) -> Result<Jid, Error> {
         let Some(remote_user) = remote_user else {
             let not_joined_error =
-                StanzaError::new(Condition::RecipientUnavailable).with_text("the bridge is not in the room");
+                StanzaError::new(Condition::RecipientUnavailable).with_text("The bridge is not in the room.");
             return self
                 .with_room(room, |it| it.bridged_occupants.contains_key(&self.own_jid))?
                 .then(|| self.own_jid.clone())
@@ -190,7 +190,7 @@ impl Xmpp {
     }
 
     async fn try_join(&self, room: &BareJid, address: &Jid, nick: &str) -> Result<(), Error> {
-        let ((sender, joined), is_own, started) = (oneshot::channel(), *address == self.own_jid, now());
+        let ((sender, joined), is_own, started) = (oneshot::channel(), *address == self.own_jid, now_ms());
         let occupant = room.with_resource(nick).map_err(|_| StanzaError::new(Condition::JidMalformed))?;
         let mut presence = stanza::presence(PresenceType::Available, Some(occupant.into())).with_from(address.clone());
         presence.append(&self.bridge_marker());

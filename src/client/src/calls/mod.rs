@@ -7,12 +7,12 @@ mod sdp;
 
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, StanzaType, ns};
 
-use crate::extension::{Subscription, SubscriptionSender, message_element};
-use crate::jingle::{self, JINGLE, Session};
+use crate::extension::{Subscription, SubscriptionSender, parse_message_with_namespace};
+use crate::jingle::{self, JINGLE_NS, Session};
 use crate::{Client, Error, IqRequest, random};
 
 const FEATURES: [&str; 8] = [
-    JINGLE,
+    JINGLE_NS,
     sdp::RTP_NS,
     "urn:xmpp:jingle:apps:rtp:audio",
     "urn:xmpp:jingle:apps:rtp:video",
@@ -81,7 +81,7 @@ fn call_message(to: Jid, verb: &str, id: &str, children: impl IntoIterator<Item 
 
 /// Returns the sender and the payload of a Jingle Message Initiation message (XEP-0353).
 fn parse_call_message(stanza: &Envelope) -> Option<(Jid, Element)> {
-    let element = message_element(stanza, ns::JINGLE_MESSAGE)
+    let element = parse_message_with_namespace(stanza, ns::JINGLE_MESSAGE)
         .filter(|_| stanza.kind != StanzaType::Message(MessageType::Groupchat))?;
     Some((stanza.from.clone()?, element.children().find(|it| it.namespace() == ns::JINGLE_MESSAGE)?.clone()))
 }
@@ -163,7 +163,7 @@ impl Client {
     pub async fn ring(&self, callee: &BareJid, offer: &str) -> Result<Option<Call>, Error> {
         let (id, local_description) = (random::id(), sdp::to_jingle(offer, true)?);
         let (call_id, account) = (id.clone(), callee.clone());
-        let mut answers = Subscription::observing(self, move |stanza, subscription| {
+        let mut answers = Subscription::with_observer(self, move |stanza, subscription| {
             let is_answer = |(from, it): &(Jid, Element)| {
                 from.bare_str() == account.as_str()
                     && it.attribute("id") == Some(&call_id)
@@ -240,7 +240,7 @@ impl Call {
         let transport = Element::new(sdp::ICE_UDP_NS, "transport")
             .with_optional("ufrag", local_transport.attribute("ufrag"))
             .with_optional("pwd", local_transport.attribute("pwd"));
-        let content = Element::new(JINGLE, "content")
+        let content = Element::new(JINGLE_NS, "content")
             .with("creator", "initiator")
             .with("name", mid)
             .with_child(transport.with_child(candidate));
@@ -256,7 +256,7 @@ impl Call {
             if let Some(event) = self.events.pop_front() {
                 return Ok(event);
             }
-            let jingle = self.session.next().await?;
+            let jingle = self.session.next_action().await?;
             match jingle::action_of(&jingle) {
                 "session-accept" if self.is_initiator => {
                     return Ok(CallEvent::Answered(sdp::from_jingle(&jingle, false)?));

@@ -2,7 +2,7 @@
 
 use vesta_xmpp::Element;
 
-use crate::jingle::{JINGLE, contents};
+use crate::jingle::{JINGLE_NS, contents};
 use crate::{Error, random};
 
 pub(super) const RTP_NS: &str = "urn:xmpp:jingle:apps:rtp:1";
@@ -34,7 +34,7 @@ impl<'a> Section<'a> {
     }
 
     /// The values of the attribute `name` whose first word is `first`, without that word.
-    fn attribute_values_for(&self, name: &'a str, first: &'a str) -> impl Iterator<Item = &'a str> {
+    fn attribute_values_with_prefix(&self, name: &'a str, first: &'a str) -> impl Iterator<Item = &'a str> {
         self.attribute_values(name).map(split_first_word).filter(move |it| it.0 == first).map(|it| it.1)
     }
 }
@@ -65,10 +65,10 @@ fn description_to_jingle(media: &Section<'_>) -> Result<Element, Error> {
         let mut payload = Element::new(RTP_NS, "payload-type").with("id", id);
         ["name", "clockrate", "channels"]
             .into_iter()
-            .zip(media.attribute_values_for("rtpmap", id).flat_map(|it| it.split('/')))
+            .zip(media.attribute_values_with_prefix("rtpmap", id).flat_map(|it| it.split('/')))
             .for_each(|(name, value)| payload.set(name, value));
         for parameter in media
-            .attribute_values_for("fmtp", id)
+            .attribute_values_with_prefix("fmtp", id)
             .flat_map(|it| it.split(';'))
             .map(str::trim)
             .filter(|it| !it.is_empty())
@@ -76,7 +76,8 @@ fn description_to_jingle(media: &Section<'_>) -> Result<Element, Error> {
             let (name, value) = parameter.split_once('=').unwrap_or(("", parameter));
             payload.push(Element::new(RTP_NS, "parameter").with("name", name).with("value", value));
         }
-        description.push(payload.with_children(media.attribute_values_for("rtcp-fb", id).map(feedback_to_jingle)));
+        description
+            .push(payload.with_children(media.attribute_values_with_prefix("rtcp-fb", id).map(feedback_to_jingle)));
     }
     for (id, uri) in media.attribute_values("extmap").map(split_first_word) {
         description.push(
@@ -100,11 +101,11 @@ fn description_to_jingle(media: &Section<'_>) -> Result<Element, Error> {
         description.push(
             Element::new(SOURCE_ATTRIBUTES_NS, "source")
                 .with("ssrc", ssrc)
-                .with_children(media.attribute_values_for("ssrc", ssrc).map(parameter)),
+                .with_children(media.attribute_values_with_prefix("ssrc", ssrc).map(parameter)),
         );
     }
     Ok(description
-        .with_children(media.attribute_values_for("rtcp-fb", "*").map(feedback_to_jingle))
+        .with_children(media.attribute_values_with_prefix("rtcp-fb", "*").map(feedback_to_jingle))
         .with_children(media.attribute_values("rtcp-mux").map(|_| Element::new(RTP_NS, "rtcp-mux"))))
 }
 
@@ -158,7 +159,7 @@ pub(super) fn to_jingle(sdp: &str, is_initiator: bool) -> Result<Vec<Element>, E
             .iter()
             .find(|(name, _)| value(name).is_some())
             .map(|(_, senders)| senders[usize::from(!is_initiator)]);
-        let content = Element::new(JINGLE, "content")
+        let content = Element::new(JINGLE_NS, "content")
             .with("creator", "initiator")
             .with("name", value("mid").map_or(number.to_string(), Into::into));
         children
@@ -183,7 +184,7 @@ fn children_named<'a>(element: &'a Element, name: &'a str) -> impl Iterator<Item
     element.children().filter(move |it| it.name() == name)
 }
 
-fn join_attribute<'a>(elements: impl Iterator<Item = &'a Element>, attribute: &str) -> String {
+fn join_attribute_values<'a>(elements: impl Iterator<Item = &'a Element>, attribute: &str) -> String {
     Vec::from_iter(elements.map(|it| attribute_or_empty(it, attribute))).join(" ")
 }
 
@@ -237,7 +238,7 @@ fn media_attributes(description: &Element) -> Vec<String> {
             "ssrc-group" => lines.push(format!(
                 "ssrc-group:{} {}",
                 attribute_or_empty(child, "semantics"),
-                join_attribute(child.children(), "ssrc")
+                join_attribute_values(child.children(), "ssrc")
             )),
             "source" => lines.extend(
                 children_named(child, "parameter")
@@ -257,9 +258,9 @@ fn media_attributes(description: &Element) -> Vec<String> {
 /// Converts a `session-initiate` or `session-accept` to SDP. Control characters are rejected, so that a peer cannot inject lines.
 pub(super) fn from_jingle(jingle: &Element, is_initiator: bool) -> Result<String, Error> {
     let mut lines =
-        vec!["v=0".into(), format!("o=- {} 2 IN IP4 0.0.0.0", random::number() >> 2), "s=-".into(), "t=0 0".into()];
+        vec!["v=0".into(), format!("o=- {} 2 IN IP4 0.0.0.0", random::next_u64() >> 2), "s=-".into(), "t=0 0".into()];
     lines.extend(children_named(jingle, "group").map(|it| {
-        format!("a=group:{} {}", attribute_or_empty(it, "semantics"), join_attribute(it.children(), "name"))
+        format!("a=group:{} {}", attribute_or_empty(it, "semantics"), join_attribute_values(it.children(), "name"))
     }));
     for content in contents(jingle) {
         let (description, transport) = content
@@ -275,7 +276,7 @@ pub(super) fn from_jingle(jingle: &Element, is_initiator: bool) -> Result<String
         lines.push(format!(
             "m={} 9 UDP/TLS/RTP/SAVPF {}",
             attribute_or_empty(description, "media"),
-            join_attribute(children_named(description, "payload-type"), "id")
+            join_attribute_values(children_named(description, "payload-type"), "id")
         ));
         lines.push("c=IN IP4 0.0.0.0".into());
         let attributes = [
@@ -321,7 +322,7 @@ fn offer_round_trips_and_line_injection_is_rejected() {
         "v=0\na=group:BUNDLE v\na=fingerprint:sha-256 AB:CD\n{}\na=candidate:2 1 tcp 9 192.0.2.1 9 typ host",
         kept.join("\n")
     );
-    let jingle = Element::new(JINGLE, "jingle").with_children(to_jingle(&offer, true).unwrap());
+    let jingle = Element::new(JINGLE_NS, "jingle").with_children(to_jingle(&offer, true).unwrap());
     let sdp = from_jingle(&jingle, true).unwrap();
     assert!(
         kept.iter()

@@ -39,7 +39,8 @@ pub(super) async fn connect(config: &Config) -> Result<Stream, Error> {
         let Item::Open(header) = fail_on_stream_end(stream.next().await?)? else {
             return Err(Error::Malformed("no stream header".into()));
         };
-        let digest = Hash::Sha1.of(&[header.id.unwrap_or_default().as_bytes(), config.password.expose()].concat());
+        let digest =
+            Hash::Sha1.compute_digest(&[header.id.unwrap_or_default().as_bytes(), config.password.expose()].concat());
         let digest: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
         stream.send_raw(format!("<handshake>{digest}</handshake>").as_bytes()).await?;
         match fail_on_stream_end(stream.next().await?)? {
@@ -134,7 +135,7 @@ fn answer_request(component: &Component, iq: &Envelope) -> BoxFuture<'static, Re
 
 fn default_response(component: &Component, request: &Request) -> Response {
     let text = |name, text: &String| Element::new(ns::VERSION, name).with_text(text);
-    let (name, version) = &component.software;
+    let (name, version) = &component.software_name_and_version;
     match request.payload.namespace() {
         _ if request.is_set || !request.to.is_domain() => Err(StanzaError::new(Condition::ServiceUnavailable)),
         ns::DISCO_INFO | ns::DISCO_ITEMS if request.payload.attribute("node").is_some() => {

@@ -159,7 +159,7 @@ struct Handlers {
 pub struct Component {
     config: Config,
     info: Info,
-    software: (String, String),
+    software_name_and_version: (String, String),
     handlers: Handlers,
     link: Link,
     commands: mpsc::Receiver<(Envelope, Option<ResponseSender>)>,
@@ -179,8 +179,8 @@ impl Component {
         let link = Link { domain: config.account.clone().into(), commands: sender, timeout: config.timeouts.request };
         let features = [ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING, ns::VERSION].map(str::to_owned).to_vec();
         let info = Info { identities: vec![Identity::new("component", "generic")], features, ..Info::default() };
-        let software = ("vesta-client".into(), env!("CARGO_PKG_VERSION").into());
-        Ok(Self { config, info, software, handlers: Handlers::default(), link, commands })
+        let software_name_and_version = ("vesta-client".into(), env!("CARGO_PKG_VERSION").into());
+        Ok(Self { config, info, software_name_and_version, handlers: Handlers::default(), link, commands })
     }
 
     /// Connects with direct TLS. The server's certificate must be valid for the component's domain.
@@ -219,7 +219,7 @@ impl Component {
     /// Sets the answer to version requests.
     #[must_use]
     pub fn with_software(mut self, name: &str, version: &str) -> Self {
-        self.software = (name.to_owned(), version.to_owned());
+        self.software_name_and_version = (name.to_owned(), version.to_owned());
         self
     }
 
@@ -296,7 +296,7 @@ impl Component {
             };
             self.handlers.disconnect.iter().for_each(|handler| handler(&error));
             let backoff = self.config.reconnect.as_ref().filter(|_| error.is_transient());
-            let Some(pause) = backoff.and_then(|backoff| backoff.pause(attempt, random::number())) else {
+            let Some(pause) = backoff.and_then(|backoff| backoff.delay_for_attempt(attempt, random::next_u64())) else {
                 return Err(error);
             };
             tracing::info!(component = %self.link.domain, %error, "not connected; retrying");

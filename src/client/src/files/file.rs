@@ -130,7 +130,7 @@ impl OutgoingFile {
     }
 
     /// Reads the next chunk. Returns `None` once the announced size has been read.
-    pub(super) async fn next(&mut self, bytes_max: usize, options: &Options) -> std::io::Result<Option<Vec<u8>>> {
+    pub(super) async fn next_chunk(&mut self, bytes_max: usize, options: &Options) -> std::io::Result<Option<Vec<u8>>> {
         options.report_progress(self.sent_bytes);
         let mut chunk = vec![0; (self.info.size - self.sent_bytes).min(bytes_max as u64) as usize];
         self.reader.read_exact(&mut chunk).await?;
@@ -139,7 +139,7 @@ impl OutgoingFile {
     }
 
     pub(super) async fn write_to(&mut self, stream: &mut (impl AsyncWrite + Unpin), options: &Options) -> Result<()> {
-        while let Some(chunk) = self.next(CHUNK_BYTES, options).await? {
+        while let Some(chunk) = self.next_chunk(CHUNK_BYTES, options).await? {
             with_stall_timeout(stream.write_all(&chunk)).await??;
         }
         Ok(stream.shutdown().await?)
@@ -147,7 +147,7 @@ impl OutgoingFile {
 }
 
 /// The destination of a received file. It checks the size and hash, and reports progress.
-pub(super) struct Sink<'a> {
+pub(super) struct FileSink<'a> {
     writer: &'a mut (dyn AsyncWrite + Send + Unpin),
     options: &'a Options,
     size: u64,
@@ -157,7 +157,7 @@ pub(super) struct Sink<'a> {
     hasher: Option<Hasher>,
 }
 
-impl<'a> Sink<'a> {
+impl<'a> FileSink<'a> {
     pub(super) fn new(writer: &'a mut (dyn AsyncWrite + Send + Unpin), file: &FileInfo, options: &'a Options) -> Self {
         let expected_hash = ["sha-256", "sha-512", "sha-1", "md5"]
             .into_iter()
@@ -229,7 +229,10 @@ impl Drop for PartialFileGuard {
 }
 
 /// Creates a file under a name that is not in use, so that it follows no symlink and overwrites nothing.
-pub(super) async fn create_in(directory: &Path, name: &str) -> std::io::Result<(tokio::fs::File, PartialFileGuard)> {
+pub(super) async fn create_partial_file(
+    directory: &Path,
+    name: &str,
+) -> std::io::Result<(tokio::fs::File, PartialFileGuard)> {
     for number in 1..10_000 {
         let path = directory.join(if number == 1 { name.to_owned() } else { format!("{number}-{name}") });
         match tokio::fs::File::create_new(&path).await {

@@ -4,7 +4,7 @@ use vesta_xmpp::sasl::encode_base64;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid};
 
-use super::file::Sink;
+use super::file::FileSink;
 use super::{Options, OutgoingFile, Result, TransferError, malformed_error, with_stall_timeout};
 use crate::extension::Subscription;
 use crate::{Client, Error, IqRequest, random, stanza};
@@ -58,7 +58,7 @@ impl InBandStream {
             .set(peer.clone(), &self.element("open").with("block-size", block_bytes.to_string()).with("stanza", "iq"))
             .await?;
         self.is_open = true;
-        while let Some(block) = file.next(block_bytes, options).await? {
+        while let Some(block) = file.next_chunk(block_bytes, options).await? {
             let data = self.element("data").with("seq", sequence.to_string()).with_text(encode_base64(&block));
             tokio::select! {
                 biased;
@@ -80,7 +80,7 @@ impl InBandStream {
     }
 
     /// Receives until the peer closes the stream. `first` is a request that was read already.
-    pub(super) async fn receive(&mut self, mut first: Option<IqRequest>, sink: &mut Sink<'_>) -> Result<()> {
+    pub(super) async fn receive(&mut self, mut first: Option<IqRequest>, sink: &mut FileSink<'_>) -> Result<()> {
         let mut sequence = 0_u16;
         loop {
             let request = if let Some(first) = first.take() {

@@ -6,13 +6,13 @@ use tokio::net::TcpStream;
 use vesta_xmpp::sasl::encode_base64;
 use vesta_xmpp::{Element, Jid, bytestreams};
 
-use super::file::Sink;
+use super::file::FileSink;
 use super::in_band::{BLOCK_BYTES, InBandStream};
 use super::socks5::{OfferedHosts, StreamHost, connect_to_any};
 use super::{
     FileInfo, OFFER_TIMEOUT, Offer, Options, OutgoingFile, Result, TransferError, malformed_error, with_stall_timeout,
 };
-use crate::jingle::{JINGLE, Session, action_of, contents, reason_of};
+use crate::jingle::{JINGLE_NS, Session, action_of, contents, reason_of};
 use crate::{Client, Error, IqRequest, random, stanza};
 
 pub(super) const FILE_TRANSFER_NS: &str = "urn:xmpp:jingle:apps:file-transfer:5";
@@ -20,7 +20,7 @@ const SOCKS5_TRANSPORT_NS: &str = "urn:xmpp:jingle:transports:s5b:1";
 const IN_BAND_TRANSPORT_NS: &str = "urn:xmpp:jingle:transports:ibb:1";
 const HASHES_NS: &str = "urn:xmpp:hashes:2";
 pub(super) const FEATURES: [&str; 6] = [
-    JINGLE,
+    JINGLE_NS,
     FILE_TRANSFER_NS,
     SOCKS5_TRANSPORT_NS,
     IN_BAND_TRANSPORT_NS,
@@ -74,7 +74,7 @@ fn negotiated_block_bytes(transport: Option<&Element>) -> usize {
 
 impl Transfer {
     async fn send(&mut self, action: &str, children: impl IntoIterator<Item = Element>) -> Result<()> {
-        let content = Element::new(JINGLE, "content")
+        let content = Element::new(JINGLE_NS, "content")
             .with("creator", "initiator")
             .with("name", &self.content_name)
             .with("senders", "initiator");
@@ -83,7 +83,7 @@ impl Transfer {
 
     /// Waits for the peer's next Jingle action. A `session-terminate` is returned as an error.
     async fn next_action(&mut self) -> Result<Element> {
-        let jingle = self.session.next().await?;
+        let jingle = self.session.next_action().await?;
         self.checksums.extend(
             jingle
                 .child(FILE_TRANSFER_NS, "checksum")
@@ -154,9 +154,12 @@ impl Transfer {
             Vec::from_iter(peer_transport.into_iter().flat_map(Element::children).filter_map(StreamHost::parse)),
         );
         hosts.sort_by_key(|it| Reverse(it.priority));
-        let connected =
-            connect_to_any(&client, hosts, &bytestreams::address(sid, &self.session.peer, &client.own_jid()?.into()))
-                .await;
+        let connected = connect_to_any(
+            &client,
+            hosts,
+            &bytestreams::destination_address(sid, &self.session.peer, &client.own_jid()?.into()),
+        )
+        .await;
         self.send_transport_info(
             sid,
             if connected.is_some() { "candidate-used" } else { "candidate-error" },
@@ -178,7 +181,7 @@ impl Transfer {
             }
             (_, Some(host)) if host.is_proxy => {
                 let stream = own_hosts
-                    .open(&client, &host)
+                    .open_bytestream(&client, &host)
                     .await
                     .inspect_err(|error| tracing::debug!(%error, "cannot activate the proxy"))
                     .ok();
@@ -190,7 +193,7 @@ impl Transfer {
                 .await?;
                 Ok(stream)
             }
-            (_, Some(host)) => own_hosts.open(&client, &host).await.map(Some),
+            (_, Some(host)) => own_hosts.open_bytestream(&client, &host).await.map(Some),
             (_, None) => Ok(None),
         }
     }
@@ -311,7 +314,7 @@ pub(super) fn parse_offer(client: &Client, request: IqRequest, jingle: &Element)
 }
 
 impl JingleOffer {
-    pub(super) async fn receive(self, mut sink: Sink<'_>, options: &Options) -> Result<()> {
+    pub(super) async fn receive(self, mut sink: FileSink<'_>, options: &Options) -> Result<()> {
         let Self { mut transfer, description, mut transport } = self;
         let (client, peer) = (transfer.session.client.clone(), transfer.session.peer.clone());
         let outcome = async {

@@ -34,7 +34,7 @@ use tokio::io::AsyncWrite;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Jid, bytestreams};
 
-use self::file::Sink;
+use self::file::FileSink;
 pub use self::file::{FileInfo, OutgoingFile};
 use crate::extension::Subscription;
 use crate::{Client, Error};
@@ -133,7 +133,7 @@ impl Offer {
     /// See [`TransferError`].
     pub async fn accept(self, writer: impl AsyncWrite + Send + Unpin, options: &Options) -> Result<()> {
         let mut writer = writer;
-        let sink = Sink::new(&mut writer, &self.file, options);
+        let sink = FileSink::new(&mut writer, &self.file, options);
         match self.inner {
             ProtocolOffer::Jingle(offered) => Box::pin(offered.receive(sink, options)).await,
             ProtocolOffer::StreamInitiation(offered) => Box::pin(offered.receive(sink, options)).await,
@@ -146,7 +146,7 @@ impl Offer {
     /// # Errors
     /// See [`TransferError`].
     pub async fn save_in(self, directory: &Path, options: &Options) -> Result<PathBuf> {
-        let (writer, partial_file_guard) = file::create_in(directory, &self.file.safe_name()).await?;
+        let (writer, partial_file_guard) = file::create_partial_file(directory, &self.file.safe_name()).await?;
         self.accept(writer, options).await?;
         Ok(partial_file_guard.keep())
     }
@@ -162,10 +162,10 @@ impl Client {
                 .chain([bytestreams::NAMESPACE, in_band::NAMESPACE]),
         );
         let client = self.clone();
-        Subscription::intercepting(self, move |request, subscription| {
+        Subscription::with_interceptor(self, move |request, subscription| {
             let offer = match crate::jingle::parse_session_initiate(&request, jingle::FILE_TRANSFER_NS) {
                 Some(initiation) => jingle::parse_offer(&client, request, &initiation),
-                None if request.is(stream_initiation::FEATURES[0], "si") => {
+                None if request.has_payload(stream_initiation::FEATURES[0], "si") => {
                     stream_initiation::parse_offer(&client, request)
                 }
                 None => return Some(request),

@@ -88,7 +88,7 @@ pub(super) struct OfferedHosts {
     pub(super) hosts: Vec<StreamHost>,
     sid: String,
     peer: Jid,
-    address: String,
+    socks5_destination: String,
     direct_connection: oneshot::Receiver<TcpStream>,
     _listener: JoinSet<()>,
 }
@@ -104,7 +104,7 @@ impl OfferedHosts {
     ) -> Result<Self> {
         let own_jid = Jid::from(client.own_jid()?);
         let ((sender, direct_connection), mut listener, mut hosts) = (oneshot::channel(), JoinSet::new(), Vec::new());
-        let address = bytestreams::address(sid, &own_jid, peer);
+        let socks5_destination = bytestreams::destination_address(sid, &own_jid, peer);
         if let Some(ip) = options.direct_address.filter(|_| !options.in_band_only) {
             let socket = TcpListener::bind((ip, 0)).await?;
             hosts.push(StreamHost {
@@ -118,7 +118,7 @@ impl OfferedHosts {
             // Accept both SOCKS5 addresses, because Jingle implementations disagree on the order of the two JIDs in the hash.
             listener.spawn(accept_direct_connection(
                 socket,
-                [address.clone(), bytestreams::address(sid, peer, &own_jid)],
+                [socks5_destination.clone(), bytestreams::destination_address(sid, peer, &own_jid)],
                 sender,
             ));
         }
@@ -136,17 +136,24 @@ impl OfferedHosts {
                 Err(error) => tracing::debug!(%proxy, %error, "cannot use a proxy"),
             }
         }
-        Ok(Self { hosts, sid: sid.into(), peer: peer.clone(), address, direct_connection, _listener: listener })
+        Ok(Self {
+            hosts,
+            sid: sid.into(),
+            peer: peer.clone(),
+            socks5_destination,
+            direct_connection,
+            _listener: listener,
+        })
     }
 
     /// Opens the bytestream through the host that the peer has connected to, and activates it if the host is a proxy.
-    pub(super) async fn open(&mut self, client: &Client, host: &StreamHost) -> Result<TcpStream> {
+    pub(super) async fn open_bytestream(&mut self, client: &Client, host: &StreamHost) -> Result<TcpStream> {
         if !host.is_proxy {
             return with_stall_timeout(&mut self.direct_connection)
                 .await?
                 .map_err(|_| malformed_error("the peer has not connected"));
         }
-        let stream = host.connect(client, &self.address).await?;
+        let stream = host.connect(client, &self.socks5_destination).await?;
         let activate = Element::new(NAMESPACE, "activate").with_text(self.peer.as_str());
         client
             .set(Some(host.jid.clone()), &Element::new(NAMESPACE, "query").with("sid", &self.sid).with_child(activate))

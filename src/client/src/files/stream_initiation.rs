@@ -4,7 +4,7 @@ use vesta_xmpp::payload::data_form::{Field, FieldKind, FieldOption, Form, FormKi
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, bytestreams, ns};
 
-use super::file::Sink;
+use super::file::FileSink;
 use super::in_band::{self, InBandStream};
 use super::socks5::{OfferedHosts, StreamHost, connect_to_any};
 use super::{
@@ -45,7 +45,7 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
     let description = Element::new(FILE_PROFILE_NS, "file")
         .with("name", &info.name)
         .with("size", info.size.to_string())
-        .with_optional("hash", info.hash("md5").map(stanza::hex));
+        .with_optional("hash", info.hash("md5").map(stanza::encode_hex));
     let si = Element::new(SI_NS, "si")
         .with("id", &sid)
         .with("profile", FILE_PROFILE_NS)
@@ -70,7 +70,7 @@ pub(super) async fn send(client: &Client, to: Jid, mut file: OutgoingFile, optio
                     .find(|it| Some(it.jid.as_str()) == used)
                     .cloned()
                     .ok_or_else(|| malformed_error("the peer has used an unknown stream host"))?;
-                return file.write_to(&mut own_hosts.open(client, &host).await?, options).await;
+                return file.write_to(&mut own_hosts.open_bytestream(client, &host).await?, options).await;
             }
             // The peer could not connect to any stream host. Most implementations then accept an in-band stream.
             Err(Error::Refused(_)) => {}
@@ -123,7 +123,7 @@ impl Drop for SiOffer {
 }
 
 impl SiOffer {
-    pub(super) async fn receive(mut self, mut sink: Sink<'_>, options: &Options) -> Result<()> {
+    pub(super) async fn receive(mut self, mut sink: FileSink<'_>, options: &Options) -> Result<()> {
         let usable = (!options.in_band_only).then_some(bytestreams::NAMESPACE).into_iter().chain([in_band::NAMESPACE]);
         let method = usable.into_iter().find(|it| self.methods.iter().any(|offered| offered == it));
         let method =
@@ -144,7 +144,7 @@ impl SiOffer {
                 }
             };
             let hosts = query.payload().iter().flat_map(Element::children).filter_map(StreamHost::parse).collect();
-            let address = bytestreams::address(&self.sid, &self.from, &self.client.own_jid()?.into());
+            let address = bytestreams::destination_address(&self.sid, &self.from, &self.client.own_jid()?.into());
             let Some((host, mut stream)) = connect_to_any(&self.client, hosts, &address).await else {
                 query.refuse(&Condition::ItemNotFound.into());
                 continue;

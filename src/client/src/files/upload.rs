@@ -57,7 +57,7 @@ impl Client {
             |(mut file, options, progress)| async move {
                 progress.send_replace(());
                 Ok(file
-                    .next(CHUNK_BYTES, &options)
+                    .next_chunk(CHUNK_BYTES, &options)
                     .await?
                     .map(|chunk| (Frame::data(chunk.into()), (file, options, progress))))
             },

@@ -19,13 +19,13 @@ fn presence() -> Envelope {
     Envelope::new(StanzaType::Presence(PresenceType::Available))
 }
 
-fn policy() -> config::Management {
-    config::Management::default()
+fn policy() -> config::StreamManagementConfig {
+    config::StreamManagementConfig::default()
 }
 
 /// Formats the outputs as text.
 fn format_outputs(outputs: Vec<Output>) -> String {
-    let name = |stanza: &Envelope| stanza.id.as_deref().unwrap_or(stanza.kind.element()).to_owned();
+    let name = |stanza: &Envelope| stanza.id.as_deref().unwrap_or(stanza.kind.element_name()).to_owned();
     let names = |stanzas: &[Envelope]| stanzas.iter().map(name).collect::<Vec<_>>().join(",");
     let format_output = |output| match output {
         Output::Write(element) => match element.attribute("h") {
@@ -46,20 +46,23 @@ fn format_outputs(outputs: Vec<Output>) -> String {
 struct Transcript(StreamManagement);
 
 impl Transcript {
-    fn new(policy: config::Management) -> Self {
+    fn new(policy: config::StreamManagementConfig) -> Self {
         Self(StreamManagement::new(Some(policy)))
     }
 
     /// Creates a state machine with stream management enabled and the resumption id `one`.
-    fn managed(policy: config::Management) -> Self {
+    fn with_sm_enabled(policy: config::StreamManagementConfig) -> Self {
         let mut transcript = Self::new(policy);
-        transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");
+        transcript.expect_outputs(
+            Input::Bound { offers_stream_management: true },
+            "<enable>, new session, open [] resent []",
+        );
         transcript.receives_enabled("one");
         transcript
     }
 
     fn receives_enabled(&mut self, id: &str) {
-        let enabled = Notice::Enabled { id: Some(id.into()), max: Some(300), location: None };
+        let enabled = ServerElement::Enabled { id: Some(id.into()), max: Some(300), location: None };
         self.expect_outputs(Input::ServerNotice(enabled), "");
     }
 
@@ -78,7 +81,7 @@ impl Transcript {
 
     #[track_caller]
     fn receives_ack(&mut self, handled: u32, expected: &str) {
-        self.expect_outputs(Input::ServerNotice(Notice::Answer { handled }), expected);
+        self.expect_outputs(Input::ServerNotice(ServerElement::Answer { handled }), expected);
     }
 
     fn resumption(&self) -> Option<(String, u32)> {
@@ -86,14 +89,14 @@ impl Transcript {
     }
 }
 
-fn failed(handled: Option<u32>) -> Failed {
+fn sm_failure(handled: Option<u32>) -> Failed {
     Failed { condition: None, handled }
 }
 
 /// XEP-0198 §4: before it waits, the client requests one ack for all sent stanzas, and reports the acknowledged ones.
 #[test]
 fn sent_stanzas_are_acked_in_order() {
-    let mut transcript = Transcript::managed(policy());
+    let mut transcript = Transcript::with_sm_enabled(policy());
     transcript.expect_outputs(Input::SendQueueEmpty, "");
     transcript.send_messages(&["a", "b"]);
     transcript.expect_outputs(Input::SendQueueEmpty, "<r>");
@@ -110,16 +113,16 @@ fn sent_stanzas_are_acked_in_order() {
 /// §4: a client that sends continuously also requests acks.
 #[test]
 fn continuously_sending_client_requests_an_ack() {
-    let mut transcript = Transcript::managed(policy());
-    for _ in 1..ACK_REQUEST_INTERVAL {
+    let mut transcript = Transcript::with_sm_enabled(policy());
+    for _ in 1..STANZAS_PER_ACK_REQUEST {
         transcript.expect_outputs(Input::Send(message("x")), "send x");
     }
     transcript.expect_outputs(Input::Send(message("x")), "send x, <r>");
-    for _ in 0..2 * ACK_REQUEST_INTERVAL {
+    for _ in 0..2 * STANZAS_PER_ACK_REQUEST {
         transcript.expect_outputs(Input::Send(message("x")), "send x");
     }
-    let handled = ACK_REQUEST_INTERVAL as u32;
-    transcript.receives_ack(handled, &vec!["acknowledged x"; ACK_REQUEST_INTERVAL as usize].join(", "));
+    let handled = STANZAS_PER_ACK_REQUEST as u32;
+    transcript.receives_ack(handled, &vec!["acknowledged x"; STANZAS_PER_ACK_REQUEST as usize].join(", "));
     transcript.expect_outputs(Input::Send(message("x")), "send x, <r>");
 }
 
@@ -127,12 +130,13 @@ fn continuously_sending_client_requests_an_ack() {
 #[test]
 fn ack_request_is_answered_with_the_received_count() {
     let mut transcript = Transcript::new(policy());
-    transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");
-    transcript.expect_outputs(Input::Received, "");
+    transcript
+        .expect_outputs(Input::Bound { offers_stream_management: true }, "<enable>, new session, open [] resent []");
+    transcript.expect_outputs(Input::StanzaReceived, "");
     transcript.receives_enabled("one");
-    transcript.expect_outputs(Input::ServerNotice(Notice::Request), "<a 0>");
-    transcript.expect_outputs(Input::Received, "");
-    transcript.expect_outputs(Input::ServerNotice(Notice::Request), "<a 1>");
+    transcript.expect_outputs(Input::ServerNotice(ServerElement::Request), "<a 0>");
+    transcript.expect_outputs(Input::StanzaReceived, "");
+    transcript.expect_outputs(Input::ServerNotice(ServerElement::Request), "<a 1>");
     transcript.expect_outputs(Input::Closing, "<a 1>");
     assert_eq!(transcript.resumption(), Some(("one".into(), 1)));
 }
@@ -140,17 +144,17 @@ fn ack_request_is_answered_with_the_received_count() {
 /// §5: unhandled stanzas are retransmitted in order and keep their numbers.
 #[test]
 fn resumption_neither_loses_nor_duplicates_stanzas() {
-    let mut transcript = Transcript::managed(policy());
-    transcript.expect_outputs(Input::Received, "");
+    let mut transcript = Transcript::with_sm_enabled(policy());
+    transcript.expect_outputs(Input::StanzaReceived, "");
     transcript.send_messages(&["a", "b", "c"]);
     transcript.expect_outputs(Input::SendQueueEmpty, "<r>");
-    transcript.expect_outputs(Input::Lost, "");
+    transcript.expect_outputs(Input::ConnectionLost, "");
     assert_eq!(transcript.resumption(), Some(("one".into(), 1)));
     transcript.expect_outputs(Input::Resumed(1), "acknowledged a, send b, send c");
     transcript.expect_outputs(Input::SendQueueEmpty, "<r>");
-    transcript.expect_outputs(Input::Received, "");
+    transcript.expect_outputs(Input::StanzaReceived, "");
     // The connection is lost a second time.
-    transcript.expect_outputs(Input::Lost, "");
+    transcript.expect_outputs(Input::ConnectionLost, "");
     assert_eq!(transcript.resumption(), Some(("one".into(), 2)));
     transcript.expect_outputs(Input::Resumed(1), "send b, send c");
     transcript.send_messages(&["d"]);
@@ -161,13 +165,16 @@ fn resumption_neither_loses_nor_duplicates_stanzas() {
 /// §5: the server's count for the previous session acknowledges stanzas. The rest are returned to the application.
 #[test]
 fn failed_resumption_returns_unacked_stanzas() {
-    let mut transcript = Transcript::managed(policy());
+    let mut transcript = Transcript::with_sm_enabled(policy());
     transcript.send_messages(&["a", "b"]);
     transcript.expect_outputs(Input::Send(presence()), "send presence");
     transcript.expect_outputs(Input::Send(Envelope::iq(vesta_xmpp::IqType::Get, "q", None)), "send q");
-    transcript.expect_outputs(Input::Lost, "");
-    transcript.expect_outputs(Input::NotResumed(failed(Some(1))), "acknowledged a");
-    transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [b,presence] resent []");
+    transcript.expect_outputs(Input::ConnectionLost, "");
+    transcript.expect_outputs(Input::NotResumed(sm_failure(Some(1))), "acknowledged a");
+    transcript.expect_outputs(
+        Input::Bound { offers_stream_management: true },
+        "<enable>, new session, open [b,presence] resent []",
+    );
     assert!(transcript.0.is_fully_acked());
     transcript.receives_enabled("two");
     assert_eq!(transcript.resumption(), Some(("two".into(), 0)));
@@ -175,12 +182,15 @@ fn failed_resumption_returns_unacked_stanzas() {
 
 #[test]
 fn resend_policy_retransmits_unacked_messages_first() {
-    let mut transcript = Transcript::managed(config::Management { resend: true, ..policy() });
+    let mut transcript = Transcript::with_sm_enabled(config::StreamManagementConfig { resend: true, ..policy() });
     transcript.send_messages(&["a", "b"]);
     transcript.expect_outputs(Input::Send(presence()), "send presence");
-    transcript.expect_outputs(Input::Lost, "");
-    transcript.expect_outputs(Input::NotResumed(failed(None)), "");
-    transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [presence] resent [a,b]");
+    transcript.expect_outputs(Input::ConnectionLost, "");
+    transcript.expect_outputs(Input::NotResumed(sm_failure(None)), "");
+    transcript.expect_outputs(
+        Input::Bound { offers_stream_management: true },
+        "<enable>, new session, open [presence] resent [a,b]",
+    );
     transcript.send_messages(&["a", "b"]);
     transcript.receives_enabled("two");
     transcript.expect_outputs(Input::SendQueueEmpty, "<r>");
@@ -190,38 +200,41 @@ fn resend_policy_retransmits_unacked_messages_first() {
 /// The server's count for a previous session cannot be verified, so an impossible count is ignored.
 #[test]
 fn failed_resumption_with_an_impossible_count_acks_nothing() {
-    let mut transcript = Transcript::managed(policy());
+    let mut transcript = Transcript::with_sm_enabled(policy());
     transcript.send_messages(&["a"]);
-    transcript.expect_outputs(Input::Lost, "");
-    transcript.expect_outputs(Input::NotResumed(failed(Some(9))), "");
-    transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [a] resent []");
+    transcript.expect_outputs(Input::ConnectionLost, "");
+    transcript.expect_outputs(Input::NotResumed(sm_failure(Some(9))), "");
+    transcript
+        .expect_outputs(Input::Bound { offers_stream_management: true }, "<enable>, new session, open [a] resent []");
 }
 
 /// §3: a stream whose `<enable/>` was not answered can't be resumed.
 #[test]
 fn disconnect_before_sm_is_enabled_returns_sent_stanzas() {
     let mut transcript = Transcript::new(policy());
-    transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");
+    transcript
+        .expect_outputs(Input::Bound { offers_stream_management: true }, "<enable>, new session, open [] resent []");
     transcript.send_messages(&["a"]);
     transcript.expect_outputs(Input::SendQueueEmpty, "");
-    transcript.expect_outputs(Input::Lost, "");
+    transcript.expect_outputs(Input::ConnectionLost, "");
     assert_eq!(transcript.resumption(), None);
-    transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [a] resent []");
+    transcript
+        .expect_outputs(Input::Bound { offers_stream_management: true }, "<enable>, new session, open [a] resent []");
 }
 
 #[test]
 fn without_stream_management_nothing_is_counted_or_queued() {
     for mut transcript in [Transcript::new(policy()), Transcript(StreamManagement::new(None))] {
-        let offered = transcript.0.policy.is_none();
-        transcript.expect_outputs(Input::Bound { offered }, "new session, open [] resent []");
+        let offers_stream_management = transcript.0.policy.is_none();
+        transcript.expect_outputs(Input::Bound { offers_stream_management }, "new session, open [] resent []");
         transcript.send_messages(&["a"]);
-        transcript.expect_outputs(Input::Received, "");
+        transcript.expect_outputs(Input::StanzaReceived, "");
         for input in [
             Input::SendQueueEmpty,
             Input::KeepaliveDue,
             Input::Closing,
-            Input::ServerNotice(Notice::Request),
-            Input::Lost,
+            Input::ServerNotice(ServerElement::Request),
+            Input::ConnectionLost,
         ] {
             transcript.expect_outputs(input, "");
         }
@@ -234,9 +247,10 @@ fn without_stream_management_nothing_is_counted_or_queued() {
 #[test]
 fn no_acks_are_awaited_after_enable_is_refused() {
     let mut transcript = Transcript::new(policy());
-    transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [] resent []");
+    transcript
+        .expect_outputs(Input::Bound { offers_stream_management: true }, "<enable>, new session, open [] resent []");
     transcript.send_messages(&["a"]);
-    transcript.expect_outputs(Input::ServerNotice(Notice::Failed(failed(None))), "");
+    transcript.expect_outputs(Input::ServerNotice(ServerElement::Failed(sm_failure(None))), "");
     assert!(transcript.0.is_fully_acked());
     transcript.send_messages(&["b"]);
     transcript.expect_outputs(Input::SendQueueEmpty, "");
@@ -245,22 +259,23 @@ fn no_acks_are_awaited_after_enable_is_refused() {
 /// §4: if the server acknowledges more than was sent, the session ends and the unacknowledged stanzas are returned.
 #[test]
 fn ack_count_too_high_ends_the_stream_and_the_session() {
-    let mut transcript = Transcript::managed(policy());
+    let mut transcript = Transcript::with_sm_enabled(policy());
     transcript.send_messages(&["a"]);
     transcript.receives_ack(2, "fail: the peer acknowledged 2 stanzas, of 1 sent");
-    transcript.expect_outputs(Input::Lost, "");
+    transcript.expect_outputs(Input::ConnectionLost, "");
     assert_eq!(transcript.resumption(), None);
-    transcript.expect_outputs(Input::Bound { offered: true }, "<enable>, new session, open [a] resent []");
+    transcript
+        .expect_outputs(Input::Bound { offers_stream_management: true }, "<enable>, new session, open [a] resent []");
 
-    let mut transcript = Transcript::managed(policy());
-    transcript.expect_outputs(Input::Lost, "");
+    let mut transcript = Transcript::with_sm_enabled(policy());
+    transcript.expect_outputs(Input::ConnectionLost, "");
     transcript.expect_outputs(Input::Resumed(1), "fail: the peer acknowledged 1 stanzas, of 0 sent");
     assert_eq!(transcript.resumption(), None);
 }
 
 #[test]
 fn duplicate_stale_and_unsolicited_acks_are_harmless() {
-    let mut transcript = Transcript::managed(policy());
+    let mut transcript = Transcript::with_sm_enabled(policy());
     transcript.receives_ack(0, "");
     transcript.send_messages(&["a", "b"]);
     transcript.receives_ack(1, "acknowledged a");
@@ -268,8 +283,8 @@ fn duplicate_stale_and_unsolicited_acks_are_harmless() {
     transcript.receives_ack(0, "");
     transcript.receives_ack(2, "acknowledged b");
     transcript.receives_ack(1, "");
-    transcript.expect_outputs(Input::ServerNotice(Notice::Resumed { handled: 7 }), "");
-    transcript.expect_outputs(Input::ServerNotice(Notice::Failed(failed(None))), "");
+    transcript.expect_outputs(Input::ServerNotice(ServerElement::Resumed { handled: 7 }), "");
+    transcript.expect_outputs(Input::ServerNotice(ServerElement::Failed(sm_failure(None))), "");
     transcript.send_messages(&["c"]);
     assert!(!transcript.0.is_fully_acked());
 }
@@ -277,9 +292,9 @@ fn duplicate_stale_and_unsolicited_acks_are_harmless() {
 /// §4: counts wrap around at 2³².
 #[test]
 fn counts_wrap_around() {
-    let mut transcript = Transcript::managed(policy());
+    let mut transcript = Transcript::with_sm_enabled(policy());
     let max_count = u64::from(u32::MAX);
-    (transcript.0.sent_count, transcript.0.sent_at_last_request) = (max_count - 1, max_count - 1);
+    (transcript.0.sent_count, transcript.0.sent_count_at_last_ack_request) = (max_count - 1, max_count - 1);
     transcript.0.received_count = max_count;
     for handled in [u32::MAX / 2, u32::MAX - 1] {
         transcript.receives_ack(handled, "");
@@ -287,9 +302,9 @@ fn counts_wrap_around() {
     transcript.send_messages(&["a", "b", "c", "d"]);
     transcript.receives_ack(u32::MAX, "acknowledged a");
     transcript.receives_ack(1, "acknowledged b, acknowledged c");
-    transcript.expect_outputs(Input::Received, "");
-    transcript.expect_outputs(Input::ServerNotice(Notice::Request), "<a 0>");
-    transcript.expect_outputs(Input::Lost, "");
+    transcript.expect_outputs(Input::StanzaReceived, "");
+    transcript.expect_outputs(Input::ServerNotice(ServerElement::Request), "<a 0>");
+    transcript.expect_outputs(Input::ConnectionLost, "");
     assert_eq!(transcript.resumption(), Some(("one".into(), 0)));
     transcript.expect_outputs(Input::Resumed(1), "send d");
     transcript.receives_ack(2, "acknowledged d");
@@ -297,7 +312,8 @@ fn counts_wrap_around() {
 
 #[test]
 fn unacked_queue_is_bounded_by_count_and_bytes() {
-    let mut transcript = Transcript::managed(config::Management { unacknowledged_max: 2, ..policy() });
+    let mut transcript =
+        Transcript::with_sm_enabled(config::StreamManagementConfig { unacknowledged_max: 2, ..policy() });
     transcript.send_messages(&["a"]);
     assert!(transcript.0.has_capacity());
     transcript.send_messages(&["b"]);
@@ -305,8 +321,10 @@ fn unacked_queue_is_bounded_by_count_and_bytes() {
     transcript.receives_ack(1, "acknowledged a");
     assert!(transcript.0.has_capacity());
 
-    let mut transcript =
-        Transcript::managed(config::Management { unacknowledged_bytes_max: message("a").weight(), ..policy() });
+    let mut transcript = Transcript::with_sm_enabled(config::StreamManagementConfig {
+        unacknowledged_bytes_max: message("a").estimated_size(),
+        ..policy()
+    });
     assert!(transcript.0.has_capacity());
     transcript.send_messages(&["a"]);
     assert!(!transcript.0.has_capacity());
@@ -317,7 +335,7 @@ fn unacked_queue_is_bounded_by_count_and_bytes() {
 /// A silent server gets an ack request even if no stanza is unacknowledged.
 #[test]
 fn keepalive_requests_an_ack() {
-    let mut transcript = Transcript::managed(policy());
+    let mut transcript = Transcript::with_sm_enabled(policy());
     transcript.expect_outputs(Input::KeepaliveDue, "<r>");
     transcript.receives_ack(0, "");
     transcript.expect_outputs(Input::KeepaliveDue, "<r>");
@@ -325,7 +343,7 @@ fn keepalive_requests_an_ack() {
 
 #[test]
 fn take_unacked_returns_unacked_stanzas() {
-    let mut transcript = Transcript::managed(policy());
+    let mut transcript = Transcript::with_sm_enabled(policy());
     transcript.send_messages(&["a", "b"]);
     transcript.receives_ack(1, "acknowledged a");
     let unacked: Vec<_> = transcript.0.take_unacked().into_iter().filter_map(|stanza| stanza.id).collect();

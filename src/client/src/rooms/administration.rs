@@ -5,7 +5,7 @@ use vesta_xmpp::payload::muc::{Affiliation, Item, Role, admin, owner};
 use vesta_xmpp::{BareJid, Element, ns};
 
 use super::Room;
-use crate::commands::fill;
+use crate::commands::fill_form;
 use crate::{Client, Error};
 
 impl Client {
@@ -34,16 +34,16 @@ impl Room {
     /// Changes fields of the configuration, such as `("muc#roomconfig_membersonly", "1")`, and keeps the others.
     ///
     /// # Errors
-    /// As [`fill`] and [`Client::set`].
+    /// As [`fill_form`] and [`Client::set`].
     pub async fn set_options(&self, options: &[(&str, &str)]) -> Result<(), Error> {
-        self.configure(fill(&self.configuration().await?, options)?).await
+        self.configure(fill_form(&self.configuration().await?, options)?).await
     }
 
     /// Fetches the accounts that have this affiliation.
     ///
     /// # Errors
     /// As [`Client::get`].
-    pub async fn affiliated(&self, affiliation: Affiliation) -> Result<Vec<Item>, Error> {
+    pub async fn list_by_affiliation(&self, affiliation: Affiliation) -> Result<Vec<Item>, Error> {
         self.list_admin_items(Item { affiliation: Some(affiliation), ..Item::default() }).await
     }
 
@@ -51,7 +51,7 @@ impl Room {
     ///
     /// # Errors
     /// As [`Client::get`].
-    pub async fn with_role(&self, role: Role) -> Result<Vec<Item>, Error> {
+    pub async fn list_by_role(&self, role: Role) -> Result<Vec<Item>, Error> {
         self.list_admin_items(Item { role: Some(role), ..Item::default() }).await
     }
 

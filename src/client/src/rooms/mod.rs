@@ -244,7 +244,7 @@ impl Room {
 
     /// Starts a query of the room's archive.
     pub fn archive(&self) -> Archive {
-        self.client.archive().of(self.jid.clone())
+        self.client.archive().owned_by(self.jid.clone())
     }
 
     /// Leaves the room. [`MucEvent::Left`] confirms the departure.

@@ -25,13 +25,13 @@ pub(crate) struct Rooms(HashMap<BareJid, TrackedRoom>);
 
 struct TrackedRoom {
     /// Our occupant JID.
-    address: FullJid,
-    join: Join,
+    own_occupant_jid: FullJid,
+    join_options: Join,
     state: State,
     /// The archive id of the last message reported to the application.
     last_archive_id: Option<String>,
     /// The ids of the messages last read from the archive. The room may still send them live.
-    fetched_ids: Vec<String>,
+    fetched_archive_ids: Vec<String>,
 }
 
 enum State {
@@ -57,16 +57,21 @@ pub(crate) type AddressedEvent = (BareJid, RoomEvent);
 impl Rooms {
     /// The client's occupant address, if `room` is the bare JID of a joined room.
     pub(crate) fn own_occupant_jid(&self, room: &Jid) -> Option<Jid> {
-        Some(self.0.get(&room.as_bare()?)?.address.clone().into())
+        Some(self.0.get(&room.as_bare()?)?.own_occupant_jid.clone().into())
     }
 
     /// Starts joining a room. Returns the join presence to send.
     pub(crate) fn join(&mut self, request: JoinRequest) -> Envelope {
         let JoinRequest { address, join, reply } = request;
-        let tracked =
-            TrackedRoom { address, join, state: State::Joining(reply), last_archive_id: None, fetched_ids: Vec::new() };
+        let tracked = TrackedRoom {
+            own_occupant_jid: address,
+            join_options: join,
+            state: State::Joining(reply),
+            last_archive_id: None,
+            fetched_archive_ids: Vec::new(),
+        };
         let presence = tracked.join_presence();
-        self.0.insert(tracked.address.to_bare(), tracked);
+        self.0.insert(tracked.own_occupant_jid.to_bare(), tracked);
         presence
     }
 
@@ -77,7 +82,7 @@ impl Rooms {
         let presences = self.0.values_mut().map(|tracked| {
             tracked.state = State::Rejoining;
             // Prefer the archive to room history: it returns the missed messages without gaps or duplicates.
-            tracked.join.history =
+            tracked.join_options.history =
                 if tracked.last_archive_id.is_some() { HistoryRequest::NONE } else { HistoryRequest::default() };
             tracked.join_presence()
         });
@@ -102,9 +107,11 @@ impl Rooms {
                 }
                 RoomEvent::Left(Departure::Refused(error))
             }
-            StanzaType::Presence(PresenceType::Available) => tracked.on_available(presence, &User::of(&element)?)?,
+            StanzaType::Presence(PresenceType::Available) => {
+                tracked.on_available(presence, &User::from_stanza(&element)?)?
+            }
             StanzaType::Presence(PresenceType::Unavailable) => {
-                let user = User::of(&element)?;
+                let user = User::from_stanza(&element)?;
                 let nick = from.resource()?.to_owned();
                 let next = user.items.first().and_then(|item| item.nick.clone());
                 if let Some(to) = next.filter(|_| user.statuses.contains(&Status::NickChanged)) {
@@ -143,7 +150,7 @@ impl Rooms {
 
     /// Whether `occupant` is our own occupant JID in a tracked room.
     pub(crate) fn is_own_occupant_jid(&self, occupant: &Jid) -> bool {
-        self.0.get(occupant.bare_str()).is_some_and(|tracked| tracked.address.as_str() == occupant.as_str())
+        self.0.get(occupant.bare_str()).is_some_and(|tracked| tracked.own_occupant_jid.as_str() == occupant.as_str())
     }
 
     /// Collects an archive result if it belongs to a room's catch-up, and returns whether it did.
@@ -171,13 +178,13 @@ impl Rooms {
         if !catch_up.is_answered_by(answer) {
             return None;
         }
-        let room = tracked.address.to_bare();
+        let room = tracked.own_occupant_jid.to_bare();
         let page = catch_up.complete_query(answer);
         let is_last = page.as_ref().map_or(true, |page| page.is_last);
         let mut events = match page {
             Ok(page) => {
-                tracked.fetched_ids = page.messages.iter().filter_map(|message| message.id.clone()).collect();
-                page.messages.into_iter().map(|message| tracked.report(message)).collect()
+                tracked.fetched_archive_ids = page.messages.iter().filter_map(|message| message.id.clone()).collect();
+                page.messages.into_iter().map(|message| tracked.track_archive_id(message)).collect()
             }
             Err(error) => vec![RoomEvent::Missed { since: tracked.last_archive_id.clone().unwrap_or_default(), error }],
         };
@@ -194,7 +201,7 @@ impl RoomMessage {
     fn from_live(message: &Envelope, room: &BareJid) -> Option<Self> {
         let element = message.to_element().ok()?;
         let delayed_at = element.children().find_map(|child| Delay::parse(child).ok()).map(|delay| delay.stamp);
-        let id = StanzaId::of(&element, room.as_str()).map(|it| it.id);
+        let id = StanzaId::from_stanza(&element, room.as_str()).map(|it| it.id);
         Some(Self { id, event: Self::build_event(message, &element, delayed_at) })
     }
 
@@ -219,8 +226,9 @@ impl RoomMessage {
 
 impl TrackedRoom {
     fn join_presence(&self) -> Envelope {
-        let mut presence = Envelope::new(StanzaType::Presence(PresenceType::Available)).with_to(self.address.clone());
-        presence.append(&self.join.to_element());
+        let mut presence =
+            Envelope::new(StanzaType::Presence(PresenceType::Available)).with_to(self.own_occupant_jid.clone());
+        presence.append(&self.join_options.to_element());
         presence
     }
 
@@ -230,14 +238,14 @@ impl TrackedRoom {
         messages: impl IntoIterator<Item = RoomMessage> + 'a,
     ) -> impl Iterator<Item = RoomEvent> + 'a {
         messages.into_iter().filter_map(|message| {
-            match message.id.as_ref().is_some_and(|id| self.fetched_ids.contains(id)) {
+            match message.id.as_ref().is_some_and(|id| self.fetched_archive_ids.contains(id)) {
                 true => None,
-                false => Some(self.report(message)),
+                false => Some(self.track_archive_id(message)),
             }
         })
     }
 
-    fn report(&mut self, message: RoomMessage) -> RoomEvent {
+    fn track_archive_id(&mut self, message: RoomMessage) -> RoomEvent {
         self.last_archive_id = message.id.or(self.last_archive_id.take());
         message.event
     }
@@ -248,7 +256,7 @@ impl TrackedRoom {
         let nick = address.resource().to_owned();
         let is_own = user.statuses.contains(&Status::OwnPresence);
         if is_own {
-            self.address = address;
+            self.own_occupant_jid = address;
             let is_new = user.statuses.contains(&Status::Created);
             match std::mem::replace(&mut self.state, State::Joined) {
                 State::Joining(reply) => {
@@ -327,7 +335,7 @@ mod tests {
         joined
     }
 
-    const SELF_PRESENCE: &str = "<status code='110'/>";
+    const SELF_PRESENCE_STATUS_XML: &str = "<status code='110'/>";
 
     #[test]
     fn join_completes_on_self_presence() {
@@ -338,11 +346,14 @@ mod tests {
             matches!(event_for(&mut rooms, available_presence("crone", "")), Some(RoomEvent::Present(it)) if it.nick == "crone")
         );
         assert!(joined.try_recv().is_err());
-        let event = event_for(&mut rooms, available_presence("hag", SELF_PRESENCE));
+        let event = event_for(&mut rooms, available_presence("hag", SELF_PRESENCE_STATUS_XML));
         assert_eq!(event, Some(RoomEvent::Entered { nick: "hag".into(), is_new: false }));
         assert!(matches!(joined.try_recv(), Ok(Ok(()))));
         assert!(
-            matches!(event_for(&mut rooms, available_presence("hag", SELF_PRESENCE)), Some(RoomEvent::Present(_))),
+            matches!(
+                event_for(&mut rooms, available_presence("hag", SELF_PRESENCE_STATUS_XML)),
+                Some(RoomEvent::Present(_))
+            ),
             "another presence"
         );
         assert!(rooms.on_presence(&stanza("<presence from='juliet@example.com/balcony'/>")).is_none());
@@ -364,7 +375,7 @@ mod tests {
     fn occupant_departures_are_reported_with_their_reason() {
         let mut rooms = Rooms::default();
         let _joined = start_join(&mut rooms);
-        rooms.on_presence(&available_presence("hag", SELF_PRESENCE));
+        rooms.on_presence(&available_presence("hag", SELF_PRESENCE_STATUS_XML));
         let mut event_for = |stanza| rooms.on_presence(&stanza).map(|(_, event)| event);
         let renamed = event_for(unavailable_presence("crone", "<item nick='oldcrone'/><status code='303'/>"));
         assert_eq!(renamed, Some(RoomEvent::NickChanged { from: "crone".into(), to: "oldcrone".into() }));
@@ -390,7 +401,7 @@ mod tests {
     fn room_is_rejoined_in_a_new_session() {
         let mut rooms = Rooms::default();
         let _joined = start_join(&mut rooms);
-        rooms.on_presence(&available_presence("hag", SELF_PRESENCE));
+        rooms.on_presence(&available_presence("hag", SELF_PRESENCE_STATUS_XML));
         let xml = format!(
             "<message type='groupchat' from='{ROOM}/crone'><body>Thrice</body><stanza-id xmlns='urn:xmpp:sid:0' by='{ROOM}' id='a7'/></message>"
         );
@@ -401,7 +412,8 @@ mod tests {
         let presence = presences.first().expect("a presence").to_element().expect("XML");
         let join = Join::parse(presence.child(ns::MUC, "x").expect("a join element")).expect("a valid join element");
         assert_eq!(join.history, HistoryRequest::NONE);
-        let (_, event) = rooms.on_presence(&available_presence("hag", SELF_PRESENCE)).expect("the join completes");
+        let (_, event) =
+            rooms.on_presence(&available_presence("hag", SELF_PRESENCE_STATUS_XML)).expect("the join completes");
         assert_eq!(event, RoomEvent::Entered { nick: "hag".into(), is_new: false });
     }
 
@@ -439,10 +451,11 @@ mod tests {
     fn rejoin_after(id: &str) -> (Rooms, Envelope) {
         let mut rooms = Rooms::default();
         let _joined = start_join(&mut rooms);
-        rooms.on_presence(&available_presence("hag", SELF_PRESENCE));
+        rooms.on_presence(&available_presence("hag", SELF_PRESENCE_STATUS_XML));
         assert_eq!(bodies(rooms.on_message(&live_message(id)).expect("a message")), [id]);
         rooms.rejoin_all();
-        let (room, _) = rooms.on_presence(&available_presence("hag", SELF_PRESENCE)).expect("the join completes");
+        let (room, _) =
+            rooms.on_presence(&available_presence("hag", SELF_PRESENCE_STATUS_XML)).expect("the join completes");
         let query = rooms.next_archive_query(&room).expect("an archive query");
         assert!(String::from_utf8_lossy(&query.content).contains(&format!("<after>{id}</after>")));
         assert!(rooms.next_archive_query(&room).is_none(), "only one query is outstanding");

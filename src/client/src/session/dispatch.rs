@@ -16,7 +16,7 @@ impl Session<'_> {
         if !matches!(stanza.kind, StanzaType::Iq(_)) {
             let is_own =
                 |from: &Jid| from.as_str() == self.own_jid.as_str() || self.connection.rooms.is_own_occupant_jid(from);
-            self.connection.registry.observe(&stanza, stanza.from.as_ref().is_some_and(is_own));
+            self.connection.registry.notify_observers(&stanza, stanza.from.as_ref().is_some_and(is_own));
         }
         match stanza.kind {
             StanzaType::Message(_) => return self.on_message(stanza),
@@ -77,7 +77,7 @@ impl Session<'_> {
     }
 
     fn disco_info_response(&self, request: &Envelope) -> Option<Envelope> {
-        lock(&self.connection.registry.discovery).answer(request)
+        lock(&self.connection.registry.discovery).answer_info_request(request)
     }
 
     fn refuse(&mut self, request: &Envelope, error: &StanzaError) -> Result<(), Error> {

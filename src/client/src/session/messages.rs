@@ -41,7 +41,7 @@ impl Session<'_> {
                 || self.connection.pending_requests.collect_archive_result(from, result, &self.own_jid)
         });
         if !is_collected {
-            self.count_forged("dropping an unsolicited archive result", message);
+            self.record_forged_message("dropping an unsolicited archive result", message);
         }
     }
 
@@ -54,11 +54,11 @@ impl Session<'_> {
                 let stamp = forwarded.delay.map(|delay| delay.stamp);
                 self.emit(Event::Carbon { direction, message: forwarded.stanza, stamp });
             }
-            _ => self.count_forged("dropping a forged or invalid carbon", message),
+            _ => self.record_forged_message("dropping a forged or invalid carbon", message),
         }
     }
 
-    fn count_forged(&mut self, reason: &str, message: &Envelope) {
+    fn record_forged_message(&mut self, reason: &str, message: &Envelope) {
         tracing::debug!(from = ?message.from, "{reason}");
         self.connection.forged_stanza_count.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, timeout};
-use vesta_xmpp::management::Notice;
+use vesta_xmpp::management::ServerElement;
 use vesta_xmpp::payload::ping::Ping;
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::{Element, Envelope, FullJid, IqType, PresenceType, StanzaType, StreamError, ns};
@@ -44,7 +44,7 @@ pub(crate) struct Session<'a> {
     tls: Option<TlsInfo>,
     liveness: Liveness,
     /// Whether the server has sent its closing stream tag, rather than only closing the connection.
-    has_server_ended: bool,
+    has_server_closed_stream: bool,
 }
 
 /// Detects that the server has stopped responding.
@@ -60,7 +60,15 @@ impl<'a> Session<'a> {
     pub(crate) fn new(connection: &'a mut Connection, stream: Stream, own_jid: FullJid) -> Self {
         let tls = stream.tls().cloned();
         let (reader, writer) = stream.split();
-        Self { connection, own_jid, reader, writer, tls, liveness: Liveness::default(), has_server_ended: false }
+        Self {
+            connection,
+            own_jid,
+            reader,
+            writer,
+            tls,
+            liveness: Liveness::default(),
+            has_server_closed_stream: false,
+        }
     }
 
     /// Runs until the connection ends.
@@ -85,7 +93,7 @@ impl<'a> Session<'a> {
     /// Publishes the session's state and sends the stream's initial stanzas.
     fn begin(&mut self, start: SessionStart) -> Result<(), Error> {
         match start {
-            SessionStart::Resumed { handled, features } => {
+            SessionStart::Resumed { handled_count, features } => {
                 // SASL2 sends no features with a resumption.
                 let previous_features = self
                     .connection
@@ -96,7 +104,7 @@ impl<'a> Session<'a> {
                     .map(|it| it.features.clone());
                 self.publish_session_info(previous_features.unwrap_or(features));
                 self.emit(Event::Resumed);
-                self.step_management(Input::Resumed(handled))
+                self.step_stream_management(Input::Resumed(handled_count))
             }
             SessionStart::Bound(established, refusal) => {
                 // Discard the previous session's outstanding requests and unsent responses.
@@ -104,11 +112,11 @@ impl<'a> Session<'a> {
                 while self.connection.answers_rx.try_recv().is_ok() {}
                 if let Some(failed) = refusal {
                     tracing::info!(reason = ?failed.condition, "the session could not be resumed");
-                    self.step_management(Input::NotResumed(failed))?;
+                    self.step_stream_management(Input::NotResumed(failed))?;
                 }
-                let offered = established.offers_stream_management();
+                let offers_stream_management = established.offers_stream_management();
                 self.publish_session_info(established.features);
-                self.step_management(Input::Bound { offered })
+                self.step_stream_management(Input::Bound { offers_stream_management })
             }
         }
     }
@@ -124,7 +132,7 @@ impl<'a> Session<'a> {
         let has_capacity = self.writer.has_capacity() && self.connection.management.has_capacity();
         let has_undelivered = !self.connection.buffered_events.is_empty();
         if !has_capacity || self.connection.commands.is_empty() {
-            self.step_management(Input::SendQueueEmpty)?;
+            self.step_stream_management(Input::SendQueueEmpty)?;
         }
         tokio::select! {
             item = self.reader.next(), if may_read => {
@@ -138,7 +146,7 @@ impl<'a> Session<'a> {
             outcome = self.writer.write(), if !self.writer.is_flushed() => outcome?,
             Some(command) = self.connection.commands.recv(), if has_capacity => self.handle_command(*command)?,
             Some(answer) = self.connection.answers_rx.recv(), if has_capacity => self.send(*answer)?,
-            () = Connection::wait_for_capacity(&self.connection.events), if has_undelivered => self.connection.flush_events(),
+            () = Connection::wait_for_event_capacity(&self.connection.events), if has_undelivered => self.connection.flush_events(),
             () = self.connection.registry.subscription_drained.notified(), if !may_read => {}
             () = next_tick(ticks) => {
                 // If this process was paused, both a tick and data from the server may be ready. Read first, or the server would seem
@@ -156,7 +164,7 @@ impl<'a> Session<'a> {
 
     /// Whether the event and subscription queues have capacity for more incoming stanzas (guarantee P7).
     fn may_read(&mut self) -> bool {
-        let (events, items) = (self.connection.buffered_events.len(), self.connection.registry.max_unread());
+        let (events, items) = (self.connection.buffered_events.len(), self.connection.registry.max_unread_count());
         (events < QUEUED_EVENTS_MAX && items < UNREAD_ITEMS_MAX)
             || (events < EVENTS_WHILE_AWAITING_SERVER_MAX
                 && items < UNREAD_WHILE_AWAITING_IQ_MAX
@@ -199,10 +207,10 @@ impl<'a> Session<'a> {
         if stanza.kind == StanzaType::Presence(PresenceType::Available) {
             crate::extension::lock(&self.connection.registry.discovery).add_caps(&mut stanza);
         }
-        self.step_management(Input::Send(stanza))
+        self.step_stream_management(Input::Send(stanza))
     }
 
-    fn step_management(&mut self, input: Input) -> Result<(), Error> {
+    fn step_stream_management(&mut self, input: Input) -> Result<(), Error> {
         let is_first = self.connection.is_first_session;
         for output in self.connection.management.handle(input) {
             match output {
@@ -239,23 +247,23 @@ impl<'a> Session<'a> {
         self.liveness = Liveness { has_received_since_tick: true, is_ping_pending: false };
         match item {
             Item::Stanza(stanza) => {
-                self.step_management(Input::Received)?;
+                self.step_stream_management(Input::StanzaReceived)?;
                 self.dispatch(stanza)?;
             }
             Item::Rejected(rejected) => {
-                self.step_management(Input::Received)?;
+                self.step_stream_management(Input::StanzaReceived)?;
                 tracing::debug!(error = ?rejected.error, "ignoring a malformed stanza");
             }
             Item::Element(element) if element.is(ns::STREAM, "error") => {
                 return Err(StreamError::from_element(&element).into());
             }
-            Item::Element(element) => match Notice::read(&element) {
-                Ok(Some(notice)) => self.step_management(Input::ServerNotice(notice))?,
+            Item::Element(element) => match ServerElement::read(&element) {
+                Ok(Some(notice)) => self.step_stream_management(Input::ServerNotice(notice))?,
                 Ok(None) => {}
                 Err(condition) => tracing::debug!(?condition, "ignoring a malformed stream management element"),
             },
             Item::Close => {
-                self.has_server_ended = true;
+                self.has_server_closed_stream = true;
                 return Err(Error::Closed);
             }
             Item::Open(_) => {}
@@ -280,7 +288,7 @@ impl<'a> Session<'a> {
         }
         self.liveness.is_ping_pending = true;
         match self.connection.management.is_managed() {
-            true => self.step_management(Input::KeepaliveDue),
+            true => self.step_stream_management(Input::KeepaliveDue),
             false => self.send(Envelope::iq(IqType::Get, &random::id(), Some(&Ping.to_element()))),
         }
     }
@@ -291,8 +299,8 @@ impl<'a> Session<'a> {
         let limit = self.connection.config.timeouts.close;
         // Errors and timeouts are ignored, because the connection is closing anyway.
         let _ = timeout(limit, self.flush_and_await_acks()).await;
-        let _ = self.step_management(Input::Closing);
-        self.writer.push_end();
+        let _ = self.step_stream_management(Input::Closing);
+        self.writer.push_closing_tag();
         let _ = timeout(limit, self.run_until_closed()).await;
         self.writer.shutdown().await;
     }
@@ -303,7 +311,7 @@ impl<'a> Session<'a> {
             self.handle_command(*command)?;
         }
         while !self.connection.management.is_fully_acked() {
-            self.step_management(Input::SendQueueEmpty)?;
+            self.step_stream_management(Input::SendQueueEmpty)?;
             self.read_or_write().await?;
         }
         Ok(())
@@ -331,14 +339,14 @@ impl<'a> Session<'a> {
     async fn close_after_error(&mut self, error: &Error) {
         let is_lost = match error {
             Error::Io(_) | Error::TimedOut(_) => true,
-            Error::Closed => !self.has_server_ended,
+            Error::Closed => !self.has_server_closed_stream,
             _ => false,
         };
         if is_lost {
             return;
         }
         let limit = self.connection.config.timeouts.close;
-        self.writer.push_end();
+        self.writer.push_closing_tag();
         let write_all = async {
             while !self.writer.is_flushed() {
                 self.writer.write().await?;

@@ -6,7 +6,7 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::stanza_error::Condition;
 
 use super::server::{ScriptedServer, config};
-use crate::{Archived, Error, History, stanza};
+use crate::{ArchivedMessage, Error, History, stanza};
 
 /// Reads a page query from the client and returns its id.
 async fn expect_query(server: &mut ScriptedServer, expected: &str) -> String {
@@ -45,7 +45,7 @@ async fn send_page(server: &mut ScriptedServer, query: &str, ids: &[&str], is_co
 /// Reads all remaining messages and returns their ids.
 async fn read_all(history: &mut History) -> Result<Vec<String>, Error> {
     let mut ids = Vec::new();
-    while let Some(Archived { id, stamp, message }) = history.next().await? {
+    while let Some(ArchivedMessage { id, stamp, message }) = history.next().await? {
         assert_eq!(stanza::body(&message).as_deref(), Some(&*id));
         assert_eq!(stamp, DateTime::parse("2010-07-10T23:08:25Z"));
         ids.push(id);
@@ -91,7 +91,7 @@ async fn archive_query_filters_by_jid_and_time() {
     let time = |text| DateTime::parse(text).expect("a time");
     let mut history = client
         .archive()
-        .of(jid("room@chat.example"))
+        .owned_by(jid("room@chat.example"))
         .with(jid("romeo@montague.example"))
         .start(time("2010-07-10T00:00:00Z"))
         .end(time("2010-07-11T00:00:00Z"))
@@ -104,7 +104,7 @@ async fn archive_query_filters_by_jid_and_time() {
     };
     let (ids, ()) = tokio::join!(read_all(&mut history), answering);
     assert_eq!(ids.expect("an archive"), ["true"]);
-    assert_eq!(client.forged(), 1);
+    assert_eq!(client.forged_stanza_count(), 1);
 }
 
 #[tokio::test]
@@ -157,7 +157,7 @@ async fn unsolicited_archive_results_are_dropped() {
     };
     let (ids, ()) = tokio::join!(read_all(&mut history), answering);
     assert_eq!(ids.expect("an archive"), ["a"]);
-    assert_eq!(client.forged(), 3);
+    assert_eq!(client.forged_stanza_count(), 3);
     server.send("<presence/>").await;
     assert!(matches!(events.next().await, Some(crate::Event::Presence(_))), "no message event was reported");
 }

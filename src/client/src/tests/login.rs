@@ -19,7 +19,7 @@ async fn log_in(server: LoginServer, config: Config, direct: bool) -> Result<(St
     tasks.spawn(async move { drop(server.serve(server_end, direct).await) });
     let mut stream = Stream::from_transport(client_end, &config);
     if direct {
-        stream.secure(&config, true).await?;
+        stream.upgrade_to_tls(&config, true).await?;
     }
     let established = stream.negotiate(&config).await?;
     Ok((stream, established))
@@ -29,7 +29,7 @@ fn config_trusting(identity: &Identity) -> Config {
     config().with_trust(Trust::Only(vec![identity.certificate.clone()]))
 }
 
-fn server(identity: Identity) -> LoginServer {
+fn login_server(identity: Identity) -> LoginServer {
     LoginServer { identity: Some(identity), injected_plaintext: "", features: "" }
 }
 
@@ -41,7 +41,7 @@ fn expect_error<T>(outcome: Result<T, Error>) -> Error {
 async fn direct_tls_negotiates_alpn_and_post_quantum_key_exchange() {
     let identity = Identity::new("capulet.example");
     let config = config_trusting(&identity).with_resource("balcony");
-    let (stream, established) = log_in(server(identity), config, true).await.expect("logs in");
+    let (stream, established) = log_in(login_server(identity), config, true).await.expect("logs in");
     assert_eq!(established.jid.as_str(), "juliet@capulet.example/balcony");
     let tls = stream.tls().expect("TLS");
     assert_eq!(tls.protocol, rustls::ProtocolVersion::TLSv1_3);
@@ -55,7 +55,7 @@ async fn starttls_and_every_scram_with_channel_binding() {
         let identity = Identity::new("capulet.example");
         let mechanisms = vec![Mechanism::Scram { hash, plus: true }];
         let config = Config { mechanisms, ..config_trusting(&identity) };
-        let (stream, established) = log_in(server(identity), config, false).await.expect("logs in");
+        let (stream, established) = log_in(login_server(identity), config, false).await.expect("logs in");
         assert_eq!(established.jid.as_str(), "juliet@capulet.example/given");
         assert!(stream.channel_bindings().tls_exporter.is_some());
         assert_eq!(stream.tls().and_then(|tls| tls.alpn.clone()), None);
@@ -66,7 +66,7 @@ async fn starttls_and_every_scram_with_channel_binding() {
 async fn wrong_password_is_a_permanent_not_authorized_error() {
     let identity = Identity::new("capulet.example");
     let config = Config { password: "wrong".into(), ..config_trusting(&identity) };
-    let error = expect_error(log_in(server(identity), config, true).await);
+    let error = expect_error(log_in(login_server(identity), config, true).await);
     let Error::Negotiation(Failure::Authentication(refusal)) = &error else { panic!("{error}") };
     assert_eq!(refusal.condition, SaslCondition::NotAuthorized);
     assert!(!error.is_transient());
@@ -88,11 +88,11 @@ async fn salted_password_is_cached_for_the_next_login() {
 async fn certificate_for_another_domain_or_from_another_ca_is_rejected() {
     let other_domain = Identity::new("montague.example");
     let config = config_trusting(&other_domain);
-    let error = expect_error(log_in(server(other_domain), config, true).await);
+    let error = expect_error(log_in(login_server(other_domain), config, true).await);
     assert!(matches!(error, Error::Connect { .. }), "{error}");
 
     let trusted = config_trusting(&Identity::new("capulet.example"));
-    let error = expect_error(log_in(server(Identity::new("capulet.example")), trusted, true).await);
+    let error = expect_error(log_in(login_server(Identity::new("capulet.example")), trusted, true).await);
     assert!(matches!(error, Error::Connect { .. }), "{error}");
 }
 
@@ -102,8 +102,8 @@ async fn only_the_pinned_certificate_is_trusted() {
     let digest = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, &identity.certificate);
     let pin: [u8; 32] = digest.as_ref().try_into().expect("32 bytes");
     let pinned = || config().with_trust(Trust::Pinned(vec![pin]));
-    assert!(log_in(server(identity), pinned(), true).await.is_ok());
-    assert!(log_in(server(Identity::new("capulet.example")), pinned(), true).await.is_err());
+    assert!(log_in(login_server(identity), pinned(), true).await.is_ok());
+    assert!(log_in(login_server(Identity::new("capulet.example")), pinned(), true).await.is_err());
 }
 
 #[tokio::test]

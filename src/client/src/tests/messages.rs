@@ -37,7 +37,7 @@ async fn carbons_are_accepted_only_from_own_account() {
         assert_eq!(stanza::body(&message).as_deref(), Some("Hist!"));
         assert_eq!(message.from.map(|from| from.to_string()).as_deref(), Some("romeo@montague.example/garden"));
     }
-    assert_eq!(client.forged(), 3);
+    assert_eq!(client.forged_stanza_count(), 3);
 }
 
 #[tokio::test]
@@ -123,7 +123,7 @@ async fn slow_subscriber_applies_backpressure_and_loses_nothing() {
         (answered, started_at) = async { tokio::join!(sending, reading) } => assert!(answered >= started_at),
         () = events.discard() => panic!("the client has ended"),
     }
-    assert_eq!(messages.missed(), 0);
+    assert_eq!(messages.missed_count(), 0);
 }
 
 #[tokio::test]

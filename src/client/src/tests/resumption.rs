@@ -6,21 +6,21 @@ use tokio::net::TcpListener;
 use vesta_xmpp::Jid;
 
 use super::server::{LoginServer, ScriptedServer, config};
-use crate::{Backoff, Client, Config, Error, Event, Events, Keepalive, Management, Security, stanza};
+use crate::{Backoff, Client, Config, Error, Event, Events, Keepalive, Security, StreamManagementConfig, stanza};
 
 /// Two endpoints of a server.
 struct Endpoints {
-    one: TcpListener,
-    two: TcpListener,
+    first_listener: TcpListener,
+    second_listener: TcpListener,
 }
 
 impl Endpoints {
     async fn open() -> (Self, Config) {
         let bind = async || TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let endpoints = Self { one: bind().await, two: bind().await };
+        let endpoints = Self { first_listener: bind().await, second_listener: bind().await };
         let reconnect = Some(Backoff { first: Duration::from_millis(1), ..Backoff::default() });
         let mut config = Config { require_tls: false, reconnect, ..config() };
-        for listener in [&endpoints.one, &endpoints.two] {
+        for listener in [&endpoints.first_listener, &endpoints.second_listener] {
             let port = listener.local_addr().expect("an address").port();
             config = config.with_server("127.0.0.1", port, Security::StartTls);
         }
@@ -29,14 +29,14 @@ impl Endpoints {
 
     /// Logs a client in at the first endpoint and enables stream management with the id `one`.
     async fn log_in(&self, config: Config) -> (Client, Events, ScriptedServer) {
-        let (client, server) = tokio::join!(Client::connect(config), accept(&self.one));
+        let (client, server) = tokio::join!(Client::connect(config), accept(&self.first_listener));
         let (client, events) = client.expect("logs in");
         (client, events, enable_stream_management(server, "").await)
     }
 
     /// Closes the first endpoint and returns the second.
     fn close_first(self) -> TcpListener {
-        self.two
+        self.second_listener
     }
 }
 
@@ -128,12 +128,12 @@ async fn session_resumes_at_another_endpoint() {
 #[tokio::test]
 async fn the_location_that_the_server_names_is_tried_first() {
     let (endpoints, config) = Endpoints::open().await;
-    let (client, server) = tokio::join!(Client::connect(config), accept(&endpoints.one));
+    let (client, server) = tokio::join!(Client::connect(config), accept(&endpoints.first_listener));
     let (_client, mut events) = client.expect("logs in");
-    let port = endpoints.two.local_addr().expect("an address").port();
+    let port = endpoints.second_listener.local_addr().expect("an address").port();
     let server = enable_stream_management(server, &format!("location='127.0.0.1:{port}'")).await;
     drop(server);
-    let mut server = accept(&endpoints.two).await;
+    let mut server = accept(&endpoints.second_listener).await;
     server.send("<resumed xmlns='urn:xmpp:sm:3' previd='one' h='0'/>").await;
     assert_eq!(next_event(&mut events).await, "disconnected");
     assert_eq!(next_event(&mut events).await, "resumed");
@@ -146,7 +146,7 @@ async fn unresponsive_endpoint_is_tried_last() {
     let keepalive = Keepalive::Ping(Duration::from_secs(1));
     let (_client, mut events, server) = endpoints.log_in(Config { keepalive, ..config }).await;
     assert_eq!(next_event(&mut events).await, "disconnected");
-    let mut second = accept(&endpoints.two).await;
+    let mut second = accept(&endpoints.second_listener).await;
     second.send("<resumed xmlns='urn:xmpp:sm:3' previd='one' h='0'/>").await;
     assert_eq!(next_event(&mut events).await, "resumed");
     // The client sent no closing tag, which would have ended the session.
@@ -162,7 +162,7 @@ async fn a_request_is_answered_after_its_session_was_resumed() {
     let answering = async {
         let received = server.read_until("</iq>").await;
         drop(server);
-        let mut server = accept(&endpoints.one).await;
+        let mut server = accept(&endpoints.first_listener).await;
         server.send("<resumed xmlns='urn:xmpp:sm:3' previd='one' h='1'/>").await;
         let id = received.split(" id='").nth(1).and_then(|rest| rest.split('\'').next()).expect("an id");
         server.send(&format!("<iq type='result' id='{id}'/>")).await;
@@ -185,8 +185,8 @@ async fn a_session_that_can_not_be_resumed_is_followed_by_a_new_one() {
     let refusing = async {
         server.read_until("</iq>").await;
         drop(server);
-        let mut server = accept(&endpoints.one).await;
-        server.send(RESUME_FAILED).await;
+        let mut server = accept(&endpoints.first_listener).await;
+        server.send(RESUME_FAILED_XML).await;
         answer_bind(&mut server).await;
         enable_stream_management(server, "").await
     };
@@ -200,7 +200,7 @@ async fn a_session_that_can_not_be_resumed_is_followed_by_a_new_one() {
     expect_chat(&mut server, "c").await;
 }
 
-const RESUME_FAILED: &str =
+const RESUME_FAILED_XML: &str =
     "<failed xmlns='urn:xmpp:sm:3' h='1'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>";
 
 async fn answer_bind(server: &mut ScriptedServer) {
@@ -214,7 +214,7 @@ async fn answer_bind(server: &mut ScriptedServer) {
 #[tokio::test]
 async fn messages_resent_in_a_new_session_keep_their_origin_id() {
     let (endpoints, config) = Endpoints::open().await;
-    let management = Some(Management { resend: true, ..Management::default() });
+    let management = Some(StreamManagementConfig { resend: true, ..StreamManagementConfig::default() });
     let (client, mut events, mut server) = endpoints.log_in(Config { management, ..config }).await;
     send_chat(&client, "a").await;
     send_chat(&client, "b").await;
@@ -222,8 +222,8 @@ async fn messages_resent_in_a_new_session_keep_their_origin_id() {
     server.read_until("<message").await;
     let first = server.read_until("</message>").await;
     drop(server);
-    let mut server = accept(&endpoints.one).await;
-    server.send(RESUME_FAILED).await;
+    let mut server = accept(&endpoints.first_listener).await;
+    server.send(RESUME_FAILED_XML).await;
     answer_bind(&mut server).await;
     server.read_until("<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await;
     server.read_until("<message").await;
@@ -251,7 +251,7 @@ async fn ack_count_too_high_causes_a_stream_error() {
 #[tokio::test]
 async fn full_unacked_queue_blocks_the_sender() {
     let (endpoints, config) = Endpoints::open().await;
-    let management = Some(Management { unacknowledged_max: 2, ..Management::default() });
+    let management = Some(StreamManagementConfig { unacknowledged_max: 2, ..StreamManagementConfig::default() });
     let (client, mut events, mut server) = endpoints.log_in(Config { management, ..config }).await;
     for body in ["a", "b", "c"] {
         send_chat(&client, body).await;
@@ -272,7 +272,7 @@ async fn full_unacked_queue_blocks_the_sender() {
 #[tokio::test]
 async fn ack_is_processed_when_the_event_queue_is_full() {
     let (endpoints, config) = Endpoints::open().await;
-    let management = Some(Management { unacknowledged_max: 1, ..Management::default() });
+    let management = Some(StreamManagementConfig { unacknowledged_max: 1, ..StreamManagementConfig::default() });
     let (client, mut events, mut server) = endpoints.log_in(Config { management, ..config }).await;
     let sending = async {
         for _ in 0..100 {

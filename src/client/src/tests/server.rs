@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio_rustls::TlsAcceptor;
 use vesta_xmpp::negotiation::receiving::{Action, Event, Offer, Receiving};
 use vesta_xmpp::sasl::scram::{Keys, salted_password};
-use vesta_xmpp::sasl::{Answer, ChannelBindings, Question, SaslCondition};
+use vesta_xmpp::sasl::{ChannelBindings, CredentialAnswer, CredentialQuery, SaslCondition};
 use vesta_xmpp::scan::{Limits, Scanner};
 use vesta_xmpp::{Element, FullJid, Secret, ns};
 
@@ -123,7 +123,7 @@ impl LoginServer {
     /// Serves a login until the client binds, requests resumption or fails. Returns the connection with no unread input.
     pub async fn serve(&self, transport: impl Transport + 'static, direct_tls: bool) -> Box<dyn Transport> {
         let mut transport: Box<dyn Transport> = Box::new(transport);
-        let mut machine = Receiving::new(Arc::new(self.offer()));
+        let mut machine = Receiving::new(Arc::new(self.feature_offer()));
         let mut actions = Vec::new();
         if direct_tls {
             let bindings = self.accept_tls(&mut transport).await;
@@ -169,7 +169,7 @@ impl LoginServer {
         }
     }
 
-    fn offer(&self) -> Offer {
+    fn feature_offer(&self) -> Offer {
         Offer {
             hosts: vec!["capulet.example".into()],
             starttls: self.identity.is_some(),
@@ -215,17 +215,17 @@ async fn next_item(scanner: &mut Scanner, unread: &mut Vec<u8>, transport: &mut 
 const SALT: &[u8] = b"a salt of 16 byte";
 const ITERATIONS: u32 = 4096;
 
-fn answer_sasl(question: &Question) -> Answer {
+fn answer_sasl(question: &CredentialQuery) -> CredentialAnswer {
     let keys =
         |hash| Keys::from_salted_password(hash, &salted_password(hash, &Secret::from(PASSWORD), SALT, ITERATIONS));
     match question {
-        Question::Salt { .. } => Answer::Salt { salt: SALT.to_vec(), iterations: ITERATIONS },
-        Question::Proof { hash, auth_message, proof, .. } => {
+        CredentialQuery::Salt { .. } => CredentialAnswer::Salt { salt: SALT.to_vec(), iterations: ITERATIONS },
+        CredentialQuery::Proof { hash, auth_message, proof, .. } => {
             match keys(*hash).verify_proof(*hash, auth_message, proof) {
-                Some(server_signature) => Answer::Accepted { server_signature },
-                None => Answer::Denied(SaslCondition::NotAuthorized),
+                Some(server_signature) => CredentialAnswer::Accepted { server_signature },
+                None => CredentialAnswer::Denied(SaslCondition::NotAuthorized),
             }
         }
-        Question::Password { .. } => Answer::Denied(SaslCondition::NotAuthorized),
+        CredentialQuery::Password { .. } => CredentialAnswer::Denied(SaslCondition::NotAuthorized),
     }
 }

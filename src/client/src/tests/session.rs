@@ -87,7 +87,7 @@ async fn incoming_iq_is_answered_by_the_application_or_refused() {
     let from = "from='romeo@montague.example/garden'";
     server.send(&format!("<iq {from} type='get' id='a'><query xmlns='jabber:iq:version'/></iq>")).await;
     let Some(Event::Request(request)) = events.next().await else { panic!("no request") };
-    assert!(request.is(ns::VERSION, "query"));
+    assert!(request.has_payload(ns::VERSION, "query"));
     request.answer(Some(&Element::new(ns::VERSION, "query")));
     assert_eq!(
         server.read_until("</iq>").await,

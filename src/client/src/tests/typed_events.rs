@@ -8,7 +8,7 @@ use super::server::{ScriptedServer, config};
 use crate::stanza::Show;
 use crate::{ClientEvent, ErrorKind, Events, LeaveReason, MucEvent};
 
-const DELAY: &str = "<delay xmlns='urn:xmpp:delay' stamp='2002-09-10T23:08:25Z'/>";
+const DELAY_XML: &str = "<delay xmlns='urn:xmpp:delay' stamp='2002-09-10T23:08:25Z'/>";
 
 async fn next_room_event(events: &mut Events) -> MucEvent {
     match events.recv().await {
@@ -20,12 +20,12 @@ async fn next_room_event(events: &mut Events) -> MucEvent {
 #[tokio::test]
 async fn messages_and_presence_are_parsed() {
     let (client, mut events, mut server) = ScriptedServer::with_client(config()).await;
-    server.send(&format!("<message from='a@b/c' type='chat' id='1'><body>Hi</body>{DELAY}</message>")).await;
+    server.send(&format!("<message from='a@b/c' type='chat' id='1'><body>Hi</body>{DELAY_XML}</message>")).await;
     let Some(ClientEvent::Message(message)) = events.recv().await else { panic!("expected a message") };
     assert_eq!((message.body.as_deref(), message.delayed_at), (Some("Hi"), DateTime::parse("2002-09-10T23:08:25Z")));
 
     // An automatic reply is reported as a separate event, so that a bot does not answer it.
-    client.send(message.answer("Hi")).await.expect("connected");
+    client.send(message.automatic_reply("Hi")).await.expect("connected");
     let answer = server.read_until("</message>").await;
     server.send(&answer.replacen("<message", "<message from='bot@b/c'", 1)).await;
     assert!(matches!(events.recv().await, Some(ClientEvent::AutomaticAnswer(_))));
@@ -68,7 +68,9 @@ async fn room_events_are_parsed_and_leaving_addresses_the_occupant() {
     });
     assert_eq!(next_room_event(&mut events).await, MucEvent::Joined { nick: "me".into(), is_new: false });
 
-    server.send(&format!("<message from='coven@rooms/hag' type='groupchat'><body>Hi</body>{DELAY}</message>")).await;
+    server
+        .send(&format!("<message from='coven@rooms/hag' type='groupchat'><body>Hi</body>{DELAY_XML}</message>"))
+        .await;
     let MucEvent::Message { nick, message } = next_room_event(&mut events).await else { panic!("expected a message") };
     assert_eq!((nick.as_deref(), message.delayed_at.is_some()), (Some("hag"), true));
 

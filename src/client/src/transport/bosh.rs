@@ -17,13 +17,13 @@ use url::Url;
 use vesta_xmpp::framing::{self, Part};
 use vesta_xmpp::{Element, ns};
 
-use super::Network;
+use super::Connector;
 use super::http::{self, Connection, connect_error};
 use super::web::read_body;
 use crate::{Config, Error, TlsInfo, Transport, random};
 
-const WAIT_SECONDS: u64 = 50;
-const PIPE_BYTES: usize = 64 * 1024;
+const LONG_POLL_WAIT_SECONDS: u64 = 50;
+const PIPE_CAPACITY_BYTES: usize = 64 * 1024;
 /// No more stanzas are added to a request once it reaches this size.
 const REQUEST_BATCH_BYTES: usize = 8 * 1024;
 
@@ -33,27 +33,27 @@ struct Bosh {
 }
 
 pub(super) async fn connect(
-    network: Network,
+    network: Connector,
     url: Url,
     config: &Config,
 ) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
     let ((connection, tls), (pipe, task_end), mut task) =
-        (network.connect_http(&url).await?, tokio::io::duplex(PIPE_BYTES), JoinSet::new());
-    let target = Target { network, url, response_bytes_max: 8 * config.stanza_bytes_max };
+        (network.connect_http(&url).await?, tokio::io::duplex(PIPE_CAPACITY_BYTES), JoinSet::new());
+    let target = BoshEndpoint { network, url, response_bytes_max: 8 * config.stanza_bytes_max };
     // Request ids must stay below 2^53.
     let session =
-        Session { domain: config.account.domain().into(), sid: None, rid: random::number() >> 16, is_ending: false };
+        Session { domain: config.account.domain().into(), sid: None, rid: random::next_u64() >> 16, is_ending: false };
     task.spawn(async move { session.run(&target, connection, task_end).await });
     Ok((Box::new(Bosh { pipe, task }), tls))
 }
 
-struct Target {
-    network: Network,
+struct BoshEndpoint {
+    network: Connector,
     url: Url,
     response_bytes_max: usize,
 }
 
-impl Target {
+impl BoshEndpoint {
     async fn post(&self, idle: Option<Connection>, request: Bytes) -> Result<(Connection, Bytes), Error> {
         let attempt = async |idle: Option<Connection>| {
             let mut connection =
@@ -63,7 +63,7 @@ impl Target {
                     Method::POST,
                     &self.url,
                     &[("content-type", "text/xml; charset=utf-8")],
-                    http::body(request.clone()),
+                    http::body_from_bytes(request.clone()),
                 )
                 .await?;
             if !response.status().is_success() {
@@ -71,7 +71,7 @@ impl Target {
             }
             Ok((connection, read_body(&self.url, response, self.response_bytes_max).await?))
         };
-        let limit = Duration::from_secs(WAIT_SECONDS + 15);
+        let limit = Duration::from_secs(LONG_POLL_WAIT_SECONDS + 15);
         match tokio::time::timeout(limit, attempt(idle)).await {
             Ok(Ok(response)) => Ok(response),
             _ => tokio::time::timeout(limit, attempt(None)).await.map_err(|_| Error::TimedOut("a BOSH request"))?,
@@ -87,7 +87,7 @@ struct Session {
 }
 
 impl Session {
-    async fn run(mut self, target: &Target, first: Connection, pipe: DuplexStream) -> Result<(), Error> {
+    async fn run(mut self, target: &BoshEndpoint, first: Connection, pipe: DuplexStream) -> Result<(), Error> {
         let ((mut from_client, mut to_client), mut requests) = (tokio::io::split(pipe), FuturesOrdered::new());
         let (mut idle, mut output, mut input) = (vec![first], Vec::new(), Vec::new());
         loop {
@@ -99,7 +99,7 @@ impl Session {
             tokio::select! {
                 read = from_client.read_buf(&mut output), if requests.len() < 2 => if read? == 0 { return Ok(()) },
                 written = to_client.write(&input), if !input.is_empty() => drop(input.drain(..written?)),
-                Some(response) = requests.next(), if input.len() < PIPE_BYTES => {
+                Some(response) = requests.next(), if input.len() < PIPE_CAPACITY_BYTES => {
                     let (connection, body) = response?;
                     idle.push(connection);
                     if let Some(outcome) = self.on_response(&target.url, &body, &mut input).transpose() {
@@ -129,7 +129,7 @@ impl Session {
                         Some(_) => attributes.push(("xmpp:restart", "true".into())),
                         None => attributes.extend([
                             ("hold", "1".into()),
-                            ("wait", WAIT_SECONDS.to_string()),
+                            ("wait", LONG_POLL_WAIT_SECONDS.to_string()),
                             ("ver", "1.11".into()),
                             ("xmpp:version", "1.0".into()),
                         ]),

@@ -1,4 +1,4 @@
-//! An HTTP/1.1 client that uses the configured proxy and trusted certificates. Only `Network::get` follows redirects.
+//! An HTTP/1.1 client that uses the configured proxy and trusted certificates. Only `Connector::get` follows redirects.
 
 use bytes::Bytes;
 use http_body_util::BodyExt;
@@ -12,12 +12,12 @@ use tokio::task::JoinSet;
 use tokio_rustls::TlsConnector;
 use url::{Position, Url};
 
-use super::Network;
+use super::Connector;
 use crate::{Error, TlsInfo, Transport};
 
 pub(crate) type Body = UnsyncBoxBody<Bytes, std::io::Error>;
 
-pub(crate) fn body(bytes: impl Into<Bytes>) -> Body {
+pub(crate) fn body_from_bytes(bytes: impl Into<Bytes>) -> Body {
     http_body_util::Full::new(bytes.into()).map_err(|never| match never {}).boxed_unsync()
 }
 
@@ -37,10 +37,10 @@ pub(crate) struct Connection {
     _driver: JoinSet<hyper::Result<()>>,
 }
 
-impl Network {
+impl Connector {
     /// Connects to a URL's host, with TLS for `https` and `wss`.
-    pub(crate) async fn open(&self, url: &Url) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
-        let ((cache, trust, requires_tls), is_secure) = (&self.tls, ["https", "wss"].contains(&url.scheme()));
+    pub(crate) async fn connect_url(&self, url: &Url) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
+        let ((cache, trust, requires_tls), is_secure) = (&self.tls_settings, ["https", "wss"].contains(&url.scheme()));
         if *requires_tls && !is_secure {
             return Err(Error::Tls(format!(
                 "{} has no TLS, which the configuration requires",
@@ -66,7 +66,7 @@ impl Network {
     }
 
     pub(crate) async fn connect_http(&self, url: &Url) -> Result<(Connection, Option<TlsInfo>), Error> {
-        let (transport, tls) = self.open(url).await?;
+        let (transport, tls) = self.connect_url(url).await?;
         let ((sender, connection), mut driver) =
             (handshake(TokioIo::new(transport)).await.map_err(|error| connect_error(url, error))?, JoinSet::new());
         driver.spawn(connection);
@@ -78,7 +78,8 @@ impl Network {
         for _ in 0..=5 {
             let (mut connection, _) = self.connect_http(&url).await?;
             let response =
-                tokio::time::timeout(3 * self.timeout, connection.send(Method::GET, &url, &[], body(""))).await;
+                tokio::time::timeout(3 * self.timeout, connection.send(Method::GET, &url, &[], body_from_bytes("")))
+                    .await;
             let response = response.map_err(|_| Error::TimedOut("the HTTP response"))??;
             match response.headers().get("location").and_then(|it| url.join(it.to_str().ok()?).ok()) {
                 Some(next) if response.status().is_redirection() => url = parse_url(next.as_str())?,

@@ -23,7 +23,7 @@ pub(crate) struct Settings {
     #[cfg(feature = "proxy")]
     proxy: Option<std::sync::Arc<proxy::Proxy>>,
     #[cfg(any(feature = "websocket", feature = "bosh"))]
-    pub(crate) web: Option<web::UrlSource>,
+    pub(crate) url_source: Option<web::UrlSource>,
 }
 
 impl Settings {
@@ -31,29 +31,29 @@ impl Settings {
         cfg_select! { feature = "proxy" => self.proxy.is_some(), _ => false }
     }
 
-    pub(crate) fn is_web(&self) -> bool {
-        cfg_select! { any(feature = "websocket", feature = "bosh") => self.web.is_some(), _ => false }
+    pub(crate) fn uses_web_transport(&self) -> bool {
+        cfg_select! { any(feature = "websocket", feature = "bosh") => self.url_source.is_some(), _ => false }
     }
 }
 
 /// Opens connections with the configured timeout, proxy and TLS settings.
 #[derive(Clone)]
-pub(crate) struct Network {
+pub(crate) struct Connector {
     timeout: Duration,
     #[cfg(feature = "proxy")]
     proxy: Option<std::sync::Arc<proxy::Proxy>>,
     #[cfg(any(feature = "websocket", feature = "bosh", feature = "files"))]
-    tls: (crate::LoginCache, crate::Trust, bool),
+    tls_settings: (crate::LoginCache, crate::Trust, bool),
 }
 
-impl Network {
+impl Connector {
     pub(crate) fn from_config(config: &Config) -> Self {
         Self {
             timeout: config.timeouts.connect,
             #[cfg(feature = "proxy")]
             proxy: config.known.transport.proxy.clone(),
             #[cfg(any(feature = "websocket", feature = "bosh", feature = "files"))]
-            tls: (config.known.clone(), config.trust.clone(), config.require_tls),
+            tls_settings: (config.known.clone(), config.trust.clone(), config.require_tls),
         }
     }
 

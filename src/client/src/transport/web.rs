@@ -6,7 +6,7 @@ use hyper::body::Incoming;
 use url::Url;
 use vesta_xmpp::{Element, framing};
 
-use super::Network;
+use super::Connector;
 use super::http::{connect_error, parse_url};
 use crate::discovery::ascii_domain;
 use crate::{Config, Endpoint, Error, Security, TlsInfo, Transport};
@@ -29,7 +29,7 @@ impl Config {
     /// certificate must be valid for the URL's host. `ws://` and `http://` need [`Config::require_tls`] to be off.
     #[must_use]
     pub fn with_url(mut self, url: impl Into<String>) -> Self {
-        match &mut self.known.transport.web {
+        match &mut self.known.transport.url_source {
             Some(UrlSource::Urls(urls)) => urls.push(url.into()),
             source => *source = Some(UrlSource::Urls(vec![url.into()])),
         }
@@ -39,7 +39,7 @@ impl Config {
     /// Connects to the URLs listed in `https://DOMAIN/.well-known/host-meta` (XEP-0156), trying WebSocket first.
     #[must_use]
     pub fn with_web_discovery(mut self) -> Self {
-        self.known.transport.web = Some(UrlSource::Discover);
+        self.known.transport.url_source = Some(UrlSource::Discover);
         self
     }
 }
@@ -49,10 +49,10 @@ pub(crate) fn url_of(endpoint: &Endpoint) -> Option<String> {
     (endpoint.port == 0 && endpoint.host.contains("://")).then(|| endpoint.host.clone())
 }
 
-pub(crate) async fn endpoints(config: &Config, source: &UrlSource) -> Result<Vec<Endpoint>, Error> {
+pub(crate) async fn resolve_endpoints(config: &Config, source: &UrlSource) -> Result<Vec<Endpoint>, Error> {
     let urls = match source {
         UrlSource::Urls(urls) => urls.clone(),
-        UrlSource::Discover => discover(config).await?,
+        UrlSource::Discover => discover_urls(config).await?,
     };
     Ok(urls.into_iter().map(|host| Endpoint { host, port: 0, security: Security::DirectTls }).collect())
 }
@@ -69,8 +69,8 @@ pub(super) async fn read_body(
         .to_bytes())
 }
 
-async fn discover(config: &Config) -> Result<Vec<String>, Error> {
-    let (domain, network) = (ascii_domain(config.account.domain())?, Network::from_config(config));
+async fn discover_urls(config: &Config) -> Result<Vec<String>, Error> {
+    let (domain, network) = (ascii_domain(config.account.domain())?, Connector::from_config(config));
     let fetch = async |name: &str| {
         let url = parse_url(&format!("https://{domain}/.well-known/{name}"))?;
         let (_connection, response) = network.get(url.clone()).await?;
@@ -113,11 +113,11 @@ async fn discover(config: &Config) -> Result<Vec<String>, Error> {
 }
 
 pub(crate) async fn connect(config: &Config, url: &str) -> Result<(Box<dyn Transport>, Option<TlsInfo>), Error> {
-    let (url, network) = (parse_url(url)?, Network::from_config(config));
+    let (url, network) = (parse_url(url)?, Connector::from_config(config));
     match url.scheme() {
         #[cfg(feature = "websocket")]
         "ws" | "wss" => {
-            let (transport, tls) = network.open(&url).await?;
+            let (transport, tls) = network.connect_url(&url).await?;
             let upgrade = tokio::time::timeout(
                 config.timeouts.negotiate,
                 super::websocket::connect(url.as_str(), transport, config.stanza_bytes_max),

@@ -8,13 +8,13 @@ use std::task::{Context, Poll, ready};
 use vesta_wire::attach::EndReason;
 use vesta_xmpp::scan::Scanner;
 
-use super::Shared;
+use super::ManagerState;
 use super::close::{self, END_TAG};
 use super::input::{Input, StreamEnd};
 use super::limits::AdmittedConnection;
 use super::output::Output;
 use super::transport::Transport;
-use crate::uplink::BoundHandle;
+use crate::uplink::BoundSessionHandle;
 use crate::uplink::session::CloseCause;
 
 /// Maximum reads per poll before yielding to other tasks.
@@ -24,35 +24,35 @@ const READS_PER_POLL: usize = 16;
 /// would reserve space for the closing state for its whole lifetime.
 #[allow(clippy::large_enum_variant, reason = "nearly all tasks are in the large variant")]
 pub(super) enum SessionTask {
-    Established(Established),
+    Established(EstablishedConnection),
     Closing(Pin<Box<dyn Future<Output = ()> + Send>>),
     Finished,
 }
 
 /// The state of a bound session's connection.
 #[derive(Debug)]
-pub(super) struct Established {
-    shared: Arc<Shared>,
+pub(super) struct EstablishedConnection {
+    shared: Arc<ManagerState>,
     transport: Transport,
-    handle: BoundHandle,
+    handle: BoundSessionHandle,
     input: Input,
     output: Output,
     /// Counts the connection against the admission limits until dropped.
-    _admitted: AdmittedConnection,
+    _admission_guard: AdmittedConnection,
 }
 
-impl Established {
+impl EstablishedConnection {
     pub(super) fn new(
-        shared: Arc<Shared>,
+        shared: Arc<ManagerState>,
         transport: Transport,
-        handle: BoundHandle,
+        handle: BoundSessionHandle,
         scanner: Scanner,
         leftover: Vec<u8>,
         admitted: AdmittedConnection,
     ) -> Self {
         let input = Input::new(&shared, handle.session(), scanner, leftover);
-        handle.session().record_contact(shared.clock.now_s());
-        Self { shared, transport, handle, input, output: Output::default(), _admitted: admitted }
+        handle.session().record_contact(shared.clock.now_seconds());
+        Self { shared, transport, handle, input, output: Output::default(), _admission_guard: admitted }
     }
 
     /// Returns the future that serves the stream until it ends.

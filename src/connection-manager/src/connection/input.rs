@@ -12,15 +12,15 @@ use tokio::io::{AsyncRead, ReadBuf};
 use tokio::time::{Instant, Sleep};
 use vesta_common::rate::Bucket;
 use vesta_telemetry::Trace;
-use vesta_wire::attach::{EndReason, Inbound};
+use vesta_wire::attach::{EndReason, InboundEvent};
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::management::Command;
-use vesta_xmpp::scan::{Item, Rejected, Scanner};
+use vesta_xmpp::scan::{Item, RejectedStanza, Scanner};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, Jid, StanzaType, StreamError, ns};
 
-use super::Shared;
-use super::session_start::SessionStart;
+use super::ManagerState;
+use super::session_start::LoginThrottle;
 use super::transport::{Transport, framing_error};
 use crate::metrics::LimitLabel;
 use crate::uplink::session::{CloseCause, Session};
@@ -70,24 +70,24 @@ pub(super) struct Input {
     byte_bucket: Bucket,
     stanza_bucket: Bucket,
     /// Set only while the client is throttled for exceeding its rate limit.
-    pause: Option<Pin<Box<Sleep>>>,
+    throttle_timer: Option<Pin<Box<Sleep>>>,
     /// Unprocessed bytes: those read after the session's window of unaccepted stanzas filled up, or after the negotiation's last element.
     /// Usually empty.
-    leftover: Vec<u8>,
-    start: SessionStart,
+    unscanned_bytes: Vec<u8>,
+    login_throttle: LoginThrottle,
 }
 
 impl Input {
     /// Continues reading where the negotiation stopped.
-    pub(super) fn new(shared: &Shared, session: &Session, scanner: Scanner, leftover: Vec<u8>) -> Self {
+    pub(super) fn new(shared: &ManagerState, session: &Session, scanner: Scanner, unscanned_bytes: Vec<u8>) -> Self {
         let now = Instant::now();
         Self {
             scanner,
             byte_bucket: Bucket::new(shared.limits.byte_rate, now),
             stanza_bucket: Bucket::new(shared.limits.stanza_rate, now),
-            pause: None,
-            leftover,
-            start: SessionStart::new(session, shared),
+            throttle_timer: None,
+            unscanned_bytes,
+            login_throttle: LoginThrottle::new(session, shared),
         }
     }
 
@@ -97,25 +97,25 @@ impl Input {
         cx: &mut Context<'_>,
         transport: &mut Transport,
         session: &Arc<Session>,
-        shared: &Shared,
+        shared: &ManagerState,
     ) -> Poll<Option<StreamEnd>> {
-        ready!(self.start.poll(cx, session, shared));
-        if !session.may_read(shared.limits.outgoing_bytes) {
+        ready!(self.login_throttle.poll(cx, session, shared));
+        if !session.may_read(shared.limits.outgoing_bytes_max) {
             return Poll::Pending;
         }
-        if let Some(pause) = &mut self.pause {
+        if let Some(pause) = &mut self.throttle_timer {
             ready!(pause.as_mut().poll(cx));
-            self.pause = None;
+            self.throttle_timer = None;
         }
-        if !self.leftover.is_empty() {
-            let leftover = std::mem::take(&mut self.leftover);
+        if !self.unscanned_bytes.is_empty() {
+            let leftover = std::mem::take(&mut self.unscanned_bytes);
             return Poll::Ready(self.scan_and_handle(&leftover, session, shared));
         }
         let result = ready!(poll_read(transport, cx, |bytes| {
             if bytes.is_empty() {
                 return Some(StreamEnd::Lost);
             }
-            session.record_contact(shared.clock.now_s());
+            session.record_contact(shared.clock.now_seconds());
             shared.metrics.bytes_in.inc_by(bytes.len() as u64);
             self.scan_and_handle(bytes, session, shared)
         }));
@@ -130,10 +130,10 @@ impl Input {
         cx: &mut Context<'_>,
         transport: &mut Transport,
         session: &Arc<Session>,
-        shared: &Shared,
+        shared: &ManagerState,
     ) -> StreamEnd {
         const READS_MAX: usize = 16;
-        if self.start.stop_waiting(session) {
+        if self.login_throttle.stop_waiting(session) {
             for _ in 0..READS_MAX {
                 match self.poll(cx, transport, session, shared) {
                     Poll::Ready(Some(end)) => return end,
@@ -145,7 +145,7 @@ impl Input {
         StreamEnd::Lost
     }
 
-    fn scan_and_handle(&mut self, bytes: &[u8], session: &Arc<Session>, shared: &Shared) -> Option<StreamEnd> {
+    fn scan_and_handle(&mut self, bytes: &[u8], session: &Arc<Session>, shared: &ManagerState) -> Option<StreamEnd> {
         let mut rest = bytes;
         let mut stanzas = 0;
         loop {
@@ -153,39 +153,44 @@ impl Input {
                 Ok(None) => break,
                 Ok(Some(item)) => {
                     stanzas += 1;
-                    if let Some(end) = handle_item(item, &mut self.start, session, shared) {
+                    if let Some(end) = handle_item(item, &mut self.login_throttle, session, shared) {
                         return Some(end);
                     }
                 }
                 Err(error) => return Some(StreamEnd::failed(error)),
             }
-            if self.start.is_waiting() {
-                self.leftover = rest.to_vec();
+            if self.login_throttle.is_waiting() {
+                self.unscanned_bytes = rest.to_vec();
                 break;
             }
-            if !session.may_read(shared.limits.outgoing_bytes) {
+            if !session.may_read(shared.limits.outgoing_bytes_max) {
                 shared.metrics.record_limit(LimitLabel::Window);
-                self.leftover = rest.to_vec();
+                self.unscanned_bytes = rest.to_vec();
                 break;
             }
         }
-        self.rate_limit(bytes.len() - self.leftover.len(), stanzas, shared);
+        self.rate_limit(bytes.len() - self.unscanned_bytes.len(), stanzas, shared);
         None
     }
 
     /// Charges the input to the rate limits, and pauses reading if one is exceeded.
-    fn rate_limit(&mut self, bytes: usize, stanzas: u32, shared: &Shared) {
+    fn rate_limit(&mut self, bytes: usize, stanzas: u32, shared: &ManagerState) {
         let now = Instant::now();
         let wait = self.byte_bucket.take(shared.limits.byte_rate, bytes as f64, now);
         let wait = wait.max(self.stanza_bucket.take(shared.limits.stanza_rate, f64::from(stanzas), now));
         if !wait.is_zero() {
             shared.metrics.record_limit(LimitLabel::Rate);
-            self.pause = Some(Box::pin(tokio::time::sleep(wait)));
+            self.throttle_timer = Some(Box::pin(tokio::time::sleep(wait)));
         }
     }
 }
 
-fn handle_item(item: Item, start: &mut SessionStart, session: &Arc<Session>, shared: &Shared) -> Option<StreamEnd> {
+fn handle_item(
+    item: Item,
+    start: &mut LoginThrottle,
+    session: &Arc<Session>,
+    shared: &ManagerState,
+) -> Option<StreamEnd> {
     match item {
         Item::Stanza(mut stanza) => {
             shared.metrics.record_stanza_read(stanza.kind);
@@ -197,11 +202,11 @@ fn handle_item(item: Item, start: &mut SessionStart, session: &Arc<Session>, sha
             // RFC 6120 §8.1.2.1: overwrite any `from` that the client set (T21).
             stanza.from = Some(session.jid.clone().into());
             let trace = begin_trace(&stanza, &session.jid);
-            start.submit(Inbound::Stanza(Arc::new(stanza), trace), session, shared);
+            start.submit(InboundEvent::Stanza(Arc::new(stanza), trace), session, shared);
             None
         }
         Item::Rejected(rejected) => {
-            session.submit(Inbound::Rejected(error_reply(rejected, &session.jid).map(Arc::new)));
+            session.submit(InboundEvent::Rejected(error_reply(rejected, &session.jid).map(Arc::new)));
             None
         }
         Item::Close => Some(StreamEnd::Closed),
@@ -235,7 +240,7 @@ fn begin_trace(stanza: &Envelope, sender: &Jid) -> Trace {
 }
 
 /// Builds the error reply to a stanza that was rejected for an invalid address or attribute. Errors and results get no reply.
-fn error_reply(rejected: Rejected, client: &Jid) -> Option<Envelope> {
+fn error_reply(rejected: RejectedStanza, client: &Jid) -> Option<Envelope> {
     let mut stanza = Envelope::new(rejected.kind);
     stanza.id = rejected.id;
     stanza.to = rejected.to;

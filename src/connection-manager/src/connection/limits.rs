@@ -7,50 +7,51 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use vesta_common::client_address::is_in;
-use vesta_common::per_address::{PerAddress, Refusal};
+use vesta_common::client_address::is_in_ranges;
+use vesta_common::per_address::{PerAddressLimiter, Refusal};
 use vesta_common::pool::Permit;
 use vesta_xmpp::BareJid;
 
-use super::registrations::Registrations;
+use super::registrations::RegistrationLimiter;
 use crate::budgets::{AnonymousSource, Budgets};
 use crate::config::LimitsConfig;
-use crate::metrics::{ByTransport, LimitLabel, Metrics, TransportLabel};
-use crate::reputation::{Failures, ReputationTracker, network_of};
+use crate::metrics::{LimitLabel, Metrics, TransportLabel, TransportLabelSet};
+use crate::reputation::{LoginFailureCounts, ReputationTracker, network_of};
 
 /// Admits connections and counts them per address. [`ReputationTracker`] supplies the counts of the other connection managers.
 #[derive(Debug)]
-pub(crate) struct Admission {
+pub(crate) struct AdmissionControl {
     limits: LimitsConfig,
     metrics: Metrics,
     table: Mutex<ConnectionTable>,
-    registrations: Mutex<Registrations>,
+    registration_limiter: Mutex<RegistrationLimiter>,
     pub(crate) reputation: ReputationTracker,
     pub(crate) budgets: Budgets,
 }
 
 #[derive(Debug)]
 struct ConnectionTable {
-    connections: usize,
-    addresses: PerAddress,
+    connection_count: usize,
+    address_limiter: PerAddressLimiter,
 }
 
-/// An address is reported to the other connection managers once it uses 1/`BUSY_THRESHOLD_DIVISOR` of its connection limit.
-const BUSY_THRESHOLD_DIVISOR: u32 = 32;
+/// An address is reported to the other connection managers once it uses 1/`BUSY_ADDRESS_LIMIT_DIVISOR` of its connection limit.
+const BUSY_ADDRESS_LIMIT_DIVISOR: u32 = 32;
 /// Maximum number of addresses to report. The busiest are chosen.
 const BUSY_ADDRESSES_MAX: usize = 1024;
 
-impl Admission {
+impl AdmissionControl {
     pub(crate) fn new(limits: LimitsConfig, metrics: Metrics, reputation: ReputationTracker) -> Arc<Self> {
-        let table = ConnectionTable { connections: 0, addresses: PerAddress::new(limits.connection_rate) };
-        let registrations = Mutex::new(Registrations::new(limits.registrations_per_hour));
+        let table =
+            ConnectionTable { connection_count: 0, address_limiter: PerAddressLimiter::new(limits.connection_rate) };
+        let registration_limiter = Mutex::new(RegistrationLimiter::new(limits.registrations_per_hour));
         let budgets = Budgets::new(&limits);
-        Arc::new(Self { limits, metrics, table: Mutex::new(table), registrations, reputation, budgets })
+        Arc::new(Self { limits, metrics, table: Mutex::new(table), registration_limiter, reputation, budgets })
     }
 
     /// The key of an address's quota in a pool: its network. `None` for an exempt address, which has no quota.
     pub(crate) fn quota_key(&self, ip: IpAddr) -> Option<IpAddr> {
-        (!is_in(&self.limits.exempt, ip)).then(|| network_of(ip))
+        (!is_in_ranges(&self.limits.exempt_networks, ip)).then(|| network_of(ip))
     }
 
     /// Synchronizes the shared limits with the other connection managers until `stop`.
@@ -60,9 +61,9 @@ impl Admission {
 
     /// The addresses with the most connections, with their counts.
     fn busiest_addresses(&self) -> Vec<(IpAddr, u32)> {
-        let threshold = (self.limits.connections_per_address / BUSY_THRESHOLD_DIVISOR).max(1);
+        let threshold = (self.limits.connections_per_address / BUSY_ADDRESS_LIMIT_DIVISOR).max(1);
         let table = self.table.lock();
-        let addresses = table.addresses.connections();
+        let addresses = table.address_limiter.connection_counts();
         let mut busy: Vec<_> = addresses.filter(|(_, connections)| *connections >= threshold).collect();
         drop(table);
         busy.sort_by_key(|(_, connections)| std::cmp::Reverse(*connections));
@@ -78,7 +79,7 @@ impl Admission {
         now: Instant,
     ) -> Option<AdmittedConnection> {
         let (ip, network) = (ip.to_canonical(), network_of(ip));
-        let is_exempt = is_in(&self.limits.exempt, ip);
+        let is_exempt = is_in_ranges(&self.limits.exempt_networks, ip);
         let source = if transport == TransportLabel::Http {
             AnonymousSource::Http(network)
         } else {
@@ -99,13 +100,13 @@ impl Admission {
             self.metrics.record_limit(limit);
             return None;
         }
-        let labels = ByTransport { transport };
+        let labels = TransportLabelSet { transport };
         self.metrics.connections_accepted.get_or_create(&labels).inc();
         self.metrics.connections.get_or_create(&labels).inc();
-        let before_login = Some(Box::new(BeforeLogin { _permit: permit.flatten(), account: Arc::default() }));
+        let pre_login_state = Some(Box::new(PreLoginState { _permit: permit.flatten(), account: Arc::default() }));
         Some(AdmittedConnection {
             admission: self.clone(),
-            before_login,
+            pre_login_state,
             network,
             is_loopback: ip.is_loopback(),
             is_exempt,
@@ -116,11 +117,11 @@ impl Admission {
     /// Checks an HTTP request against the bans. A request that needs a database read also counts against the address's connection rate.
     pub(crate) fn check_request(&self, ip: IpAddr, is_costly: bool, now: Instant) -> Result<(), LimitLabel> {
         let network = network_of(ip);
-        let limit = if is_in(&self.limits.exempt, ip) {
+        let limit = if is_in_ranges(&self.limits.exempt_networks, ip) {
             return Ok(());
         } else if self.reputation.is_banned(network, now) {
             LimitLabel::Banned
-        } else if is_costly && !self.table.lock().addresses.try_take(network, now) {
+        } else if is_costly && !self.table.lock().address_limiter.try_take_token(network, now) {
             LimitLabel::RequestRate
         } else {
             return Ok(());
@@ -130,28 +131,28 @@ impl Admission {
     }
 
     /// Counts a connection whose client address is not known yet. `None` if the process is at its connection limit.
-    pub(crate) fn reserve(self: &Arc<Self>) -> Option<Reservation> {
+    pub(crate) fn reserve_connection_slot(self: &Arc<Self>) -> Option<ConnectionSlot> {
         let taken = self.table.lock().take_slot(&self.limits);
-        taken.inspect_err(|limit| self.metrics.record_limit(*limit)).ok().map(|()| Reservation(self.clone()))
+        taken.inspect_err(|limit| self.metrics.record_limit(*limit)).ok().map(|()| ConnectionSlot(self.clone()))
     }
 }
 
 /// One slot of the process's connection limit, released on drop.
-pub(crate) struct Reservation(Arc<Admission>);
+pub(crate) struct ConnectionSlot(Arc<AdmissionControl>);
 
-impl Drop for Reservation {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
-        self.0.table.lock().connections -= 1;
+        self.0.table.lock().connection_count -= 1;
     }
 }
 
 impl ConnectionTable {
     /// Counts a connection against the process's limit only.
     fn take_slot(&mut self, limits: &LimitsConfig) -> Result<(), LimitLabel> {
-        if self.connections >= limits.connections_max {
+        if self.connection_count >= limits.connections_max {
             return Err(LimitLabel::Connections);
         }
-        self.connections += 1;
+        self.connection_count += 1;
         Ok(())
     }
 
@@ -162,15 +163,15 @@ impl ConnectionTable {
         remote_connections: u32,
         now: Instant,
     ) -> Result<(), LimitLabel> {
-        if self.connections >= limits.connections_max {
+        if self.connection_count >= limits.connections_max {
             return Err(LimitLabel::Connections);
         }
         let connections_max = limits.connections_per_address.saturating_sub(remote_connections);
-        self.addresses.admit(network, connections_max, Duration::ZERO, now).map_err(|refusal| match refusal {
-            Refusal::Connections => LimitLabel::ConnectionsPerAddress,
-            Refusal::Rate => LimitLabel::ConnectionRate,
+        self.address_limiter.admit(network, connections_max, Duration::ZERO, now).map_err(|refusal| match refusal {
+            Refusal::TooManyConnections => LimitLabel::ConnectionsPerAddress,
+            Refusal::RateExceeded => LimitLabel::ConnectionRate,
         })?;
-        self.connections += 1;
+        self.connection_count += 1;
         Ok(())
     }
 }
@@ -178,36 +179,36 @@ impl ConnectionTable {
 /// An admitted connection. Dropping it releases its slot.
 #[derive(Debug)]
 pub(crate) struct AdmittedConnection {
-    admission: Arc<Admission>,
-    before_login: Option<Box<BeforeLogin>>,
+    admission: Arc<AdmissionControl>,
+    pre_login_state: Option<Box<PreLoginState>>,
     network: IpAddr,
     is_loopback: bool,
-    /// Whether the address is in [`LimitsConfig::exempt`].
+    /// Whether the address is in [`LimitsConfig::exempt_networks`].
     is_exempt: bool,
     transport: TransportLabel,
 }
 
 #[derive(Debug)]
-struct BeforeLogin {
+struct PreLoginState {
     _permit: Option<Permit<AnonymousSource>>,
     account: Arc<OnceLock<BareJid>>,
 }
 
 impl AdmittedConnection {
-    /// The key of this connection's quota in a pool, as in [`Admission::quota_key`].
+    /// The key of this connection's quota in a pool, as in [`AdmissionControl::quota_key`].
     pub(crate) fn quota_key(&self) -> Option<IpAddr> {
         (!self.is_exempt).then_some(self.network)
     }
 
     /// The cell that receives the connection's account at login.
     pub(crate) fn account_cell(&self) -> Arc<OnceLock<BareJid>> {
-        self.before_login.as_ref().map(|it| it.account.clone()).unwrap_or_default()
+        self.pre_login_state.as_ref().map(|it| it.account.clone()).unwrap_or_default()
     }
 
     /// Records the login and releases the connection's pre-login quota. `account` is a client's account, or the JID of the outgoing queue
     /// for a server or component.
     pub(crate) fn mark_logged_in(&mut self, account: &BareJid) {
-        if let Some(before) = self.before_login.take() {
+        if let Some(before) = self.pre_login_state.take() {
             before.account.get_or_init(|| account.clone());
         }
     }
@@ -215,9 +216,9 @@ impl AdmittedConnection {
     /// Moves the connection to another transport label in the metrics, after an upgrade to WebSocket.
     pub(crate) fn with_transport(mut self, transport: TransportLabel) -> Self {
         let metrics = &self.admission.metrics;
-        metrics.connections.get_or_create(&ByTransport { transport: self.transport }).dec();
-        metrics.connections.get_or_create(&ByTransport { transport }).inc();
-        metrics.connections_accepted.get_or_create(&ByTransport { transport }).inc();
+        metrics.connections.get_or_create(&TransportLabelSet { transport: self.transport }).dec();
+        metrics.connections.get_or_create(&TransportLabelSet { transport }).inc();
+        metrics.connections_accepted.get_or_create(&TransportLabelSet { transport }).inc();
         self.transport = transport;
         self
     }
@@ -226,14 +227,16 @@ impl AdmittedConnection {
     pub(crate) async fn login_delay(&self, account: &BareJid) -> Duration {
         let failures = self.admission.reputation.failures(self.network, account).await;
         // Password guessing at one account is slowed even from an exempt address.
-        if self.is_exempt { Failures { per_address: 0, ..failures } } else { failures }.delay()
+        if self.is_exempt { LoginFailureCounts { per_address: 0, ..failures } } else { failures }.delay()
     }
 
     /// Records a failed login for `account`. Repeated failures ban the address temporarily.
     pub(crate) async fn record_login_failure(&self, account: &BareJid) {
-        let Admission { limits, reputation, .. } = &*self.admission;
-        let Failures { per_address, .. } = reputation.record_failure(self.network, account).await;
-        if !self.is_exempt && per_address >= limits.failures_max && !reputation.is_banned(self.network, Instant::now())
+        let AdmissionControl { limits, reputation, .. } = &*self.admission;
+        let LoginFailureCounts { per_address, .. } = reputation.record_failure(self.network, account).await;
+        if !self.is_exempt
+            && per_address >= limits.auth_failures_before_ban
+            && !reputation.is_banned(self.network, Instant::now())
         {
             tracing::warn!(address = %self.network, failures = per_address, lasts = ?limits.ban_duration, "address banned after repeated login failures; lift the ban with `vesta ctl ban` if it is a shared address");
             reputation.ban(self.network, limits.ban_duration).await;
@@ -241,9 +244,9 @@ impl AdmittedConnection {
     }
 
     /// Counts a registration against the address's quota. `false`: the quota is used up.
-    pub(crate) fn begin_registration(&self, now: Instant) -> bool {
-        let Admission { registrations, metrics, .. } = &*self.admission;
-        let is_allowed = !self.has_registration_limit() || registrations.lock().try_take(self.network, now);
+    pub(crate) fn try_take_registration_quota(&self, now: Instant) -> bool {
+        let AdmissionControl { registration_limiter, metrics, .. } = &*self.admission;
+        let is_allowed = !self.has_registration_limit() || registration_limiter.lock().try_take(self.network, now);
         if !is_allowed {
             metrics.record_limit(LimitLabel::Registrations);
         }
@@ -251,9 +254,9 @@ impl AdmittedConnection {
     }
 
     /// Returns a registration to the address's quota, because it created no account.
-    pub(crate) fn refund_registration(&self, now: Instant) {
+    pub(crate) fn refund_registration_quota(&self, now: Instant) {
         if self.has_registration_limit() {
-            self.admission.registrations.lock().refund(self.network, now);
+            self.admission.registration_limiter.lock().refund(self.network, now);
         }
     }
 
@@ -273,12 +276,12 @@ impl AdmittedConnection {
 impl Drop for AdmittedConnection {
     fn drop(&mut self) {
         let mut table = self.admission.table.lock();
-        table.connections -= 1;
+        table.connection_count -= 1;
         if !self.is_exempt {
-            table.addresses.release(self.network);
+            table.address_limiter.release(self.network);
         }
         drop(table);
-        self.admission.metrics.connections.get_or_create(&ByTransport { transport: self.transport }).dec();
+        self.admission.metrics.connections.get_or_create(&TransportLabelSet { transport: self.transport }).dec();
     }
 }
 
@@ -289,14 +292,14 @@ mod tests {
 
     const CLIENT_IP: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 7));
 
-    fn admission(change: impl FnOnce(&mut LimitsConfig)) -> Arc<Admission> {
+    fn admission(change: impl FnOnce(&mut LimitsConfig)) -> Arc<AdmissionControl> {
         let mut limits = LimitsConfig::default();
         change(&mut limits);
         let metrics = Metrics::default();
-        Admission::new(limits, metrics.clone(), ReputationTracker::new(None, metrics))
+        AdmissionControl::new(limits, metrics.clone(), ReputationTracker::new(None, metrics))
     }
 
-    fn admit(admission: &Arc<Admission>, ip: IpAddr, now: Instant) -> Option<AdmittedConnection> {
+    fn admit(admission: &Arc<AdmissionControl>, ip: IpAddr, now: Instant) -> Option<AdmittedConnection> {
         admission.admit(ip, TransportLabel::Starttls, now)
     }
 
@@ -350,7 +353,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn t11_repeated_login_failures_ban_the_address_temporarily() {
-        let admission = admission(|limits| (limits.failures_max, limits.ban_duration) = (5, Duration::from_secs(60)));
+        let admission =
+            admission(|limits| (limits.auth_failures_before_ban, limits.ban_duration) = (5, Duration::from_secs(60)));
         let guesser = admit(&admission, CLIENT_IP, Instant::now()).expect("the connection is admitted");
         for number in 0..5 {
             assert!(admit(&admission, CLIENT_IP, Instant::now()).is_some());
@@ -366,10 +370,10 @@ mod tests {
     #[test]
     fn registrations_are_limited_except_from_loopback() {
         let now = Instant::now();
-        let allowed = |admission: &Arc<Admission>, address: &str| {
+        let allowed = |admission: &Arc<AdmissionControl>, address: &str| {
             let admitted =
                 admit(admission, address.parse().expect("an address"), now).expect("the connection is admitted");
-            (0..20).filter(|_| admitted.begin_registration(now)).count()
+            (0..20).filter(|_| admitted.try_take_registration_quota(now)).count()
         };
         let default = admission(|_| ());
         assert_eq!(["192.0.2.7", "2001:db8::1", "2001:db8::2"].map(|it| allowed(&default, it)), [5, 5, 0]);
@@ -380,15 +384,15 @@ mod tests {
     #[tokio::test]
     async fn exempt_address_is_bound_only_by_the_process_limit() {
         let admission = admission(|limits| {
-            limits.exempt = vec!["192.0.2.0/24".parse().unwrap()];
-            (limits.connections_per_address, limits.connections_max, limits.failures_max) = (1, 3, 1);
+            limits.exempt_networks = vec!["192.0.2.0/24".parse().unwrap()];
+            (limits.connections_per_address, limits.connections_max, limits.auth_failures_before_ban) = (1, 3, 1);
         });
         let admit = || admission.admit(CLIENT_IP, TransportLabel::Starttls, Instant::now());
         let first = admit().unwrap();
         first.record_login_failure(&BareJid::parse("juliet@capulet.example").unwrap()).await;
-        let (second, pending) = (admit(), admission.reserve());
+        let (second, pending) = (admit(), admission.reserve_connection_slot());
         assert!(second.is_some() && pending.is_some());
-        assert!(admit().is_none() && admission.reserve().is_none());
+        assert!(admit().is_none() && admission.reserve_connection_slot().is_none());
         drop(pending);
         assert!(admit().is_some());
     }

@@ -22,22 +22,22 @@ const INITIAL_STANZAS_PER_REQUEST: f64 = 64.0;
 const EWMA_WEIGHT: f64 = 0.1;
 /// For how long after a start request had to wait, binds take from the budget too. Otherwise they would all proceed at once whenever the
 /// queue is empty for a moment.
-const CONGESTION_TIME: Duration = Duration::from_secs(1);
+const CONGESTION_COOLDOWN: Duration = Duration::from_secs(1);
 
 /// The budget of stanzas that start requests may have in flight.
 #[derive(Debug)]
 pub(crate) struct LoginBudget {
-    stanzas: Arc<Semaphore>,
+    stanza_permits: Arc<Semaphore>,
     capacity: u32,
     /// Lets only one bind at a time queue for `stanzas`, so that sessions which are bound already go first.
     bind_gate: Semaphore,
     wait_max: Duration,
-    waiting: AtomicUsize,
-    load: Mutex<Load>,
+    waiter_count: AtomicUsize,
+    load_estimate: Mutex<LoadEstimate>,
 }
 
 #[derive(Debug)]
-struct Load {
+struct LoadEstimate {
     /// The moving average of the stanzas that a start request causes.
     stanzas_per_request: f64,
     congested_until: Instant,
@@ -50,12 +50,12 @@ impl LoginBudget {
     pub(super) fn new(capacity: u32, wait_max: Duration) -> Self {
         let capacity = capacity.max(1);
         Self {
-            stanzas: Arc::new(Semaphore::new(capacity as usize)),
+            stanza_permits: Arc::new(Semaphore::new(capacity as usize)),
             capacity,
             bind_gate: Semaphore::new(1),
             wait_max,
-            waiting: AtomicUsize::new(0),
-            load: Mutex::new(Load {
+            waiter_count: AtomicUsize::new(0),
+            load_estimate: Mutex::new(LoadEstimate {
                 stanzas_per_request: INITIAL_STANZAS_PER_REQUEST,
                 congested_until: Instant::now(),
             }),
@@ -63,19 +63,19 @@ impl LoginBudget {
     }
 
     /// Admits a start request if it need not wait.
-    pub(super) fn try_start(&self) -> Option<Permit> {
-        self.stanzas.clone().try_acquire_many_owned(self.expected_cost()).ok()
+    pub(super) fn try_admit_request(&self) -> Option<Permit> {
+        self.stanza_permits.clone().try_acquire_many_owned(self.expected_cost()).ok()
     }
 
     /// Waits until a start request may be sent. After the longest wait it is sent without a permit, because its session is bound already.
-    pub(super) async fn start(self: Arc<Self>) -> Option<Permit> {
+    pub(super) async fn admit_request(self: Arc<Self>) -> Option<Permit> {
         let _waiting = WaiterGuard::new(&self);
         timeout(self.wait_max, self.acquire()).await.ok().flatten()
     }
 
     /// Waits until a new session may be bound. Returns `None` after the longest wait, and `Some(None)` if the bind needs no permit.
-    pub(super) async fn bind(&self) -> Option<Option<Permit>> {
-        if self.waiting() == 0 && Instant::now() >= self.load.lock().congested_until {
+    pub(super) async fn admit_bind(&self) -> Option<Option<Permit>> {
+        if self.waiter_count() == 0 && Instant::now() >= self.load_estimate.lock().congested_until {
             return Some(None);
         }
         let queued = async {
@@ -88,23 +88,23 @@ impl LoginBudget {
     /// Records how many stanzas a start request has caused.
     pub(super) fn record_cost(&self, stanzas: u64) {
         // Capped, so that one huge roster does not slow many later logins down.
-        let (sample, mut load) = (stanzas.min(4 * u64::from(self.capacity)) as f64, self.load.lock());
+        let (sample, mut load) = (stanzas.min(4 * u64::from(self.capacity)) as f64, self.load_estimate.lock());
         load.stanzas_per_request += EWMA_WEIGHT * (sample - load.stanzas_per_request);
     }
 
     /// The number of start requests that wait.
-    pub(crate) fn waiting(&self) -> usize {
-        self.waiting.load(Ordering::Relaxed)
+    pub(crate) fn waiter_count(&self) -> usize {
+        self.waiter_count.load(Ordering::Relaxed)
     }
 
     /// At most half of the budget, so that one stalled request never blocks all others.
     fn expected_cost(&self) -> u32 {
-        (self.load.lock().stanzas_per_request as u32).min(self.capacity / 2).max(1)
+        (self.load_estimate.lock().stanzas_per_request as u32).min(self.capacity / 2).max(1)
     }
 
     async fn acquire(&self) -> Option<Permit> {
         // The semaphore is never closed.
-        self.stanzas.clone().acquire_many_owned(self.expected_cost()).await.ok()
+        self.stanza_permits.clone().acquire_many_owned(self.expected_cost()).await.ok()
     }
 }
 
@@ -113,15 +113,15 @@ struct WaiterGuard<'a>(&'a LoginBudget);
 
 impl<'a> WaiterGuard<'a> {
     fn new(budget: &'a LoginBudget) -> Self {
-        budget.waiting.fetch_add(1, Ordering::Relaxed);
+        budget.waiter_count.fetch_add(1, Ordering::Relaxed);
         Self(budget)
     }
 }
 
 impl Drop for WaiterGuard<'_> {
     fn drop(&mut self) {
-        self.0.load.lock().congested_until = Instant::now() + CONGESTION_TIME;
-        self.0.waiting.fetch_sub(1, Ordering::Relaxed);
+        self.0.load_estimate.lock().congested_until = Instant::now() + CONGESTION_COOLDOWN;
+        self.0.waiter_count.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -136,7 +136,7 @@ mod tests {
     const WAIT_MAX: Duration = Duration::from_secs(10);
 
     fn exhaust(budget: &LoginBudget) -> Vec<Permit> {
-        std::iter::from_fn(|| budget.try_start()).collect()
+        std::iter::from_fn(|| budget.try_admit_request()).collect()
     }
 
     #[tokio::test]
@@ -149,11 +149,11 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn binds_wait_behind_start_requests() {
+    async fn binds_wait_behind_requests_of_bound_sessions() {
         let budget = Arc::new(LoginBudget::new(128, WAIT_MAX));
         let mut permits = exhaust(&budget);
-        assert!(matches!(budget.bind().await, Some(None)), "nobody waits yet");
-        let (mut start, mut bind) = (pin!(budget.clone().start()), pin!(budget.bind()));
+        assert!(matches!(budget.admit_bind().await, Some(None)), "nobody waits yet");
+        let (mut start, mut bind) = (pin!(budget.clone().admit_request()), pin!(budget.admit_bind()));
         assert!(poll!(&mut start).is_pending() && poll!(&mut bind).is_pending());
         permits.pop();
         let started = start.await;

@@ -3,10 +3,10 @@
 //! Each login step needs a slot: a TLS handshake, a router request or a session start. If no slot is free, the step is queued. Later steps
 //! have priority, so started logins finish first. Resumptions go before new sessions, which cost the routers more. Clients are therefore
 //! served in sequence and in time, instead of all timing out together, and they wait before their first step, where they cost almost
-//! nothing. A client that would wait longer than [`LimitsConfig::login_wait`] is refused on arrival ([`LoginQueue::admit`]).
+//! nothing. A client that would wait longer than [`LimitsConfig::login_wait_max`] is refused on arrival ([`LoginQueue::admit`]).
 //!
 //! A step that stalls on its client or on an unresponsive router loses its slot (T8). That happens once it has held the slot for
-//! [`SLOT_TIME_FACTOR`] times the recent average for such a step, and for at least [`SLOT_TIME_MIN`].
+//! [`SLOT_HOLD_TIME_MULTIPLIER`] times the recent average for such a step, and for at least [`SLOT_HOLD_TIME_MIN`].
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -23,18 +23,18 @@ use crate::config::LimitsConfig;
 use crate::metrics::{LimitLabel, Metrics};
 
 /// The minimum time for which a step may hold its slot.
-const SLOT_TIME_MIN: Duration = Duration::from_secs(1);
+const SLOT_HOLD_TIME_MIN: Duration = Duration::from_secs(1);
 const STALL_TIMEOUT_MIN: Duration = Duration::from_millis(100);
-const OVER_QUOTA_SLOT_TIME: Duration = Duration::from_millis(50);
+const OVER_QUOTA_SLOT_HOLD_TIME: Duration = Duration::from_millis(50);
 /// How long a step may hold its slot, as a multiple of the recent average. Under load all steps take longer and must keep their slots, or
 /// concurrency would be unbounded again.
-const SLOT_TIME_FACTOR: f64 = 4.0;
+const SLOT_HOLD_TIME_MULTIPLIER: f64 = 4.0;
 /// The weight of the newest sample in a moving average.
 const EWMA_WEIGHT: f64 = 0.1;
 
 /// The steps of a login, highest priority first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum LoginStep {
     /// Resuming a session.
     Resume,
     /// Binding a new session.
@@ -63,7 +63,7 @@ pub(crate) struct LoginQueue {
 #[derive(Debug)]
 struct State {
     free_slots: usize,
-    /// One queue per [`Step`], in the same order. All are empty while a slot is free.
+    /// One queue per [`LoginStep`], in the same order. All are empty while a slot is free.
     queues: [StepQueue; STEP_COUNT],
     /// The rate limit on new logins.
     rate_limit: Bucket,
@@ -83,7 +83,7 @@ struct StepQueue {
 
 #[derive(Debug)]
 struct Waiter {
-    granted: oneshot::Sender<()>,
+    grant_sender: oneshot::Sender<()>,
     queued_at: Instant,
     /// The queue position on arrival, starting at 1.
     position: usize,
@@ -111,13 +111,13 @@ impl LoginQueue {
             rate_limit: Bucket::new(limits.login_rate, Instant::now()),
             peak_waiters: 0,
         };
-        let memory = MemoryMonitor::new(limits.memory);
+        let memory = MemoryMonitor::new(limits.memory_bytes_max);
         Self { limits, metrics, memory, state: Mutex::new(state) }
     }
 
     /// Admits a login, subject to the login rate limit. Refuses it if memory is short or it would time out in the queue for its first
     /// `step`.
-    pub(super) async fn admit(&self, step: Step) -> Result<(), Overloaded> {
+    pub(super) async fn admit(&self, step: LoginStep) -> Result<(), Overloaded> {
         if self.memory.is_low(Instant::now()) {
             self.metrics.record_limit(LimitLabel::Memory);
             return Err(Overloaded);
@@ -125,9 +125,9 @@ impl LoginQueue {
         let wait = {
             let mut state = self.state.lock();
             let (rate, now) = (self.limits.login_rate, Instant::now());
-            let wait = state.rate_limit.wait_for(rate, 1.0, now);
-            if wait + self.expected_wait(&state, step) > self.limits.login_wait {
-                return Err(self.refuse());
+            let wait = state.rate_limit.time_until_available(rate, 1.0, now);
+            if wait + self.expected_wait(&state, step) > self.limits.login_wait_max {
+                return Err(self.record_overload());
             }
             state.rate_limit.take(rate, 1.0, now)
         };
@@ -139,15 +139,15 @@ impl LoginQueue {
     }
 
     /// Runs `work` once a login slot is free.
-    pub(crate) async fn run<T>(&self, step: Step, work: impl Future<Output = T>) -> Result<T, Overloaded> {
+    pub(crate) async fn run<T>(&self, step: LoginStep, work: impl Future<Output = T>) -> Result<T, Overloaded> {
         self.run_with_permit(step, || Some(()), work).await
     }
 
     /// Like [`LoginQueue::run`], for work that a client can stall. If `permit` returns `None`, the client's address has exceeded its quota
-    /// of slots, and the work keeps its slot only for [`OVER_QUOTA_SLOT_TIME`].
+    /// of slots, and the work keeps its slot only for [`OVER_QUOTA_SLOT_HOLD_TIME`].
     pub(crate) async fn run_with_permit<T, P>(
         &self,
-        step: Step,
+        step: LoginStep,
         permit: impl FnOnce() -> Option<P>,
         work: impl Future<Output = T>,
     ) -> Result<T, Overloaded> {
@@ -155,10 +155,10 @@ impl LoginQueue {
         let (mut work, start, permit) = (pin!(work), Instant::now(), permit());
         let is_over_quota = permit.is_none();
         let average_duration_s = self.state.lock().queues[step as usize].average_duration_s;
-        let slot_time = Duration::from_secs_f64(average_duration_s * SLOT_TIME_FACTOR)
-            .min(self.limits.login_wait)
-            .max(SLOT_TIME_MIN);
-        let done = match timeout(if is_over_quota { OVER_QUOTA_SLOT_TIME } else { slot_time }, &mut work).await {
+        let slot_time = Duration::from_secs_f64(average_duration_s * SLOT_HOLD_TIME_MULTIPLIER)
+            .min(self.limits.login_wait_max)
+            .max(SLOT_HOLD_TIME_MIN);
+        let done = match timeout(if is_over_quota { OVER_QUOTA_SLOT_HOLD_TIME } else { slot_time }, &mut work).await {
             Ok(done) => done,
             Err(_) => {
                 drop((slot, permit));
@@ -172,28 +172,28 @@ impl LoginQueue {
         Ok(done)
     }
 
-    async fn acquire_slot(&self, step: Step) -> Result<Slot<'_>, Overloaded> {
-        let granted = {
+    async fn acquire_slot(&self, step: LoginStep) -> Result<Slot<'_>, Overloaded> {
+        let grant_receiver = {
             let mut state = self.state.lock();
             if state.free_slots > 0 {
                 state.free_slots -= 1;
                 return Ok(Slot(self));
             }
-            if self.expected_wait(&state, step) > self.limits.login_wait {
-                return Err(self.refuse());
+            if self.expected_wait(&state, step) > self.limits.login_wait_max {
+                return Err(self.record_overload());
             }
             state.enqueue(step)
         };
-        let mut request = SlotRequest { login_queue: self, granted };
-        match timeout(self.limits.login_wait, &mut request.granted).await {
+        let mut request = SlotRequest { login_queue: self, grant_receiver };
+        match timeout(self.limits.login_wait_max, &mut request.grant_receiver).await {
             Ok(Ok(())) => Ok(Slot(self)),
-            _ => Err(self.refuse()),
+            _ => Err(self.record_overload()),
         }
     }
 
     /// The expected wait for a new arrival. A queue shorter than the number of slots counts as no wait, so that its speed keeps being
     /// measured.
-    fn expected_wait(&self, state: &State, step: Step) -> Duration {
+    fn expected_wait(&self, state: &State, step: LoginStep) -> Duration {
         let queue = &state.queues[step as usize];
         if queue.waiters.len() < self.limits.concurrent_logins_max { Duration::ZERO } else { queue.expected_wait() }
     }
@@ -201,22 +201,23 @@ impl LoginQueue {
     /// How long a request to a router may make no progress before it counts as stalled. It follows the duration of authentication, which
     /// grows with the load on the routers and the database.
     pub(super) fn stall_timeout(&self) -> Duration {
-        let average_duration_s = self.state.lock().queues[Step::Authenticate as usize].average_duration_s;
-        Duration::from_secs_f64(average_duration_s * SLOT_TIME_FACTOR).clamp(STALL_TIMEOUT_MIN, SLOT_TIME_MIN)
+        let average_duration_s = self.state.lock().queues[LoginStep::Authenticate as usize].average_duration_s;
+        Duration::from_secs_f64(average_duration_s * SLOT_HOLD_TIME_MULTIPLIER)
+            .clamp(STALL_TIMEOUT_MIN, SLOT_HOLD_TIME_MIN)
     }
 
-    pub(super) fn refuse(&self) -> Overloaded {
+    pub(super) fn record_overload(&self) -> Overloaded {
         self.metrics.record_limit(LimitLabel::Logins);
         Overloaded
     }
 
     /// Passes a released slot to the next waiter, or marks it free.
-    fn release(&self) {
+    fn release_slot(&self) {
         let mut state = self.state.lock();
         let now = Instant::now();
         while let Some(next) = state.queues.iter_mut().find_map(|queue| queue.pop(now)) {
             // Skip waiters that were cancelled.
-            if next.granted.send(()).is_ok() {
+            if next.grant_sender.send(()).is_ok() {
                 return;
             }
         }
@@ -235,8 +236,9 @@ impl LoginQueue {
             .map(StepQueue::expected_wait)
             .max();
         drop(state);
-        let utilization = longest.unwrap_or_default().as_secs_f64() / self.limits.login_wait.as_secs_f64().max(0.001);
-        crate::metrics::LOGIN.report(vesta_telemetry::QueueLevel { items: waiting, utilization });
+        let utilization =
+            longest.unwrap_or_default().as_secs_f64() / self.limits.login_wait_max.as_secs_f64().max(0.001);
+        crate::metrics::LOGIN_QUEUE.report_level(vesta_telemetry::QueueLevel { item_count: waiting, utilization });
         self.metrics.logins_waiting.set(waiting as i64);
         self.metrics.logins_waiting_peak.set(peak as i64);
     }
@@ -247,10 +249,10 @@ impl State {
         self.queues.iter().map(|queue| queue.waiters.len()).sum()
     }
 
-    fn enqueue(&mut self, step: Step) -> oneshot::Receiver<()> {
-        let (granted, request) = oneshot::channel();
+    fn enqueue(&mut self, step: LoginStep) -> oneshot::Receiver<()> {
+        let (grant_sender, request) = oneshot::channel();
         let queue = &mut self.queues[step as usize].waiters;
-        queue.push_back(Waiter { granted, queued_at: Instant::now(), position: queue.len() + 1 });
+        queue.push_back(Waiter { grant_sender, queued_at: Instant::now(), position: queue.len() + 1 });
         self.peak_waiters = self.peak_waiters.max(self.waiter_count());
         request
     }
@@ -262,21 +264,21 @@ struct Slot<'a>(&'a LoginQueue);
 
 impl Drop for Slot<'_> {
     fn drop(&mut self) {
-        self.0.release();
+        self.0.release_slot();
     }
 }
 
 /// Waits for a slot. If dropped just after a slot was granted, it passes the slot to the next waiter.
 struct SlotRequest<'a> {
     login_queue: &'a LoginQueue,
-    granted: oneshot::Receiver<()>,
+    grant_receiver: oneshot::Receiver<()>,
 }
 
 impl Drop for SlotRequest<'_> {
     fn drop(&mut self) {
-        self.granted.close();
-        if self.granted.try_recv().is_ok() {
-            self.login_queue.release();
+        self.grant_receiver.close();
+        if self.grant_receiver.try_recv().is_ok() {
+            self.login_queue.release_slot();
         }
     }
 }
@@ -298,7 +300,7 @@ mod tests {
 
     /// Holds the only slot until the result is dropped.
     async fn take_only_slot(login_queue: &LoginQueue) -> Slot<'_> {
-        login_queue.acquire_slot(Step::Handshake).await.expect("a slot is free")
+        login_queue.acquire_slot(LoginStep::Handshake).await.expect("a slot is free")
     }
 
     #[tokio::test]
@@ -307,7 +309,7 @@ mod tests {
         let slot = take_only_slot(&login_queue).await;
         let done = Arc::new(Mutex::new(Vec::new()));
         let mut tasks = JoinSet::new();
-        for step in [Step::Handshake, Step::Bind, Step::Authenticate, Step::Resume] {
+        for step in [LoginStep::Handshake, LoginStep::Bind, LoginStep::Authenticate, LoginStep::Resume] {
             let (login_queue, done) = (login_queue.clone(), done.clone());
             tasks.spawn(async move { login_queue.run(step, async { done.lock().push(step) }).await });
             yield_now().await;
@@ -318,39 +320,42 @@ mod tests {
         while let Some(outcome) = tasks.join_next().await {
             assert_eq!(outcome.expect("it does not panic"), Ok(()));
         }
-        assert_eq!(*done.lock(), [Step::Resume, Step::Bind, Step::Authenticate, Step::Handshake]);
+        assert_eq!(*done.lock(), [LoginStep::Resume, LoginStep::Bind, LoginStep::Authenticate, LoginStep::Handshake]);
         login_queue.report_metrics();
         assert_eq!((login_queue.metrics.logins_waiting.get(), login_queue.metrics.logins_waiting_peak.get()), (0, 4));
     }
 
     #[tokio::test(start_paused = true)]
     async fn queued_login_fails_as_overloaded_after_the_wait_limit() {
-        let login_queue = login_queue(|limits| limits.login_wait = Duration::from_secs(3));
+        let login_queue = login_queue(|limits| limits.login_wait_max = Duration::from_secs(3));
         let _slot = take_only_slot(&login_queue).await;
         let start = Instant::now();
-        assert_eq!(login_queue.run(Step::Bind, async {}).await, Err(Overloaded));
+        assert_eq!(login_queue.run(LoginStep::Bind, async {}).await, Err(Overloaded));
         assert_eq!(start.elapsed(), Duration::from_secs(3), "measured on the paused clock");
     }
 
     /// Each step takes half a second, so twenty fit into ten seconds.
     #[tokio::test(start_paused = true)]
     async fn login_that_would_time_out_in_the_queue_is_rejected_immediately() {
-        let login_queue = login_queue(|limits| limits.login_wait = Duration::from_secs(10));
+        let login_queue = login_queue(|limits| limits.login_wait_max = Duration::from_secs(10));
         let mut tasks = JoinSet::new();
         for _ in 0..200 {
             let login_queue = login_queue.clone();
             tasks.spawn(async move {
-                login_queue.run(Step::Handshake, async { tokio::time::sleep(SLOT_TIME_MIN / 2).await }).await.is_ok()
+                login_queue
+                    .run(LoginStep::Handshake, async { tokio::time::sleep(SLOT_HOLD_TIME_MIN / 2).await })
+                    .await
+                    .is_ok()
             });
         }
         // Wait until the queue's speed has been measured.
-        tokio::time::sleep(5 * SLOT_TIME_MIN).await;
+        tokio::time::sleep(5 * SLOT_HOLD_TIME_MIN).await;
         let now = Instant::now();
-        assert_eq!(login_queue.admit(Step::Handshake).await, Err(Overloaded));
+        assert_eq!(login_queue.admit(LoginStep::Handshake).await, Err(Overloaded));
         assert_eq!(now.elapsed(), Duration::ZERO, "measured on the paused clock");
         let served = tasks.join_all().await.into_iter().filter(|is_served| *is_served).count();
         assert!((20..=21).contains(&served), "{served} of 200 were served");
-        assert_eq!(login_queue.admit(Step::Handshake).await, Ok(()), "the queue is empty");
+        assert_eq!(login_queue.admit(LoginStep::Handshake).await, Ok(()), "the queue is empty");
     }
 
     #[tokio::test(start_paused = true)]
@@ -358,9 +363,9 @@ mod tests {
         let login_queue = login_queue(|_| ());
         let (one, two) = (login_queue.clone(), login_queue.clone());
         let mut tasks = JoinSet::new();
-        tasks.spawn(async move { one.run(Step::Handshake, std::future::pending::<()>()).await });
+        tasks.spawn(async move { one.run(LoginStep::Handshake, std::future::pending::<()>()).await });
         yield_now().await;
-        assert_eq!(two.run(Step::Handshake, async {}).await, Ok(()));
+        assert_eq!(two.run(LoginStep::Handshake, async {}).await, Ok(()));
     }
 
     #[tokio::test]
@@ -369,19 +374,19 @@ mod tests {
         let slot = take_only_slot(&login_queue).await;
         let other = login_queue.clone();
         let mut tasks = JoinSet::new();
-        tasks.spawn(async move { other.run(Step::Bind, std::future::pending::<()>()).await });
+        tasks.spawn(async move { other.run(LoginStep::Bind, std::future::pending::<()>()).await });
         yield_now().await;
         drop(slot);
         // The waiter is cancelled after it was granted the slot, but before it was polled.
         tasks.shutdown().await;
-        assert_eq!(login_queue.run(Step::Bind, async {}).await, Ok(()));
+        assert_eq!(login_queue.run(LoginStep::Bind, async {}).await, Ok(()));
     }
 
     #[tokio::test]
     async fn low_memory_rejects_new_logins_but_not_those_in_progress() {
-        let login_queue = login_queue(|limits| limits.memory = Some(1));
-        assert_eq!(login_queue.admit(Step::Handshake).await, Err(Overloaded));
-        assert_eq!(login_queue.run(Step::Resume, async {}).await, Ok(()));
+        let login_queue = login_queue(|limits| limits.memory_bytes_max = Some(1));
+        assert_eq!(login_queue.admit(LoginStep::Handshake).await, Err(Overloaded));
+        assert_eq!(login_queue.run(LoginStep::Resume, async {}).await, Ok(()));
     }
 
     #[tokio::test(start_paused = true)]
@@ -389,17 +394,18 @@ mod tests {
         let login_queue = login_queue(|_| ());
         tokio::time::advance(Duration::from_micros(100)).await;
         let start = Instant::now();
-        assert_eq!(login_queue.admit(Step::Handshake).await, Ok(()));
+        assert_eq!(login_queue.admit(LoginStep::Handshake).await, Ok(()));
         assert_eq!(start.elapsed(), Duration::ZERO, "measured on the paused clock");
     }
 
     #[tokio::test(start_paused = true)]
     async fn new_logins_are_rate_limited() {
         let rate = Rate { per_second: 1.0, burst: 2.0 };
-        let login_queue = login_queue(|limits| (limits.login_rate, limits.login_wait) = (rate, Duration::from_secs(2)));
+        let login_queue =
+            login_queue(|limits| (limits.login_rate, limits.login_wait_max) = (rate, Duration::from_secs(2)));
         let start = Instant::now();
         for _ in 0..3 {
-            assert_eq!(login_queue.admit(Step::Handshake).await, Ok(()));
+            assert_eq!(login_queue.admit(LoginStep::Handshake).await, Ok(()));
         }
         assert_eq!(start.elapsed(), Duration::from_secs(1), "measured on the paused clock");
     }
@@ -409,10 +415,10 @@ mod tests {
         let (login_queue, mut tasks, start) = (login_queue(|_| ()), JoinSet::new(), Instant::now());
         let staller = login_queue.clone();
         tasks.spawn(async move {
-            staller.run_with_permit(Step::Handshake, || None::<()>, std::future::pending::<()>()).await
+            staller.run_with_permit(LoginStep::Handshake, || None::<()>, std::future::pending::<()>()).await
         });
         yield_now().await;
-        assert_eq!(login_queue.run(Step::Handshake, async {}).await, Ok(()));
-        assert_eq!(start.elapsed(), OVER_QUOTA_SLOT_TIME);
+        assert_eq!(login_queue.run(LoginStep::Handshake, async {}).await, Ok(()));
+        assert_eq!(start.elapsed(), OVER_QUOTA_SLOT_HOLD_TIME);
     }
 }

@@ -21,7 +21,10 @@ pub(super) struct MemoryMonitor {
 impl MemoryMonitor {
     /// Creates a monitor for `limit` bytes. `None` uses the container's limit.
     pub(super) fn new(limit: Option<u64>) -> Self {
-        Self { threshold_bytes: self::limit(limit).map(|bytes| bytes / 10 * 9), cached_is_low: Mutex::default() }
+        Self {
+            threshold_bytes: self::effective_limit_bytes(limit).map(|bytes| bytes / 10 * 9),
+            cached_is_low: Mutex::default(),
+        }
     }
 
     /// Whether more than 90% of the limit is in use.
@@ -40,7 +43,7 @@ impl MemoryMonitor {
 }
 
 /// The configured limit in bytes, or else the container's. cgroup v1 reports a huge number when there is no limit.
-pub(crate) fn limit(configured: Option<u64>) -> Option<u64> {
+pub(crate) fn effective_limit_bytes(configured: Option<u64>) -> Option<u64> {
     configured.or_else(cgroup_limit).filter(|bytes| *bytes < 1 << 60)
 }
 

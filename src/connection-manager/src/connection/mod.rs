@@ -40,46 +40,46 @@ use tokio_util::task::TaskTracker;
 use vesta_xmpp::negotiation::receiving::{HostOffer, Offer};
 use vesta_xmpp::{Jid, scan};
 
-use crate::clock::{Clock, seconds};
+use crate::clock::{Clock, to_seconds};
 use crate::config::{Config, LimitsConfig};
 use crate::metrics::Metrics;
 use crate::reputation::ReputationTracker;
 use crate::tls::Certificates;
 use crate::uplink::Uplink;
 use crate::uplink::session::ResumptionConfig;
-use limits::{Admission, AdmittedConnection};
+use limits::{AdmissionControl, AdmittedConnection};
 use login_budget::LoginBudget;
-use login_queue::{LoginQueue, Step};
+use login_queue::{LoginQueue, LoginStep};
 use negotiate::Negotiation;
 pub(crate) use transport::{Encryption, Transport};
 pub(crate) use websocket::WebSocket;
 
 /// State shared by all connections.
 #[derive(Debug)]
-pub(crate) struct Shared {
+pub(crate) struct ManagerState {
     pub(crate) limits: LimitsConfig,
     trusted_proxies: Vec<IpNet>,
-    offer: ArcSwap<Offer>,
+    feature_offer: ArcSwap<Offer>,
     pub(crate) certificates: Arc<Certificates>,
-    host_offers: ArcSwap<BTreeMap<String, HostOffer>>,
+    features_by_host: ArcSwap<BTreeMap<String, HostOffer>>,
     client_cas: ArcSwap<BTreeMap<String, crate::ClientCa>>,
-    bind_flags: ArcSwap<BTreeMap<String, u16>>,
+    bind2_feature_flags: ArcSwap<BTreeMap<String, u16>>,
     pub(crate) uplink: Arc<Uplink>,
     pub(crate) peers: crate::peers::Peers,
     pub(crate) metrics: Metrics,
-    pub(crate) admission: Arc<Admission>,
+    pub(crate) admission: Arc<AdmissionControl>,
     pub(crate) login_queue: LoginQueue,
     pub(crate) login_budget: Arc<LoginBudget>,
     pub(crate) clock: Clock,
     /// The resumption settings granted to clients that request resumption.
     pub(crate) resumption: ResumptionConfig,
     /// The tasks of all connections.
-    pub(crate) connections: TaskTracker,
+    pub(crate) connection_tasks: TaskTracker,
     /// Ends unbound connections. Bound connections are ended through their sessions.
     pub(crate) stop: CancellationToken,
 }
 
-impl Shared {
+impl ManagerState {
     pub(crate) fn new(
         config: &Config,
         certificates: Arc<Certificates>,
@@ -90,65 +90,65 @@ impl Shared {
     ) -> Arc<Self> {
         let limits = config.limits.clone();
         let threads = tokio::runtime::Handle::try_current().map_or(1, |runtime| runtime.metrics().num_workers());
-        let login_stanzas = limits.login_stanzas_per_thread.saturating_mul(threads as u32);
+        let login_stanzas = limits.login_stanza_budget_per_thread.saturating_mul(threads as u32);
         Arc::new(Self {
-            offer: ArcSwap::from_pointee(offer(config)),
-            host_offers: ArcSwap::from_pointee(config.host_offers.clone()),
+            feature_offer: ArcSwap::from_pointee(build_feature_offer(config)),
+            features_by_host: ArcSwap::from_pointee(config.features_by_host.clone()),
             client_cas: ArcSwap::from_pointee(config.client_cas.clone()),
-            bind_flags: ArcSwap::from_pointee(config.bind_flags.clone()),
+            bind2_feature_flags: ArcSwap::from_pointee(config.bind2_feature_flags.clone()),
             trusted_proxies: config.trusted_proxies.clone(),
             certificates,
             uplink,
             peers: crate::peers::Peers::new(config),
-            admission: Admission::new(limits.clone(), metrics.clone(), reputation),
-            login_budget: Arc::new(LoginBudget::new(login_stanzas, limits.login_wait)),
+            admission: AdmissionControl::new(limits.clone(), metrics.clone(), reputation),
+            login_budget: Arc::new(LoginBudget::new(login_stanzas, limits.login_wait_max)),
             login_queue: LoginQueue::new(limits.clone(), metrics.clone()),
             metrics,
             limits,
             clock,
             resumption: ResumptionConfig {
-                seconds: seconds(config.resumption.timeout),
+                timeout_seconds: to_seconds(config.resumption.timeout),
                 location: config.resumption.location.clone(),
             },
-            connections: TaskTracker::new(),
+            connection_tasks: TaskTracker::new(),
             stop: CancellationToken::new(),
         })
     }
 
     /// The virtual hosts and the stream features offered to new streams.
-    pub(crate) fn offer(&self) -> Arc<Offer> {
-        self.offer.load_full()
+    pub(crate) fn feature_offer(&self) -> Arc<Offer> {
+        self.feature_offer.load_full()
     }
 
     /// Reloads the hosts and their features from `config`. Only new streams are affected.
     pub(crate) fn set_hosts(&self, config: &Config) {
-        self.host_offers.store(Arc::new(config.host_offers.clone()));
+        self.features_by_host.store(Arc::new(config.features_by_host.clone()));
         self.client_cas.store(Arc::new(config.client_cas.clone()));
-        self.bind_flags.store(Arc::new(config.bind_flags.clone()));
+        self.bind2_feature_flags.store(Arc::new(config.bind2_feature_flags.clone()));
         self.peers.configure(config);
-        self.offer.store(Arc::new(offer(config)));
+        self.feature_offer.store(Arc::new(build_feature_offer(config)));
     }
 
     /// Spawns the task that serves an admitted connection.
     pub(crate) fn serve(self: &Arc<Self>, transport: Transport, admitted: AdmittedConnection, encryption: Encryption) {
         let shared = self.clone();
-        self.connections.spawn(async move {
+        self.connection_tasks.spawn(async move {
             let negotiation = Negotiation::new(shared.clone(), transport, admitted);
             if let Some(established) = Box::pin(negotiation.run(encryption)).await {
                 // Spawn a new task, because a task's allocation stays as large as its largest state.
-                shared.connections.spawn(established.run());
+                shared.connection_tasks.spawn(established.run());
             }
         });
     }
 
     /// Runs a TLS handshake once a login slot is free.
-    pub(crate) async fn handshake<T>(
+    pub(crate) async fn run_handshake_when_admitted<T>(
         &self,
         quota_key: Option<std::net::IpAddr>,
         work: impl Future<Output = T>,
     ) -> Result<T, login_queue::Overloaded> {
         self.login_queue
-            .run_with_permit(Step::Handshake, || self.admission.budgets.handshakes.try_take(quota_key, 1), work)
+            .run_with_permit(LoginStep::Handshake, || self.admission.budgets.handshakes.try_take(quota_key, 1), work)
             .await
     }
 
@@ -157,25 +157,26 @@ impl Shared {
         let mut work = std::pin::pin!(work);
         let admitted = async {
             // A bind that waits for a leaderless shard returns its permit early.
-            if let Some(_permit) = self.login_budget.bind().await.ok_or_else(|| self.login_queue.refuse())?
+            if let Some(_permit) =
+                self.login_budget.admit_bind().await.ok_or_else(|| self.login_queue.record_overload())?
                 && let Ok(bound) = tokio::time::timeout(self.login_queue.stall_timeout(), &mut work).await
             {
                 return Ok(bound);
             }
             Ok(work.await)
         };
-        self.login_queue.run(Step::Bind, admitted).await?
+        self.login_queue.run(LoginStep::Bind, admitted).await?
     }
 
     pub(crate) fn is_trusted_proxy(&self, address: std::net::IpAddr) -> bool {
-        vesta_common::client_address::is_in(&self.trusted_proxies, address)
+        vesta_common::client_address::is_in_ranges(&self.trusted_proxies, address)
     }
 
     /// Whether `entity` belongs to a virtual host or to a service on a subdomain of one. Only the server may assert data in such an
     /// entity's name (T25).
     fn is_local_entity(&self, entity: &Jid) -> bool {
         let domain = entity.domain();
-        self.offer.load().hosts.iter().any(|host| {
+        self.feature_offer.load().hosts.iter().any(|host| {
             domain.strip_suffix(host.as_str()).is_some_and(|service| service.is_empty() || service.ends_with('.'))
         })
     }
@@ -189,15 +190,15 @@ impl Shared {
     }
 }
 
-fn offer(config: &Config) -> Offer {
+fn build_feature_offer(config: &Config) -> Offer {
     Offer {
         hosts: config.hosts.clone(),
-        starttls: !config.starttls.is_empty(),
+        starttls: !config.starttls_addresses.is_empty(),
         require_tls: config.require_tls,
-        registration: config.registration,
+        registration: config.offers_registration,
         stanza_bytes: (config.limits.stanza_bytes_before_auth, config.limits.stanza_bytes_after_auth),
-        idle_seconds: config.liveness.close_after.map(seconds),
-        attempts_max: config.limits.attempts_max,
+        idle_seconds: config.liveness.idle_timeout.map(to_seconds),
+        attempts_max: config.limits.auth_attempts_max,
         features: Default::default(),
     }
 }

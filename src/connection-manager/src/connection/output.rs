@@ -7,7 +7,7 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::AsyncWrite;
 
-use super::Shared;
+use super::ManagerState;
 use super::transport::Transport;
 use crate::uplink::outgoing::Batch;
 use crate::uplink::session::Session;
@@ -26,7 +26,7 @@ impl Output {
         cx: &mut Context<'_>,
         transport: &mut Transport,
         session: &Arc<Session>,
-        shared: &Shared,
+        shared: &ManagerState,
     ) -> Poll<io::Result<()>> {
         loop {
             let Some(batch) = &self.batch else {
@@ -46,7 +46,7 @@ impl Output {
                 continue;
             }
             ready!(Pin::new(&mut *transport).poll_flush(cx))?;
-            session.mark_written(batch.last);
+            session.mark_written(batch.last_sequence);
             self.batch = None;
             self.bytes_written = 0;
         }

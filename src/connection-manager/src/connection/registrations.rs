@@ -15,13 +15,13 @@ use crate::config::Rate;
 const INITIAL_PRUNE_THRESHOLD: usize = 1024;
 
 #[derive(Debug)]
-pub(super) struct Registrations {
+pub(super) struct RegistrationLimiter {
     rate: Rate,
     buckets: HashMap<IpAddr, Bucket>,
     prune_threshold: usize,
 }
 
-impl Registrations {
+impl RegistrationLimiter {
     pub(super) fn new(per_hour: u32) -> Self {
         let rate = Rate { per_second: f64::from(per_hour) / 3600.0, burst: f64::from(per_hour) };
         Self { rate, buckets: HashMap::new(), prune_threshold: INITIAL_PRUNE_THRESHOLD }
@@ -57,7 +57,7 @@ mod tests {
 
     #[test]
     fn each_address_has_its_own_quota_which_refills_over_an_hour() {
-        let (mut registrations, now) = (Registrations::new(2), Instant::now());
+        let (mut registrations, now) = (RegistrationLimiter::new(2), Instant::now());
         let taken = [1, 1, 1, 2].map(|number| registrations.try_take(address(number), now));
         assert_eq!(taken, [true, true, false, true]);
         assert!(!registrations.try_take(address(1), now + Duration::from_secs(29 * 60)));
@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn addresses_with_a_full_quota_are_forgotten() {
-        let (mut registrations, mut now) = (Registrations::new(2), Instant::now());
+        let (mut registrations, mut now) = (RegistrationLimiter::new(2), Instant::now());
         for number in 0..20_000 {
             now += Duration::from_secs(10);
             assert!(registrations.try_take(address(number), now));

@@ -11,11 +11,11 @@ use std::task::{Context, Poll, ready};
 
 use futures_util::future::BoxFuture;
 use tokio::time::{Instant, Sleep, sleep};
-use vesta_wire::attach::Inbound;
+use vesta_wire::attach::InboundEvent;
 use vesta_wire::{Epoch, Sequence};
 use vesta_xmpp::{PresenceType, StanzaType};
 
-use super::Shared;
+use super::ManagerState;
 use super::login_budget::Permit;
 use crate::uplink::session::Session;
 
@@ -28,42 +28,46 @@ const STALL_CHECKS_MAX: u8 = 8;
 
 /// A session's state for start requests.
 #[derive(Debug)]
-pub(super) struct SessionStart {
+pub(super) struct LoginThrottle {
     /// The end of the start phase, in seconds of the manager's clock.
     login_phase_end_s: u32,
     has_sent_presence: bool,
     /// `None` while no request waits or is in flight.
-    requests: Option<Box<Requests>>,
+    requests: Option<Box<ThrottledRequests>>,
 }
 
-struct Requests {
+struct ThrottledRequests {
     /// The request that waits, and its place in the budget's queue.
-    awaiting_permit: Option<(Inbound, BoxFuture<'static, Option<Permit>>)>,
+    awaiting_permit: Option<(InboundEvent, BoxFuture<'static, Option<Permit>>)>,
     in_flight: VecDeque<(Sequence, Option<Permit>)>,
     /// The session's last frame when the previous request ended. Later frames count as the oldest request's cost.
     cost_counted_up_to: Sequence,
     /// A request may wait for a leaderless shard or a lost manager, which costs nothing. So it ends if no frame arrives between two checks.
-    stall_check: Pin<Box<Sleep>>,
-    stall_checks: u8,
-    received_at_check: Sequence,
+    stall_check_timer: Pin<Box<Sleep>>,
+    stall_check_count: u8,
+    sequence_at_last_stall_check: Sequence,
 }
 
-impl SessionStart {
-    pub(super) fn new(session: &Session, shared: &Shared) -> Self {
-        let login_phase_end_s = if session.epoch > Epoch(1) { 0 } else { shared.clock.now_s() + LOGIN_PHASE_SECONDS };
+impl LoginThrottle {
+    pub(super) fn new(session: &Session, shared: &ManagerState) -> Self {
+        let login_phase_end_s =
+            if session.epoch > Epoch(1) { 0 } else { shared.clock.now_seconds() + LOGIN_PHASE_SECONDS };
         Self { login_phase_end_s, has_sent_presence: false, requests: None }
     }
 
     /// Submits a client's event to its session, or holds it if it is a start request that must wait.
-    pub(super) fn submit(&mut self, event: Inbound, session: &Arc<Session>, shared: &Shared) {
-        if !self.is_start_request(&event, shared) {
+    pub(super) fn submit(&mut self, event: InboundEvent, session: &Arc<Session>, shared: &ManagerState) {
+        if !self.is_initial_presence_or_join(&event, shared) {
             session.submit(event);
             return;
         }
-        let requests = self.requests.get_or_insert_with(|| Box::new(Requests::new(shared)));
-        match (requests.in_flight.len() < REQUESTS_IN_FLIGHT_MAX).then(|| shared.login_budget.try_start()).flatten() {
+        let requests = self.requests.get_or_insert_with(|| Box::new(ThrottledRequests::new(shared)));
+        match (requests.in_flight.len() < REQUESTS_IN_FLIGHT_MAX)
+            .then(|| shared.login_budget.try_admit_request())
+            .flatten()
+        {
             Some(permit) => requests.send(event, Some(permit), session, shared),
-            None => requests.awaiting_permit = Some((event, Box::pin(shared.login_budget.clone().start()))),
+            None => requests.awaiting_permit = Some((event, Box::pin(shared.login_budget.clone().admit_request()))),
         }
     }
 
@@ -83,7 +87,7 @@ impl SessionStart {
     }
 
     /// Returns the permits of finished requests, and sends the waiting one when it may. Ready if no request waits.
-    pub(super) fn poll(&mut self, cx: &mut Context<'_>, session: &Arc<Session>, shared: &Shared) -> Poll<()> {
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>, session: &Arc<Session>, shared: &ManagerState) -> Poll<()> {
         let Some(requests) = &mut self.requests else { return Poll::Ready(()) };
         requests.release_finished(cx, session, shared);
         if let Some((_, permit)) = &mut requests.awaiting_permit {
@@ -100,10 +104,10 @@ impl SessionStart {
         Poll::Ready(())
     }
 
-    fn is_start_request(&mut self, event: &Inbound, shared: &Shared) -> bool {
-        let Inbound::Stanza(stanza, _) = event else { return false };
+    fn is_initial_presence_or_join(&mut self, event: &InboundEvent, shared: &ManagerState) -> bool {
+        let InboundEvent::Stanza(stanza, _) = event else { return false };
         stanza.kind == StanzaType::Presence(PresenceType::Available)
-            && shared.clock.now_s() < self.login_phase_end_s
+            && shared.clock.now_seconds() < self.login_phase_end_s
             && match &stanza.to {
                 None => !std::mem::replace(&mut self.has_sent_presence, true),
                 Some(to) => to.is_full(),
@@ -111,48 +115,59 @@ impl SessionStart {
     }
 }
 
-impl Requests {
-    fn new(shared: &Shared) -> Self {
-        let (awaiting_permit, in_flight, cost_counted_up_to, stall_checks, received_at_check) = Default::default();
-        let stall_check = Box::pin(sleep(shared.login_queue.stall_timeout()));
-        Self { awaiting_permit, in_flight, cost_counted_up_to, stall_check, stall_checks, received_at_check }
+impl ThrottledRequests {
+    fn new(shared: &ManagerState) -> Self {
+        let (awaiting_permit, in_flight, cost_counted_up_to, stall_check_count, sequence_at_last_stall_check) =
+            Default::default();
+        let stall_check_timer = Box::pin(sleep(shared.login_queue.stall_timeout()));
+        Self {
+            awaiting_permit,
+            in_flight,
+            cost_counted_up_to,
+            stall_check_timer,
+            stall_check_count,
+            sequence_at_last_stall_check,
+        }
     }
 
-    fn send(&mut self, event: Inbound, permit: Option<Permit>, session: &Arc<Session>, shared: &Shared) {
+    fn send(&mut self, event: InboundEvent, permit: Option<Permit>, session: &Arc<Session>, shared: &ManagerState) {
         if self.in_flight.is_empty() {
-            (self.cost_counted_up_to, self.stall_checks) = (session.watch_progress().received, 0);
+            (self.cost_counted_up_to, self.stall_check_count) = (session.watch_progress().last_received_sequence, 0);
             self.schedule_stall_check(self.cost_counted_up_to, shared);
         }
         self.in_flight.push_back((session.submit(event), permit));
     }
 
-    fn release_finished(&mut self, cx: &mut Context<'_>, session: &Session, shared: &Shared) {
+    fn release_finished(&mut self, cx: &mut Context<'_>, session: &Session, shared: &ManagerState) {
         while let Some((oldest, _)) = self.in_flight.front() {
             let progress = session.watch_progress();
-            let is_accepted = *oldest <= progress.accepted;
-            if !is_accepted && self.stall_check.as_mut().poll(cx).is_pending() {
+            let is_accepted = *oldest <= progress.last_accepted_sequence;
+            if !is_accepted && self.stall_check_timer.as_mut().poll(cx).is_pending() {
                 return;
             }
-            self.stall_checks += 1;
-            let is_stalled = progress.received == self.received_at_check || self.stall_checks >= STALL_CHECKS_MAX;
+            self.stall_check_count += 1;
+            let is_stalled = progress.last_received_sequence == self.sequence_at_last_stall_check
+                || self.stall_check_count >= STALL_CHECKS_MAX;
             if is_accepted || is_stalled {
                 // Frames are accepted in order, so the requests behind a stalled one end with it.
                 for _ in self.in_flight.drain(..if is_accepted { 1 } else { self.in_flight.len() }) {
-                    shared.login_budget.record_cost(progress.received.0.saturating_sub(self.cost_counted_up_to.0));
-                    (self.cost_counted_up_to, self.stall_checks) = (progress.received, 0);
+                    shared
+                        .login_budget
+                        .record_cost(progress.last_received_sequence.0.saturating_sub(self.cost_counted_up_to.0));
+                    (self.cost_counted_up_to, self.stall_check_count) = (progress.last_received_sequence, 0);
                 }
             }
-            self.schedule_stall_check(progress.received, shared);
+            self.schedule_stall_check(progress.last_received_sequence, shared);
         }
     }
 
-    fn schedule_stall_check(&mut self, received: Sequence, shared: &Shared) {
-        self.received_at_check = received;
-        self.stall_check.as_mut().reset(Instant::now() + shared.login_queue.stall_timeout());
+    fn schedule_stall_check(&mut self, received: Sequence, shared: &ManagerState) {
+        self.sequence_at_last_stall_check = received;
+        self.stall_check_timer.as_mut().reset(Instant::now() + shared.login_queue.stall_timeout());
     }
 }
 
-impl fmt::Debug for Requests {
+impl fmt::Debug for ThrottledRequests {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("Requests").field("in_flight", &self.in_flight.len()).finish_non_exhaustive()
     }

@@ -20,9 +20,11 @@ pub(super) async fn accept(
         tls::accept(context, xml, None).await?;
     }
     let (name, id) =
-        (parse_domain(xml.read_header(ns::COMPONENT).await?.to.as_deref()), random::hex(&random::bytes::<16>()));
+        (parse_domain(xml.read_header(ns::COMPONENT).await?.to.as_deref()), random::encode_hex(&random::bytes::<16>()));
     xml.write_header(ns::COMPONENT, &[("from", name.as_deref()), ("id", Some(&id))]);
-    let known = name.and_then(|name| Some((BareJid::parse(&name).ok()?, context.config.domains.greeting(&name)?)));
+    let known = name.and_then(|name| {
+        Some((BareJid::parse(&name).ok()?, context.config.domain_policy.component_greeting_stanzas(&name)?))
+    });
     let (queue_jid, greeting) =
         known.ok_or_else(|| CloseCause::refused(StreamCondition::HostUnknown, "no component has this domain"))?;
     let handshake = match xml.read_item().await? {
@@ -30,7 +32,7 @@ pub(super) async fn accept(
         _ => return Err(StreamCondition::NotAuthorized.into()),
     };
     tokio::time::sleep(admitted.login_delay(&queue_jid).await).await;
-    let expected = context.expected_key(&queue_jid, &id).await?;
+    let expected = context.fetch_expected_auth_key(&queue_jid, &id).await?;
     if expected.is_empty() || !Secret::from(expected.as_str()).matches(handshake.as_bytes()) {
         admitted.record_login_failure(&queue_jid).await;
         tracing::warn!(component = %queue_jid, "refused a component whose secret is wrong");
@@ -39,7 +41,7 @@ pub(super) async fn accept(
     admitted.record_login_success(&queue_jid).await;
     tracing::info!(component = %queue_jid, "a component has connected");
     let mut negotiated = NegotiatedStream::new(queue_jid.clone(), "secret");
-    (negotiated.is_sending, negotiated.authenticated_domains, negotiated.greeting) =
+    (negotiated.is_sending, negotiated.authenticated_domains, negotiated.greeting_stanzas) =
         (true, vec![queue_jid.to_string()], Some(greeting));
     Ok(negotiated)
 }

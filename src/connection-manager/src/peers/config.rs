@@ -35,7 +35,7 @@ pub trait DomainPolicy: std::fmt::Debug + Send + Sync {
     fn allows_dialback(&self, domain: &str) -> bool;
 
     /// The stanzas that a component gets when it connects. `None` if the domain is not a component's.
-    fn greeting(&self, component: &str) -> Option<Vec<Envelope>>;
+    fn component_greeting_stanzas(&self, component: &str) -> Option<Vec<Envelope>>;
 }
 
 /// An endpoint to connect to.
@@ -55,15 +55,15 @@ pub struct PeersConfig {
     /// The listen addresses.
     pub listeners: Vec<(ListenerKind, SocketAddr)>,
     /// The local domains and the federation policy.
-    pub domains: Arc<dyn DomainPolicy>,
+    pub domain_policy: Arc<dyn DomainPolicy>,
     /// The CAs that other servers' certificates must chain to.
-    pub trust: super::TrustStore,
+    pub trust_store: super::TrustStore,
     /// Static routes, each of which replaces DNS for a domain and its subdomains.
     pub routes: BTreeMap<String, Route>,
     /// Private address ranges that may be contacted when DNS resolves to them.
-    pub private_ranges: Vec<IpNet>,
+    pub allowed_private_ranges: Vec<IpNet>,
     /// Maximum stanza size, in bytes.
-    pub stanza_bytes: usize,
+    pub stanza_bytes_max: usize,
     /// Stanza rate per stream from another server, above which the stream is throttled.
     pub stanza_rate: Rate,
     /// Byte rate per stream from another server, above which the stream is throttled.

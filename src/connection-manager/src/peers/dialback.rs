@@ -3,14 +3,14 @@
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Element, Secret, escape_into};
 
-use super::tls::Chain;
+use super::tls::CertificateChain;
 use super::xml::{CloseCause, XmlStream};
 use super::{PeerContext, outgoing, parse_domain, queue_address};
 
 pub(super) const NAMESPACE: &str = "jabber:server:dialback";
 
 /// Writes a dialback element with the prefix `db`, because many servers recognise no other form.
-fn write(
+fn write_element(
     xml: &mut XmlStream,
     name: &str,
     (from, to): (&str, &str),
@@ -34,7 +34,7 @@ async fn send_request(
     id: Option<&str>,
     key: &str,
 ) -> Result<bool, CloseCause> {
-    write(xml, name, (local, remote), id, None, key);
+    write_element(xml, name, (local, remote), id, None, key);
     loop {
         let answer = xml.read_element().await?;
         let has_expected_domains = parse_domain(answer.attribute("from")).as_deref() == Some(remote)
@@ -58,8 +58,8 @@ pub(super) async fn prove_domain(xml: &mut XmlStream, local: &str, remote: &str,
 
 /// A dialback request from the peer: `result` asks to be authenticated, and `verify` asks this server to check one of its own keys.
 pub(super) struct Request {
-    pub(super) local: String,
-    pub(super) remote: String,
+    pub(super) local_domain: String,
+    pub(super) remote_domain: String,
     /// The stream id that a `verify` asks about.
     stream_id_to_verify: Option<String>,
     key: String,
@@ -68,9 +68,13 @@ pub(super) struct Request {
 }
 
 impl Request {
-    pub(super) fn read(context: &PeerContext, element: &Element, chain: &Chain) -> Result<Self, CloseCause> {
-        let domains = &context.config.domains;
-        let local = parse_domain(element.attribute("to"))
+    pub(super) fn parse(
+        context: &PeerContext,
+        element: &Element,
+        chain: &CertificateChain,
+    ) -> Result<Self, CloseCause> {
+        let domains = &context.config.domain_policy;
+        let local_domain = parse_domain(element.attribute("to"))
             .filter(|it| domains.is_local(it))
             .ok_or(StreamCondition::HostUnknown)?;
         let remote = parse_domain(element.attribute("from"))
@@ -86,7 +90,7 @@ impl Request {
                 ));
             }
         };
-        let verification = context.config.trust.verify(chain, &remote);
+        let verification = context.config.trust_store.verify(chain, &remote);
         if let Some(cause) =
             verification.as_ref().err().filter(|_| stream_id_to_verify.is_none() && !domains.allows_dialback(&remote))
         {
@@ -101,8 +105,8 @@ impl Request {
             ));
         }
         Ok(Self {
-            local,
-            remote,
+            local_domain,
+            remote_domain: remote,
             stream_id_to_verify,
             key: element.text().trim().to_owned(),
             has_valid_certificate: verification.is_ok(),
@@ -114,7 +118,7 @@ impl Request {
     }
 
     /// Returns the request and whether its key is valid. `stream_id` and `quota_key` identify the requesting stream and its address.
-    pub(super) async fn check(
+    pub(super) async fn verify_key(
         self,
         context: PeerContext,
         stream_id: String,
@@ -123,28 +127,50 @@ impl Request {
         let check = async {
             match &self.stream_id_to_verify {
                 Some(id) => {
-                    let expected = context.expected_key(&queue_address(&self.local, &self.remote)?, id).await?;
+                    let expected = context
+                        .fetch_expected_auth_key(&queue_address(&self.local_domain, &self.remote_domain)?, id)
+                        .await?;
                     Ok(!expected.is_empty() && Secret::from(expected.as_str()).matches(self.key.as_bytes()))
                 }
                 None if self.has_valid_certificate => Ok(true),
                 None => {
                     let _permit = context.shared.admission.budgets.dialbacks.take(quota_key, 1).await;
-                    let mut xml = outgoing::open(&context, &self.local, &self.remote, &mut Vec::new()).await?.xml;
-                    let is_valid =
-                        send_request(&mut xml, "verify", (&self.local, &self.remote), Some(&stream_id), &self.key)
-                            .await?;
+                    let mut xml = outgoing::open_encrypted_stream(
+                        &context,
+                        &self.local_domain,
+                        &self.remote_domain,
+                        &mut Vec::new(),
+                    )
+                    .await?
+                    .xml;
+                    let is_valid = send_request(
+                        &mut xml,
+                        "verify",
+                        (&self.local_domain, &self.remote_domain),
+                        Some(&stream_id),
+                        &self.key,
+                    )
+                    .await?;
                     xml.close(&CloseCause::Closed).await;
                     Ok(is_valid)
                 }
             }
         };
-        let failed = |error: &CloseCause| tracing::info!(domain = self.remote, %error, "cannot verify a dialback key");
+        let failed =
+            |error: &CloseCause| tracing::info!(domain = self.remote_domain, %error, "cannot verify a dialback key");
         let is_valid = context.negotiate(check).await.inspect_err(failed).unwrap_or(false);
         (self, is_valid)
     }
 
     pub(super) fn write_answer(&self, xml: &mut XmlStream, is_valid: bool) {
         let name = if self.is_authentication() { "result" } else { "verify" };
-        write(xml, name, (&self.local, &self.remote), self.stream_id_to_verify.as_deref(), Some(is_valid), "");
+        write_element(
+            xml,
+            name,
+            (&self.local_domain, &self.remote_domain),
+            self.stream_id_to_verify.as_deref(),
+            Some(is_valid),
+            "",
+        );
     }
 }

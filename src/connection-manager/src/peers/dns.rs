@@ -18,7 +18,7 @@ use super::xml::CloseCause;
 const DNS_RECORDS_MAX: usize = 8;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 /// The delay between attempts at one host's addresses.
-const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
+const CONNECT_ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
 /// The system's DNS resolver, with a cache.
 #[derive(Debug)]
@@ -73,7 +73,7 @@ impl Resolver {
     ///
     /// # Errors
     /// DNS does not answer.
-    pub async fn addresses(&self, host: &str) -> Result<Vec<IpAddr>, String> {
+    pub async fn resolve_addresses(&self, host: &str) -> Result<Vec<IpAddr>, String> {
         if let Ok(address) = host.trim_end_matches('.').parse() {
             return Ok(vec![address]);
         }
@@ -85,7 +85,7 @@ impl Resolver {
     }
 
     /// The endpoints to try for a domain, in the order of RFC 2782.
-    pub(super) async fn routes(&self, domain: &str, steps: &mut Vec<String>) -> Result<Vec<Route>, CloseCause> {
+    pub(super) async fn resolve_routes(&self, domain: &str, steps: &mut Vec<String>) -> Result<Vec<Route>, CloseCause> {
         let fallback = vec![Route { host: format!("{}.", domain_to_ascii(domain)), port: 5269, is_direct_tls: false }];
         if domain_to_ascii(domain).parse::<IpAddr>().is_ok() {
             return Ok(fallback);
@@ -109,7 +109,7 @@ impl Resolver {
         }
         // Weighted shuffle: with exponentially distributed keys, a record comes first with a probability proportional to its weight.
         records.sort_by_cached_key(|(priority, weight, _)| {
-            (*priority, (-crate::random::fraction().ln() * 1e9 / (f64::from(*weight) + 0.01)) as u64)
+            (*priority, (-crate::random::next_fraction().ln() * 1e9 / (f64::from(*weight) + 0.01)) as u64)
         });
         Ok(records.into_iter().take(DNS_RECORDS_MAX).map(|(.., route)| route).collect())
     }
@@ -134,7 +134,7 @@ pub(super) async fn connect(
     let (v6, v4): (Vec<_>, Vec<_>) = addresses.into_iter().partition(IpAddr::is_ipv6);
     let alternating = (0..DNS_RECORDS_MAX / 2).flat_map(|at| [v6.get(at), v4.get(at)]).flatten();
     let attempt = async |(index, address): (u32, SocketAddr)| {
-        tokio::time::sleep(ATTEMPT_DELAY * index).await;
+        tokio::time::sleep(CONNECT_ATTEMPT_DELAY * index).await;
         let socket = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await;
         (socket.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into())), address)
     };

@@ -16,11 +16,15 @@ async fn answer_header(
 ) -> Result<(String, Option<String>, String), CloseCause> {
     xml.restart();
     let header = xml.read_header(ns::SERVER).await?;
-    let (local, remote, id) =
-        (parse_domain(header.to.as_deref()), parse_domain(header.from.as_deref()), random::hex(&random::bytes::<16>()));
+    let (local, remote, id) = (
+        parse_domain(header.to.as_deref()),
+        parse_domain(header.from.as_deref()),
+        random::encode_hex(&random::bytes::<16>()),
+    );
     xml.write_header(ns::SERVER, &[("from", local.as_deref()), ("to", remote.as_deref()), ("id", Some(&id))]);
-    let local = local.filter(|local| context.config.domains.is_local(local)).ok_or(StreamCondition::HostUnknown)?;
-    if remote.as_ref().is_some_and(|remote| !context.config.domains.is_remote(remote)) {
+    let local =
+        local.filter(|local| context.config.domain_policy.is_local(local)).ok_or(StreamCondition::HostUnknown)?;
+    if remote.as_ref().is_some_and(|remote| !context.config.domain_policy.is_remote(remote)) {
         return Err(CloseCause::refused(
             StreamCondition::PolicyViolation,
             "this server does not federate with your domain",
@@ -32,7 +36,7 @@ async fn answer_header(
 fn write_features(context: &PeerContext, xml: &mut XmlStream, mut features: Vec<Element>) {
     let limit = |name, value: u64| Element::new(ns::STREAM_LIMITS, name).with_text(value.to_string());
     let limits = [
-        limit("max-bytes", context.config.stanza_bytes as u64),
+        limit("max-bytes", context.config.stanza_bytes_max as u64),
         limit("idle-seconds", context.config.idle_timeout.as_secs()),
     ];
     features.extend([
@@ -61,7 +65,7 @@ pub(super) async fn accept(
     }
     let chain = tls::accept(context, xml, local_domain.as_deref()).await?;
     let (local, remote, id) = answer_header(context, xml).await?;
-    let certificate_domain = remote.clone().filter(|remote| context.config.trust.verify(&chain, remote).is_ok());
+    let certificate_domain = remote.clone().filter(|remote| context.config.trust_store.verify(&chain, remote).is_ok());
     let external =
         Element::new(ns::SASL, "mechanisms").with_child(Element::new(ns::SASL, "mechanism").with_text("EXTERNAL"));
     let dialback = Element::new("urn:xmpp:features:dialback", "dialback");
@@ -77,7 +81,7 @@ pub(super) async fn accept(
         NegotiatedStream::new(queue_address(&local, remote.as_deref().unwrap_or(&local))?, "certificate");
     (negotiated.sends_after_sm_negotiation, negotiated.is_incoming) = (is_bidi, true);
     if !element.is(ns::SASL, "auth") {
-        (negotiated.first_element, negotiated.dialback) = (Some(element), Some((id, chain)));
+        (negotiated.first_element, negotiated.dialback_context) = (Some(element), Some((id, chain)));
         return Ok(negotiated);
     }
     let identity =
@@ -91,7 +95,7 @@ pub(super) async fn accept(
         certificate_domain.filter(|remote| element.attribute("mechanism") == Some("EXTERNAL") && is_own(remote))
     else {
         xml.send(&Element::new(ns::SASL, "failure").with_child(Element::new(ns::SASL, "not-authorized")));
-        (negotiated.sends_after_sm_negotiation, negotiated.dialback) = (false, Some((id, chain)));
+        (negotiated.sends_after_sm_negotiation, negotiated.dialback_context) = (false, Some((id, chain)));
         return Ok(negotiated);
     };
     xml.send(&Element::new(ns::SASL, "success"));
@@ -100,6 +104,6 @@ pub(super) async fn accept(
         return Err(StreamCondition::InvalidFrom.into());
     }
     write_features(context, xml, Vec::new());
-    (negotiated.authenticated_domains, negotiated.dialback) = (vec![remote], Some((id, chain)));
+    (negotiated.authenticated_domains, negotiated.dialback_context) = (vec![remote], Some((id, chain)));
     Ok(negotiated)
 }

@@ -38,7 +38,7 @@ pub use self::config::{DomainPolicy, ListenerKind, PeersConfig, Route};
 pub use self::tls::TrustStore;
 use self::xml::{CloseCause, XmlStream};
 use crate::Config;
-use crate::connection::Shared;
+use crate::connection::ManagerState;
 use crate::metrics::TransportLabel;
 
 /// Timeout from a stream's first byte to its authentication. Also the timeout of a request to a router.
@@ -87,23 +87,23 @@ impl Peers {
 /// The shared state and the configuration snapshot that a peer stream uses.
 #[derive(Clone)]
 struct PeerContext {
-    shared: Arc<Shared>,
+    shared: Arc<ManagerState>,
     config: Arc<PeersConfig>,
 }
 
 impl PeerContext {
-    fn new(shared: &Arc<Shared>) -> Option<Self> {
+    fn new(shared: &Arc<ManagerState>) -> Option<Self> {
         Some(Self { shared: shared.clone(), config: shared.peers.config.load_full()? })
     }
 
     /// Asks a router for the dialback key or the component's handshake value for a stream id.
-    async fn expected_key(&self, queue_jid: &BareJid, stream_id: &str) -> Result<String, CloseCause> {
+    async fn fetch_expected_auth_key(&self, queue_jid: &BareJid, stream_id: &str) -> Result<String, CloseCause> {
         let reply = self
             .shared
             .uplink
             .call_peer_queue(queue_jid, NEGOTIATION_TIMEOUT / 2, |_| PeerCall::Key(stream_id.into()))
             .await;
-        reply.map(|reply| reply.key).ok_or_else(CloseCause::no_router)
+        reply.map(|reply| reply.authentication_key).ok_or_else(CloseCause::no_router)
     }
 
     /// Runs a negotiation, unless it takes too long or the manager stops.
@@ -125,7 +125,7 @@ fn queue_address(local: &str, remote: &str) -> Result<BareJid, CloseCause> {
     address.ok_or_else(|| vesta_xmpp::stream_error::StreamCondition::HostUnknown.into())
 }
 
-pub(crate) fn accept(shared: &Arc<Shared>, socket: TcpStream, address: IpAddr, kind: ListenerKind) {
+pub(crate) fn accept(shared: &Arc<ManagerState>, socket: TcpStream, address: IpAddr, kind: ListenerKind) {
     let is_component = matches!(kind, ListenerKind::Component | ListenerKind::ComponentTls);
     let label = if is_component { TransportLabel::Component } else { TransportLabel::Federation };
     let Some((context, admitted)) =
@@ -152,7 +152,7 @@ pub(crate) fn accept(shared: &Arc<Shared>, socket: TcpStream, address: IpAddr, k
 }
 
 /// Opens outgoing streams to other servers when a router requests them.
-pub(crate) async fn serve_dial_requests(shared: Arc<Shared>) {
+pub(crate) async fn serve_dial_requests(shared: Arc<ManagerState>) {
     let mut requests = shared.uplink.dial_requests();
     while let Some(queue_jid) = requests.recv().await {
         let shared = shared.clone();
@@ -177,7 +177,7 @@ pub(crate) async fn serve_dial_requests(shared: Arc<Shared>) {
                     shared
                         .uplink
                         .call_peer_queue(&queue_jid, Duration::from_secs(10), |_| PeerCall::Failed {
-                            steps: steps.clone(),
+                            connection_log: steps.clone(),
                             is_permanent,
                         })
                         .await;

@@ -45,10 +45,10 @@ async fn negotiate_tls(
         }
     }
     let chain = tls::connect(context, &mut xml, local, remote, is_direct).await?;
-    let verification = context.config.trust.verify(&chain, remote);
+    let verification = context.config.trust_store.verify(&chain, remote);
     match &verification {
         Ok(()) => steps.push(format!("TLS is up, and the certificate is valid for {remote}")),
-        Err(cause) if context.config.domains.allows_dialback(remote) => {
+        Err(cause) if context.config.domain_policy.allows_dialback(remote) => {
             steps.push(format!("TLS is up; the policy accepts an invalid certificate: {cause}"))
         }
         Err(cause) => return Err(CloseCause::Lost(format!("the certificate is not valid for {remote}: {cause}"))),
@@ -57,13 +57,13 @@ async fn negotiate_tls(
     Ok(EncryptedStream { xml, id, features, has_valid_certificate: verification.is_ok() })
 }
 
-pub(super) async fn open(
+pub(super) async fn open_encrypted_stream(
     context: &PeerContext,
     local: &str,
     remote: &str,
     steps: &mut Vec<String>,
 ) -> Result<EncryptedStream, CloseCause> {
-    if !context.config.domains.is_remote(remote) {
+    if !context.config.domain_policy.is_remote(remote) {
         return Err(CloseCause::NoServer(format!("the federation policy does not allow {remote}")));
     }
     let peers = &context.shared.peers;
@@ -76,7 +76,9 @@ pub(super) async fn open(
             steps.push(format!("a static route replaces DNS for {remote}"));
             (vec![route.clone()], None)
         }
-        None => (resolver().await?.routes(remote, steps).await?, Some(&context.config.private_ranges[..])),
+        None => {
+            (resolver().await?.resolve_routes(remote, steps).await?, Some(&context.config.allowed_private_ranges[..]))
+        }
     };
     let mut errors: Vec<CloseCause> = Vec::new();
     for route in routes {
@@ -84,7 +86,7 @@ pub(super) async fn open(
         let attempt = async {
             let addresses = match route.host.parse() {
                 Ok(address) => vec![address],
-                Err(_) => resolver().await?.addresses(&route.host).await.map_err(CloseCause::Lost)?,
+                Err(_) => resolver().await?.resolve_addresses(&route.host).await.map_err(CloseCause::Lost)?,
             };
             let (socket, address) = dns::connect(&route, addresses, allowed).await?;
             steps.push(format!(
@@ -113,7 +115,7 @@ pub(super) async fn connect(
 ) -> Result<(XmlStream, NegotiatedStream), CloseCause> {
     let (local, remote) = (queue_jid.local().unwrap_or_default(), queue_jid.domain());
     let EncryptedStream { mut xml, id, mut features, has_valid_certificate } =
-        open(context, local, remote, steps).await?;
+        open_encrypted_stream(context, local, remote, steps).await?;
     // With an invalid certificate, only DNS authenticates the peer. It must then send its own stanzas on a stream verified by dialback.
     let is_bidi = has_valid_certificate && features.child(BIDI_FEATURE_NAMESPACE, "bidi").is_some();
     if is_bidi {
@@ -131,13 +133,15 @@ pub(super) async fn connect(
         features = exchange_headers(&mut xml, local, remote).await?.1;
     } else {
         steps.push(format!("the peer has not accepted the certificate of {local}; trying dialback"));
-        dialback::prove_domain(&mut xml, local, remote, &context.expected_key(queue_jid, &id).await?).await?;
+        dialback::prove_domain(&mut xml, local, remote, &context.fetch_expected_auth_key(queue_jid, &id).await?)
+            .await?;
         steps.push("dialback has succeeded".into());
     }
     let limit = features.child(ns::STREAM_LIMITS, "limits").and_then(|it| it.child(ns::STREAM_LIMITS, "max-bytes"));
     let mut negotiated =
         NegotiatedStream::new(queue_jid.clone(), if has_valid_certificate { "certificate" } else { "dialback" });
-    (negotiated.is_sending, negotiated.peer_stanza_bytes) = (true, limit.and_then(|it| it.text().trim().parse().ok()));
+    (negotiated.is_sending, negotiated.peer_stanza_bytes_max) =
+        (true, limit.and_then(|it| it.text().trim().parse().ok()));
     negotiated.authenticated_domains.extend(is_bidi.then(|| remote.to_owned()));
     if features.child(MESSAGE_IDS_NAMESPACE, "ids").is_some() {
         xml.send(&Element::new(MESSAGE_IDS_NAMESPACE, "ids"));
@@ -157,6 +161,6 @@ pub(super) async fn connect(
         "the stream is ready; options: {}",
         if options.is_empty() { "none".into() } else { options.join(", ") }
     ));
-    negotiated.steps = steps.join("\n").into();
+    negotiated.negotiation_log = steps.join("\n").into();
     Ok((xml, negotiated))
 }

@@ -18,44 +18,45 @@ use super::{NEGOTIATION_TIMEOUT, PeerContext};
 const PENDING_STANZAS_AND_BYTES_MAX: (usize, usize) = (512, 1 << 20);
 
 pub(super) struct Receiver {
-    stream: u64,
+    stream_id: u64,
     sequence: u64,
     /// The id that the peer has announced for its next message.
-    pub(super) next_id: Option<String>,
-    pending: Vec<(IngressId, Arc<Envelope>)>,
+    pub(super) next_message_id: Option<String>,
+    pending_stanzas: Vec<(IngressId, Arc<Envelope>)>,
     pending_bytes: usize,
     /// The number of stanzas read from the peer. `stanzas_accepted` counts those that are stored or delivered.
     pub(super) stanzas_read: u64,
     pub(super) stanzas_accepted: u64,
     /// The value of `stanzas_read` when stream management began.
-    count_offset: u64,
+    stanzas_read_before_sm: u64,
 }
 
 impl Receiver {
-    pub(super) fn new(stream: u64) -> Self {
+    pub(super) fn new(stream_id: u64) -> Self {
         Self {
-            stream,
+            stream_id,
             sequence: 0,
-            next_id: None,
-            pending: Vec::new(),
+            next_message_id: None,
+            pending_stanzas: Vec::new(),
             pending_bytes: 0,
             stanzas_read: 0,
             stanzas_accepted: 0,
-            count_offset: 0,
+            stanzas_read_before_sm: 0,
         }
     }
 
-    pub(super) fn begin_counting(&mut self) {
-        self.count_offset = self.stanzas_read;
+    pub(super) fn start_sm_counting(&mut self) {
+        self.stanzas_read_before_sm = self.stanzas_read;
     }
 
     /// The number of handled stanzas to report in an ack (`h` in XEP-0198).
-    pub(super) fn handled(&self) -> u32 {
-        self.stanzas_accepted.saturating_sub(self.count_offset) as u32
+    pub(super) fn handled_count(&self) -> u32 {
+        self.stanzas_accepted.saturating_sub(self.stanzas_read_before_sm) as u32
     }
 
     pub(super) fn has_capacity(&self) -> bool {
-        self.pending.len() < PENDING_STANZAS_AND_BYTES_MAX.0 && self.pending_bytes < PENDING_STANZAS_AND_BYTES_MAX.1
+        self.pending_stanzas.len() < PENDING_STANZAS_AND_BYTES_MAX.0
+            && self.pending_bytes < PENDING_STANZAS_AND_BYTES_MAX.1
     }
 
     pub(super) fn receive(
@@ -64,7 +65,7 @@ impl Receiver {
         negotiated: &NegotiatedStream,
         mut stanza: Envelope,
     ) -> Result<(), CloseCause> {
-        let domains = &context.config.domains;
+        let domains = &context.config.domain_policy;
         if negotiated.authenticated_domains.is_empty() {
             return Err(CloseCause::refused(StreamCondition::NotAuthorized, "this stream is not authenticated"));
         }
@@ -85,33 +86,33 @@ impl Receiver {
         stanza.strip_impersonations(is_ours).map_err(|error| CloseCause::Refused(error.into()))?;
         self.stanzas_read += 1;
         // The domain is part of the key, so that no peer can suppress another's messages.
-        let id = self.next_id.take().filter(|_| matches!(stanza.kind, StanzaType::Message(_)));
+        let id = self.next_message_id.take().filter(|_| matches!(stanza.kind, StanzaType::Message(_)));
         self.push(id.map(|id| digest128(&[from.domain().as_bytes(), id.as_bytes()]) as u64), stanza);
         Ok(())
     }
 
     pub(super) fn push(&mut self, key: Option<u64>, stanza: Envelope) {
         self.sequence += 1;
-        self.pending_bytes += stanza.weight();
-        self.pending.push((
-            key.map_or(peer_ingress_id(self.stream, self.sequence), |key| peer_ingress_id(key, 1)),
+        self.pending_bytes += stanza.estimated_size();
+        self.pending_stanzas.push((
+            key.map_or(peer_ingress_id(self.stream_id, self.sequence), |key| peer_ingress_id(key, 1)),
             Arc::new(stanza),
         ));
     }
 
     /// Submits the pending stanzas to a router. The future yields the new `stanzas_accepted`, or `None` if no router took them.
-    pub(super) fn submit(
+    pub(super) fn submit_to_router(
         &mut self,
         context: &PeerContext,
         negotiated: &NegotiatedStream,
     ) -> Option<BoxFuture<'static, Option<u64>>> {
-        if self.pending.is_empty() {
+        if self.pending_stanzas.is_empty() {
             self.stanzas_accepted = self.stanzas_read;
             return None;
         }
         let (stanzas, read, uplink) =
-            (std::mem::take(&mut self.pending), self.stanzas_read, context.shared.uplink.clone());
-        let (queue_jid, authentication) = (negotiated.queue_jid.clone(), negotiated.authentication.clone());
+            (std::mem::take(&mut self.pending_stanzas), self.stanzas_read, context.shared.uplink.clone());
+        let (queue_jid, authentication) = (negotiated.queue_jid.clone(), negotiated.auth_method.clone());
         self.pending_bytes = 0;
         let call = move |is_repeated: bool| {
             let mut stanzas = stanzas.clone();
@@ -119,7 +120,7 @@ impl Receiver {
                 .iter_mut()
                 .filter(|_| is_repeated)
                 .for_each(|(_, stanza)| Arc::make_mut(stanza).flags.set(Flags::MAYBE_APPLIED));
-            PeerCall::Submit { stanzas, authentication: authentication.clone() }
+            PeerCall::Submit { stanzas, authentication_method: authentication.clone() }
         };
         Some(Box::pin(async move { uplink.call_peer_queue(&queue_jid, NEGOTIATION_TIMEOUT, call).await.map(|_| read) }))
     }

@@ -5,37 +5,43 @@ use std::collections::VecDeque;
 use std::io::Write;
 use std::sync::Arc;
 
-use vesta_wire::peers::{PeerReply, Poll};
+use vesta_wire::peers::{PeerReply, QueuePoll};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, management};
 
 use super::session::{MESSAGE_IDS_NAMESPACE, NegotiatedStream};
 
 /// No further batch is fetched while this many stanzas are unacknowledged.
-const UNACKNOWLEDGED_MAX: u64 = 1_024;
+const UNACKED_STANZAS_MAX: u64 = 1_024;
 
 pub(super) struct Sender {
-    pub(super) poll: Poll,
+    pub(super) poll_request: QueuePoll,
     /// Stanzas that were written since stream management began, and those that the peer has acknowledged.
     stanzas_sent: u64,
     stanzas_acknowledged: u64,
     /// Each unacknowledged batch's number, with the value of `stanzas_sent` after it was written.
-    batches: VecDeque<(u64, u64)>,
+    unacked_batches: VecDeque<(u64, u64)>,
     /// The queue position of the last stored message written. A new leader resends that message if the ack has not reached the database.
-    position: u64,
+    last_written_position: u64,
 }
 
 impl Sender {
-    pub(super) fn new(poll: Poll) -> Self {
-        Self { poll, stanzas_sent: 0, stanzas_acknowledged: 0, batches: VecDeque::new(), position: 0 }
+    pub(super) fn new(poll_request: QueuePoll) -> Self {
+        Self {
+            poll_request,
+            stanzas_sent: 0,
+            stanzas_acknowledged: 0,
+            unacked_batches: VecDeque::new(),
+            last_written_position: 0,
+        }
     }
 
-    pub(super) fn unacknowledged(&self) -> u64 {
+    pub(super) fn unacked_count(&self) -> u64 {
         self.stanzas_sent - self.stanzas_acknowledged
     }
 
     pub(super) fn has_capacity(&self) -> bool {
-        self.unacknowledged() < UNACKNOWLEDGED_MAX
+        self.unacked_count() < UNACKED_STANZAS_MAX
     }
 
     /// Writes a batch. Returns the stanzas that exceed the peer's limit.
@@ -46,26 +52,26 @@ impl Sender {
         has_stream_management: bool,
         out: &mut Vec<u8>,
     ) -> Vec<Arc<Envelope>> {
-        if reply.lease != self.poll.lease {
-            (self.poll.lease, self.poll.acknowledged) = (reply.lease, 0);
-            self.batches.clear();
+        if reply.lease != self.poll_request.lease {
+            (self.poll_request.lease, self.poll_request.last_acked_batch) = (reply.lease, 0);
+            self.unacked_batches.clear();
         }
-        self.poll.received = reply.batch;
+        self.poll_request.last_received_batch = reply.batch_number;
         let (mut too_large, is_empty) = (Vec::new(), reply.stanzas.is_empty());
         for queued in reply.stanzas {
             // Skip messages that were already written. Components are exempt: one instance takes over the older messages of an instance
             // that disconnects.
-            if !negotiated.is_component() && (1..=self.position).contains(&queued.position) {
+            if !negotiated.is_component() && (1..=self.last_written_position).contains(&queued.position) {
                 continue;
             }
-            self.position = self.position.max(queued.position);
+            self.last_written_position = self.last_written_position.max(queued.position);
             let start = out.len();
             if let Some(id) = queued.id.filter(|_| negotiated.has_message_ids) {
                 write!(out, "<id xmlns='{MESSAGE_IDS_NAMESPACE}' value='{id:x}'/>")
                     .expect("writing to a vector cannot fail");
             }
             queued.stanza.write(out, None);
-            if negotiated.peer_stanza_bytes.is_some_and(|limit| out.len() - start > limit) {
+            if negotiated.peer_stanza_bytes_max.is_some_and(|limit| out.len() - start > limit) {
                 out.truncate(start);
                 too_large.push(queued.stanza);
             } else {
@@ -73,22 +79,22 @@ impl Sender {
             }
         }
         if !is_empty {
-            self.batches.push_back((reply.batch, self.stanzas_sent));
+            self.unacked_batches.push_back((reply.batch_number, self.stanzas_sent));
             if has_stream_management {
                 management::write_request(out);
             }
         }
-        self.advance(self.stanzas_acknowledged);
+        self.acknowledge_up_to(self.stanzas_acknowledged);
         too_large
     }
 
     /// Marks all written stanzas as acknowledged. Without stream management, a stanza counts as delivered once the socket has it.
     pub(super) fn mark_flushed(&mut self) {
-        self.advance(self.stanzas_sent);
+        self.acknowledge_up_to(self.stanzas_sent);
     }
 
     /// Resets the counts when stream management begins. Stanzas that were written earlier do not count.
-    pub(super) fn begin_counting(&mut self) {
+    pub(super) fn start_sm_counting(&mut self) {
         self.mark_flushed();
         (self.stanzas_sent, self.stanzas_acknowledged) = (0, 0);
     }
@@ -99,14 +105,14 @@ impl Sender {
         if count > self.stanzas_sent {
             return Err(StreamCondition::UndefinedCondition);
         }
-        self.advance(count);
+        self.acknowledge_up_to(count);
         Ok(())
     }
 
-    fn advance(&mut self, count: u64) {
+    fn acknowledge_up_to(&mut self, count: u64) {
         self.stanzas_acknowledged = count;
-        while let Some((batch, _)) = self.batches.pop_front_if(|(_, sent)| *sent <= count) {
-            self.poll.acknowledged = batch;
+        while let Some((batch, _)) = self.unacked_batches.pop_front_if(|(_, sent)| *sent <= count) {
+            self.poll_request.last_acked_batch = batch;
         }
     }
 }
@@ -119,8 +125,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_new_leaders_retransmission_is_not_written_again_and_waits_for_the_first_copy() {
-        let (mut sender, mut out) = (Sender::new(Poll::default()), Vec::new());
+    fn retransmitted_stanza_is_written_once_and_acked_with_the_original() {
+        let (mut sender, mut out) = (Sender::new(QueuePoll::default()), Vec::new());
         let negotiated = NegotiatedStream::new(BareJid::parse("a.example@b.example").unwrap(), "certificate");
         let queued = |position| QueuedStanza {
             id: None,
@@ -129,13 +135,18 @@ mod tests {
         };
         for (lease, positions) in [(7, &[1, 2][..]), (9, &[1, 2, 3])] {
             let stanzas = positions.iter().copied().map(queued).collect();
-            sender.write(PeerReply { lease, batch: 1, stanzas, key: String::new() }, &negotiated, true, &mut out);
+            sender.write(
+                PeerReply { lease, batch_number: 1, stanzas, authentication_key: String::new() },
+                &negotiated,
+                true,
+                &mut out,
+            );
         }
         assert_eq!(String::from_utf8(out).unwrap().matches("<message").count(), 3);
         sender.acknowledge(2).unwrap();
-        assert_eq!(sender.poll.acknowledged, 0);
+        assert_eq!(sender.poll_request.last_acked_batch, 0);
         sender.acknowledge(3).unwrap();
-        assert_eq!((sender.poll.lease, sender.poll.acknowledged), (9, 1));
+        assert_eq!((sender.poll_request.lease, sender.poll_request.last_acked_batch), (9, 1));
         assert!(sender.acknowledge(4).is_err());
     }
 }

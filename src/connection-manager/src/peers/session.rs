@@ -9,7 +9,7 @@ use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until};
 use vesta_common::rate::Bucket;
-use vesta_wire::peers::{PeerCall, PeerReply, Poll};
+use vesta_wire::peers::{PeerCall, PeerReply, QueuePoll};
 use vesta_xmpp::management::{self, Command};
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::stanza_error::Condition;
@@ -19,7 +19,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, StanzaError, ns};
 use super::dialback::{self, Request};
 use super::receiver::Receiver;
 use super::sender::Sender;
-use super::tls::Chain;
+use super::tls::CertificateChain;
 use super::xml::{CloseCause, XmlStream};
 use super::{NEGOTIATION_TIMEOUT, PeerContext, queue_address};
 use crate::connection::limits::AdmittedConnection;
@@ -42,13 +42,13 @@ const AUTHENTICATED_DOMAINS_MAX: usize = 64;
 const PENDING_DIALBACKS_MAX: usize = 8;
 /// Reading pauses while this many bytes are waiting to be written to the peer.
 const OUTPUT_BYTES_MAX: usize = 8 << 20;
-const ANONYMOUS_OUTPUT_BYTES_MAX: usize = 8 << 10;
+const PRE_AUTH_OUTPUT_BYTES_MAX: usize = 8 << 10;
 
 /// The outcome of a negotiation.
 pub(super) struct NegotiatedStream {
     pub(super) queue_jid: BareJid,
-    pub(super) authentication: Arc<str>,
-    pub(super) steps: Arc<str>,
+    pub(super) auth_method: Arc<str>,
+    pub(super) negotiation_log: Arc<str>,
     pub(super) is_incoming: bool,
     /// The domains that the peer may send from.
     pub(super) authenticated_domains: Vec<String>,
@@ -59,34 +59,41 @@ pub(super) struct NegotiatedStream {
     /// Whether this side has sent `<enable/>` and awaits the answer.
     pub(super) awaits_sm_enabled: bool,
     pub(super) has_message_ids: bool,
-    pub(super) peer_stanza_bytes: Option<usize>,
+    pub(super) peer_stanza_bytes_max: Option<usize>,
     /// The stream's id and the peer's certificates, for dialback requests.
-    pub(super) dialback: Option<(String, Chain)>,
+    pub(super) dialback_context: Option<(String, CertificateChain)>,
     /// An element that the negotiation has read and left to the session.
     pub(super) first_element: Option<Element>,
     /// The stanzas to write after a component's `<handshake/>`.
-    pub(super) greeting: Option<Vec<Envelope>>,
+    pub(super) greeting_stanzas: Option<Vec<Envelope>>,
 }
 
 impl NegotiatedStream {
-    pub(super) fn new(queue_jid: BareJid, authentication: &str) -> Self {
-        let (steps, authenticated_domains, peer_stanza_bytes, dialback, first_element, greeting) = Default::default();
+    pub(super) fn new(queue_jid: BareJid, auth_method: &str) -> Self {
+        let (
+            negotiation_log,
+            authenticated_domains,
+            peer_stanza_bytes_max,
+            dialback_context,
+            first_element,
+            greeting_stanzas,
+        ) = Default::default();
         let [is_incoming, is_sending, sends_after_sm_negotiation, awaits_sm_enabled, has_message_ids] = [false; 5];
-        let authentication = authentication.into();
+        let auth_method = auth_method.into();
         Self {
             queue_jid,
-            authentication,
-            steps,
+            auth_method,
+            negotiation_log,
             is_incoming,
             authenticated_domains,
             is_sending,
             sends_after_sm_negotiation,
             awaits_sm_enabled,
             has_message_ids,
-            peer_stanza_bytes,
-            dialback,
+            peer_stanza_bytes_max,
+            dialback_context,
             first_element,
-            greeting,
+            greeting_stanzas,
         }
     }
 
@@ -97,7 +104,7 @@ impl NegotiatedStream {
 
 struct Session {
     context: PeerContext,
-    admitted: Option<AdmittedConnection>,
+    admission_guard: Option<AdmittedConnection>,
     xml: XmlStream,
     negotiated: NegotiatedStream,
     sender: Sender,
@@ -112,7 +119,7 @@ struct Session {
     paused_until: Instant,
     /// The times of the last stanza in either direction, the last progress of the output, and the last keepalive.
     last_stanza_at: Instant,
-    progressed_at: Instant,
+    last_progress_at: Instant,
     pinged_at: Instant,
     /// The deadline for the peer's end tag. Set once this side has sent its own.
     closes_at: Option<Instant>,
@@ -125,24 +132,24 @@ pub(super) async fn run(
     mut negotiated: NegotiatedStream,
     admitted: Option<AdmittedConnection>,
 ) {
-    let (stream, now) = (crate::random::number(), Instant::now());
+    let (stream_id, now) = (crate::random::next_u64(), Instant::now());
     if negotiated.is_incoming {
-        negotiated.steps = "the peer has opened a bidirectional stream, with a valid certificate".into();
+        negotiated.negotiation_log = "the peer has opened a bidirectional stream, with a valid certificate".into();
     }
-    let poll = Poll {
-        stream,
-        authentication: negotiated.authentication.clone(),
-        steps: negotiated.steps.clone(),
-        ..Poll::default()
+    let poll = QueuePoll {
+        stream_id,
+        authentication_method: negotiated.auth_method.clone(),
+        connection_log: negotiated.negotiation_log.clone(),
+        ..QueuePoll::default()
     };
     let mut session = Session {
         rate_limits: [Bucket::new(context.config.stanza_rate, now), Bucket::new(context.config.byte_rate, now)],
         context,
-        admitted,
+        admission_guard: admitted,
         xml,
         negotiated,
         sender: Sender::new(poll),
-        receiver: Receiver::new(stream),
+        receiver: Receiver::new(stream_id),
         has_stream_management: false,
         read_count_at_ack_request: None,
         pending_submit: None,
@@ -150,7 +157,7 @@ pub(super) async fn run(
         dialbacks: FuturesUnordered::new(),
         paused_until: now,
         last_stanza_at: now,
-        progressed_at: now,
+        last_progress_at: now,
         pinged_at: now,
         closes_at: None,
     };
@@ -171,8 +178,8 @@ impl Session {
             while !may_read
                 && self.receiver.has_capacity()
                 && self.xml.output.len()
-                    < if self.is_anonymous() { ANONYMOUS_OUTPUT_BYTES_MAX } else { OUTPUT_BYTES_MAX }
-                && self.negotiated.greeting.is_none()
+                    < if self.is_unauthenticated() { PRE_AUTH_OUTPUT_BYTES_MAX } else { OUTPUT_BYTES_MAX }
+                && self.negotiated.greeting_stanzas.is_none()
             {
                 match self.xml.scan()? {
                     Some(item) => self.handle_item(item)?,
@@ -209,17 +216,17 @@ impl Session {
     }
 
     fn mark_authenticated(&mut self) {
-        self.xml.set_stanza_limit(self.context.config.stanza_bytes);
-        self.admitted.iter_mut().for_each(|admitted| admitted.mark_logged_in(&self.negotiated.queue_jid));
+        self.xml.set_stanza_limit(self.context.config.stanza_bytes_max);
+        self.admission_guard.iter_mut().for_each(|admitted| admitted.mark_logged_in(&self.negotiated.queue_jid));
     }
 
-    fn is_anonymous(&self) -> bool {
+    fn is_unauthenticated(&self) -> bool {
         self.negotiated.is_incoming && self.negotiated.authenticated_domains.is_empty()
     }
 
     fn start_router_calls(&mut self) {
         if self.pending_submit.is_none() {
-            self.pending_submit = self.receiver.submit(&self.context, &self.negotiated);
+            self.pending_submit = self.receiver.submit_to_router(&self.context, &self.negotiated);
             if self.pending_submit.is_none() {
                 self.answer_ack_request();
             }
@@ -227,13 +234,16 @@ impl Session {
         if self.xml.output.is_empty() && !self.has_stream_management {
             self.sender.mark_flushed();
         }
-        if self.xml.output.is_empty() && self.sender.unacknowledged() == 0 && !self.negotiated.awaits_sm_enabled {
-            self.progressed_at = Instant::now();
+        if self.xml.output.is_empty() && self.sender.unacked_count() == 0 && !self.negotiated.awaits_sm_enabled {
+            self.last_progress_at = Instant::now();
         }
         let is_ready = self.negotiated.is_sending && !self.negotiated.awaits_sm_enabled && self.closes_at.is_none();
         if is_ready && self.pending_poll.is_none() && self.xml.output.is_empty() && self.sender.has_capacity() {
-            let (uplink, queue_jid, poll) =
-                (self.context.shared.uplink.clone(), self.negotiated.queue_jid.clone(), self.sender.poll.clone());
+            let (uplink, queue_jid, poll) = (
+                self.context.shared.uplink.clone(),
+                self.negotiated.queue_jid.clone(),
+                self.sender.poll_request.clone(),
+            );
             self.pending_poll = Some(Box::pin(async move {
                 uplink.call_peer_queue(&queue_jid, NEGOTIATION_TIMEOUT, |_| PeerCall::Poll(poll.clone())).await
             }));
@@ -254,7 +264,7 @@ impl Session {
             return Ok(());
         }
         // Confirm a component's handshake only now that its stream holds a lease on the outgoing queue, so that stanzas can reach it.
-        if let Some(greeting) = self.negotiated.greeting.take() {
+        if let Some(greeting) = self.negotiated.greeting_stanzas.take() {
             self.xml.write("<handshake/>");
             greeting.iter().for_each(|stanza| stanza.write(&mut self.xml.output, None));
         }
@@ -277,7 +287,7 @@ impl Session {
             // Drop the stanza without an error reply, because the sender's address may be the malformed part.
             Item::Rejected(rejected) if !self.negotiated.authenticated_domains.is_empty() => {
                 tracing::debug!(peer = self.negotiated.queue_jid.domain(), error = %rejected.error, "dropped a malformed stanza");
-                (self.receiver.stanzas_read, self.receiver.next_id) = (self.receiver.stanzas_read + 1, None);
+                (self.receiver.stanzas_read, self.receiver.next_message_id) = (self.receiver.stanzas_read + 1, None);
             }
             Item::Element(element) => return self.handle_element(&element),
             _ => return Err(StreamCondition::NotAuthorized.into()),
@@ -290,25 +300,27 @@ impl Session {
     fn handle_element(&mut self, element: &Element) -> Result<(), CloseCause> {
         let is_authenticated = !self.negotiated.authenticated_domains.is_empty();
         match (element.namespace(), element.name()) {
-            (MESSAGE_IDS_NAMESPACE, "id") => self.receiver.next_id = element.attribute("value").map(str::to_owned),
+            (MESSAGE_IDS_NAMESPACE, "id") => {
+                self.receiver.next_message_id = element.attribute("value").map(str::to_owned)
+            }
             (MESSAGE_IDS_NAMESPACE, "ids") => self.negotiated.has_message_ids = true,
             (ns::STREAM_MANAGEMENT, name @ ("enabled" | "failed")) if self.negotiated.awaits_sm_enabled => {
                 (self.negotiated.awaits_sm_enabled, self.has_stream_management) = (false, name == "enabled");
-                self.receiver.begin_counting();
+                self.receiver.start_sm_counting();
             }
             (dialback::NAMESPACE, _)
                 if self.dialbacks.len() < PENDING_DIALBACKS_MAX
                     && self.negotiated.authenticated_domains.len() < AUTHENTICATED_DOMAINS_MAX =>
             {
-                let (id, chain) = self.negotiated.dialback.clone().unwrap_or_default();
-                let request = Request::read(&self.context, element, &chain)?;
+                let (id, chain) = self.negotiated.dialback_context.clone().unwrap_or_default();
+                let request = Request::parse(&self.context, element, &chain)?;
                 if request.is_authentication() && !self.negotiated.is_incoming {
                     return Err(StreamCondition::UnsupportedStanzaType.into());
                 }
-                self.dialbacks.push(Box::pin(request.check(
+                self.dialbacks.push(Box::pin(request.verify_key(
                     self.context.clone(),
                     id,
-                    self.admitted.as_ref().and_then(AdmittedConnection::quota_key),
+                    self.admission_guard.as_ref().and_then(AdmittedConnection::quota_key),
                 )));
             }
             _ if self.closes_at.is_some() && element.name() != "a" => {}
@@ -318,8 +330,8 @@ impl Session {
                     if is_authenticated && !self.has_stream_management && self.negotiated.is_incoming =>
                 {
                     management::write_enabled(&mut self.xml.output, None);
-                    self.receiver.begin_counting();
-                    self.sender.begin_counting();
+                    self.receiver.start_sm_counting();
+                    self.sender.start_sm_counting();
                     self.negotiated.is_sending |= std::mem::take(&mut self.negotiated.sends_after_sm_negotiation);
                     self.has_stream_management = true;
                 }
@@ -328,7 +340,7 @@ impl Session {
                 }
                 Command::Answer { handled } if self.has_stream_management => {
                     self.sender.acknowledge(handled)?;
-                    self.progressed_at = Instant::now();
+                    self.last_progress_at = Instant::now();
                 }
                 _ => management::write_failed(&mut self.xml.output, Condition::UnexpectedRequest, None),
             },
@@ -339,7 +351,7 @@ impl Session {
     /// Answers a pending `<r/>` with the current count. The request stays pending until all stanzas before it are accepted.
     fn answer_ack_request(&mut self) {
         if self.read_count_at_ack_request.is_some() && self.closes_at.is_none() {
-            management::write_answer(&mut self.xml.output, self.receiver.handled());
+            management::write_answer(&mut self.xml.output, self.receiver.handled_count());
             self.read_count_at_ack_request.take_if(|count| *count <= self.receiver.stanzas_accepted);
         }
     }
@@ -356,14 +368,14 @@ impl Session {
             return if self.negotiated.authenticated_domains.is_empty() { Err(CloseCause::Closed) } else { Ok(()) };
         }
         if self.negotiated.authenticated_domains.is_empty() {
-            let queue_jid = queue_address(&request.local, &request.remote)?;
+            let queue_jid = queue_address(&request.local_domain, &request.remote_domain)?;
             // Send on this stream only if dialback authenticated the domains in the stream header, for which the certificate was checked.
             self.negotiated.sends_after_sm_negotiation &= queue_jid == self.negotiated.queue_jid;
-            (self.negotiated.queue_jid, self.negotiated.authentication) =
+            (self.negotiated.queue_jid, self.negotiated.auth_method) =
                 (queue_jid, if request.has_valid_certificate { "certificate" } else { "dialback" }.into());
             self.mark_authenticated();
         }
-        self.negotiated.authenticated_domains.push(request.remote);
+        self.negotiated.authenticated_domains.push(request.remote_domain);
         Ok(())
     }
 
@@ -381,19 +393,20 @@ impl Session {
     fn check_timeouts(&mut self) -> Result<(), CloseCause> {
         let now = Instant::now();
         self.context = PeerContext::new(&self.context.shared).ok_or(StreamCondition::HostGone)?;
-        let is_anonymous = self.is_anonymous();
+        let is_anonymous = self.is_unauthenticated();
         let idle_timeout = if is_anonymous { 2 * NEGOTIATION_TIMEOUT } else { self.context.config.idle_timeout };
-        let is_denied = !is_anonymous && !self.context.config.domains.is_remote(self.negotiated.queue_jid.domain());
+        let is_denied =
+            !is_anonymous && !self.context.config.domain_policy.is_remote(self.negotiated.queue_jid.domain());
         match self.closes_at {
             Some(deadline) if now >= deadline => return Err(CloseCause::Closed),
             Some(_) => {}
-            None if now > self.progressed_at + PROGRESS_TIMEOUT => {
+            None if now > self.last_progress_at + PROGRESS_TIMEOUT => {
                 return Err(StreamCondition::ConnectionTimeout.into());
             }
             None if !self.negotiated.is_component() && (is_denied || now > self.last_stanza_at + idle_timeout) => {
                 self.begin_closing()
             }
-            None if self.has_stream_management && self.sender.unacknowledged() > 0 => {
+            None if self.has_stream_management && self.sender.unacked_count() > 0 => {
                 management::write_request(&mut self.xml.output)
             }
             None if now > self.last_stanza_at.max(self.pinged_at) + KEEPALIVE_INTERVAL => {
@@ -408,7 +421,7 @@ impl Session {
     /// Sends this side's end tag. Stanzas that the peer has sent meanwhile are still processed (RFC 6120 §4.4).
     fn begin_closing(&mut self) {
         if self.has_stream_management {
-            management::write_answer(&mut self.xml.output, self.receiver.handled());
+            management::write_answer(&mut self.xml.output, self.receiver.handled_count());
         }
         self.xml.write_end(&CloseCause::Closed);
         (self.closes_at, self.pending_poll) = (Some(Instant::now() + CLOSE_TIMEOUT), None);
@@ -425,12 +438,12 @@ impl Session {
         if self.negotiated.is_sending {
             let is_rejected =
                 matches!(&cause, CloseCause::PeerError(error) if error.condition == StreamCondition::PolicyViolation);
-            let call = match self.sender.poll.lease {
+            let call = match self.sender.poll_request.lease {
                 0 if !self.negotiated.is_incoming && !self.negotiated.is_component() => PeerCall::Failed {
-                    steps: format!("{}\nfailed: {cause}", self.negotiated.steps).into(),
+                    connection_log: format!("{}\nfailed: {cause}", self.negotiated.negotiation_log).into(),
                     is_permanent: false,
                 },
-                _ => PeerCall::Poll(Poll { is_closed: true, is_rejected, ..self.sender.poll.clone() }),
+                _ => PeerCall::Poll(QueuePoll { is_closed: true, is_rejected, ..self.sender.poll_request.clone() }),
             };
             // Ignore the result: if the call is lost, the router times the stream out.
             self.context
@@ -441,7 +454,7 @@ impl Session {
         }
         // Submit the remaining stanzas, because a peer without stream management will not resend them.
         while let Some(batch) =
-            self.pending_submit.take().or_else(|| self.receiver.submit(&self.context, &self.negotiated))
+            self.pending_submit.take().or_else(|| self.receiver.submit_to_router(&self.context, &self.negotiated))
         {
             let Some(accepted) = batch.await else {
                 return tracing::warn!(queue = %self.negotiated.queue_jid, "no router accepted a peer's last stanzas; they may be lost");
@@ -452,7 +465,7 @@ impl Session {
             return self.xml.shut_down().await;
         }
         if self.has_stream_management {
-            management::write_answer(&mut self.xml.output, self.receiver.handled());
+            management::write_answer(&mut self.xml.output, self.receiver.handled_count());
         }
         self.xml.close(&cause).await;
     }

@@ -22,7 +22,7 @@ use crate::tls::deferred::DeferredVerifier;
 
 const ALPN: &[u8] = b"xmpp-server";
 
-pub(super) type Chain = Vec<CertificateDer<'static>>;
+pub(super) type CertificateChain = Vec<CertificateDer<'static>>;
 
 /// The trusted CAs.
 #[derive(Clone, Debug)]
@@ -43,7 +43,7 @@ impl TrustStore {
             let pem = std::fs::read(path).map_err(|source| TlsError::File { path: path.clone(), source })?;
             let pem = pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&pem);
             if roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).flatten()).0 == 0 {
-                return Err(TlsError::Content { path: path.clone(), reason: "holds no PEM certificate".into() });
+                return Err(TlsError::InvalidContent { path: path.clone(), reason: "holds no PEM certificate".into() });
             }
         }
         // Without any CA there is no verifier, and no certificate is valid.
@@ -54,7 +54,7 @@ impl TrustStore {
     }
 
     /// Verifies a chain as a server certificate, even if the peer was the TLS client, because public CAs issue no client certificates.
-    pub(super) fn verify(&self, chain: &Chain, domain: &str) -> Result<(), String> {
+    pub(super) fn verify(&self, chain: &CertificateChain, domain: &str) -> Result<(), String> {
         let (leaf, intermediates) = chain.split_first().ok_or("no certificate was presented")?;
         let verifier = self.verifier.as_ref().ok_or("this system trusts no CA; set federation.ca")?;
         let name = ServerName::try_from(domain_to_ascii(domain)).map_err(|error| error.to_string())?;
@@ -77,11 +77,11 @@ pub(super) async fn accept(
     context: &PeerContext,
     xml: &mut XmlStream,
     local: Option<&str>,
-) -> Result<Chain, CloseCause> {
+) -> Result<CertificateChain, CloseCause> {
     let started = LazyConfigAcceptor::new(Acceptor::default(), xml.take_io().await?).await.map_err(handshake_error)?;
-    let (hello, provider) = (started.client_hello(), &context.config.trust.provider);
+    let (hello, provider) = (started.client_hello(), &context.config.trust_store.provider);
     let identity =
-        context.shared.certificates.for_domain(local.or(hello.server_name()).unwrap_or_default()).identity.clone();
+        context.shared.certificates.for_domain(local.or(hello.server_name()).unwrap_or_default()).certified_key.clone();
     let mut config = ServerConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
         .map_err(handshake_error)?
@@ -104,15 +104,15 @@ pub(super) async fn connect(
     local: &str,
     remote: &str,
     is_direct: bool,
-) -> Result<Chain, CloseCause> {
-    let provider = &context.config.trust.provider;
+) -> Result<CertificateChain, CloseCause> {
+    let provider = &context.config.trust_store.provider;
     let mut config = ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()
         .map_err(handshake_error)?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(DeferredVerifier(provider.clone())))
         .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(
-            context.shared.certificates.for_domain(local).identity.clone(),
+            context.shared.certificates.for_domain(local).certified_key.clone(),
         )));
     config.resumption = Resumption::disabled();
     config.alpn_protocols.extend(is_direct.then(|| ALPN.to_vec()));

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use vesta_xmpp::BareJid;
 
-use super::Failures;
+use super::LoginFailureCounts;
 
 /// Failures per address and account that cause no delay.
 const UNDELAYED_FAILURES_PER_ACCOUNT: u32 = 3;
@@ -31,7 +31,7 @@ const ENTRIES_MAX: usize = 65_536;
 /// How often a full table is scanned for expired entries.
 const PRUNE_INTERVAL: Duration = Duration::from_secs(10);
 
-impl Failures {
+impl LoginFailureCounts {
     /// The delay before an attempt's result: zero within the allowance, then doubling with each failure.
     pub fn delay(self) -> Duration {
         let excess = self
@@ -50,8 +50,8 @@ impl Failures {
 pub(super) struct FailedLogins {
     hasher: RandomState,
     ttl: Duration,
-    per_account: Mutex<Table>,
-    per_address: Mutex<Table>,
+    per_account: Mutex<FailureTable>,
+    per_address: Mutex<FailureTable>,
 }
 
 impl FailedLogins {
@@ -60,31 +60,31 @@ impl FailedLogins {
     }
 
     /// The current failure counts of `address`, in total and at `account`.
-    pub(super) fn failures(&self, address: IpAddr, account: &BareJid, now: Instant) -> Failures {
-        Failures {
-            per_account: self.per_account.lock().failures(self.key((address, account)), self.ttl, now),
-            per_address: self.per_address.lock().failures(self.key(address), self.ttl, now),
+    pub(super) fn failures(&self, address: IpAddr, account: &BareJid, now: Instant) -> LoginFailureCounts {
+        LoginFailureCounts {
+            per_account: self.per_account.lock().failure_count(self.hash_key((address, account)), self.ttl, now),
+            per_address: self.per_address.lock().failure_count(self.hash_key(address), self.ttl, now),
         }
     }
 
     /// Records a failed attempt.
     pub(super) fn record_failure(&self, address: IpAddr, account: &BareJid, now: Instant) {
-        self.per_account.lock().add(self.key((address, account)), self.ttl, now);
-        self.per_address.lock().add(self.key(address), self.ttl, now);
+        self.per_account.lock().add(self.hash_key((address, account)), self.ttl, now);
+        self.per_address.lock().add(self.hash_key(address), self.ttl, now);
     }
 
     /// Clears the failures of this address at this account after a successful login.
     pub(super) fn record_success(&self, address: IpAddr, account: &BareJid) {
-        self.per_account.lock().entries.remove(&self.key((address, account)));
+        self.per_account.lock().entries.remove(&self.hash_key((address, account)));
     }
 
-    fn key(&self, value: impl Hash) -> u64 {
+    fn hash_key(&self, value: impl Hash) -> u64 {
         self.hasher.hash_one(value)
     }
 }
 
 #[derive(Debug, Default)]
-struct Table {
+struct FailureTable {
     entries: HashMap<u64, Entry>,
     pruned_at: Option<Instant>,
 }
@@ -102,8 +102,8 @@ impl Entry {
     }
 }
 
-impl Table {
-    fn failures(&self, key: u64, ttl: Duration, now: Instant) -> u32 {
+impl FailureTable {
+    fn failure_count(&self, key: u64, ttl: Duration, now: Instant) -> u32 {
         self.entries.get(&key).filter(|entry| !entry.is_expired(ttl, now)).map_or(0, |entry| entry.count)
     }
 
@@ -214,17 +214,17 @@ mod tests {
 
     #[test]
     fn full_failure_table_ignores_new_keys_until_entries_expire() {
-        let (mut table, now) = (Table::default(), Instant::now());
+        let (mut table, now) = (FailureTable::default(), Instant::now());
         let newcomer = ENTRIES_MAX as u64;
         for key in 0..newcomer {
             table.add(key, FAILURES_TTL, now);
         }
         table.add(newcomer, FAILURES_TTL, now);
         table.add(0, FAILURES_TTL, now);
-        let failures = |key| table.failures(key, FAILURES_TTL, now);
+        let failures = |key| table.failure_count(key, FAILURES_TTL, now);
         assert_eq!((failures(newcomer), failures(0)), (0, 2));
         let later = now + FAILURES_TTL;
         table.add(newcomer, FAILURES_TTL, later);
-        assert_eq!((table.failures(newcomer, FAILURES_TTL, later), table.entries.len()), (1, 1));
+        assert_eq!((table.failure_count(newcomer, FAILURES_TTL, later), table.entries.len()), (1, 1));
     }
 }

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use vesta_xmpp::BareJid;
 
 use super::failed_logins::FailedLogins;
-use super::{ClusterReport, FAILURES_TTL, Failures, ReputationStore, Unavailable};
+use super::{ClusterReport, FAILURES_TTL, LoginFailureCounts, ReputationStore, StoreUnavailable};
 
 /// The longest ban: ten years.
 const BAN_DURATION_MAX: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
@@ -62,31 +62,31 @@ impl LocalReputation {
 
 #[async_trait]
 impl ReputationStore for LocalReputation {
-    async fn failures(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
+    async fn failures(&self, address: IpAddr, account: &BareJid) -> Result<LoginFailureCounts, StoreUnavailable> {
         Ok(self.failed_logins.failures(address, account, Instant::now()))
     }
 
-    async fn record_failure(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
+    async fn record_failure(&self, address: IpAddr, account: &BareJid) -> Result<LoginFailureCounts, StoreUnavailable> {
         let now = Instant::now();
         self.failed_logins.record_failure(address, account, now);
         Ok(self.failed_logins.failures(address, account, now))
     }
 
-    async fn record_success(&self, address: IpAddr, account: &BareJid) -> Result<(), Unavailable> {
+    async fn record_success(&self, address: IpAddr, account: &BareJid) -> Result<(), StoreUnavailable> {
         self.failed_logins.record_success(address, account);
         Ok(())
     }
 
-    async fn exchange(&self, _: &[(IpAddr, u32)]) -> Result<ClusterReport, Unavailable> {
-        Ok(ClusterReport { connections: HashMap::new(), bans: self.bans() })
+    async fn sync_connection_counts(&self, _: &[(IpAddr, u32)]) -> Result<ClusterReport, StoreUnavailable> {
+        Ok(ClusterReport { connection_counts: HashMap::new(), bans: self.bans() })
     }
 
-    async fn ban(&self, address: IpAddr, duration: Duration) -> Result<(), Unavailable> {
+    async fn ban(&self, address: IpAddr, duration: Duration) -> Result<(), StoreUnavailable> {
         self.set_ban(address, duration);
         Ok(())
     }
 
-    async fn lift_ban(&self, address: IpAddr) -> Result<(), Unavailable> {
+    async fn lift_ban(&self, address: IpAddr) -> Result<(), StoreUnavailable> {
         self.bans.lock().remove(&address);
         Ok(())
     }

@@ -33,32 +33,35 @@ pub const FAILURES_TTL: Duration = Duration::from_secs(600);
 #[async_trait]
 pub trait ReputationStore: fmt::Debug + Send + Sync {
     /// Returns the failure counts of an address, in total and at an account.
-    async fn failures(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable>;
+    async fn failures(&self, address: IpAddr, account: &BareJid) -> Result<LoginFailureCounts, StoreUnavailable>;
 
     /// Records a failed login and returns the new counts.
-    async fn record_failure(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable>;
+    async fn record_failure(&self, address: IpAddr, account: &BareJid) -> Result<LoginFailureCounts, StoreUnavailable>;
 
     /// Clears the failures of this address at this account after a successful login.
-    async fn record_success(&self, address: IpAddr, account: &BareJid) -> Result<(), Unavailable>;
+    async fn record_success(&self, address: IpAddr, account: &BareJid) -> Result<(), StoreUnavailable>;
 
     /// Publishes this manager's per-address connection counts, and returns the other managers' recent reports.
-    async fn exchange(&self, local_connections: &[(IpAddr, u32)]) -> Result<ClusterReport, Unavailable>;
+    async fn sync_connection_counts(
+        &self,
+        local_connections: &[(IpAddr, u32)],
+    ) -> Result<ClusterReport, StoreUnavailable>;
 
     /// Bans an address for `duration`. An existing ban is reset to last that long from now.
-    async fn ban(&self, address: IpAddr, duration: Duration) -> Result<(), Unavailable>;
+    async fn ban(&self, address: IpAddr, duration: Duration) -> Result<(), StoreUnavailable>;
 
     /// Ends a ban.
-    async fn lift_ban(&self, address: IpAddr) -> Result<(), Unavailable>;
+    async fn lift_ban(&self, address: IpAddr) -> Result<(), StoreUnavailable>;
 }
 
 /// The store is unreachable or timed out.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct Unavailable(pub String);
+pub struct StoreUnavailable(pub String);
 
 /// Counts of failed logins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Failures {
+pub struct LoginFailureCounts {
     /// Failures of one address at one account.
     pub per_account: u32,
     /// Failures of one address across all accounts.
@@ -69,7 +72,7 @@ pub struct Failures {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterReport {
     /// Connections per address at the other managers.
-    pub connections: HashMap<IpAddr, u32>,
+    pub connection_counts: HashMap<IpAddr, u32>,
     /// The banned addresses, with their remaining time.
     pub bans: HashMap<IpAddr, Duration>,
 }

@@ -15,24 +15,24 @@ use tokio::time::{Instant, MissedTickBehavior, timeout};
 use tokio_util::sync::CancellationToken;
 use vesta_xmpp::BareJid;
 
-use super::{Failures, LocalReputation, ReputationStore, Unavailable};
+use super::{LocalReputation, LoginFailureCounts, ReputationStore, StoreUnavailable};
 use crate::metrics::Metrics;
 
 /// How long a login waits for the shared store.
 const LOOKUP_TIMEOUT: Duration = Duration::from_millis(40);
 /// How often connection managers exchange their data.
-const STORE_EXCHANGE_INTERVAL: Duration = Duration::from_secs(1);
+const STORE_SYNC_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout of an exchange, after which the shared store counts as unavailable. No client waits for an exchange.
-const STORE_EXCHANGE_TIMEOUT: Duration = Duration::from_secs(1);
+const STORE_SYNC_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The shared reputation store, with a local fallback.
 #[derive(Debug)]
 pub(crate) struct ReputationTracker {
     /// The local store. It always counts failures, and holds the bans of all managers.
     local: LocalReputation,
-    shared: Option<Arc<dyn ReputationStore>>,
+    shared_store: Option<Arc<dyn ReputationStore>>,
     /// Whether the shared store is available. `None` before the first exchange.
-    is_shared_available: Mutex<Option<bool>>,
+    is_shared_store_available: Mutex<Option<bool>>,
     /// The number of connections per address at the other connection managers.
     remote_connections: Mutex<HashMap<IpAddr, u32>>,
     metrics: Metrics,
@@ -43,8 +43,8 @@ impl ReputationTracker {
     pub(crate) fn new(shared: Option<Arc<dyn ReputationStore>>, metrics: Metrics) -> Self {
         Self {
             local: LocalReputation::default(),
-            shared,
-            is_shared_available: Mutex::default(),
+            shared_store: shared,
+            is_shared_store_available: Mutex::default(),
             remote_connections: Mutex::default(),
             metrics,
         }
@@ -52,33 +52,33 @@ impl ReputationTracker {
 
     /// Exchanges data with the other managers until `stop`. `local_connections` returns the counts of the busiest local addresses.
     pub(crate) async fn run(&self, local_connections: impl Fn() -> Vec<(IpAddr, u32)>, stop: CancellationToken) {
-        let Some(shared) = &self.shared else { return };
-        let mut ticks = tokio::time::interval(STORE_EXCHANGE_INTERVAL);
+        let Some(shared) = &self.shared_store else { return };
+        let mut ticks = tokio::time::interval(STORE_SYNC_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while stop.run_until_cancelled(ticks.tick()).await.is_some() {
-            let exchange = self.exchange(shared.as_ref(), local_connections());
+            let exchange = self.sync_with_shared_store(shared.as_ref(), local_connections());
             if stop.run_until_cancelled(exchange).await.is_none() {
                 return;
             }
         }
     }
 
-    async fn exchange(&self, shared: &dyn ReputationStore, local_connections: Vec<(IpAddr, u32)>) {
-        let report = timeout(STORE_EXCHANGE_TIMEOUT, shared.exchange(&local_connections)).await;
+    async fn sync_with_shared_store(&self, shared: &dyn ReputationStore, local_connections: Vec<(IpAddr, u32)>) {
+        let report = timeout(STORE_SYNC_TIMEOUT, shared.sync_connection_counts(&local_connections)).await;
         let report =
-            report.unwrap_or_else(|_| Err(Unavailable(format!("no answer within {STORE_EXCHANGE_TIMEOUT:?}"))));
-        let before = self.is_shared_available.lock().replace(report.is_ok());
-        self.metrics.limits_shared.set(report.is_ok().into());
+            report.unwrap_or_else(|_| Err(StoreUnavailable(format!("no answer within {STORE_SYNC_TIMEOUT:?}"))));
+        let before = self.is_shared_store_available.lock().replace(report.is_ok());
+        self.metrics.shared_limits_available.set(report.is_ok().into());
         match report {
             Ok(report) => {
-                *self.remote_connections.lock() = report.connections;
+                *self.remote_connections.lock() = report.connection_counts;
                 if before == Some(true) {
                     return self.local.replace_bans(&report.bans);
                 }
                 tracing::info!("limits are shared with the other connection managers");
                 // The shared store may have lost its data, so publish the bans again.
                 for (address, left) in self.local.bans() {
-                    let _ = timeout(STORE_EXCHANGE_TIMEOUT, shared.ban(address, left)).await;
+                    let _ = timeout(STORE_SYNC_TIMEOUT, shared.ban(address, left)).await;
                 }
             }
             Err(reason) => {
@@ -91,13 +91,13 @@ impl ReputationTracker {
     }
 
     /// The shared store, if it is available.
-    fn shared(&self) -> Option<&dyn ReputationStore> {
-        self.shared.as_deref().filter(|_| *self.is_shared_available.lock() == Some(true))
+    fn shared_store(&self) -> Option<&dyn ReputationStore> {
+        self.shared_store.as_deref().filter(|_| *self.is_shared_store_available.lock() == Some(true))
     }
 
     /// The failure counts of an address, in total and at an account.
-    pub(crate) async fn failures(&self, address: IpAddr, account: &BareJid) -> Failures {
-        let shared = match self.shared() {
+    pub(crate) async fn failures(&self, address: IpAddr, account: &BareJid) -> LoginFailureCounts {
+        let shared = match self.shared_store() {
             Some(shared) => with_lookup_timeout(shared.failures(address, account)).await,
             None => None,
         };
@@ -105,10 +105,10 @@ impl ReputationTracker {
     }
 
     /// Records a failed login and returns the new counts.
-    pub(crate) async fn record_failure(&self, address: IpAddr, account: &BareJid) -> Failures {
+    pub(crate) async fn record_failure(&self, address: IpAddr, account: &BareJid) -> LoginFailureCounts {
         let now = Instant::now();
         self.local.failed_logins.record_failure(address, account, now);
-        let shared = match self.shared() {
+        let shared = match self.shared_store() {
             Some(shared) => with_lookup_timeout(shared.record_failure(address, account)).await,
             None => None,
         };
@@ -118,7 +118,7 @@ impl ReputationTracker {
     /// Forgets the failures of an address at an account.
     pub(crate) async fn record_success(&self, address: IpAddr, account: &BareJid) {
         self.local.failed_logins.record_success(address, account);
-        if let Some(shared) = self.shared() {
+        if let Some(shared) = self.shared_store() {
             with_lookup_timeout(shared.record_success(address, account)).await;
         }
     }
@@ -126,7 +126,7 @@ impl ReputationTracker {
     /// Refuses new connections from an address: immediately at this manager, and within a second or two at the others.
     pub(crate) async fn ban(&self, address: IpAddr, duration: Duration) {
         self.local.set_ban(address, duration);
-        if let Some(shared) = self.shared() {
+        if let Some(shared) = self.shared_store() {
             with_lookup_timeout(shared.ban(address, duration)).await;
         }
     }
@@ -134,7 +134,7 @@ impl ReputationTracker {
     /// Ends a ban.
     pub(crate) async fn lift_ban(&self, address: IpAddr) {
         with_lookup_timeout(self.local.lift_ban(address)).await;
-        if let Some(shared) = self.shared() {
+        if let Some(shared) = self.shared_store() {
             with_lookup_timeout(shared.lift_ban(address)).await;
         }
     }
@@ -156,7 +156,7 @@ impl ReputationTracker {
 }
 
 /// Returns the answer, or `None` on an error or a timeout.
-async fn with_lookup_timeout<T>(answer: impl Future<Output = Result<T, Unavailable>>) -> Option<T> {
+async fn with_lookup_timeout<T>(answer: impl Future<Output = Result<T, StoreUnavailable>>) -> Option<T> {
     timeout(LOOKUP_TIMEOUT, answer).await.ok()?.ok()
 }
 
@@ -172,38 +172,45 @@ mod tests {
     /// A store that can be made unresponsive.
     #[derive(Debug, Default)]
     struct StallableStore {
-        memory: LocalReputation,
+        inner: LocalReputation,
         is_stalled: AtomicBool,
     }
 
     impl StallableStore {
-        async fn unless_stalled(&self) -> &LocalReputation {
+        async fn inner_unless_stalled(&self) -> &LocalReputation {
             if self.is_stalled.load(Ordering::Relaxed) {
                 std::future::pending().await
             }
-            &self.memory
+            &self.inner
         }
     }
 
     #[async_trait]
     impl ReputationStore for StallableStore {
-        async fn failures(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
-            self.unless_stalled().await.failures(address, account).await
+        async fn failures(&self, address: IpAddr, account: &BareJid) -> Result<LoginFailureCounts, StoreUnavailable> {
+            self.inner_unless_stalled().await.failures(address, account).await
         }
-        async fn record_failure(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
-            self.unless_stalled().await.record_failure(address, account).await
+        async fn record_failure(
+            &self,
+            address: IpAddr,
+            account: &BareJid,
+        ) -> Result<LoginFailureCounts, StoreUnavailable> {
+            self.inner_unless_stalled().await.record_failure(address, account).await
         }
-        async fn record_success(&self, address: IpAddr, account: &BareJid) -> Result<(), Unavailable> {
-            self.unless_stalled().await.record_success(address, account).await
+        async fn record_success(&self, address: IpAddr, account: &BareJid) -> Result<(), StoreUnavailable> {
+            self.inner_unless_stalled().await.record_success(address, account).await
         }
-        async fn exchange(&self, local_connections: &[(IpAddr, u32)]) -> Result<ClusterReport, Unavailable> {
-            self.unless_stalled().await.exchange(local_connections).await
+        async fn sync_connection_counts(
+            &self,
+            local_connections: &[(IpAddr, u32)],
+        ) -> Result<ClusterReport, StoreUnavailable> {
+            self.inner_unless_stalled().await.sync_connection_counts(local_connections).await
         }
-        async fn ban(&self, address: IpAddr, duration: Duration) -> Result<(), Unavailable> {
-            self.unless_stalled().await.ban(address, duration).await
+        async fn ban(&self, address: IpAddr, duration: Duration) -> Result<(), StoreUnavailable> {
+            self.inner_unless_stalled().await.ban(address, duration).await
         }
-        async fn lift_ban(&self, address: IpAddr) -> Result<(), Unavailable> {
-            self.unless_stalled().await.lift_ban(address).await
+        async fn lift_ban(&self, address: IpAddr) -> Result<(), StoreUnavailable> {
+            self.inner_unless_stalled().await.lift_ban(address).await
         }
     }
 
@@ -220,7 +227,7 @@ mod tests {
         let tracker = || ReputationTracker::new(Some(shared.clone()), Metrics::default());
         let (one, two) = (tracker(), tracker());
         for tracker in [&one, &two] {
-            tracker.exchange(shared.as_ref(), Vec::new()).await;
+            tracker.sync_with_shared_store(shared.as_ref(), Vec::new()).await;
         }
         (shared.clone(), one, two)
     }
@@ -236,30 +243,33 @@ mod tests {
         let start = Instant::now();
         assert_eq!(two.failures(ADDRESS, &juliet()).await.per_account, 1, "only the local count");
         assert_eq!(start.elapsed(), LOOKUP_TIMEOUT, "measured on the paused clock");
-        two.exchange(shared.as_ref(), Vec::new()).await;
-        assert_eq!(two.metrics.limits_shared.get(), 0);
+        two.sync_with_shared_store(shared.as_ref(), Vec::new()).await;
+        assert_eq!(two.metrics.shared_limits_available.get(), 0);
         let start = Instant::now();
         two.record_failure(ADDRESS, &juliet()).await;
         assert_eq!(start.elapsed(), Duration::ZERO, "no login waits for a store that is known to be unavailable");
 
         shared.is_stalled.store(false, Ordering::Relaxed);
-        two.exchange(shared.as_ref(), Vec::new()).await;
-        assert_eq!((two.metrics.limits_shared.get(), two.failures(ADDRESS, &juliet()).await.per_account), (1, 2));
+        two.sync_with_shared_store(shared.as_ref(), Vec::new()).await;
+        assert_eq!(
+            (two.metrics.shared_limits_available.get(), two.failures(ADDRESS, &juliet()).await.per_account),
+            (1, 2)
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn ban_applies_on_all_managers_even_after_the_shared_store_loses_it() {
         let (shared, one, two) = two_managers().await;
         one.ban(ADDRESS, HOUR).await;
-        two.exchange(shared.as_ref(), Vec::new()).await;
+        two.sync_with_shared_store(shared.as_ref(), Vec::new()).await;
         assert!(one.is_banned(ADDRESS, Instant::now()) && two.is_banned(ADDRESS, Instant::now()));
 
         shared.is_stalled.store(true, Ordering::Relaxed);
-        two.exchange(shared.as_ref(), Vec::new()).await;
-        shared.memory.lift_ban(ADDRESS).await.expect("the local store never fails");
+        two.sync_with_shared_store(shared.as_ref(), Vec::new()).await;
+        shared.inner.lift_ban(ADDRESS).await.expect("the local store never fails");
         shared.is_stalled.store(false, Ordering::Relaxed);
-        two.exchange(shared.as_ref(), Vec::new()).await;
-        one.exchange(shared.as_ref(), Vec::new()).await;
+        two.sync_with_shared_store(shared.as_ref(), Vec::new()).await;
+        one.sync_with_shared_store(shared.as_ref(), Vec::new()).await;
         assert!(one.is_banned(ADDRESS, Instant::now()));
         assert!(!one.is_banned(ADDRESS, Instant::now() + HOUR), "the ban expires");
     }
@@ -268,10 +278,10 @@ mod tests {
     async fn lifted_ban_is_removed_on_all_managers() {
         let (shared, one, two) = two_managers().await;
         one.ban(ADDRESS, HOUR).await;
-        two.exchange(shared.as_ref(), Vec::new()).await;
+        two.sync_with_shared_store(shared.as_ref(), Vec::new()).await;
         shared.lift_ban(ADDRESS).await.expect("the store is not stalled");
-        one.exchange(shared.as_ref(), Vec::new()).await;
-        two.exchange(shared.as_ref(), Vec::new()).await;
+        one.sync_with_shared_store(shared.as_ref(), Vec::new()).await;
+        two.sync_with_shared_store(shared.as_ref(), Vec::new()).await;
         assert!(!one.is_banned(ADDRESS, Instant::now()) && !two.is_banned(ADDRESS, Instant::now()));
     }
 }

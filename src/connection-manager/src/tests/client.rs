@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use super::{HOSTS, World};
+use super::{Fixture, HOSTS};
 
 /// A TCP or TLS connection.
 pub(super) trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
@@ -21,14 +21,14 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
 pub(super) struct Client<S = Box<dyn Io>> {
     io: S,
     /// Input that was read but not yet consumed by the test.
-    unread: String,
+    unread_text: String,
 }
 
 /// A TLS configuration that trusts only the certificates that the manager generated for its hosts.
-pub(super) fn tls_config(world: &World) -> ClientConfig {
+pub(super) fn tls_config(world: &Fixture) -> ClientConfig {
     let mut roots = RootCertStore::empty();
     for host in HOSTS {
-        let path = world.data.path().join(format!("tls/{host}.crt.pem"));
+        let path = world.data_dir.path().join(format!("tls/{host}.crt.pem"));
         for certificate in CertificateDer::pem_file_iter(path).expect("a PEM file") {
             roots.add(certificate.expect("a certificate")).expect("a trust anchor");
         }
@@ -50,18 +50,18 @@ pub(super) async fn handshake(
     TlsConnector::from(Arc::new(config)).connect(name, tcp).await
 }
 
-pub(super) fn header(to: &str) -> String {
+pub(super) fn stream_header_xml(to: &str) -> String {
     format!(
         "<?xml version='1.0'?><stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' \
          version='1.0' to='{to}'>"
     )
 }
 
-/// SASL PLAIN for juliet with the password that [`Router::log_in`](super::Router::log_in) accepts.
+/// SASL PLAIN for juliet with the password that [`Router::answer_login`](super::Router::answer_login) accepts.
 pub(super) const PLAIN_AUTH_XML: &str =
     "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>AGp1bGlldAByMG0zMA==</auth>";
 
-pub(super) fn bind(resource: &str) -> String {
+pub(super) fn bind_request_xml(resource: &str) -> String {
     format!(
         "<iq type='set' id='bind'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>{resource}</resource></bind></iq>"
     )
@@ -70,12 +70,12 @@ pub(super) fn bind(resource: &str) -> String {
 pub(super) const STARTTLS: &str = "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";
 
 impl Client {
-    pub(super) async fn tcp(address: SocketAddr) -> Self {
+    pub(super) async fn connect_tcp(address: SocketAddr) -> Self {
         Self::from_io(TcpStream::connect(address).await.expect("a connection"))
     }
 
     pub(super) fn from_io(io: impl Io + 'static) -> Self {
-        Self { io: Box::new(io), unread: String::new() }
+        Self { io: Box::new(io), unread_text: String::new() }
     }
 
     /// Splits the connection into halves that can read and write concurrently.
@@ -83,7 +83,7 @@ impl Client {
         tokio::io::split(self.io)
     }
 
-    pub(super) async fn direct_tls(world: &World, host: &str) -> Self {
+    pub(super) async fn connect_direct_tls(world: &Fixture, host: &str) -> Self {
         let tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
         Self::from_io(handshake(tcp, tls_config(world), host).await.expect("a handshake"))
     }
@@ -94,12 +94,12 @@ pub(super) type PlaintextClient = Client<TcpStream>;
 
 impl PlaintextClient {
     pub(super) async fn connect(address: SocketAddr) -> Self {
-        Self { io: TcpStream::connect(address).await.expect("a connection"), unread: String::new() }
+        Self { io: TcpStream::connect(address).await.expect("a connection"), unread_text: String::new() }
     }
 
     /// Returns the socket, and asserts that no input is left unread.
     pub(super) fn into_inner(self) -> TcpStream {
-        assert_eq!(self.unread, "");
+        assert_eq!(self.unread_text, "");
         self.io
     }
 }
@@ -123,18 +123,18 @@ impl<S: Io> Client<S> {
     /// Reads up to and including `until`.
     pub(super) async fn expect(&mut self, until: &str) -> String {
         loop {
-            if let Some(at) = self.unread.find(until) {
-                let rest = self.unread.split_off(at + until.len());
-                return std::mem::replace(&mut self.unread, rest);
+            if let Some(at) = self.unread_text.find(until) {
+                let rest = self.unread_text.split_off(at + until.len());
+                return std::mem::replace(&mut self.unread_text, rest);
             }
-            assert!(self.read_more().await, "the stream ended before {until:?}: {:?}", self.unread);
+            assert!(self.read_more().await, "the stream ended before {until:?}: {:?}", self.unread_text);
         }
     }
 
     /// Reads to the end of the connection.
     pub(super) async fn read_to_end(&mut self) -> String {
         while self.read_more().await {}
-        std::mem::take(&mut self.unread)
+        std::mem::take(&mut self.unread_text)
     }
 
     async fn read_more(&mut self) -> bool {
@@ -142,31 +142,31 @@ impl<S: Io> Client<S> {
         match self.io.read(&mut bytes).await {
             Ok(0) | Err(_) => false,
             Ok(count) => {
-                self.unread.push_str(&String::from_utf8_lossy(&bytes[..count]));
+                self.unread_text.push_str(&String::from_utf8_lossy(&bytes[..count]));
                 true
             }
         }
     }
 
     /// Opens a stream and reads its features.
-    pub(super) async fn open(&mut self, to: &str) -> String {
-        self.send(&header(to)).await;
+    pub(super) async fn open_stream(&mut self, to: &str) -> String {
+        self.send(&stream_header_xml(to)).await;
         self.expect("</stream:features>").await
     }
 
     /// Opens a stream on an encrypted connection and authenticates.
     pub(super) async fn authenticate(&mut self) {
-        self.open(HOSTS[0]).await;
+        self.open_stream(HOSTS[0]).await;
         self.send(PLAIN_AUTH_XML).await;
         self.expect("<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'").await;
         self.expect(">").await;
-        self.open(HOSTS[0]).await;
+        self.open_stream(HOSTS[0]).await;
     }
 
     /// Authenticates on an encrypted connection and binds a resource.
     pub(super) async fn log_in(&mut self, resource: &str) {
         self.authenticate().await;
-        self.send(&bind(resource)).await;
+        self.send(&bind_request_xml(resource)).await;
         self.expect("</iq>").await;
     }
 }

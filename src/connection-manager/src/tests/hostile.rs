@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use vesta_wire::attach::Inbound;
+use vesta_wire::attach::InboundEvent;
 
-use super::client::{PlaintextClient, STARTTLS, header};
-use super::{Client, HOSTS, World, run};
-use crate::metrics::{ByLimit, LimitLabel};
+use super::client::{PlaintextClient, STARTTLS, stream_header_xml};
+use super::{Client, Fixture, HOSTS, run};
+use crate::metrics::{LimitLabel, LimitLabelSet};
 
-fn limit_hits(world: &World, limit: LimitLabel) -> u64 {
-    world.metrics.limits.get_or_create(&ByLimit { limit }).get()
+fn limit_hits(world: &Fixture, limit: LimitLabel) -> u64 {
+    world.metrics.limit_hits.get_or_create(&LimitLabelSet { limit }).get()
 }
 
 /// Input that RFC 6120 §11.1 or XML itself forbids. `@` stands for a valid stream header.
@@ -69,11 +69,11 @@ fn ended_with_error(output: &str, condition: &str) -> bool {
 #[test]
 fn t1_hostile_xml_ends_one_stream_with_one_error() {
     run(async {
-        let world = World::start();
+        let world = Fixture::start();
         for (input, condition) in FORBIDDEN_XML {
-            let mut client = Client::tcp(world.starttls_address()).await;
+            let mut client = Client::connect_tcp(world.starttls_address()).await;
             let bytes = match input.split_first() {
-                Some((b'@', rest)) => [header(HOSTS[0]).as_bytes(), rest].concat(),
+                Some((b'@', rest)) => [stream_header_xml(HOSTS[0]).as_bytes(), rest].concat(),
                 _ => input.to_vec(),
             };
             client.try_send(&bytes).await;
@@ -86,11 +86,11 @@ fn t1_hostile_xml_ends_one_stream_with_one_error() {
 #[test]
 fn t1_hostile_xml_gets_the_same_error_when_sent_byte_by_byte() {
     run(async {
-        let world = World::start();
+        let world = Fixture::start();
         for (input, condition) in FORBIDDEN_XML.into_iter().step_by(7) {
-            let mut client = Client::tcp(world.starttls_address()).await;
+            let mut client = Client::connect_tcp(world.starttls_address()).await;
             let bytes = match input.split_first() {
-                Some((b'@', rest)) => [header(HOSTS[0]).as_bytes(), rest].concat(),
+                Some((b'@', rest)) => [stream_header_xml(HOSTS[0]).as_bytes(), rest].concat(),
                 _ => input.to_vec(),
             };
             for byte in bytes {
@@ -105,15 +105,15 @@ fn t1_hostile_xml_gets_the_same_error_when_sent_byte_by_byte() {
 #[test]
 fn t2_depth_attributes_names_and_declarations_are_bounded_before_login() {
     run(async {
-        let world = World::start();
+        let world = Fixture::start();
         let attributes: String = (0..100).map(|n| format!(" a{n}=''")).collect();
         let declarations: String = (0..50).map(|n| format!(" xmlns:p{n}='urn:{n}'")).collect();
         let name = "n".repeat(300);
         let inputs =
             ["<a>".repeat(100), format!("<a{attributes}/>"), format!("<a{declarations}/>"), format!("<{name}/>")];
         for input in inputs {
-            let mut client = Client::tcp(world.starttls_address()).await;
-            client.try_send((header(HOSTS[0]) + "<message>" + &input).as_bytes()).await;
+            let mut client = Client::connect_tcp(world.starttls_address()).await;
+            client.try_send((stream_header_xml(HOSTS[0]) + "<message>" + &input).as_bytes()).await;
             let output = client.read_to_end().await;
             assert!(output.contains("<policy-violation "), "{output}");
         }
@@ -123,9 +123,9 @@ fn t2_depth_attributes_names_and_declarations_are_bounded_before_login() {
 #[test]
 fn t2_total_bytes_before_login_are_limited() {
     run(async {
-        let world = World::start();
-        let mut client = Client::direct_tls(&world, HOSTS[0]).await;
-        client.open(HOSTS[0]).await;
+        let world = Fixture::start();
+        let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
+        client.open_stream(HOSTS[0]).await;
         client.try_send(" ".repeat(50_000).as_bytes()).await;
         assert!(client.read_to_end().await.contains("<policy-violation "));
         assert_eq!(limit_hits(&world, LimitLabel::Authentication), 1);
@@ -135,10 +135,10 @@ fn t2_total_bytes_before_login_are_limited() {
 #[test]
 fn t5_an_oversized_stanza_ends_the_stream_before_and_after_login() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
-        let mut before = Client::direct_tls(&world, HOSTS[0]).await;
-        before.open(HOSTS[0]).await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
+        let mut before = Client::connect_direct_tls(&world, HOSTS[0]).await;
+        before.open_stream(HOSTS[0]).await;
         before.try_send(format!("<message><body>{}", "a".repeat(10_000)).as_bytes()).await;
         assert!(before.read_to_end().await.contains("<policy-violation "));
 
@@ -147,20 +147,20 @@ fn t5_an_oversized_stanza_ends_the_stream_before_and_after_login() {
         assert_eq!(router.expect_stanza(7).await.1.content.len(), 200_000 + "<body></body>".len());
         after.try_send(format!("<message><body>{}", "a".repeat(256 * 1024)).as_bytes()).await;
         assert!(after.read_to_end().await.contains("<policy-violation "));
-        assert!(matches!(router.expect_inbound(7).await, (2, vesta_wire::attach::Inbound::Ended(_))));
+        assert!(matches!(router.expect_inbound(7).await, (2, vesta_wire::attach::InboundEvent::Ended(_))));
     });
 }
 
 #[test]
 fn a_stanza_nested_5000_deep_ends_its_stream_and_no_other() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.bound_client(&mut router, 7, "balcony").await;
         let mut nurse = world.bound_client(&mut router, 8, "chamber").await;
         nurse.try_send(format!("<message>{}{}</message>", "<a>".repeat(5000), "</a>".repeat(5000)).as_bytes()).await;
         assert!(nurse.read_to_end().await.contains("<policy-violation "));
-        assert!(matches!(router.expect_inbound(8).await, (1, vesta_wire::attach::Inbound::Ended(_))));
+        assert!(matches!(router.expect_inbound(8).await, (1, vesta_wire::attach::InboundEvent::Ended(_))));
         juliet.send("<presence/>").await;
         assert_eq!(router.expect_stanza(7).await.0, 1);
     });
@@ -170,15 +170,15 @@ fn a_stanza_nested_5000_deep_ends_its_stream_and_no_other() {
 #[test]
 fn t6_plaintext_after_starttls_closes_the_connection() {
     run(async {
-        let world = World::start();
-        let header = header(HOSTS[0]);
+        let world = Fixture::start();
+        let header = stream_header_xml(HOSTS[0]);
         let half = "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mech";
         let after_long_whitespace = format!("{}<", "\n".repeat(5_000));
         for injected in
             [super::client::PLAIN_AUTH_XML, &header, half, "\nx", "\0", "\u{c}", "\u{a0}", &after_long_whitespace]
         {
             let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
-            plaintext.open(HOSTS[0]).await;
+            plaintext.open_stream(HOSTS[0]).await;
             plaintext.send(&format!("{STARTTLS}{injected}")).await;
             let output = plaintext.read_to_end().await;
             assert!(output.contains("<policy-violation "), "{injected}: {output}");
@@ -190,7 +190,7 @@ fn t6_plaintext_after_starttls_closes_the_connection() {
 #[test]
 fn t8_stalled_handshakes_are_bounded_and_time_out() {
     run(async {
-        let world = World::start_with_limits(|limits| {
+        let world = Fixture::start_with_limits(|limits| {
             limits.concurrent_logins_max = 4;
             limits.handshake_timeout = Duration::from_millis(300);
         });
@@ -209,14 +209,14 @@ fn t8_stalled_handshakes_are_bounded_and_time_out() {
         while limit_hits(&world, LimitLabel::Handshake) < 40 {
             tokio::task::yield_now().await;
         }
-        Client::direct_tls(&world, HOSTS[0]).await.open(HOSTS[0]).await;
+        Client::connect_direct_tls(&world, HOSTS[0]).await.open_stream(HOSTS[0]).await;
     });
 }
 
 #[test]
 fn t8_stalled_handshake_does_not_block_other_logins() {
     run(async {
-        let world = World::start_with_limits(|limits| {
+        let world = Fixture::start_with_limits(|limits| {
             limits.concurrent_logins_max = 4;
             limits.handshake_timeout = Duration::from_secs(50);
         });
@@ -228,11 +228,11 @@ fn t8_stalled_handshake_does_not_block_other_logins() {
         }
         for _ in 0..4 {
             let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
-            plaintext.open(HOSTS[0]).await;
+            plaintext.open_stream(HOSTS[0]).await;
             plaintext.send(STARTTLS).await;
             stalled.push(plaintext.into_inner());
         }
-        Client::direct_tls(&world, HOSTS[0]).await.open(HOSTS[0]).await;
+        Client::connect_direct_tls(&world, HOSTS[0]).await.open_stream(HOSTS[0]).await;
         assert_eq!(limit_hits(&world, LimitLabel::Handshake), 0, "the stalled handshakes have not timed out yet");
     });
 }
@@ -240,10 +240,10 @@ fn t8_stalled_handshake_does_not_block_other_logins() {
 #[test]
 fn t10_trickled_bytes_do_not_extend_the_authentication_timeout() {
     run(async {
-        let world = World::start_with_limits(|limits| limits.authentication_timeout = Duration::from_millis(300));
-        let mut silent = Client::tcp(world.starttls_address()).await;
-        let mut trickling = Client::tcp(world.starttls_address()).await;
-        trickling.open(HOSTS[0]).await;
+        let world = Fixture::start_with_limits(|limits| limits.authentication_timeout = Duration::from_millis(300));
+        let mut silent = Client::connect_tcp(world.starttls_address()).await;
+        let mut trickling = Client::connect_tcp(world.starttls_address()).await;
+        trickling.open_stream(HOSTS[0]).await;
         let trickle = async {
             for _ in 0..10_000 {
                 trickling.try_send(b" ").await;
@@ -260,19 +260,19 @@ fn t10_trickled_bytes_do_not_extend_the_authentication_timeout() {
 #[test]
 fn t10_connection_churn_does_not_leak_resources() {
     run(async {
-        let world = World::start_with_limits(|limits| {
+        let world = Fixture::start_with_limits(|limits| {
             limits.connections_per_address = 8;
             limits.connection_rate = crate::config::Rate { per_second: 1e6, burst: 1e6 };
         });
         for _ in 0..500 {
-            let mut client = Client::tcp(world.starttls_address()).await;
+            let mut client = Client::connect_tcp(world.starttls_address()).await;
             client.send("</stream:stream>").await;
             client.read_to_end().await;
         }
-        while world.manager.connections() > 0 {
+        while world.manager.connection_count() > 0 {
             tokio::task::yield_now().await;
         }
-        let labels = crate::metrics::ByTransport { transport: crate::metrics::TransportLabel::Starttls };
+        let labels = crate::metrics::TransportLabelSet { transport: crate::metrics::TransportLabel::Starttls };
         assert_eq!(world.metrics.connections.get_or_create(&labels).get(), 0);
     });
 }
@@ -280,10 +280,10 @@ fn t10_connection_churn_does_not_leak_resources() {
 #[test]
 fn connection_over_the_per_address_limit_is_closed_silently() {
     run(async {
-        let world = World::start_with_limits(|limits| limits.connections_per_address = 1);
-        let mut first = Client::tcp(world.starttls_address()).await;
-        first.open(HOSTS[0]).await;
-        assert_eq!(Client::tcp(world.starttls_address()).await.read_to_end().await, "");
+        let world = Fixture::start_with_limits(|limits| limits.connections_per_address = 1);
+        let mut first = Client::connect_tcp(world.starttls_address()).await;
+        first.open_stream(HOSTS[0]).await;
+        assert_eq!(Client::connect_tcp(world.starttls_address()).await.read_to_end().await, "");
         assert_eq!(limit_hits(&world, LimitLabel::ConnectionsPerAddress), 1);
         first.send("</stream:stream>").await;
         assert_eq!(first.read_to_end().await, "</stream:stream>");
@@ -294,8 +294,8 @@ fn connection_over_the_per_address_limit_is_closed_silently() {
 #[test]
 fn t21_from_attribute_is_overwritten_with_the_session_jid() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         let forged = [
             "<message to='nurse@capulet.example'/>",
@@ -321,8 +321,8 @@ fn t21_from_attribute_is_overwritten_with_the_session_jid() {
 #[test]
 fn t25_server_only_elements_are_stripped_from_client_stanzas() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         juliet
             .send(
@@ -339,8 +339,8 @@ fn t25_server_only_elements_are_stripped_from_client_stanzas() {
 #[test]
 fn t25_client_may_add_a_delay_element_only_from_its_own_jid() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         let delay = |from: &str| format!("<delay xmlns='urn:xmpp:delay' from='{from}' stamp='2004-09-29T01:54:37Z'/>");
         let (own, others) = (delay("juliet@capulet.example/balcony"), ["capulet.example", "juliet@capulet.example"]);
@@ -354,15 +354,17 @@ fn t25_client_may_add_a_delay_element_only_from_its_own_jid() {
 #[test]
 fn stanza_to_a_malformed_jid_gets_an_error_and_the_stream_stays_open() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send("<message id='m1' to='@@'><body>Hist</body></message><presence id='p'/>").await;
-        let (1, Inbound::Rejected(Some(answer))) = router.expect_inbound(7).await else { panic!("no rejected stanza") };
+        let (1, InboundEvent::Rejected(Some(answer))) = router.expect_inbound(7).await else {
+            panic!("no rejected stanza")
+        };
         router.deliver(7, 1, 1, answer).await;
         let error = juliet.expect("</message>").await;
         assert!(error.contains("<jid-malformed ") && error.contains("id='m1'"), "{error}");
-        let (2, Inbound::Stanza(presence, _)) = router.expect_inbound(7).await else { panic!("no presence") };
+        let (2, InboundEvent::Stanza(presence, _)) = router.expect_inbound(7).await else { panic!("no presence") };
         assert_eq!(presence.id.as_deref(), Some("p"));
     });
 }
@@ -370,8 +372,8 @@ fn stanza_to_a_malformed_jid_gets_an_error_and_the_stream_stays_open() {
 #[test]
 fn rfc6120_4_9_3_24_unknown_first_level_element_ends_the_stream() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send("<enable xmlns='urn:xmpp:sm:2'/>").await;
         let output = juliet.read_to_end().await;
@@ -383,8 +385,8 @@ fn rfc6120_4_9_3_24_unknown_first_level_element_ends_the_stream() {
 #[test]
 fn client_stream_error_is_answered_with_only_the_end_tag() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         let error = "<not-well-formed xmlns='urn:ietf:params:xml:ns:xmpp-streams'/>";
         juliet.send(&format!("<stream:error>{error}</stream:error></stream:stream>")).await;
@@ -395,18 +397,18 @@ fn client_stream_error_is_answered_with_only_the_end_tag() {
 /// T61: the manager stops reading from a client that does not read the manager's own responses. No response is lost.
 #[test]
 fn t61_unread_responses_apply_backpressure_to_the_client() {
-    const REQUESTS: usize = 50_000;
+    const REQUEST_COUNT: usize = 50_000;
     const OUTGOING_BYTES_MAX: usize = 64 * 1024;
     run(async {
-        let world = World::start_with_limits(|limits| {
-            limits.outgoing_bytes = OUTGOING_BYTES_MAX;
+        let world = Fixture::start_with_limits(|limits| {
+            limits.outgoing_bytes_max = OUTGOING_BYTES_MAX;
             limits.stanza_rate = crate::config::Rate { per_second: 1e9, burst: 1e9 };
         });
-        let mut router = world.router().await;
+        let mut router = world.connect_router().await;
         let juliet = world.connect_juliet(&mut router).await;
         let (mut reader, mut writer) = juliet.split();
         let send = async move {
-            let requests = "<r xmlns='urn:xmpp:sm:3'/>".repeat(REQUESTS);
+            let requests = "<r xmlns='urn:xmpp:sm:3'/>".repeat(REQUEST_COUNT);
             let output = format!("<enable xmlns='urn:xmpp:sm:3'/>{requests}</stream:stream>");
             writer.write_all(output.as_bytes()).await.expect("the manager eventually reads all requests");
             writer
@@ -425,7 +427,7 @@ fn t61_unread_responses_apply_backpressure_to_the_client() {
         };
         let (_writer, answers) = tokio::join!(send, receive);
         // The extra `<a/>` is the one that the manager sends before it closes the stream.
-        assert_eq!(answers, REQUESTS + 1);
+        assert_eq!(answers, REQUEST_COUNT + 1);
         assert!(peak <= OUTGOING_BYTES_MAX + 1024, "{peak}");
     });
 }

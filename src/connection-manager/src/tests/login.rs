@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use vesta_wire::attach::{EndReason, Inbound, ToManager, ToRouter};
+use vesta_wire::attach::{EndReason, InboundEvent, ToManager, ToRouter};
 use vesta_wire::{NodeId, Term};
-use vesta_xmpp::sasl::{Answer, SaslCondition};
+use vesta_xmpp::sasl::{CredentialAnswer, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{StanzaError, StreamError};
 
-use super::client::{PLAIN_AUTH_XML, PlaintextClient, STARTTLS, bind, handshake, tls_config};
-use super::router::{SHARD, chat, session};
-use super::{Client, HOSTS, World, run};
+use super::client::{PLAIN_AUTH_XML, PlaintextClient, STARTTLS, bind_request_xml, handshake, tls_config};
+use super::router::{SHARD, chat_message, session_id};
+use super::{Client, Fixture, HOSTS, run};
 use crate::config::{LimitsConfig, Rate};
 
 /// F21: a login that cannot be admitted in time costs neither a TLS handshake nor a request to a router.
@@ -18,24 +18,24 @@ use crate::config::{LimitsConfig, Rate};
 fn f21_login_that_cannot_be_admitted_in_time_is_told_to_retry_later() {
     run(async {
         let one_login = |limits: &mut LimitsConfig| limits.login_rate = Rate { per_second: 0.001, burst: 1.0 };
-        let world = World::start_with_limits(one_login);
+        let world = Fixture::start_with_limits(one_login);
         let mut first = PlaintextClient::connect(world.starttls_address()).await;
-        first.open(HOSTS[0]).await;
+        first.open_stream(HOSTS[0]).await;
         first.send(STARTTLS).await;
         first.expect("<proceed ").await;
         let mut second = PlaintextClient::connect(world.starttls_address()).await;
-        second.open(HOSTS[0]).await;
+        second.open_stream(HOSTS[0]).await;
         second.send(STARTTLS).await;
         let all = second.read_to_end().await;
         assert!(all.starts_with("<stream:error><resource-constraint ") && !all.contains("<proceed"), "{all}");
-        assert_eq!(Client::tcp(world.direct_tls_address()).await.read_to_end().await, "");
+        assert_eq!(Client::connect_tcp(world.direct_tls_address()).await.read_to_end().await, "");
 
-        let world = World::start_with(|config| {
+        let world = Fixture::start_with(|config| {
             config.require_tls = false;
             config.limits.login_rate = Rate { per_second: 0.001, burst: 0.0 };
         });
-        let mut juliet = Client::tcp(world.starttls_address()).await;
-        juliet.open(HOSTS[0]).await;
+        let mut juliet = Client::connect_tcp(world.starttls_address()).await;
+        juliet.open_stream(HOSTS[0]).await;
         juliet.send("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='SCRAM-SHA-1'>biwsbj1qdWxpZXQscj1hYmM=</auth>").await;
         juliet.expect("<failure xmlns='urn:ietf:params:xml:ns:xmpp-sasl'><temporary-auth-failure").await;
     });
@@ -44,10 +44,10 @@ fn f21_login_that_cannot_be_admitted_in_time_is_told_to_retry_later() {
 #[test]
 fn rfc6120_starttls_login_works_from_stream_open_to_close() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
-        let features = plaintext.open(HOSTS[0]).await;
+        let features = plaintext.open_stream(HOSTS[0]).await;
         assert!(features.contains("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'"), "{features}");
         assert!(!features.contains("mechanism"), "no mechanism over plaintext (T7): {features}");
         plaintext.send(STARTTLS).await;
@@ -57,24 +57,24 @@ fn rfc6120_starttls_login_works_from_stream_open_to_close() {
         let mut juliet =
             Client::from_io(handshake(plaintext.into_inner(), config, HOSTS[0]).await.expect("a handshake"));
 
-        let features = juliet.open(HOSTS[0]).await;
+        let features = juliet.open_stream(HOSTS[0]).await;
         assert!(features.contains("<mechanism>SCRAM-SHA-256-PLUS</mechanism>"), "{features}");
         assert!(!features.contains("starttls"), "{features}");
         juliet.send(PLAIN_AUTH_XML).await;
         let bound = async {
             juliet.expect("<success").await;
-            juliet.open(HOSTS[0]).await;
-            juliet.send(&bind("balcony")).await;
+            juliet.open_stream(HOSTS[0]).await;
+            juliet.send(&bind_request_xml("balcony")).await;
             juliet.expect("</iq>").await
         };
-        let (result, ()) = tokio::join!(bound, router.log_in(7));
+        let (result, ()) = tokio::join!(bound, router.answer_login(7));
         assert!(result.contains("<jid>juliet@capulet.example/balcony</jid>"), "{result}");
 
         juliet.send("<presence/></stream:stream>").await;
         let (first, presence) = router.expect_stanza(7).await;
         assert_eq!(first, 1);
         assert_eq!(presence.from.as_ref().map(|jid| jid.as_str()), Some("juliet@capulet.example/balcony"));
-        assert!(matches!(router.expect_inbound(7).await, (2, Inbound::Ended(EndReason::Closed))));
+        assert!(matches!(router.expect_inbound(7).await, (2, InboundEvent::Ended(EndReason::Closed))));
         assert_eq!(juliet.read_to_end().await, "</stream:stream>");
     });
 }
@@ -82,9 +82,9 @@ fn rfc6120_starttls_login_works_from_stream_open_to_close() {
 #[test]
 fn stream_to_an_unserved_domain_gets_host_unknown() {
     run(async {
-        let world = World::start();
-        let mut client = Client::tcp(world.starttls_address()).await;
-        client.send(&super::client::header("verona.example")).await;
+        let world = Fixture::start();
+        let mut client = Client::connect_tcp(world.starttls_address()).await;
+        client.send(&super::client::stream_header_xml("verona.example")).await;
         assert!(client.read_to_end().await.contains("<host-unknown "));
     });
 }
@@ -93,70 +93,70 @@ fn stream_to_an_unserved_domain_gets_host_unknown() {
 #[test]
 fn failed_authentication_allows_four_retries_and_is_counted() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
-        let mut client = Client::direct_tls(&world, HOSTS[0]).await;
-        client.open(HOSTS[0]).await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
+        let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
+        client.open_stream(HOSTS[0]).await;
         for _ in 0..4 {
             client.send(PLAIN_AUTH_XML).await;
-            let ToRouter::Ask { request, .. } = router.next().await else { panic!("expected an Ask frame") };
-            let answer = Answer::Denied(SaslCondition::NotAuthorized);
-            router.send(ToManager::Answered { request, answer, generation: None }).await;
+            let ToRouter::Ask { request, .. } = router.next_frame().await else { panic!("expected an Ask frame") };
+            let answer = CredentialAnswer::Denied(SaslCondition::NotAuthorized);
+            router.send(ToManager::Answered { request, answer, credential_generation: None }).await;
             client.expect("<not-authorized/>").await;
             client.expect("</failure>").await;
         }
-        let labels = crate::metrics::ByResult { result: crate::metrics::ResultLabel::Failure };
+        let labels = crate::metrics::ResultLabelSet { result: crate::metrics::ResultLabel::Failure };
         assert_eq!(world.metrics.authentications.get_or_create(&labels).get(), 4);
         let successful_login = async {
             client.send(PLAIN_AUTH_XML).await;
             client.expect("<success").await;
-            client.open(HOSTS[0]).await;
-            client.send(&bind("balcony")).await;
+            client.open_stream(HOSTS[0]).await;
+            client.send(&bind_request_xml("balcony")).await;
             client.expect("</iq>").await
         };
-        tokio::join!(successful_login, router.log_in(7));
+        tokio::join!(successful_login, router.answer_login(7));
     });
 }
 
 #[test]
 fn auth_request_to_a_former_leader_is_retried_at_the_new_leader() {
     run(async {
-        let world = World::start();
-        let mut old = world.router().await;
-        let mut client = Client::direct_tls(&world, HOSTS[0]).await;
-        client.open(HOSTS[0]).await;
+        let world = Fixture::start();
+        let mut old = world.connect_router().await;
+        let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
+        client.open_stream(HOSTS[0]).await;
         client.send(PLAIN_AUTH_XML).await;
-        let ToRouter::Ask { request, .. } = old.next().await else { panic!("expected an Ask frame") };
+        let ToRouter::Ask { request, .. } = old.next_frame().await else { panic!("expected an Ask frame") };
         let new_leader = vesta_wire::attach::Leader { shard: SHARD, term: Term(2), node: Some(NodeId(2)) };
         let routers =
             vec![vesta_wire::attach::RouterInfo { node: NodeId(2), name: "padua".into(), address: "padua".into() }];
         old.send(ToManager::NotLeader { request, leader: new_leader }).await;
         old.send(ToManager::Welcome {
-            version: vesta_wire::attach::VERSION,
+            version: vesta_wire::attach::PROTOCOL_VERSION,
             node: NodeId(1),
-            shards: super::router::SHARDS,
+            shard_count: super::router::SHARD_COUNT,
             routers,
             leaders: vec![],
         })
         .await;
         let mut new = world.dialer.accept("padua").await;
-        new.welcome(2, &["verona", "padua"]).await;
+        new.send_welcome(2, &["verona", "padua"]).await;
         let done = async {
             client.expect("<success").await;
-            client.open(HOSTS[0]).await;
-            client.send(&bind("balcony")).await;
+            client.open_stream(HOSTS[0]).await;
+            client.send(&bind_request_xml("balcony")).await;
             client.expect("<jid>juliet@capulet.example/balcony</jid>").await;
         };
-        tokio::join!(done, new.log_in(7));
+        tokio::join!(done, new.answer_login(7));
     });
 }
 
 #[test]
 fn router_timeout_gives_temporary_auth_failure() {
     run(async {
-        let world = World::start_with(|config| config.request_timeout = Duration::from_millis(50));
-        let mut client = Client::direct_tls(&world, HOSTS[0]).await;
-        client.open(HOSTS[0]).await;
+        let world = Fixture::start_with(|config| config.request_timeout = Duration::from_millis(50));
+        let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
+        client.open_stream(HOSTS[0]).await;
         client.send(PLAIN_AUTH_XML).await;
         client.expect("<temporary-auth-failure/>").await;
     });
@@ -165,24 +165,24 @@ fn router_timeout_gives_temporary_auth_failure() {
 #[test]
 fn refused_bind_gets_an_error_and_can_be_retried() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
-        let mut client = Client::direct_tls(&world, HOSTS[0]).await;
-        client.open(HOSTS[0]).await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
+        let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
+        client.open_stream(HOSTS[0]).await;
         client.send(PLAIN_AUTH_XML).await;
-        let ToRouter::Ask { request, .. } = router.next().await else { panic!("expected an Ask frame") };
-        let answer = Answer::Accepted { server_signature: Vec::new() };
-        router.send(ToManager::Answered { request, answer, generation: None }).await;
+        let ToRouter::Ask { request, .. } = router.next_frame().await else { panic!("expected an Ask frame") };
+        let answer = CredentialAnswer::Accepted { server_signature: Vec::new() };
+        router.send(ToManager::Answered { request, answer, credential_generation: None }).await;
         client.expect("<success").await;
-        client.open(HOSTS[0]).await;
-        client.send(&bind("balcony")).await;
-        let ToRouter::Bind { request, .. } = router.next().await else { panic!("no bind") };
+        client.open_stream(HOSTS[0]).await;
+        client.send(&bind_request_xml("balcony")).await;
+        let ToRouter::Bind { request, .. } = router.next_frame().await else { panic!("no bind") };
         let result = Err(StanzaError::new(Condition::Conflict));
         router.send(ToManager::Bound { request, result }).await;
         client.expect("<conflict ").await;
         client.expect("</iq>").await;
-        client.send(&bind("orchard")).await;
-        router.bind(8).await;
+        client.send(&bind_request_xml("orchard")).await;
+        router.answer_bind_request(8).await;
         client.expect("<jid>juliet@capulet.example/orchard</jid>").await;
     });
 }
@@ -190,33 +190,33 @@ fn refused_bind_gets_an_error_and_can_be_retried() {
 #[test]
 fn disconnect_during_bind_ends_the_session_immediately() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
-        let mut client = Client::direct_tls(&world, HOSTS[0]).await;
-        client.open(HOSTS[0]).await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
+        let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
+        client.open_stream(HOSTS[0]).await;
         client.send(PLAIN_AUTH_XML).await;
-        let ToRouter::Ask { request, .. } = router.next().await else { panic!("expected an Ask frame") };
-        let answer = Answer::Accepted { server_signature: Vec::new() };
-        router.send(ToManager::Answered { request, answer, generation: None }).await;
+        let ToRouter::Ask { request, .. } = router.next_frame().await else { panic!("expected an Ask frame") };
+        let answer = CredentialAnswer::Accepted { server_signature: Vec::new() };
+        router.send(ToManager::Answered { request, answer, credential_generation: None }).await;
         client.expect("<success").await;
-        client.open(HOSTS[0]).await;
-        client.send(&bind("balcony")).await;
+        client.open_stream(HOSTS[0]).await;
+        client.send(&bind_request_xml("balcony")).await;
         client.send("</stream:stream>").await;
         drop(client);
-        router.bind(7).await;
-        assert!(matches!(router.expect_inbound(7).await, (1, Inbound::Ended(_))));
+        router.answer_bind_request(7).await;
+        assert!(matches!(router.expect_inbound(7).await, (1, InboundEvent::Ended(_))));
     });
 }
 
 #[test]
 fn close_from_the_router_reaches_the_client_after_queued_stanzas() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
-        router.deliver(7, 1, 1, chat("Wherefore")).await;
+        router.deliver(7, 1, 1, chat_message("Wherefore")).await;
         let error = StreamError::new(vesta_xmpp::stream_error::StreamCondition::Conflict);
-        router.send(ToManager::Close { session: session(7), epoch: vesta_wire::Epoch(1), error }).await;
+        router.send(ToManager::Close { session: session_id(7), epoch: vesta_wire::Epoch(1), error }).await;
         let all = juliet.read_to_end().await;
         assert!(all.find("Wherefore").expect("the message") < all.find("<conflict ").expect("the error"), "{all}");
         assert!(all.ends_with("</stream:error></stream:stream>"), "{all}");

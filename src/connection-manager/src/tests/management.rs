@@ -1,10 +1,10 @@
 //! Tests of stream management acks (XEP-0198).
 
-use vesta_wire::attach::{EndReason, Inbound};
+use vesta_wire::attach::{EndReason, InboundEvent};
 
 use super::client::Client;
-use super::router::{Router, chat};
-use super::{World, run};
+use super::router::{Router, chat_message};
+use super::{Fixture, run};
 
 const SM_ENABLE_XML: &str = "<enable xmlns='urn:xmpp:sm:3'/>";
 const ACK_REQUEST: &str = "<r xmlns='urn:xmpp:sm:3'/>";
@@ -14,7 +14,7 @@ fn ack_xml(handled: u32) -> String {
 }
 
 /// Logs Juliet in and enables stream management on her stream.
-async fn client_with_acks(world: &World, router: &mut Router) -> Client {
+async fn client_with_acks(world: &Fixture, router: &mut Router) -> Client {
     let mut juliet = world.connect_juliet(router).await;
     juliet.send(SM_ENABLE_XML).await;
     juliet.expect("<enabled xmlns='urn:xmpp:sm:3'/>").await;
@@ -25,8 +25,8 @@ async fn client_with_acks(world: &World, router: &mut Router) -> Client {
 #[test]
 fn ack_counts_only_router_accepted_stanzas_and_is_sent_unrequested() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send(&format!("<presence/>{SM_ENABLE_XML}<message id='1'/><message id='2'/>{ACK_REQUEST}")).await;
         juliet.expect("<enabled xmlns='urn:xmpp:sm:3'/>").await;
@@ -34,23 +34,23 @@ fn ack_counts_only_router_accepted_stanzas_and_is_sent_unrequested() {
         for _ in 0..3 {
             router.expect_stanza(7).await;
         }
-        router.accept(7, 2).await;
+        router.send_accepted(7, 2).await;
         juliet.expect(&ack_xml(1)).await;
-        router.accept(7, 3).await;
+        router.send_accepted(7, 3).await;
         juliet.expect(&ack_xml(2)).await;
     });
 }
 
 #[test]
-fn a_stanza_is_delivered_when_the_client_has_acknowledged_it() {
+fn stanza_counts_as_delivered_once_the_client_acks_it() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = client_with_acks(&world, &mut router).await;
-        router.deliver(7, 1, 1, chat("one")).await;
+        router.deliver(7, 1, 1, chat_message("one")).await;
         juliet.expect("one</body></message>").await;
         juliet.expect(ACK_REQUEST).await;
-        router.deliver(7, 1, 2, chat("two")).await;
+        router.deliver(7, 1, 2, chat_message("two")).await;
         juliet.expect("two</body></message>").await;
         assert!(router.received_only_pings(), "a stanza counts as delivered only once it is acked");
         juliet.send(&ack_xml(1)).await;
@@ -64,22 +64,22 @@ fn a_stanza_is_delivered_when_the_client_has_acknowledged_it() {
 #[test]
 fn excessive_ack_closes_the_stream_with_handled_count_too_high() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = client_with_acks(&world, &mut router).await;
         juliet.send(&ack_xml(1)).await;
         let all = juliet.read_to_end().await;
         assert!(all.contains("<undefined-condition "), "{all}");
         assert!(all.contains("<handled-count-too-high xmlns='urn:xmpp:sm:3' h='1' send-count='0'/>"), "{all}");
-        assert!(matches!(router.expect_inbound(7).await, (1, Inbound::Ended(EndReason::Failed))));
+        assert!(matches!(router.expect_inbound(7).await, (1, InboundEvent::Ended(EndReason::Failed))));
     });
 }
 
 #[test]
 fn unexpected_stream_management_command_fails_and_the_stream_stays_open() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         let failed =
             "<failed xmlns='urn:xmpp:sm:3'><unexpected-request xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>";
@@ -97,8 +97,8 @@ fn unexpected_stream_management_command_fails_and_the_stream_stays_open() {
 #[test]
 fn client_that_closes_its_stream_gets_a_final_ack() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = client_with_acks(&world, &mut router).await;
         juliet.send("<message id='1'/></stream:stream>").await;
         assert_eq!(juliet.read_to_end().await, format!("{}</stream:stream>", ack_xml(0)));

@@ -1,6 +1,6 @@
 //! Black-box tests of the connection manager, with real loopback sockets on one side and scripted routers on the other.
 //!
-//! [`World`] starts a manager. [`Router`] exchanges raw frames at the router's end of a link, and [`Client`] exchanges raw XML. No test
+//! [`Fixture`] starts a manager. [`Router`] exchanges raw frames at the router's end of a link, and [`Client`] exchanges raw XML. No test
 //! sleeps: each step waits for an expected output.
 
 mod client;
@@ -30,14 +30,14 @@ use router::{Dialer, Router};
 const HOSTS: [&str; 2] = ["capulet.example", "montague.example"];
 
 /// A connection manager, its metrics, and the routers that it dials.
-struct World {
+struct Fixture {
     manager: Handle,
     metrics: Metrics,
     dialer: Arc<Dialer>,
-    data: tempfile::TempDir,
+    data_dir: tempfile::TempDir,
 }
 
-impl World {
+impl Fixture {
     fn start() -> Self {
         Self::start_with(|_| ())
     }
@@ -47,24 +47,24 @@ impl World {
     }
 
     fn start_with(change: impl FnOnce(&mut Config)) -> Self {
-        let data = tempfile::tempdir().expect("a directory");
-        let mut config = Config::new(HOSTS.map(str::to_owned).to_vec(), data.path().join("tls"));
+        let data_dir = tempfile::tempdir().expect("a directory");
+        let mut config = Config::new(HOSTS.map(str::to_owned).to_vec(), data_dir.path().join("tls"));
         let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
-        config.starttls = vec![loopback];
-        config.direct_tls = vec![loopback];
-        config.routers = vec!["verona".into()];
+        config.starttls_addresses = vec![loopback];
+        config.direct_tls_addresses = vec![loopback];
+        config.router_addresses = vec!["verona".into()];
         change(&mut config);
         let dialer = Arc::new(Dialer::default());
         let metrics = Metrics::default();
         let manager = ConnectionManager::start(config, dialer.clone(), None, metrics.clone()).expect("a manager");
-        Self { manager, metrics, dialer, data }
+        Self { manager, metrics, dialer, data_dir }
     }
 
     /// Connects the router `verona`, which welcomes the manager and leads every shard in term 1.
-    async fn router(&self) -> Router {
+    async fn connect_router(&self) -> Router {
         let mut router = self.dialer.accept("verona").await;
-        router.welcome(1, &["verona"]).await;
-        self.manager.ready().await;
+        router.send_welcome(1, &["verona"]).await;
+        self.manager.wait_until_ready().await;
         router
     }
 
@@ -82,8 +82,8 @@ impl World {
     }
 
     async fn bound_client(&self, router: &mut Router, number: u64, resource: &str) -> Client {
-        let mut client = Client::direct_tls(self, HOSTS[0]).await;
-        tokio::join!(client.log_in(resource), router.log_in(number));
+        let mut client = Client::connect_direct_tls(self, HOSTS[0]).await;
+        tokio::join!(client.log_in(resource), router.answer_login(number));
         client
     }
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use vesta_wire::attach::{ToManager, ToRouter};
 use vesta_xmpp::stanza_error::Condition;
 
-use super::{Client, HOSTS, Router, World, run};
-use crate::metrics::{ByLimit, LimitLabel};
+use super::{Client, Fixture, HOSTS, Router, run};
+use crate::metrics::{LimitLabel, LimitLabelSet};
 
 fn registration_iq(name: &str) -> String {
     format!(
@@ -16,7 +16,7 @@ fn registration_iq(name: &str) -> String {
 
 /// Answers one registration request as the router. The username `taken` is refused with `conflict`.
 async fn answer_registration(router: &mut Router) {
-    let ToRouter::Register { request, account, stanza } = router.next().await else { panic!("no registration") };
+    let ToRouter::Register { request, account, stanza } = router.next_frame().await else { panic!("no registration") };
     let answer = match account.local() {
         Some("taken") => stanza.error(&Condition::Conflict.into()).expect("a request"),
         _ => stanza.result(None),
@@ -27,24 +27,27 @@ async fn answer_registration(router: &mut Router) {
 #[test]
 fn registrations_are_limited_per_address_and_failed_ones_do_not_count() {
     run(async {
-        let world = World::start_with(|config| {
-            config.registration = true;
+        let world = Fixture::start_with(|config| {
+            config.offers_registration = true;
             config.limits.registrations_per_hour = 2;
             config.limits.limit_loopback_registrations = true;
         });
-        let mut router = world.router().await;
+        let mut router = world.connect_router().await;
         for (name, outcome) in [("a", "type='result'"), ("taken", "<conflict "), ("b", "type='result'")] {
-            let mut client = Client::direct_tls(&world, HOSTS[0]).await;
-            client.open(HOSTS[0]).await;
+            let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
+            client.open_stream(HOSTS[0]).await;
             client.send(&registration_iq(name)).await;
             tokio::join!(answer_registration(&mut router), client.expect(outcome));
         }
-        let mut client = Client::direct_tls(&world, HOSTS[0]).await;
-        client.open(HOSTS[0]).await;
+        let mut client = Client::connect_direct_tls(&world, HOSTS[0]).await;
+        client.open_stream(HOSTS[0]).await;
         client.send(&registration_iq("c")).await;
         let refusal = client.expect("</iq>").await;
         assert!(refusal.contains("type='wait'") && refusal.contains("<resource-constraint "), "{refusal}");
         assert!(router.received_only_pings());
-        assert_eq!(world.metrics.limits.get_or_create(&ByLimit { limit: LimitLabel::Registrations }).get(), 1);
+        assert_eq!(
+            world.metrics.limit_hits.get_or_create(&LimitLabelSet { limit: LimitLabel::Registrations }).get(),
+            1
+        );
     });
 }

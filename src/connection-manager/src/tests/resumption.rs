@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use vesta_wire::attach::{Announced, BoundSession, Digest, EndReason, Inbound, ResumedSession, ToManager, ToRouter};
+use vesta_wire::attach::{
+    AnnounceOutcome, BoundSession, EndReason, InboundEvent, ResumedSession, ResumptionDigest, ToManager, ToRouter,
+};
 use vesta_wire::high_water::ReceivedMessages;
 use vesta_wire::{Epoch, Sequence, Term};
 use vesta_xmpp::management::Refusal;
@@ -11,8 +13,8 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Envelope, FullJid};
 
 use super::client::Client;
-use super::router::{Router, chat, leader, session};
-use super::{HOSTS, World, run};
+use super::router::{Router, chat_message, leader, session_id};
+use super::{Fixture, HOSTS, run};
 
 const SM_ENABLE_XML: &str = "<enable xmlns='urn:xmpp:sm:3' resume='true'/>";
 
@@ -25,23 +27,23 @@ fn resumed_xml(previous: &str, handled: u32) -> String {
 }
 
 /// Returns Juliet's resumable stream, its resumption id and the digest that the router knows. The router has accepted one frame.
-pub(super) async fn resumable_client(world: &World, router: &mut Router) -> (Client, String, Digest) {
+pub(super) async fn resumable_client(world: &Fixture, router: &mut Router) -> (Client, String, ResumptionDigest) {
     let mut juliet = world.connect_juliet(router).await;
     juliet.send(SM_ENABLE_XML).await;
-    let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else {
+    let (1, InboundEvent::Resumable(resumable)) = router.expect_inbound(7).await else {
         panic!("expected a Resumable event")
     };
-    router.accept(7, 1).await;
+    router.send_accepted(7, 1).await;
     juliet.expect("<enabled xmlns='urn:xmpp:sm:3' resume='true' id='").await;
     let id = juliet.expect("'").await.trim_end_matches('\'').to_owned();
     juliet.expect(" max='300'/>").await;
-    (juliet, id, resumable.digest)
+    (juliet, id, resumable.secret_digest)
 }
 
 /// Opens a new authenticated connection for Juliet.
-async fn reconnect(world: &World, router: &mut Router) -> Client {
-    let mut juliet = Client::direct_tls(world, HOSTS[0]).await;
-    tokio::join!(juliet.authenticate(), router.authenticate());
+async fn reconnect(world: &Fixture, router: &mut Router) -> Client {
+    let mut juliet = Client::connect_direct_tls(world, HOSTS[0]).await;
+    tokio::join!(juliet.authenticate(), router.answer_auth_request());
     juliet
 }
 
@@ -49,12 +51,12 @@ async fn reconnect(world: &World, router: &mut Router) -> Client {
 async fn grant_resume(router: &Router, request: vesta_wire::attach::RequestId, accepted: u64, delivered: u64) {
     let jid = FullJid::parse("juliet@capulet.example/balcony").expect("a full JID");
     let resumed = ResumedSession {
-        bound: BoundSession { session: session(7), epoch: Epoch(2), jid, term: Term(1) },
-        seconds: 300,
-        accepted: Sequence(accepted),
-        received_before: Sequence(1),
-        delivered: Sequence(delivered),
-        sent_before: Sequence(0),
+        bound_session: BoundSession { session: session_id(7), epoch: Epoch(2), jid, term: Term(1) },
+        resumption_timeout_seconds: 300,
+        last_accepted: Sequence(accepted),
+        received_before_enable: Sequence(1),
+        last_delivered: Sequence(delivered),
+        sent_before_enable: Sequence(0),
         received_messages: ReceivedMessages::default(),
         high_water_marks: Default::default(),
     };
@@ -62,44 +64,44 @@ async fn grant_resume(router: &Router, request: vesta_wire::attach::RequestId, a
 }
 
 async fn expect_detached(router: &mut Router) {
-    let frame = router.next().await;
-    assert!(matches!(frame, ToRouter::Detached { session: id, epoch: Epoch(1) } if id == session(7)), "{frame:?}");
+    let frame = router.next_frame().await;
+    assert!(matches!(frame, ToRouter::Detached { session: id, epoch: Epoch(1) } if id == session_id(7)), "{frame:?}");
 }
 
 /// Both sides start counting at the same stanza, and the client is offered resumption only after the router knows of it.
 #[test]
-fn enabled_waits_for_router_confirmation_and_precedes_later_stanzas() {
+fn sm_enabled_waits_for_router_confirmation_and_precedes_later_stanzas() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
-        router.deliver(7, 1, 1, chat("before")).await;
+        router.deliver(7, 1, 1, chat_message("before")).await;
         juliet.expect("before</body></message>").await;
         assert_eq!(router.expect_delivered(7).await, 1);
         juliet.send(SM_ENABLE_XML).await;
-        let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else {
+        let (1, InboundEvent::Resumable(resumable)) = router.expect_inbound(7).await else {
             panic!("expected a Resumable event")
         };
-        assert_eq!((resumable.seconds, resumable.sent_before), (300, Sequence(1)));
-        router.deliver(7, 1, 2, chat("after")).await;
-        router.accept(7, 1).await;
+        assert_eq!((resumable.timeout_seconds, resumable.sent_before_enable), (300, Sequence(1)));
+        router.deliver(7, 1, 2, chat_message("after")).await;
+        router.send_accepted(7, 1).await;
         let output = juliet.expect("after</body></message>").await;
         assert!(output.starts_with("<enabled xmlns='urn:xmpp:sm:3' resume='true' id='"), "{output}");
     });
 }
 
 #[test]
-fn enabled_honours_a_shorter_max_and_includes_the_location() {
+fn sm_enabled_honours_a_shorter_timeout_and_includes_the_location() {
     run(async {
-        let world = World::start_with(|config| config.resumption.location = Some("verona.example:5222".into()));
-        let mut router = world.router().await;
+        let world = Fixture::start_with(|config| config.resumption.location = Some("verona.example:5222".into()));
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send("<enable xmlns='urn:xmpp:sm:3' resume='1' max='60'/>").await;
-        let (1, Inbound::Resumable(resumable)) = router.expect_inbound(7).await else {
+        let (1, InboundEvent::Resumable(resumable)) = router.expect_inbound(7).await else {
             panic!("expected a Resumable event")
         };
-        assert_eq!(resumable.seconds, 60);
-        router.accept(7, 1).await;
+        assert_eq!(resumable.timeout_seconds, 60);
+        router.send_accepted(7, 1).await;
         juliet.expect(" max='60' location='verona.example:5222'/>").await;
     });
 }
@@ -107,8 +109,8 @@ fn enabled_honours_a_shorter_max_and_includes_the_location() {
 #[test]
 fn acks_are_enabled_even_when_resumption_is_disabled() {
     run(async {
-        let world = World::start_with(|config| config.resumption.timeout = std::time::Duration::ZERO);
-        let mut router = world.router().await;
+        let world = Fixture::start_with(|config| config.resumption.timeout = std::time::Duration::ZERO);
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send(SM_ENABLE_XML).await;
         juliet.expect("<enabled xmlns='urn:xmpp:sm:3'/>").await;
@@ -120,32 +122,39 @@ fn acks_are_enabled_even_when_resumption_is_disabled() {
 #[test]
 fn session_resumes_on_a_new_connection_without_losing_stanzas() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let (mut juliet, id, digest) = resumable_client(&world, &mut router).await;
         juliet.send("<message id='1'/>").await;
         router.expect_stanza(7).await;
-        router.accept(7, 2).await;
-        router.deliver(7, 1, 1, chat("one")).await;
+        router.send_accepted(7, 2).await;
+        router.deliver(7, 1, 1, chat_message("one")).await;
         juliet.expect("one</body></message>").await;
         drop(juliet);
         expect_detached(&mut router).await;
-        router.deliver(7, 1, 2, chat("two")).await;
+        router.deliver(7, 1, 2, chat_message("two")).await;
 
         let mut juliet = reconnect(&world, &mut router).await;
         juliet.send(&resume_xml(&id, 1)).await;
-        let ToRouter::Resume { request, account, session: number, digest: proof, handled, .. } = router.next().await
+        let ToRouter::Resume {
+            request,
+            account,
+            session_number: number,
+            secret_digest: proof,
+            handled_count: handled,
+            ..
+        } = router.next_frame().await
         else {
             panic!("expected a Resume request")
         };
         assert_eq!((account.as_str(), number, proof, handled), ("juliet@capulet.example", 7, digest, 1));
         grant_resume(&router, request, 2, 1).await;
-        router.deliver_in_epoch(2, 7, 1, 2, chat("two")).await;
+        router.deliver_in_epoch(2, 7, 1, 2, chat_message("two")).await;
         let output = juliet.expect("two</body></message>").await;
         assert!(output.starts_with(&resumed_xml(&id, 1)), "{output}");
 
         juliet.send("<message id='2'/><r xmlns='urn:xmpp:sm:3'/>").await;
-        let ToRouter::Inbound { epoch: Epoch(2), sequence: Sequence(3), .. } = router.next().await else {
+        let ToRouter::Inbound { epoch: Epoch(2), sequence: Sequence(3), .. } = router.next_frame().await else {
             panic!("expected the next sequence number in the new epoch")
         };
         juliet.expect("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
@@ -158,11 +167,11 @@ fn session_resumes_on_a_new_connection_without_losing_stanzas() {
 #[test]
 fn unacked_stanzas_are_restored_to_a_new_leader() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let (mut juliet, ..) = resumable_client(&world, &mut router).await;
         for (sequence, body) in [(1, "one"), (2, "two"), (3, "three")] {
-            let mut stanza = Envelope::clone(&chat(body));
+            let mut stanza = Envelope::clone(&chat_message(body));
             // Stored ids decrease, so that the messages arrive out of id order.
             stanza.set_stored_id(100 - sequence);
             router.deliver(7, 1, sequence, Arc::new(stanza)).await;
@@ -173,17 +182,29 @@ fn unacked_stanzas_are_restored_to_a_new_leader() {
         drop(juliet);
         expect_detached(&mut router).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
-        let ToRouter::Announce { received, delivered, accepted, received_messages, .. } = router.next().await else {
+        let ToRouter::Announce {
+            last_received: received,
+            last_delivered: delivered,
+            last_accepted: accepted,
+            received_messages,
+            ..
+        } = router.next_frame().await
+        else {
             panic!("expected an Announce frame")
         };
         assert_eq!((received, delivered, accepted), (Sequence(3), Sequence(1), Sequence(1)));
         assert_eq!(received_messages, ReceivedMessages::new(0, [97, 98, 99]));
-        let outcome = Announced::Continues { term: Term(2), accepted, needs_restore: true };
-        router.send(ToManager::Announced { session: session(7), epoch: Epoch(1), outcome }).await;
+        let outcome = AnnounceOutcome::Continues { term: Term(2), last_accepted: accepted, needs_restore: true };
+        router.send(ToManager::Announced { session: session_id(7), epoch: Epoch(1), outcome }).await;
         assert_eq!(router.expect_delivered(7).await, 1);
-        let ToRouter::Restore { last, stanzas, .. } = router.next().await else { panic!("expected a Restore frame") };
+        let ToRouter::Restore { last_sequence: last, stanzas, .. } = router.next_frame().await else {
+            panic!("expected a Restore frame")
+        };
         let contents: Vec<_> = stanzas.iter().map(|stanza| stanza.content.clone()).collect();
-        assert_eq!((last, contents), (Sequence(3), vec![chat("two").content.clone(), chat("three").content.clone()]));
+        assert_eq!(
+            (last, contents),
+            (Sequence(3), vec![chat_message("two").content.clone(), chat_message("three").content.clone()])
+        );
         expect_detached(&mut router).await;
     });
 }
@@ -191,19 +212,19 @@ fn unacked_stanzas_are_restored_to_a_new_leader() {
 #[test]
 fn session_closed_by_client_or_router_is_not_resumable() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let (mut juliet, ..) = resumable_client(&world, &mut router).await;
         juliet.send("</stream:stream>").await;
         juliet.expect("</stream:stream>").await;
-        assert!(matches!(router.expect_inbound(7).await, (2, Inbound::Ended(EndReason::Closed))));
-        router.accept(7, 2).await;
+        assert!(matches!(router.expect_inbound(7).await, (2, InboundEvent::Ended(EndReason::Closed))));
+        router.send_accepted(7, 2).await;
 
         let (juliet, ..) = resumable_client(&world, &mut router).await;
         drop(juliet);
         expect_detached(&mut router).await;
         let error = StreamCondition::Reset.into();
-        router.send(ToManager::Close { session: session(7), epoch: Epoch(1), error }).await;
+        router.send(ToManager::Close { session: session_id(7), epoch: Epoch(1), error }).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         router.term = Term(2);
         let juliet = world.bound_client(&mut router, 8, "balcony").await;
@@ -216,19 +237,19 @@ fn session_closed_by_client_or_router_is_not_resumable() {
 #[test]
 fn invalid_resumption_id_is_refused_and_the_client_can_still_bind() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = reconnect(&world, &mut router).await;
         juliet.send(&resume_xml("malformed id", 0)).await;
         let not_found = "><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>";
         juliet.expect(&format!("<failed xmlns='urn:xmpp:sm:3'{not_found}")).await;
         juliet.send(&resume_xml("7-00000000000000000000000000000000", 0)).await;
-        let ToRouter::Resume { request, .. } = router.next().await else { panic!("the router was not asked") };
+        let ToRouter::Resume { request, .. } = router.next_frame().await else { panic!("the router was not asked") };
         let result = Err(Refusal::Failed { condition: Condition::ItemNotFound, handled: Some(5) });
         router.send(ToManager::Resumed { request, result }).await;
         juliet.expect(&format!("<failed xmlns='urn:xmpp:sm:3' h='5'{not_found}")).await;
-        juliet.send(&super::client::bind("balcony")).await;
-        router.bind(7).await;
+        juliet.send(&super::client::bind_request_xml("balcony")).await;
+        router.answer_bind_request(7).await;
         juliet.expect("</iq>").await;
     });
 }
@@ -237,11 +258,11 @@ fn invalid_resumption_id_is_refused_and_the_client_can_still_bind() {
 #[test]
 fn transient_resume_failure_closes_the_stream_but_keeps_the_session() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = reconnect(&world, &mut router).await;
         juliet.send(&resume_xml("7-00000000000000000000000000000000", 0)).await;
-        let ToRouter::Resume { request, .. } = router.next().await else { panic!("the router was not asked") };
+        let ToRouter::Resume { request, .. } = router.next_frame().await else { panic!("the router was not asked") };
         let result = Err(Refusal::Failed { condition: Condition::ResourceConstraint, handled: None });
         router.send(ToManager::Resumed { request, result }).await;
         juliet.expect("<stream:error><resource-constraint ").await;
@@ -252,20 +273,20 @@ fn transient_resume_failure_closes_the_stream_but_keeps_the_session() {
 #[test]
 fn pending_resume_is_abandoned_when_the_client_disconnects() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let (juliet, id, _) = resumable_client(&world, &mut router).await;
         drop(juliet);
         expect_detached(&mut router).await;
         let mut aborted = reconnect(&world, &mut router).await;
         aborted.send(&resume_xml(&id, 0)).await;
-        let ToRouter::Resume { request, .. } = router.next().await else { panic!("expected a Resume request") };
+        let ToRouter::Resume { request, .. } = router.next_frame().await else { panic!("expected a Resume request") };
         drop(aborted);
         let mut retrying = reconnect(&world, &mut router).await;
         // The manager would retry the request if its client were still waiting.
         router.send(ToManager::NotLeader { request, leader: leader(1, 1) }).await;
         retrying.send(&resume_xml(&id, 1)).await;
-        let ToRouter::Resume { request, handled: 1, .. } = router.next().await else {
+        let ToRouter::Resume { request, handled_count: 1, .. } = router.next_frame().await else {
             panic!("expected a Resume with h=1")
         };
         grant_resume(&router, request, 1, 0).await;

@@ -7,14 +7,16 @@ use vesta_telemetry::Trace;
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
-use vesta_wire::attach::{BoundSession, Inbound, Leader, RouterInfo, Target, ToManager, ToRouter, VERSION};
+use vesta_wire::attach::{
+    BoundSession, DeliveryTarget, InboundEvent, Leader, PROTOCOL_VERSION, RouterInfo, ToManager, ToRouter,
+};
 use vesta_wire::link::{AttachDialer, LinkError, ManagerLink, RouterLink, pair};
 use vesta_wire::{Epoch, NodeId, Sequence, SessionId, ShardId, Term};
-use vesta_xmpp::sasl::{Answer, Question};
+use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery};
 use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaType};
 
 /// The test cluster has one shard, which holds every account.
-pub(super) const SHARDS: u32 = 1;
+pub(super) const SHARD_COUNT: u32 = 1;
 pub(super) const SHARD: ShardId = ShardId(0);
 
 /// Gives the test the router's end of each link that the manager dials.
@@ -59,7 +61,7 @@ pub(super) struct Router {
     pub(super) term: Term,
 }
 
-pub(super) fn session(number: u64) -> SessionId {
+pub(super) fn session_id(number: u64) -> SessionId {
     SessionId { shard: SHARD, number }
 }
 
@@ -68,7 +70,7 @@ pub(super) fn leader(term: u64, node: u64) -> Leader {
 }
 
 /// A chat message from Romeo, without `to`.
-pub(super) fn chat(body: &str) -> Arc<Envelope> {
+pub(super) fn chat_message(body: &str) -> Arc<Envelope> {
     let mut stanza = Envelope::new(StanzaType::Message(MessageType::Chat));
     stanza.from = Some(BareJid::parse("romeo@montague.example").expect("a JID").into());
     stanza.content = format!("<body>{body}</body>").into();
@@ -77,17 +79,17 @@ pub(super) fn chat(body: &str) -> Arc<Envelope> {
 
 impl Router {
     /// Answers the manager's hello as node `node`. The routers at `addresses` are numbered from 1, and node 1 leads in term 1.
-    pub(super) async fn welcome(&mut self, node: u64, addresses: &[&str]) {
-        let ToRouter::Hello { version: VERSION, .. } = self.next().await else { panic!("no hello") };
+    pub(super) async fn send_welcome(&mut self, node: u64, addresses: &[&str]) {
+        let ToRouter::Hello { version: PROTOCOL_VERSION, .. } = self.next_frame().await else { panic!("no hello") };
         let info = |(at, address): (usize, &&str)| RouterInfo {
             node: NodeId(at as u64 + 1),
             name: (*address).into(),
             address: (*address).into(),
         };
         self.send(ToManager::Welcome {
-            version: VERSION,
+            version: PROTOCOL_VERSION,
             node: NodeId(node),
-            shards: SHARDS,
+            shard_count: SHARD_COUNT,
             routers: addresses.iter().enumerate().map(info).collect(),
             leaders: vec![leader(1, 1)],
         })
@@ -99,7 +101,7 @@ impl Router {
     }
 
     /// Returns the next frame, after answering any pings.
-    pub(super) async fn next(&mut self) -> ToRouter {
+    pub(super) async fn next_frame(&mut self) -> ToRouter {
         loop {
             match self.link.receiver.recv().await.expect("the manager is still running") {
                 ToRouter::Ping => self.send(ToManager::Pong).await,
@@ -109,26 +111,28 @@ impl Router {
     }
 
     /// Expects one password check from the manager, and accepts it.
-    pub(super) async fn authenticate(&mut self) {
-        let ToRouter::Ask { request, question: Question::Password { password, .. }, .. } = self.next().await else {
+    pub(super) async fn answer_auth_request(&mut self) {
+        let ToRouter::Ask { request, question: CredentialQuery::Password { password, .. }, .. } =
+            self.next_frame().await
+        else {
             panic!("no password")
         };
         assert!(password.matches(b"r0m30"));
-        let answer = Answer::Accepted { server_signature: Vec::new() };
-        self.send(ToManager::Answered { request, answer, generation: None }).await;
+        let answer = CredentialAnswer::Accepted { server_signature: Vec::new() };
+        self.send(ToManager::Answered { request, answer, credential_generation: None }).await;
     }
 
     /// Accepts one password and binds the requested resource as session `number`, epoch 1.
-    pub(super) async fn log_in(&mut self, number: u64) {
-        self.authenticate().await;
-        self.bind(number).await;
+    pub(super) async fn answer_login(&mut self, number: u64) {
+        self.answer_auth_request().await;
+        self.answer_bind_request(number).await;
     }
 
     /// Binds the requested resource as session `number`, epoch 1.
-    pub(super) async fn bind(&mut self, number: u64) {
-        let ToRouter::Bind { request, account, resource, .. } = self.next().await else { panic!("no bind") };
+    pub(super) async fn answer_bind_request(&mut self, number: u64) {
+        let ToRouter::Bind { request, account, resource, .. } = self.next_frame().await else { panic!("no bind") };
         let jid = account.with_resource(&resource.expect("a resource")).expect("a full JID");
-        let bound = BoundSession { session: session(number), epoch: Epoch(1), jid, term: self.term };
+        let bound = BoundSession { session: session_id(number), epoch: Epoch(1), jid, term: self.term };
         self.send(ToManager::Bound { request, result: Ok(bound) }).await;
     }
 
@@ -146,27 +150,27 @@ impl Router {
         sequence: u64,
         stanza: Arc<Envelope>,
     ) {
-        let target = Target { session: number, epoch: Epoch(epoch), sequence: Sequence(sequence) };
+        let target = DeliveryTarget { session_number: number, epoch: Epoch(epoch), sequence: Sequence(sequence) };
         self.send(ToManager::Deliver {
             shard: SHARD,
             term: Term(term),
             targets: vec![target],
             stanza,
-            receipt: 0,
+            receipt_number: 0,
             trace: Trace::NONE,
         })
         .await;
     }
 
-    pub(super) async fn accept(&self, number: u64, sequence: u64) {
+    pub(super) async fn send_accepted(&self, number: u64, sequence: u64) {
         let sequence = Sequence(sequence);
-        self.send(ToManager::Accepted { session: session(number), epoch: Epoch(1), sequence }).await;
+        self.send(ToManager::Accepted { session: session_id(number), epoch: Epoch(1), sequence }).await;
     }
 
     /// Expects an inbound event of session `number`, and returns its sequence number and the event.
-    pub(super) async fn expect_inbound(&mut self, number: u64) -> (u64, Inbound) {
-        match self.next().await {
-            ToRouter::Inbound { session: id, sequence, event, .. } if id == session(number) => (sequence.0, event),
+    pub(super) async fn expect_inbound(&mut self, number: u64) -> (u64, InboundEvent) {
+        match self.next_frame().await {
+            ToRouter::Inbound { session: id, sequence, event, .. } if id == session_id(number) => (sequence.0, event),
             other => panic!("no inbound event of {number}: {other:?}"),
         }
     }
@@ -174,15 +178,15 @@ impl Router {
     /// Expects a stanza of session `number`, and returns its sequence number and the stanza.
     pub(super) async fn expect_stanza(&mut self, number: u64) -> (u64, Arc<Envelope>) {
         match self.expect_inbound(number).await {
-            (sequence, Inbound::Stanza(stanza, _)) => (sequence, stanza),
+            (sequence, InboundEvent::Stanza(stanza, _)) => (sequence, stanza),
             other => panic!("no stanza of {number}: {other:?}"),
         }
     }
 
     /// Expects a `Delivered` frame of session `number`, and returns its sequence number.
     pub(super) async fn expect_delivered(&mut self, number: u64) -> u64 {
-        match self.next().await {
-            ToRouter::Delivered { session: id, sequence, .. } if id == session(number) => sequence.0,
+        match self.next_frame().await {
+            ToRouter::Delivered { session: id, sequence, .. } if id == session_id(number) => sequence.0,
             other => panic!("nothing delivered to {number}: {other:?}"),
         }
     }

@@ -6,7 +6,8 @@ use vesta_telemetry::Trace;
 
 use tokio::net::TcpStream;
 use vesta_wire::attach::{
-    Announced, EndReason, Inbound, Leader, OLDEST_VERSION, RouterInfo, Target, ToManager, ToRouter,
+    AnnounceOutcome, DeliveryTarget, EndReason, InboundEvent, Leader, OLDEST_SUPPORTED_VERSION, RouterInfo, ToManager,
+    ToRouter,
 };
 use vesta_wire::high_water::BroadcastEntry;
 use vesta_wire::{Epoch, NodeId, Sequence, Term};
@@ -14,70 +15,76 @@ use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::{DedupKey, Envelope, Jid, MessageType, StanzaType};
 
 use super::client::{PlaintextClient, handshake, tls_config};
-use super::router::{Router, SHARD, chat, leader, session};
-use super::{Client, HOSTS, World, run};
+use super::router::{Router, SHARD, chat_message, leader, session_id};
+use super::{Client, Fixture, HOSTS, run};
 use crate::config::Rate;
-use crate::metrics::{ByLimit, LimitLabel};
-use crate::uplink::window::STANZAS_MAX;
+use crate::metrics::{LimitLabel, LimitLabelSet};
+use crate::uplink::window::WINDOW_STANZAS_MAX;
 
 /// Announces a second router, `padua`, to the manager and accepts its link. `verona` still leads.
-async fn connect_second_router(world: &World, verona: &Router) -> Router {
+async fn connect_second_router(world: &Fixture, verona: &Router) -> Router {
     let info = RouterInfo { node: NodeId(2), name: "padua".into(), address: "padua".into() };
     verona
         .send(ToManager::Welcome {
-            version: vesta_wire::attach::VERSION,
+            version: vesta_wire::attach::PROTOCOL_VERSION,
             node: NodeId(1),
-            shards: super::router::SHARDS,
+            shard_count: super::router::SHARD_COUNT,
             routers: vec![info],
             leaders: vec![],
         })
         .await;
     let mut padua = world.dialer.accept("padua").await;
-    padua.welcome(2, &["verona", "padua"]).await;
+    padua.send_welcome(2, &["verona", "padua"]).await;
     padua
 }
 
 /// Expects an announcement of session 7, and returns its `received` and `accepted` sequence numbers.
 async fn expect_announcement(router: &mut Router) -> (u64, u64) {
-    match router.next().await {
-        ToRouter::Announce { session: id, epoch: Epoch(1), received, accepted, .. } if id == session(7) => {
-            (received.0, accepted.0)
-        }
+    match router.next_frame().await {
+        ToRouter::Announce {
+            session: id, epoch: Epoch(1), last_received: received, last_accepted: accepted, ..
+        } if id == session_id(7) => (received.0, accepted.0),
         other => panic!("no announcement: {other:?}"),
     }
 }
 
-async fn answer_announcement(router: &Router, outcome: Announced) {
-    router.send(ToManager::Announced { session: session(7), epoch: Epoch(1), outcome }).await;
+async fn answer_announcement(router: &Router, outcome: AnnounceOutcome) {
+    router.send(ToManager::Announced { session: session_id(7), epoch: Epoch(1), outcome }).await;
 }
 
-fn continues_reply(term: u64, accepted: u64) -> Announced {
-    Announced::Continues { term: Term(term), accepted: Sequence(accepted), needs_restore: false }
+fn session_continues_reply(term: u64, accepted: u64) -> AnnounceOutcome {
+    AnnounceOutcome::Continues { term: Term(term), last_accepted: Sequence(accepted), needs_restore: false }
 }
 
 /// The manager must close the link, because an unsupported version may give frames a different meaning.
 #[test]
 fn link_to_a_router_with_an_unsupported_old_version_is_closed() {
     run(async {
-        let world = World::start();
+        let world = Fixture::start();
         let mut old = world.dialer.accept("verona").await;
-        assert!(matches!(old.next().await, ToRouter::Hello { .. }));
-        let (node, shards) = (NodeId(1), super::router::SHARDS);
-        old.send(ToManager::Welcome { version: OLDEST_VERSION - 1, node, shards, routers: vec![], leaders: vec![] })
-            .await;
+        assert!(matches!(old.next_frame().await, ToRouter::Hello { .. }));
+        let (node, shard_count) = (NodeId(1), super::router::SHARD_COUNT);
+        old.send(ToManager::Welcome {
+            version: OLDEST_SUPPORTED_VERSION - 1,
+            node,
+            shard_count,
+            routers: vec![],
+            leaders: vec![],
+        })
+        .await;
         // The manager dials again, because the router may have been upgraded.
-        world.dialer.accept("verona").await.welcome(1, &["verona"]).await;
+        world.dialer.accept("verona").await.send_welcome(1, &["verona"]).await;
     });
 }
 
 #[test]
 fn frames_are_written_in_order_and_acked_after_the_write() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         for (sequence, body) in [(1, "one"), (2, "two"), (3, "three")] {
-            router.deliver(7, 1, sequence, chat(body)).await;
+            router.deliver(7, 1, sequence, chat_message(body)).await;
         }
         let mut delivered = 0;
         while delivered < 3 {
@@ -95,14 +102,14 @@ fn frames_are_written_in_order_and_acked_after_the_write() {
 #[test]
 fn duplicate_frame_is_dropped_and_acked_again() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
-        router.deliver(7, 1, 1, chat("once")).await;
+        router.deliver(7, 1, 1, chat_message("once")).await;
         assert_eq!(router.expect_delivered(7).await, 1);
-        router.deliver(7, 1, 1, chat("once")).await;
+        router.deliver(7, 1, 1, chat_message("once")).await;
         assert_eq!(router.expect_delivered(7).await, 1);
-        router.deliver(7, 1, 2, chat("then")).await;
+        router.deliver(7, 1, 2, chat_message("then")).await;
         assert_eq!(router.expect_delivered(7).await, 2);
         let all = juliet.expect("then</body></message>").await;
         assert_eq!(all.matches("once").count(), 1, "{all}");
@@ -112,15 +119,15 @@ fn duplicate_frame_is_dropped_and_acked_again() {
 #[test]
 fn sequence_gap_triggers_an_announcement_and_retransmission() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
-        router.deliver(7, 1, 2, chat("two")).await;
-        router.deliver(7, 1, 3, chat("three")).await;
+        router.deliver(7, 1, 2, chat_message("two")).await;
+        router.deliver(7, 1, 3, chat_message("three")).await;
         assert_eq!(expect_announcement(&mut router).await, (0, 0));
-        answer_announcement(&router, continues_reply(1, 0)).await;
+        answer_announcement(&router, session_continues_reply(1, 0)).await;
         for (sequence, body) in [(1, "one"), (2, "two"), (3, "three")] {
-            router.deliver(7, 1, sequence, chat(body)).await;
+            router.deliver(7, 1, sequence, chat_message(body)).await;
         }
         let all = juliet.expect("three</body></message>").await;
         let positions: Vec<_> = ["one", "two", "three"].map(|body| all.find(body).expect("each")).to_vec();
@@ -133,8 +140,8 @@ fn sequence_gap_triggers_an_announcement_and_retransmission() {
 #[test]
 fn p2_new_leader_is_told_which_messages_the_session_received() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let _juliet = world.connect_juliet(&mut router).await;
         let witch = Jid::parse("coven@rooms.capulet.example/witch").expect("a JID");
         let room_message =
@@ -142,13 +149,20 @@ fn p2_new_leader_is_told_which_messages_the_session_received() {
         let dedup_key = DedupKey { sender: 3, sequence: 4, origin: 0 };
         router.deliver(7, 1, 1, Arc::new(room_message.clone())).await;
         router
-            .deliver(7, 1, 2, Arc::new(Envelope { postmark: dedup_key, ..Envelope::clone(&chat("not stored")) }))
+            .deliver(
+                7,
+                1,
+                2,
+                Arc::new(Envelope { postmark: dedup_key, ..Envelope::clone(&chat_message("not stored")) }),
+            )
             .await;
         router.send(ToManager::Leaders(vec![Leader { shard: SHARD, term: Term(4), node: Some(NodeId(1)) }])).await;
         loop {
-            if let ToRouter::Announce { received_messages, high_water_marks, term: Term(4), .. } = router.next().await {
+            if let ToRouter::Announce { received_messages, high_water_marks, term: Term(4), .. } =
+                router.next_frame().await
+            {
                 assert_eq!(high_water_marks.0, BroadcastEntry::from_envelope(&room_message).as_slice());
-                return assert!(received_messages.unstored().contains(dedup_key));
+                return assert!(received_messages.unstored_dedup_keys().contains(dedup_key));
             }
         }
     });
@@ -157,44 +171,44 @@ fn p2_new_leader_is_told_which_messages_the_session_received() {
 #[test]
 fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
-        router.deliver(7, 4, 1, chat("of term 4")).await;
+        router.deliver(7, 4, 1, chat_message("of term 4")).await;
         // The manager must announce the session to the newer term's leader, which then continues from the announced position.
         loop {
-            if let ToRouter::Announce { received, term, .. } = router.next().await {
+            if let ToRouter::Announce { last_received: received, term, .. } = router.next_frame().await {
                 assert_eq!((received, term), (Sequence(0), Term(4)));
                 break;
             }
         }
-        answer_announcement(&router, continues_reply(4, 0)).await;
-        router.deliver(7, 4, 1, chat("of term 4")).await;
-        let old = Target { session: 7, epoch: Epoch(1), sequence: Sequence(2) };
-        let stanza = chat("of term 3");
+        answer_announcement(&router, session_continues_reply(4, 0)).await;
+        router.deliver(7, 4, 1, chat_message("of term 4")).await;
+        let old = DeliveryTarget { session_number: 7, epoch: Epoch(1), sequence: Sequence(2) };
+        let stanza = chat_message("of term 3");
         router
             .send(ToManager::Deliver {
                 shard: SHARD,
                 term: Term(3),
                 targets: vec![old],
                 stanza,
-                receipt: 8,
+                receipt_number: 8,
                 trace: Trace::NONE,
             })
             .await;
-        let target = Target { session: 7, epoch: Epoch(9), sequence: Sequence(2) };
-        let stanza = chat("of epoch 9");
+        let target = DeliveryTarget { session_number: 7, epoch: Epoch(9), sequence: Sequence(2) };
+        let stanza = chat_message("of epoch 9");
         router
             .send(ToManager::Deliver {
                 shard: SHARD,
                 term: Term(4),
                 targets: vec![target],
                 stanza,
-                receipt: 9,
+                receipt_number: 9,
                 trace: Trace::NONE,
             })
             .await;
-        router.deliver(7, 4, 2, chat("of term 4 again")).await;
+        router.deliver(7, 4, 2, chat_message("of term 4 again")).await;
         let all = juliet.expect("of term 4 again").await;
         assert!(!all.contains("of term 3") && !all.contains("of epoch 9"), "{all}");
         // The manager reports the frame from the older term as refused, so that the next leader delivers its stanza.
@@ -206,8 +220,8 @@ fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
 async fn read_receipts(router: &mut Router, up_to: u64) -> (u64, Vec<u64>) {
     let (mut last, mut refused) = (0, Vec::new());
     while last < up_to {
-        if let ToRouter::Taken { receipt, refused: more } = router.next().await {
-            last = receipt;
+        if let ToRouter::Taken { last_receipt, refused_receipts: more } = router.next_frame().await {
+            last = last_receipt;
             refused.extend(more);
         }
     }
@@ -218,19 +232,27 @@ async fn read_receipts(router: &mut Router, up_to: u64) -> (u64, Vec<u64>) {
 #[test]
 fn frame_addressed_only_to_ended_sessions_is_refused() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         let mut nurse = world.bound_client(&mut router, 8, "chamber").await;
         juliet.send("</stream:stream>").await;
         juliet.read_to_end().await;
-        assert!(matches!(router.expect_inbound(7).await, (1, Inbound::Ended(EndReason::Closed))));
+        assert!(matches!(router.expect_inbound(7).await, (1, InboundEvent::Ended(EndReason::Closed))));
         let frames: [(u64, &[u64]); 2] = [(1, &[7]), (2, &[7, 8])];
-        for (receipt, sessions) in frames {
-            let target = |session: &u64| Target { session: *session, epoch: Epoch(1), sequence: Sequence(1) };
-            let (targets, stanza) = (sessions.iter().map(target).collect(), chat("late"));
+        for (receipt_number, sessions) in frames {
+            let target =
+                |session: &u64| DeliveryTarget { session_number: *session, epoch: Epoch(1), sequence: Sequence(1) };
+            let (targets, stanza) = (sessions.iter().map(target).collect(), chat_message("late"));
             router
-                .send(ToManager::Deliver { shard: SHARD, term: Term(1), targets, stanza, receipt, trace: Trace::NONE })
+                .send(ToManager::Deliver {
+                    shard: SHARD,
+                    term: Term(1),
+                    targets,
+                    stanza,
+                    receipt_number,
+                    trace: Trace::NONE,
+                })
                 .await;
         }
         nurse.expect("late</body></message>").await;
@@ -241,25 +263,25 @@ fn frame_addressed_only_to_ended_sessions_is_refused() {
 #[test]
 fn socket_reads_pause_at_256_unaccepted_stanzas() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
-        let all: String = (1..=STANZAS_MAX + 44).map(|n| format!("<message id='{n}'/>")).collect();
+        let all: String = (1..=WINDOW_STANZAS_MAX + 44).map(|n| format!("<message id='{n}'/>")).collect();
         juliet.send(&all).await;
-        for n in 1..=STANZAS_MAX as u64 {
+        for n in 1..=WINDOW_STANZAS_MAX as u64 {
             assert_eq!(router.expect_stanza(7).await.0, n);
         }
         // The ack for this frame shows that the manager's loop has run again without reading from the client.
-        router.deliver(7, 1, 1, chat("meanwhile")).await;
+        router.deliver(7, 1, 1, chat_message("meanwhile")).await;
         assert_eq!(router.expect_delivered(7).await, 1);
         assert!(router.received_only_pings());
-        let labels = ByLimit { limit: LimitLabel::Window };
-        assert!(world.metrics.limits.get_or_create(&labels).get() > 0);
+        let labels = LimitLabelSet { limit: LimitLabel::Window };
+        assert!(world.metrics.limit_hits.get_or_create(&labels).get() > 0);
         // One free slot in the window admits one stanza.
-        router.accept(7, 1).await;
-        assert_eq!(router.expect_stanza(7).await.0, STANZAS_MAX as u64 + 1);
-        router.accept(7, STANZAS_MAX as u64).await;
-        for n in STANZAS_MAX as u64 + 2..=STANZAS_MAX as u64 + 44 {
+        router.send_accepted(7, 1).await;
+        assert_eq!(router.expect_stanza(7).await.0, WINDOW_STANZAS_MAX as u64 + 1);
+        router.send_accepted(7, WINDOW_STANZAS_MAX as u64).await;
+        for n in WINDOW_STANZAS_MAX as u64 + 2..=WINDOW_STANZAS_MAX as u64 + 44 {
             let (sequence, stanza) = router.expect_stanza(7).await;
             assert_eq!(sequence, n);
             assert_eq!(stanza.id.as_deref(), Some(&*n.to_string()));
@@ -270,28 +292,28 @@ fn socket_reads_pause_at_256_unaccepted_stanzas() {
 #[test]
 fn p3_new_leader_gets_unaccepted_stanzas_in_order_and_exactly_once() {
     run(async {
-        let world = World::start();
-        let mut verona = world.router().await;
+        let world = Fixture::start();
+        let mut verona = world.connect_router().await;
         let mut padua = connect_second_router(&world, &verona).await;
         let mut juliet = world.connect_juliet(&mut verona).await;
         for n in 1..=4 {
             juliet.send(&format!("<message id='{n}'/>")).await;
             assert_eq!(verona.expect_stanza(7).await.0, n);
         }
-        verona.deliver(7, 1, 1, chat("before")).await;
+        verona.deliver(7, 1, 1, chat_message("before")).await;
         assert_eq!(verona.expect_delivered(7).await, 1);
-        verona.accept(7, 1).await;
+        verona.send_accepted(7, 1).await;
 
         padua.send(ToManager::Leaders(vec![leader(2, 2)])).await;
         // The announcement includes the acceptance only if the manager read it before the leader change. The response supplies the rest.
         let (received, accepted) = expect_announcement(&mut padua).await;
         assert!(received == 1 && accepted <= 1);
         juliet.send("<message id='5'/>").await;
-        answer_announcement(&padua, continues_reply(2, 2)).await;
+        answer_announcement(&padua, session_continues_reply(2, 2)).await;
         let mut inbound = Vec::new();
         while inbound.len() < 3 {
-            match padua.next().await {
-                ToRouter::Inbound { sequence, event: Inbound::Stanza(stanza, _), .. } => {
+            match padua.next_frame().await {
+                ToRouter::Inbound { sequence, event: InboundEvent::Stanza(stanza, _), .. } => {
                     inbound.push((sequence.0, stanza.id.as_deref().map(str::to_owned)));
                 }
                 ToRouter::Delivered { sequence: Sequence(1), .. } => {}
@@ -300,7 +322,7 @@ fn p3_new_leader_gets_unaccepted_stanzas_in_order_and_exactly_once() {
         }
         let expected: Vec<_> = (3..=5).map(|n| (n, Some(n.to_string()))).collect();
         assert_eq!(inbound, expected);
-        padua.deliver(7, 2, 2, chat("after")).await;
+        padua.deliver(7, 2, 2, chat_message("after")).await;
         juliet.expect("<body>after</body>").await;
         assert!(verona.received_only_pings());
     });
@@ -309,17 +331,17 @@ fn p3_new_leader_gets_unaccepted_stanzas_in_order_and_exactly_once() {
 #[test]
 fn lost_router_link_reconnects_and_its_sessions_continue() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send("<message id='1'/>").await;
         assert_eq!(router.expect_stanza(7).await.0, 1);
         drop(router);
         juliet.send("<message id='2'/>").await;
         let mut router = world.dialer.accept("verona").await;
-        router.welcome(1, &["verona"]).await;
+        router.send_welcome(1, &["verona"]).await;
         assert_eq!(expect_announcement(&mut router).await, (0, 0));
-        answer_announcement(&router, continues_reply(1, 0)).await;
+        answer_announcement(&router, session_continues_reply(1, 0)).await;
         for n in 1..=2 {
             assert_eq!(router.expect_stanza(7).await.0, n);
         }
@@ -329,20 +351,20 @@ fn lost_router_link_reconnects_and_its_sessions_continue() {
 #[test]
 fn session_stays_open_and_queues_stanzas_while_its_shard_has_no_leader() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         let election = Leader { shard: SHARD, term: Term(2), node: None };
         router.send(ToManager::Leaders(vec![election])).await;
         // Delivery of this message shows that the manager has processed the leader change.
-        router.deliver(7, 2, 1, chat("election")).await;
+        router.deliver(7, 2, 1, chat_message("election")).await;
         juliet.expect("election</body></message>").await;
         juliet.send("<message id='1'/>").await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         assert_eq!(expect_announcement(&mut router).await.1, 0);
-        answer_announcement(&router, continues_reply(2, 0)).await;
+        answer_announcement(&router, session_continues_reply(2, 0)).await;
         loop {
-            match router.next().await {
+            match router.next_frame().await {
                 ToRouter::Inbound { sequence: Sequence(1), .. } => break,
                 ToRouter::Delivered { .. } => {}
                 other => panic!("{other:?}"),
@@ -354,18 +376,18 @@ fn session_stays_open_and_queues_stanzas_while_its_shard_has_no_leader() {
 #[test]
 fn announcement_is_retried_after_a_not_leader_reply() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let _juliet = world.connect_juliet(&mut router).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
-        let not_yet = Announced::NotLeader(Leader { shard: SHARD, term: Term(2), node: None });
+        let not_yet = AnnounceOutcome::NotLeader(Leader { shard: SHARD, term: Term(2), node: None });
         expect_announcement(&mut router).await;
         answer_announcement(&router, not_yet).await;
         expect_announcement(&mut router).await;
         answer_announcement(&router, not_yet).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         expect_announcement(&mut router).await;
-        answer_announcement(&router, continues_reply(2, 0)).await;
+        answer_announcement(&router, session_continues_reply(2, 0)).await;
     });
 }
 
@@ -373,15 +395,15 @@ fn announcement_is_retried_after_a_not_leader_reply() {
 #[test]
 fn a_session_that_was_bound_in_an_earlier_term_is_announced() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
-        let mut juliet = Client::direct_tls(&world, HOSTS[0]).await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
+        let mut juliet = Client::connect_direct_tls(&world, HOSTS[0]).await;
         let serve = async {
-            router.authenticate().await;
+            router.answer_auth_request().await;
             router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
-            router.bind(7).await;
+            router.answer_bind_request(7).await;
             assert_eq!(expect_announcement(&mut router).await, (0, 0));
-            answer_announcement(&router, continues_reply(2, 0)).await;
+            answer_announcement(&router, session_continues_reply(2, 0)).await;
         };
         tokio::join!(juliet.log_in("balcony"), serve);
         juliet.send("<message id='1'/>").await;
@@ -392,8 +414,8 @@ fn a_session_that_was_bound_in_an_earlier_term_is_announced() {
 #[test]
 fn announcement_reply_from_an_earlier_term_is_ignored() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         for n in 1..=2 {
             juliet.send(&format!("<message id='{n}'/>")).await;
@@ -406,12 +428,12 @@ fn announcement_reply_from_an_earlier_term_is_ignored() {
         // The first of the two leaders has accepted a frame that the second does not know.
         answer_announcement(
             &router,
-            Announced::Continues { term: Term(2), accepted: Sequence(1), needs_restore: false },
+            AnnounceOutcome::Continues { term: Term(2), last_accepted: Sequence(1), needs_restore: false },
         )
         .await;
         answer_announcement(
             &router,
-            Announced::Continues { term: Term(3), accepted: Sequence(0), needs_restore: false },
+            AnnounceOutcome::Continues { term: Term(3), last_accepted: Sequence(0), needs_restore: false },
         )
         .await;
         for n in 1..=2 {
@@ -421,14 +443,14 @@ fn announcement_reply_from_an_earlier_term_is_ignored() {
 }
 
 #[test]
-fn a_session_that_its_shard_does_not_know_ends_with_reset() {
+fn session_unknown_to_its_shard_is_closed_with_a_reset_error() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         expect_announcement(&mut router).await;
-        answer_announcement(&router, Announced::Unknown).await;
+        answer_announcement(&router, AnnounceOutcome::Unknown).await;
         assert!(juliet.read_to_end().await.contains("<reset "));
         assert!(router.received_only_pings(), "the end of an unknown session is not reported");
     });
@@ -437,31 +459,31 @@ fn a_session_that_its_shard_does_not_know_ends_with_reset() {
 #[test]
 fn unaccepted_session_end_is_retransmitted_to_the_next_leader() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send("</stream:stream>").await;
         juliet.read_to_end().await;
-        assert!(matches!(router.expect_inbound(7).await, (1, Inbound::Ended(EndReason::Closed))));
+        assert!(matches!(router.expect_inbound(7).await, (1, InboundEvent::Ended(EndReason::Closed))));
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
         expect_announcement(&mut router).await;
-        answer_announcement(&router, continues_reply(2, 0)).await;
-        assert!(matches!(router.expect_inbound(7).await, (1, Inbound::Ended(EndReason::Closed))));
-        router.accept(7, 1).await;
+        answer_announcement(&router, session_continues_reply(2, 0)).await;
+        assert!(matches!(router.expect_inbound(7).await, (1, InboundEvent::Ended(EndReason::Closed))));
+        router.send_accepted(7, 1).await;
         router.send(ToManager::Leaders(vec![leader(3, 1)])).await;
         // The session is not announced again: the next frame is a new client's login request.
-        let mut nurse = Client::direct_tls(&world, HOSTS[0]).await;
-        tokio::join!(nurse.log_in("chamber"), router.log_in(8));
+        let mut nurse = Client::connect_direct_tls(&world, HOSTS[0]).await;
+        tokio::join!(nurse.log_in("chamber"), router.answer_login(8));
     });
 }
 
 #[test]
 fn frame_for_an_unknown_session_reports_the_session_as_lost() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
-        router.deliver(99, 1, 1, chat("nobody")).await;
-        assert!(matches!(router.expect_inbound(99).await, (1, Inbound::Ended(EndReason::Lost))));
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
+        router.deliver(99, 1, 1, chat_message("nobody")).await;
+        assert!(matches!(router.expect_inbound(99).await, (1, InboundEvent::Ended(EndReason::Lost))));
     });
 }
 
@@ -469,30 +491,32 @@ fn frame_for_an_unknown_session_reports_the_session_as_lost() {
 #[test]
 fn t61_slow_reader_is_disconnected_without_blocking_other_clients() {
     run(async {
-        let world = World::start_with_limits(|limits| {
-            limits.outgoing_bytes = 256 * 1024;
+        let world = Fixture::start_with_limits(|limits| {
+            limits.outgoing_bytes_max = 256 * 1024;
             limits.close_timeout = Duration::from_millis(200);
         });
-        let mut router = world.router().await;
+        let mut router = world.connect_router().await;
         let slow = world.bound_client(&mut router, 7, "slow").await;
         let mut quick = world.bound_client(&mut router, 8, "quick").await;
         let large = "a".repeat(60_000);
-        let labels = ByLimit { limit: LimitLabel::Outgoing };
+        let labels = LimitLabelSet { limit: LimitLabel::Outgoing };
         let mut sequence = 0;
-        while world.metrics.limits.get_or_create(&labels).get() == 0 {
+        while world.metrics.limit_hits.get_or_create(&labels).get() == 0 {
             sequence += 1;
-            router.deliver(7, 1, sequence, chat(&large)).await;
-            router.deliver(8, 1, sequence, chat("small")).await;
+            router.deliver(7, 1, sequence, chat_message(&large)).await;
+            router.deliver(8, 1, sequence, chat_message("small")).await;
             quick.expect("<body>small</body></message>").await;
         }
         loop {
-            if let ToRouter::Inbound { session: id, event: Inbound::Ended(EndReason::Lost), .. } = router.next().await {
-                assert_eq!(id, session(7));
+            if let ToRouter::Inbound { session: id, event: InboundEvent::Ended(EndReason::Lost), .. } =
+                router.next_frame().await
+            {
+                assert_eq!(id, session_id(7));
                 break;
             }
         }
         drop(slow);
-        router.deliver(8, 1, sequence + 1, chat("still here")).await;
+        router.deliver(8, 1, sequence + 1, chat_message("still here")).await;
         quick.expect("still here").await;
     });
 }
@@ -500,8 +524,8 @@ fn t61_slow_reader_is_disconnected_without_blocking_other_clients() {
 #[test]
 fn client_over_its_stanza_rate_is_throttled_without_an_error() {
     run(async {
-        let world = World::start_with_limits(|limits| limits.stanza_rate = Rate { per_second: 200.0, burst: 5.0 });
-        let mut router = world.router().await;
+        let world = Fixture::start_with_limits(|limits| limits.stanza_rate = Rate { per_second: 200.0, burst: 5.0 });
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send(&"<presence/>".repeat(30)).await;
         for n in 1..=30 {
@@ -510,25 +534,25 @@ fn client_over_its_stanza_rate_is_throttled_without_an_error() {
         // Input is charged to the rate limit after it is forwarded. The next read shows that the charge was made.
         juliet.send("<presence/>").await;
         assert_eq!(router.expect_stanza(7).await.0, 31);
-        let labels = ByLimit { limit: LimitLabel::Rate };
-        assert!(world.metrics.limits.get_or_create(&labels).get() > 0);
+        let labels = LimitLabelSet { limit: LimitLabel::Rate };
+        assert!(world.metrics.limit_hits.get_or_create(&labels).get() > 0);
     });
 }
 
 #[test]
 fn idle_client_gets_a_whitespace_keepalive_and_then_times_out() {
     run(async {
-        let world = World::start_with(|config| {
-            config.liveness.ping_after = Duration::from_secs(1);
-            config.liveness.close_after = Some(Duration::from_secs(3));
-            config.liveness.sweep_every = Duration::from_millis(50);
+        let world = Fixture::start_with(|config| {
+            config.liveness.ping_after_idle = Duration::from_secs(1);
+            config.liveness.idle_timeout = Some(Duration::from_secs(3));
+            config.liveness.sweep_interval = Duration::from_millis(50);
         });
-        let mut router = world.router().await;
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         let all = juliet.read_to_end().await;
         assert!(all.starts_with(' '), "{all}");
         assert!(all.contains("<connection-timeout "), "{all}");
-        assert!(matches!(router.expect_inbound(7).await, (1, Inbound::Ended(EndReason::Lost))));
+        assert!(matches!(router.expect_inbound(7).await, (1, InboundEvent::Ended(EndReason::Lost))));
     });
 }
 
@@ -536,18 +560,18 @@ fn idle_client_gets_a_whitespace_keepalive_and_then_times_out() {
 #[test]
 fn data_pipelined_after_bind_is_not_lost() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
-        let mut juliet = Client::direct_tls(&world, HOSTS[0]).await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
+        let mut juliet = Client::connect_direct_tls(&world, HOSTS[0]).await;
         let client = async {
-            juliet.open(HOSTS[0]).await;
+            juliet.open_stream(HOSTS[0]).await;
             juliet.send(super::client::PLAIN_AUTH_XML).await;
             juliet.expect("<success").await;
             juliet.expect(">").await;
-            juliet.open(HOSTS[0]).await;
-            juliet.send(&format!("{}<presence/><message id='m'/>", super::client::bind("balcony"))).await;
+            juliet.open_stream(HOSTS[0]).await;
+            juliet.send(&format!("{}<presence/><message id='m'/>", super::client::bind_request_xml("balcony"))).await;
         };
-        tokio::join!(client, router.log_in(7));
+        tokio::join!(client, router.answer_login(7));
         assert_eq!(router.expect_stanza(7).await.0, 1);
         assert_eq!(router.expect_stanza(7).await.1.id.as_deref(), Some("m"));
     });
@@ -556,15 +580,15 @@ fn data_pipelined_after_bind_is_not_lost() {
 #[test]
 fn plaintext_connection_works_when_tls_is_not_required() {
     run(async {
-        let world = World::start_with(|config| config.require_tls = false);
-        let mut router = world.router().await;
+        let world = Fixture::start_with(|config| config.require_tls = false);
+        let mut router = world.connect_router().await;
         let mut plaintext = PlaintextClient::connect(world.starttls_address()).await;
-        let features = plaintext.open(HOSTS[0]).await;
+        let features = plaintext.open_stream(HOSTS[0]).await;
         assert!(features.contains("<mechanism>SCRAM-SHA-256</mechanism>"), "{features}");
         assert!(!features.contains("-PLUS"), "no channel binding over plaintext: {features}");
         let stream = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
         let mut secure = Client::from_io(handshake(stream, tls_config(&world), HOSTS[0]).await.expect("a handshake"));
-        tokio::join!(secure.log_in("balcony"), router.log_in(7));
+        tokio::join!(secure.log_in("balcony"), router.answer_login(7));
     });
 }
 
@@ -572,15 +596,15 @@ fn plaintext_connection_works_when_tls_is_not_required() {
 #[test]
 fn csi_state_is_sent_to_the_leader_on_change_and_after_each_announcement() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let mut juliet = world.connect_juliet(&mut router).await;
         juliet.send("<inactive xmlns='urn:xmpp:csi:0'/>").await;
         assert_eq!(expect_client_state(&mut router).await, (ClientState::Inactive, false));
         juliet.send("<inactive xmlns='urn:xmpp:csi:0'/>").await;
         router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
-        let ToRouter::Announce { .. } = router.next().await else { panic!("expected an Announce frame") };
-        answer_announcement(&router, continues_reply(2, 0)).await;
+        let ToRouter::Announce { .. } = router.next_frame().await else { panic!("expected an Announce frame") };
+        answer_announcement(&router, session_continues_reply(2, 0)).await;
         assert_eq!(expect_client_state(&mut router).await, (ClientState::Inactive, true));
         juliet.send("<active xmlns='urn:xmpp:csi:0'/>").await;
         assert_eq!(expect_client_state(&mut router).await, (ClientState::Active, false));
@@ -590,7 +614,7 @@ fn csi_state_is_sent_to_the_leader_on_change_and_after_each_announcement() {
 }
 
 async fn expect_client_state(router: &mut Router) -> (ClientState, bool) {
-    match router.next().await {
+    match router.next_frame().await {
         ToRouter::State { state, is_repeated, .. } => (state, is_repeated),
         other => panic!("no state: {other:?}"),
     }
@@ -598,10 +622,10 @@ async fn expect_client_state(router: &mut Router) -> (ClientState, bool) {
 
 /// F21: the budget admits one start request at a time, and the router accepts none.
 #[test]
-fn start_requests_over_the_login_budget_keep_their_order_and_survive_a_stall() {
+fn throttled_login_presences_keep_their_order_and_survive_a_stall() {
     run(async {
-        let world = World::start_with_limits(|limits| limits.login_stanzas_per_thread = 0);
-        let mut router = world.router().await;
+        let world = Fixture::start_with_limits(|limits| limits.login_stanza_budget_per_thread = 0);
+        let mut router = world.connect_router().await;
         let mut client = world.bound_client(&mut router, 1, "balcony").await;
         let joins: String = (2..8).map(|id| format!("<presence id='{id}' to='r{id}@rooms.example.com/j'/>")).collect();
         client.send(&format!("<presence id='1'/>{joins}<message id='8' to='romeo@example.com'/>")).await;
@@ -613,25 +637,25 @@ fn start_requests_over_the_login_budget_keep_their_order_and_survive_a_stall() {
 }
 
 #[test]
-fn stanzas_behind_a_waiting_start_request_survive_the_clients_exit() {
+fn stanzas_queued_behind_throttled_presence_survive_a_disconnect() {
     run(async {
-        let world = World::start_with_limits(|limits| limits.login_stanzas_per_thread = 0);
-        let mut router = world.router().await;
+        let world = Fixture::start_with_limits(|limits| limits.login_stanza_budget_per_thread = 0);
+        let mut router = world.connect_router().await;
         let mut client = world.bound_client(&mut router, 1, "balcony").await;
         let joins = "<presence to='ball@rooms.example.com/j'/>".repeat(8);
         client.send(&format!("{joins}<message id='last' to='romeo@example.com'/></stream:stream>")).await;
         drop(client);
         let mut delivered = 0;
         loop {
-            match router.next().await {
-                ToRouter::Inbound { event: Inbound::Stanza(stanza, _), .. } if stanza.id.is_some() => break,
-                ToRouter::Inbound { event: Inbound::Ended(reason), .. } => {
+            match router.next_frame().await {
+                ToRouter::Inbound { event: InboundEvent::Stanza(stanza, _), .. } if stanza.id.is_some() => break,
+                ToRouter::Inbound { event: InboundEvent::Ended(reason), .. } => {
                     panic!("the message was dropped: {reason:?}")
                 }
                 // Writing to the closed socket soon fails.
                 _ => {
                     delivered += 1;
-                    router.deliver(1, 1, delivered, chat("hello")).await;
+                    router.deliver(1, 1, delivered, chat_message("hello")).await;
                 }
             }
         }

@@ -6,14 +6,14 @@ use rustls::{HandshakeKind, NamedGroup};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use vesta_wire::attach::ToRouter;
-use vesta_xmpp::sasl::Question;
+use vesta_xmpp::sasl::CredentialQuery;
 
-use super::client::{handshake, header, tls_config};
-use super::{Client, HOSTS, World, run};
+use super::client::{handshake, stream_header_xml, tls_config};
+use super::{Client, Fixture, HOSTS, run};
 use crate::config::TlsConfig;
 use crate::tls::Certificates;
 
-async fn connect(world: &World, host: &str) -> tokio_rustls::client::TlsStream<TcpStream> {
+async fn connect(world: &Fixture, host: &str) -> tokio_rustls::client::TlsStream<TcpStream> {
     let tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
     handshake(tcp, tls_config(world), host).await.expect("a handshake")
 }
@@ -25,7 +25,7 @@ fn leaf_certificate(stream: &tokio_rustls::client::TlsStream<TcpStream>) -> Vec<
 #[test]
 fn the_hybrid_post_quantum_group_is_negotiated() {
     run(async {
-        let world = World::start();
+        let world = Fixture::start();
         let stream = connect(&world, HOSTS[0]).await;
         let group = stream.get_ref().1.negotiated_key_exchange_group().expect("a group");
         assert_eq!(group.name(), NamedGroup::X25519MLKEM768);
@@ -36,7 +36,7 @@ fn the_hybrid_post_quantum_group_is_negotiated() {
 #[test]
 fn sni_selects_the_certificate_and_an_unknown_name_gets_the_default() {
     run(async {
-        let world = World::start();
+        let world = Fixture::start();
         // The client checks the names itself: a wrong certificate would fail its handshake.
         let (capulet, montague) = (connect(&world, HOSTS[0]).await, connect(&world, HOSTS[1]).await);
         assert_ne!(leaf_certificate(&capulet), leaf_certificate(&montague));
@@ -49,12 +49,12 @@ fn sni_selects_the_certificate_and_an_unknown_name_gets_the_default() {
 #[test]
 fn tls_session_resumes_only_at_the_same_virtual_host() {
     run(async {
-        let world = World::start();
+        let world = Fixture::start();
         let config = tls_config(&world);
         let connect = async |host| {
             let tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
             let mut stream = handshake(tcp, config.clone(), host).await.expect("a handshake");
-            stream.write_all(header(host).as_bytes()).await.expect("written");
+            stream.write_all(stream_header_xml(host).as_bytes()).await.expect("written");
             // The server sends the ticket before its first response.
             stream.read_u8().await.expect("an answer");
             stream.get_ref().1.handshake_kind().expect("it is done")
@@ -68,7 +68,7 @@ fn tls_session_resumes_only_at_the_same_virtual_host() {
 #[test]
 fn xep0368_client_without_a_matching_alpn_protocol_is_refused() {
     run(async {
-        let world = World::start();
+        let world = Fixture::start();
         let mut config = tls_config(&world);
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
         let tcp = TcpStream::connect(world.direct_tls_address()).await.expect("a connection");
@@ -87,8 +87,8 @@ fn xep0368_client_without_a_matching_alpn_protocol_is_refused() {
 #[test]
 fn reload_applies_a_new_certificate_and_ignores_an_invalid_one() {
     run(async {
-        let world = World::start();
-        let path = |name: &str| world.data.path().join(format!("tls/{}.{name}.pem", HOSTS[0]));
+        let world = Fixture::start();
+        let path = |name: &str| world.data_dir.path().join(format!("tls/{}.{name}.pem", HOSTS[0]));
         let before = leaf_certificate(&connect(&world, HOSTS[0]).await);
 
         let good = std::fs::read(path("crt")).expect("a file");
@@ -142,7 +142,7 @@ fn startup_error_names_the_invalid_key_file() {
     let config = TlsConfig {
         certificates: vec![generated.clone()],
         directory: data.path().to_owned(),
-        reload_every: std::time::Duration::from_secs(5),
+        reload_interval: std::time::Duration::from_secs(5),
     };
     let error = Certificates::load(&config, &[HOSTS[0].to_owned()]).expect_err("a bad key").to_string();
     assert!(error.starts_with(&*generated.key.to_string_lossy()), "{error}");
@@ -151,13 +151,13 @@ fn startup_error_names_the_invalid_key_file() {
 #[test]
 fn rfc5929_the_end_point_binding_is_the_hash_of_the_certificate() {
     run(async {
-        let world = World::start();
+        let world = Fixture::start();
         let stream = connect(&world, HOSTS[0]).await;
         let digest = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, &leaf_certificate(&stream));
         let config = TlsConfig {
             certificates: Vec::new(),
-            directory: world.data.path().join("tls"),
-            reload_every: std::time::Duration::from_secs(5),
+            directory: world.data_dir.path().join("tls"),
+            reload_interval: std::time::Duration::from_secs(5),
         };
         let certificates = Arc::new(Certificates::load(&config, &[HOSTS[0].to_owned()]).expect("certificates"));
         let host = certificates.for_server_name(Some("CAPULET.example"));
@@ -169,8 +169,8 @@ fn rfc5929_the_end_point_binding_is_the_hash_of_the_certificate() {
 #[test]
 fn rfc9266_tls_exporter_binding_matches_on_client_and_server() {
     run(async {
-        let world = World::start();
-        let mut router = world.router().await;
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
         let stream = connect(&world, HOSTS[0]).await;
         let connection = stream.get_ref().1;
         let exported = connection.export_keying_material(vec![0; 32], b"EXPORTER-Channel-Binding", Some(b""));
@@ -179,18 +179,18 @@ fn rfc9266_tls_exporter_binding_matches_on_client_and_server() {
         let binding = base64(&binding);
 
         let mut client = Client::from_io(stream);
-        client.open(HOSTS[0]).await;
+        client.open_stream(HOSTS[0]).await;
         let first = base64(b"p=tls-exporter,,n=juliet,r=rose");
         client
             .send(&format!(
                 "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='SCRAM-SHA-256-PLUS'>{first}</auth>"
             ))
             .await;
-        let ToRouter::Ask { request, question: Question::Salt { .. }, .. } = router.next().await else {
+        let ToRouter::Ask { request, question: CredentialQuery::Salt { .. }, .. } = router.next_frame().await else {
             panic!("no salt asked for")
         };
-        let answer = vesta_xmpp::sasl::Answer::Salt { salt: b"salt".to_vec(), iterations: 10_000 };
-        router.send(vesta_wire::attach::ToManager::Answered { request, answer, generation: None }).await;
+        let answer = vesta_xmpp::sasl::CredentialAnswer::Salt { salt: b"salt".to_vec(), iterations: 10_000 };
+        router.send(vesta_wire::attach::ToManager::Answered { request, answer, credential_generation: None }).await;
         client.expect("<challenge xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>").await;
         let challenge = client.expect("</challenge>").await;
         let challenge = from_base64(challenge.trim_end_matches("</challenge>"));
@@ -198,7 +198,7 @@ fn rfc9266_tls_exporter_binding_matches_on_client_and_server() {
         let last = base64(format!("c={binding},{nonce},p={}", base64(&[0; 32])).as_bytes());
         client.send(&format!("<response xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>{last}</response>")).await;
         // If the binding differed from the server's, the manager would not forward the proof.
-        let ToRouter::Ask { question: Question::Proof { .. }, .. } = router.next().await else {
+        let ToRouter::Ask { question: CredentialQuery::Proof { .. }, .. } = router.next_frame().await else {
             panic!("the binding was refused")
         };
     });
@@ -236,7 +236,7 @@ const BASE64_ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopq
 fn self_signed_certificate_stays_in_memory_if_the_data_directory_is_not_writable() {
     let directory = "/proc/no-such-directory".into();
     let config =
-        crate::TlsConfig { certificates: Vec::new(), directory, reload_every: std::time::Duration::from_secs(5) };
+        crate::TlsConfig { certificates: Vec::new(), directory, reload_interval: std::time::Duration::from_secs(5) };
     let certificates =
         crate::tls::Certificates::load(&config, &[HOSTS[0].to_owned()]).expect("a temporary certificate");
     certificates.reload_changed();

@@ -37,7 +37,7 @@ pub(crate) struct HostTls {
     /// Like `config`, but with the ALPN protocols of HTTPS.
     pub(crate) https_config: Arc<ServerConfig>,
     /// The chain and key, for streams with other servers.
-    pub(crate) identity: Arc<CertifiedKey>,
+    pub(crate) certified_key: Arc<CertifiedKey>,
     /// The channel binding `tls-server-end-point` (RFC 5929 §4.1), where it is defined for the certificate.
     pub(crate) end_point_binding: Option<Vec<u8>>,
     /// When the certificate expires, in seconds since 1970.
@@ -48,7 +48,7 @@ pub(crate) struct HostTls {
 #[derive(Debug)]
 pub(crate) struct Certificates {
     provider: Arc<CryptoProvider>,
-    default: Arc<Entry>,
+    default_entry: Arc<Entry>,
     /// Keyed by the server name as it appears in a ClientHello.
     hosts: RwLock<HashMap<String, Arc<Entry>>>,
 }
@@ -56,9 +56,9 @@ pub(crate) struct Certificates {
 #[derive(Debug)]
 struct Entry {
     files: HostCertificate,
-    loaded: ArcSwap<HostTls>,
+    host_tls: ArcSwap<HostTls>,
     /// The files' modification times and sizes at the last read.
-    last_fingerprint: Mutex<Fingerprint>,
+    last_file_stamps: Mutex<FileStamps>,
 }
 
 impl Entry {
@@ -76,12 +76,12 @@ impl Entry {
             }
             Err(error) => return Err(error),
         };
-        let last_fingerprint = Mutex::new(fingerprint(&files));
-        let loaded = ArcSwap::from_pointee(match in_memory {
+        let last_file_stamps = Mutex::new(read_file_stamps(&files));
+        let host_tls = ArcSwap::from_pointee(match in_memory {
             Some(issued) => parse_host_tls(provider, &files, issued.chain.as_bytes(), issued.key.as_bytes())?,
-            None => read(provider, &files)?,
+            None => load_host_tls(provider, &files)?,
         });
-        Ok(Arc::new(Self { files, loaded, last_fingerprint }))
+        Ok(Arc::new(Self { files, host_tls, last_file_stamps }))
     }
 }
 
@@ -93,9 +93,9 @@ impl Certificates {
     /// A file is missing or invalid.
     pub(crate) fn load(config: &TlsConfig, hosts: &[String]) -> Result<Self, TlsError> {
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let default = Entry::load(&provider, config, &hosts[0])?;
-        let known = HashMap::from([(server_name(&hosts[0]), default.clone())]);
-        let certificates = Self { provider, default, hosts: RwLock::new(known) };
+        let default_entry = Entry::load(&provider, config, &hosts[0])?;
+        let known = HashMap::from([(server_name(&hosts[0]), default_entry.clone())]);
+        let certificates = Self { provider, default_entry, hosts: RwLock::new(known) };
         certificates.set_hosts(config, hosts)?;
         Ok(certificates)
     }
@@ -118,29 +118,29 @@ impl Certificates {
     /// Returns the TLS configuration of the host that a client named by SNI, or that of the default host.
     pub(crate) fn for_server_name(&self, name: Option<&str>) -> Arc<HostTls> {
         let hosts = self.hosts.read();
-        name.and_then(|name| hosts.get(&name.to_ascii_lowercase())).unwrap_or(&self.default).loaded.load_full()
+        name.and_then(|name| hosts.get(&name.to_ascii_lowercase())).unwrap_or(&self.default_entry).host_tls.load_full()
     }
 
     /// The certificate of a domain, or else that of its nearest parent, or else the default one.
     pub(crate) fn for_domain(&self, domain: &str) -> Arc<HostTls> {
         let (name, hosts) = (server_name(domain), self.hosts.read());
         let mut names = std::iter::successors(Some(name.as_str()), |name| Some(name.split_once('.')?.1));
-        names.find_map(|name| hosts.get(name)).unwrap_or(&self.default).loaded.load_full()
+        names.find_map(|name| hosts.get(name)).unwrap_or(&self.default_entry).host_tls.load_full()
     }
 
     /// Each virtual host with the time at which its certificate expires, in seconds since 1970.
     pub(crate) fn expiries(&self) -> Vec<(String, i64)> {
-        self.entries().iter().filter_map(|it| Some((it.files.host.clone(), it.loaded.load().expires_at?))).collect()
+        self.entries().iter().filter_map(|it| Some((it.files.host.clone(), it.host_tls.load().expires_at?))).collect()
     }
 
     /// Uses a new certificate for a host that has none configured. It replaces the self-signed one on disk, if there is one.
     pub(crate) fn install(&self, host: &str, chain: &str, key: &str) -> Result<(), TlsError> {
         let Some(entry) = self.hosts.read().get(&server_name(host)).cloned() else { return Ok(()) };
-        entry.loaded.store(Arc::new(parse_host_tls(&self.provider, &entry.files, chain.as_bytes(), key.as_bytes())?));
+        entry.host_tls.store(Arc::new(parse_host_tls(&self.provider, &entry.files, chain.as_bytes(), key.as_bytes())?));
         if entry.files.key.exists() {
-            let mut seen = entry.last_fingerprint.lock();
-            self_signed::replace(&entry.files, chain, key)?;
-            *seen = fingerprint(&entry.files);
+            let mut seen = entry.last_file_stamps.lock();
+            self_signed::replace_certificate_files(&entry.files, chain, key)?;
+            *seen = read_file_stamps(&entry.files);
         }
         Ok(())
     }
@@ -148,14 +148,14 @@ impl Certificates {
     /// Reloads the files that have changed. If a file is invalid, the old certificate stays in use.
     pub(crate) fn reload_changed(&self) {
         for entry in self.entries() {
-            let Entry { files, loaded, last_fingerprint } = &*entry;
-            let now = fingerprint(files);
-            if std::mem::replace(&mut *last_fingerprint.lock(), now) == now {
+            let Entry { files, host_tls, last_file_stamps } = &*entry;
+            let now = read_file_stamps(files);
+            if std::mem::replace(&mut *last_file_stamps.lock(), now) == now {
                 continue;
             }
-            match read(&self.provider, files) {
+            match load_host_tls(&self.provider, files) {
                 Ok(host) => {
-                    loaded.store(Arc::new(host));
+                    host_tls.store(Arc::new(host));
                     tracing::info!(host = files.host, "certificate reloaded");
                 }
                 Err(error) => {
@@ -176,9 +176,9 @@ impl Certificates {
 }
 
 /// The modification time and size of the two files. `None` if a file is missing or unreadable.
-type Fingerprint = [Option<(SystemTime, u64)>; 2];
+type FileStamps = [Option<(SystemTime, u64)>; 2];
 
-fn fingerprint(files: &HostCertificate) -> Fingerprint {
+fn read_file_stamps(files: &HostCertificate) -> FileStamps {
     [&files.certificate, &files.key].map(|path| {
         let metadata = fs::metadata(path).ok()?;
         Some((metadata.modified().ok()?, metadata.len()))
@@ -190,18 +190,18 @@ fn fingerprint(files: &HostCertificate) -> Fingerprint {
 /// # Errors
 /// The error that a connection manager would fail to start with.
 pub fn check_certificate(files: &HostCertificate) -> Result<(), TlsError> {
-    read(&Arc::new(rustls::crypto::aws_lc_rs::default_provider()), files).map(drop)
+    load_host_tls(&Arc::new(rustls::crypto::aws_lc_rs::default_provider()), files).map(drop)
 }
 
 /// The DNS names and IP addresses in a file's first certificate.
-pub(super) fn names_in(path: &Path) -> Result<Vec<String>, TlsError> {
+pub(super) fn read_certificate_names(path: &Path) -> Result<Vec<String>, TlsError> {
     let chain = parse_chain(path, &read_file(path)?)?;
     let (_, leaf) = X509Certificate::from_der(&chain[0])
-        .map_err(|error| TlsError::Content { path: path.to_owned(), reason: error.to_string() })?;
+        .map_err(|error| TlsError::InvalidContent { path: path.to_owned(), reason: error.to_string() })?;
     Ok(certificate_names(&leaf).collect())
 }
 
-fn read(provider: &Arc<CryptoProvider>, files: &HostCertificate) -> Result<HostTls, TlsError> {
+fn load_host_tls(provider: &Arc<CryptoProvider>, files: &HostCertificate) -> Result<HostTls, TlsError> {
     parse_host_tls(provider, files, &read_file(&files.certificate)?, &read_file(&files.key)?)
 }
 
@@ -216,17 +216,17 @@ fn parse_host_tls(
     let key = parse_key(&files.key, key)?;
     let expires_at = vesta_wire::tls::expires_at(&chain[0]);
     let end_point_binding = inspect_leaf(&chain[0], files)?;
-    let pair_error = |error: rustls::Error| TlsError::Pair {
+    let pair_error = |error: rustls::Error| TlsError::InvalidKeyPair {
         certificate: files.certificate.clone(),
         key: files.key.clone(),
         reason: error.to_string(),
     };
-    let identity = Arc::new(CertifiedKey::from_der(chain, key, provider).map_err(pair_error)?);
+    let certified_key = Arc::new(CertifiedKey::from_der(chain, key, provider).map_err(pair_error)?);
     let build = |verifier: Arc<dyn ClientCertVerifier>| -> Result<ServerConfig, rustls::Error> {
         let mut config = ServerConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()?
             .with_client_cert_verifier(verifier)
-            .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity.clone())));
+            .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified_key.clone())));
         config.alpn_protocols = vec![ALPN.to_vec()];
         // Stateless tickets (RFC 8446 §4.6.1) save a returning client half the handshake. One ticket is enough, because each
         // resumed connection issues a new one.
@@ -242,7 +242,7 @@ fn parse_host_tls(
         config: Arc::new(config),
         mutual_tls_config,
         https_config: Arc::new(https_config),
-        identity,
+        certified_key,
         end_point_binding,
         expires_at,
     })
@@ -252,13 +252,13 @@ fn parse_chain(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, 
     let chain = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
     match chain {
         Ok(chain) if !chain.is_empty() => Ok(chain),
-        Ok(_) => Err(TlsError::Content { path: path.to_owned(), reason: "holds no PEM certificate".to_owned() }),
-        Err(error) => Err(TlsError::Content { path: path.to_owned(), reason: error.to_string() }),
+        Ok(_) => Err(TlsError::InvalidContent { path: path.to_owned(), reason: "holds no PEM certificate".to_owned() }),
+        Err(error) => Err(TlsError::InvalidContent { path: path.to_owned(), reason: error.to_string() }),
     }
 }
 
 fn parse_key(path: &Path, pem: &[u8]) -> Result<PrivateKeyDer<'static>, TlsError> {
-    PrivateKeyDer::from_pem_slice(pem).map_err(|error| TlsError::Content {
+    PrivateKeyDer::from_pem_slice(pem).map_err(|error| TlsError::InvalidContent {
         path: path.to_owned(),
         reason: format!("holds no PEM private key: {error}"),
     })
@@ -271,7 +271,7 @@ fn read_file(path: &Path) -> Result<Vec<u8>, TlsError> {
 /// Warns of a certificate that clients will refuse, and computes its channel binding.
 fn inspect_leaf(leaf: &CertificateDer<'_>, files: &HostCertificate) -> Result<Option<Vec<u8>>, TlsError> {
     let (_, certificate) = X509Certificate::from_der(leaf)
-        .map_err(|error| TlsError::Content { path: files.certificate.clone(), reason: error.to_string() })?;
+        .map_err(|error| TlsError::InvalidContent { path: files.certificate.clone(), reason: error.to_string() })?;
     let path = files.certificate.display();
     match certificate.validity().time_to_expiration() {
         None => {

@@ -36,11 +36,11 @@ impl ClientCa {
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
         verifier
             .map(Self)
-            .map_err(|_| TlsError::Content { path: path.into(), reason: "holds no PEM certificate".into() })
+            .map_err(|_| TlsError::InvalidContent { path: path.into(), reason: "holds no PEM certificate".into() })
     }
 
     /// Returns the accounts at `host` that the client's certificate names. Empty if the chain is invalid.
-    pub(crate) fn accounts(&self, chain: &[CertificateDer<'_>], host: &str) -> Vec<BareJid> {
+    pub(crate) fn authenticated_accounts(&self, chain: &[CertificateDer<'_>], host: &str) -> Vec<BareJid> {
         let Some((leaf, intermediates)) = chain.split_first() else { return Vec::new() };
         if let Err(error) = self.0.verify_client_cert(leaf, intermediates, UnixTime::now()) {
             tracing::debug!(host, %error, "ignoring an invalid client certificate");

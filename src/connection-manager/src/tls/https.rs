@@ -65,7 +65,7 @@ impl HttpsCertificates {
 
 impl ResolvesServerCert for HttpsCertificates {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.0.for_domain(hello.server_name().unwrap_or_default()).identity.clone())
+        Some(self.0.for_domain(hello.server_name().unwrap_or_default()).certified_key.clone())
     }
 }
 
@@ -74,5 +74,5 @@ impl ResolvesServerCert for HttpsCertificates {
 /// # Errors
 /// The file is unreadable, or holds no certificate.
 pub fn certificate_name(path: &Path) -> Result<Option<String>, TlsError> {
-    Ok(super::certificates::names_in(path)?.into_iter().find(|name| !name.starts_with('*')))
+    Ok(super::certificates::read_certificate_names(path)?.into_iter().find(|name| !name.starts_with('*')))
 }

@@ -40,7 +40,7 @@ pub enum TlsError {
     },
     /// A file contains no PEM section of the expected kind.
     #[error("{path}: {reason}")]
-    Content {
+    InvalidContent {
         /// The file.
         path: PathBuf,
         /// The problem with the file's content.
@@ -48,7 +48,7 @@ pub enum TlsError {
     },
     /// The certificate and key do not match, or the key type is unsupported.
     #[error("{certificate} and {key}: {reason}")]
-    Pair {
+    InvalidKeyPair {
         /// The certificate's file.
         certificate: PathBuf,
         /// The key's file.
@@ -58,7 +58,7 @@ pub enum TlsError {
     },
     /// A self-signed certificate could not be made.
     #[error("cannot generate a certificate for {host}: {reason}")]
-    SelfSigned {
+    SelfSigningFailed {
         /// The virtual host.
         host: String,
         /// The cause, as text for the operator.
@@ -89,7 +89,7 @@ pub(crate) async fn accept(
     let connection = stream.get_mut().1;
     connection.set_buffer_limit(Some(BUFFER_BYTES));
     let bindings = ChannelBindings {
-        tls_exporter: exported_key(connection),
+        tls_exporter: tls_exporter_binding(connection),
         tls_server_end_point: host.end_point_binding.clone(),
     };
     Ok((stream, bindings))
@@ -108,7 +108,7 @@ pub(crate) async fn accept_web(
 
 /// Exports the `tls-exporter` binding (RFC 9266 §2), for TLS 1.3 only. Under TLS 1.2 it is unsafe without the extended master secret
 /// (§4.2).
-fn exported_key(connection: &rustls::ServerConnection) -> Option<Vec<u8>> {
+fn tls_exporter_binding(connection: &rustls::ServerConnection) -> Option<Vec<u8>> {
     if connection.protocol_version() != Some(ProtocolVersion::TLSv1_3) {
         return None;
     }

@@ -38,17 +38,17 @@ pub(crate) fn ensure_certificate(data: &Path, host: &str) -> Result<HostCertific
     let (IssuedCertificate { chain, key, ca }, ca_file) = (generate(host)?, local_ca_file(data, host));
     fs::create_dir_all(data).map_err(|source| TlsError::File { path: data.to_owned(), source })?;
     // Write the key first, so that a certificate never exists without its key.
-    write(&files.key, &key, 0o600)?;
-    write(&ca_file, &ca, 0o644)?;
-    write(&files.certificate, &chain, 0o644)?;
+    write_file(&files.key, &key, 0o600)?;
+    write_file(&ca_file, &ca, 0o644)?;
+    write_file(&files.certificate, &chain, 0o644)?;
     tracing::warn!(host, certificate = %files.certificate.display(), ca = %ca_file.display(), "no certificate is configured; issued one from a local CA. Set hosts.certificate for production");
     Ok(files)
 }
 
 /// Overwrites the files. Both are written before either is renamed, so that a full disk leaves the old pair.
-pub(super) fn replace(files: &HostCertificate, certificate: &str, key: &str) -> Result<(), TlsError> {
-    write(&files.key.with_extension("new"), key, 0o600)?;
-    write(&files.certificate.with_extension("new"), certificate, 0o644)?;
+pub(super) fn replace_certificate_files(files: &HostCertificate, certificate: &str, key: &str) -> Result<(), TlsError> {
+    write_file(&files.key.with_extension("new"), key, 0o600)?;
+    write_file(&files.certificate.with_extension("new"), certificate, 0o644)?;
     [&files.key, &files.certificate].into_iter().try_for_each(|path| {
         fs::rename(path.with_extension("new"), path).map_err(|source| TlsError::File { path: path.clone(), source })
     })
@@ -64,8 +64,10 @@ pub(super) struct IssuedCertificate {
 
 /// Generates a CA and a certificate for `host`. The keys are ECDSA P-256, and the host is the certificate's only name.
 pub(super) fn generate(host: &str) -> Result<IssuedCertificate, TlsError> {
-    let failed =
-        |error: &dyn std::fmt::Display| TlsError::SelfSigned { host: host.to_owned(), reason: error.to_string() };
+    let failed = |error: &dyn std::fmt::Display| TlsError::SelfSigningFailed {
+        host: host.to_owned(),
+        reason: error.to_string(),
+    };
     let name = idna::domain_to_ascii(host).map_err(|error| failed(&error))?;
     issue(&name).map_err(|error| failed(&error))
 }
@@ -80,7 +82,7 @@ fn issue(name: &str) -> Result<IssuedCertificate, rcgen::Error> {
     ca.distinguished_name = subject(&format!("Vesta local CA for {name}"));
     ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     ca.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-    ca.name_constraints = Some(constraints(name));
+    ca.name_constraints = Some(name_constraints(name));
     let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?)?;
 
     let mut params = CertificateParams::new([name.to_owned()])?;
@@ -97,7 +99,7 @@ fn issue(name: &str) -> Result<IssuedCertificate, rcgen::Error> {
 }
 
 /// Restricts the CA to `name`. Both DNS names and IP addresses need a constraint, or they are unrestricted (RFC 5280 §4.2.1.10).
-fn constraints(name: &str) -> NameConstraints {
+fn name_constraints(name: &str) -> NameConstraints {
     let subnet = |address, prefix| GeneralSubtree::IpAddress(CidrSubnet::from_addr_prefix(address, prefix));
     match name.parse::<IpAddr>() {
         Ok(address) => NameConstraints {
@@ -119,7 +121,7 @@ fn file_name(host: &str) -> String {
     host.chars().map(|c| if c.is_alphanumeric() || matches!(c, '.' | '-') { c } else { '_' }).collect()
 }
 
-fn write(path: &Path, text: &str, mode: u32) -> Result<(), TlsError> {
+fn write_file(path: &Path, text: &str, mode: u32) -> Result<(), TlsError> {
     let at_path = |source| TlsError::File { path: path.to_owned(), source };
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(mode).open(path).map_err(at_path)?;
     file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).map_err(at_path)

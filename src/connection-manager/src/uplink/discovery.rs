@@ -28,14 +28,14 @@ impl Uplink {
                         backoff.reset();
                         tracing::warn!(router = %info.address, "lost the link to a router; reconnecting");
                         // From now on the router is dialled at its own address.
-                        self.add_peers();
+                        self.dial_unlinked_routers();
                     }
                     Err(error) => {
                         tracing::warn!(%name, %error, "cannot connect to a seed router; retrying. Check cluster.join and DNS")
                     }
                 }
             }
-            tokio::time::sleep(backoff.next()).await;
+            tokio::time::sleep(backoff.next_delay()).await;
         }
     }
 
@@ -43,14 +43,14 @@ impl Uplink {
     pub(super) fn set_routers(self: &Arc<Self>, routers: Vec<RouterInfo>) {
         *self.routers.lock() = routers;
         self.route_changes.send_modify(|count| *count += 1);
-        self.add_peers();
+        self.dial_unlinked_routers();
     }
 
-    fn add_peers(self: &Arc<Self>) {
+    fn dial_unlinked_routers(self: &Arc<Self>) {
         let routers = self.routers.lock().clone();
         for router in routers {
             if !self.routes.read().is_linked(router.node) {
-                self.add_peer(router);
+                self.ensure_link_task(router);
             }
         }
     }

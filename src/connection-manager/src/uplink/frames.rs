@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vesta_telemetry::{Trace, trace_account};
-use vesta_wire::attach::{Announced, Leader, Target, ToManager};
+use vesta_wire::attach::{AnnounceOutcome, DeliveryTarget, Leader, ToManager};
 use vesta_wire::high_water::BroadcastEntry;
 use vesta_wire::{Epoch, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
 
 use super::Uplink;
 use super::link::{Reply, RouterLink};
-use super::session::{Delivery, Session};
+use super::session::{DeliveryOutcome, Session};
 use crate::metrics::LimitLabel;
 
 impl Uplink {
@@ -33,20 +33,21 @@ impl Uplink {
             | ToManager::PeerReply { request, .. } => {
                 if let Some(reply) = link.take_pending(request) {
                     // The requester may have been cancelled, in which case the answer is not needed.
-                    let _ = reply.send(Reply { frame, bound: None });
+                    let _ = reply.send(Reply { frame, bound_session: None });
                 }
             }
             ToManager::Bound { request, ref result } => {
                 // If the requester is gone, the handle is dropped with the reply, which ends the session immediately.
-                let bound = result.as_ref().ok().map(|bound| self.add_session(bound.clone(), link));
+                let bound_session =
+                    result.as_ref().ok().map(|bound_session| self.add_session(bound_session.clone(), link));
                 if let Some(reply) = link.take_pending(request) {
-                    let _ = reply.send(Reply { frame, bound });
+                    let _ = reply.send(Reply { frame, bound_session });
                 }
             }
             ToManager::Resumed { request, ref result } => {
-                let bound = result.as_ref().ok().map(|resumed| self.add_resumed(resumed.clone(), link));
+                let bound_session = result.as_ref().ok().map(|resumed| self.add_resumed(resumed.clone(), link));
                 if let Some(reply) = link.take_pending(request) {
-                    let _ = reply.send(Reply { frame, bound });
+                    let _ = reply.send(Reply { frame, bound_session });
                 }
             }
             ToManager::NotLeader { request, leader } => {
@@ -57,13 +58,13 @@ impl Uplink {
             ToManager::Announced { session, epoch, outcome } => {
                 self.handle_announce_reply(link, session, epoch, outcome)
             }
-            ToManager::Deliver { shard, term, targets, stanza, receipt, trace } => {
+            ToManager::Deliver { shard, term, targets, stanza, receipt_number, trace } => {
                 let is_accepted = self.deliver(link, shard, term, &targets, &stanza, trace);
-                link.record_receipt(receipt, is_accepted);
+                link.record_receipt(receipt_number, is_accepted);
             }
             ToManager::Accepted { session, epoch, sequence } => {
                 if let Some(session) = self.sessions.find(session)
-                    && session.accept(epoch, sequence, link, &self.metrics.ack_duration)
+                    && session.mark_accepted_up_to(epoch, sequence, link, &self.metrics.ack_duration)
                 {
                     self.sessions.remove(&session);
                 }
@@ -76,13 +77,13 @@ impl Uplink {
                     self.sessions.remove(&session);
                 }
             }
-            ToManager::TraceAccount { account, seconds } => {
+            ToManager::TraceAccount { account, duration_seconds: seconds } => {
                 tracing::info!(%account, seconds, "tracing an account on request");
                 trace_account(account.as_str(), Duration::from_secs(seconds.into()));
             }
             ToManager::Relay(relay) => self.relays.receive(link, relay),
             ToManager::Dial(queue) => {
-                if self.dial_sender.get().is_none_or(|dials| dials.try_send(queue).is_err()) {
+                if self.dial_request_sender.get().is_none_or(|dials| dials.try_send(queue).is_err()) {
                     tracing::debug!("dropped a request to connect to another server; the router repeats it");
                 }
             }
@@ -90,9 +91,9 @@ impl Uplink {
         }
     }
 
-    fn handle_announce_reply(&self, link: &Arc<RouterLink>, id: SessionId, epoch: Epoch, outcome: Announced) {
+    fn handle_announce_reply(&self, link: &Arc<RouterLink>, id: SessionId, epoch: Epoch, outcome: AnnounceOutcome) {
         let Some(session) = self.sessions.find(id) else { return };
-        if let Announced::Continues { term, .. } = outcome
+        if let AnnounceOutcome::Continues { term, .. } = outcome
             && term < self.routes.read().term(id.shard)
         {
             return; // The reply is from an earlier term. The session is announced to the new leader.
@@ -100,7 +101,7 @@ impl Uplink {
         if session.handle_announce_reply(epoch, outcome, link, &self.metrics.ack_duration) {
             self.sessions.remove(&session);
         }
-        if let Announced::NotLeader(leader) = outcome {
+        if let AnnounceOutcome::NotLeader(leader) = outcome {
             self.shards_to_reannounce.lock().insert(id.shard);
             self.update_leaders([leader]);
         }
@@ -113,7 +114,7 @@ impl Uplink {
         link: &Arc<RouterLink>,
         shard: ShardId,
         term: Term,
-        targets: &[Target],
+        targets: &[DeliveryTarget],
         stanza: &Arc<Envelope>,
         trace: Trace,
     ) -> bool {
@@ -129,7 +130,7 @@ impl Uplink {
         let (mut xml, mut is_refused, mut is_handled) = (SharedStanza::new(stanza, targets.len()), false, false);
         let mut recipients = 0;
         for target in targets {
-            let id = SessionId { shard, number: target.session };
+            let id = SessionId { shard, number: target.session_number };
             let Some(session) = self.sessions.find(id) else {
                 // Usually the router has already accepted the session's end.
                 link.record_unknown_session(id, target.epoch);
@@ -137,11 +138,13 @@ impl Uplink {
                 continue;
             };
             let delivery = self.deliver_to(&session, (link, term), target, &mut xml);
-            recipients += u64::from(delivery == Delivery::Queued);
+            recipients += u64::from(delivery == DeliveryOutcome::Queued);
             match delivery {
-                Delivery::Queued | Delivery::Ignored | Delivery::Overflow { is_kept: true } => is_handled = true,
-                Delivery::Refused | Delivery::Gap => is_refused = true,
-                Delivery::SessionEnded | Delivery::Overflow { is_kept: false } => {}
+                DeliveryOutcome::Queued
+                | DeliveryOutcome::Ignored
+                | DeliveryOutcome::Overflow { is_kept_for_resumption: true } => is_handled = true,
+                DeliveryOutcome::Refused | DeliveryOutcome::SequenceGap => is_refused = true,
+                DeliveryOutcome::SessionEnded | DeliveryOutcome::Overflow { is_kept_for_resumption: false } => {}
             }
         }
         if recipients > 0 {
@@ -154,25 +157,27 @@ impl Uplink {
         &self,
         session: &Arc<Session>,
         leader: (&Arc<RouterLink>, Term),
-        target: &Target,
+        target: &DeliveryTarget,
         xml: &mut SharedStanza<'_>,
-    ) -> Delivery {
-        let delivery = session
-            .deliver(leader, target, (xml.stanza, xml.entry), self.outgoing_limits, |out| xml.write(out, session));
+    ) -> DeliveryOutcome {
+        let delivery =
+            session.deliver(leader, target, (xml.stanza, xml.broadcast_entry), self.outgoing_limits, |out| {
+                xml.write(out, session)
+            });
         match delivery {
-            Delivery::Queued => {}
-            Delivery::Ignored => {
+            DeliveryOutcome::Queued => {}
+            DeliveryOutcome::Ignored => {
                 self.metrics.frames_refused.inc();
                 session.send_pending();
             }
-            Delivery::SessionEnded | Delivery::Refused => {
+            DeliveryOutcome::SessionEnded | DeliveryOutcome::Refused => {
                 self.metrics.frames_refused.inc();
             }
-            Delivery::Gap => {
+            DeliveryOutcome::SequenceGap => {
                 self.metrics.frames_refused.inc();
                 self.attach(session, true);
             }
-            Delivery::Overflow { .. } => self.metrics.record_limit(LimitLabel::Outgoing),
+            DeliveryOutcome::Overflow { .. } => self.metrics.record_limit(LimitLabel::Outgoing),
         }
         delivery
     }
@@ -182,21 +187,21 @@ impl Uplink {
 struct SharedStanza<'a> {
     stanza: &'a Arc<Envelope>,
     /// The stanza's entry in its room's message store, if it has one.
-    entry: Option<BroadcastEntry>,
-    sessions: usize,
+    broadcast_entry: Option<BroadcastEntry>,
+    session_count: usize,
     xml: Vec<u8>,
 }
 
 impl<'a> SharedStanza<'a> {
-    fn new(stanza: &'a Arc<Envelope>, sessions: usize) -> Self {
-        Self { stanza, entry: BroadcastEntry::from_envelope(stanza), sessions, xml: Vec::new() }
+    fn new(stanza: &'a Arc<Envelope>, session_count: usize) -> Self {
+        Self { stanza, broadcast_entry: BroadcastEntry::from_envelope(stanza), session_count, xml: Vec::new() }
     }
 
     fn write(&mut self, out: &mut Vec<u8>, session: &Session) {
         if self.stanza.to.is_none() {
             return self.stanza.write(out, Some(session.jid.as_str()));
         }
-        if self.sessions == 1 {
+        if self.session_count == 1 {
             return self.stanza.write(out, None);
         }
         if self.xml.is_empty() {

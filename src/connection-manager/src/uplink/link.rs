@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, oneshot};
-use vesta_wire::attach::{EndReason, Inbound, RequestId, ToManager, ToRouter};
+use vesta_wire::attach::{EndReason, InboundEvent, RequestId, ToManager, ToRouter};
 use vesta_wire::{Epoch, NodeId, Sequence, SessionId};
 use vesta_xmpp::hash::HashMap;
 
@@ -24,8 +24,8 @@ pub(super) struct RouterLink {
     stalled_sessions: Mutex<VecDeque<Arc<Session>>>,
     stall_notify: Notify,
     /// `None` once the link is lost.
-    pending: Mutex<Option<HashMap<RequestId, oneshot::Sender<Reply>>>>,
-    next_request: AtomicU64,
+    pending_requests: Mutex<Option<HashMap<RequestId, oneshot::Sender<Reply>>>>,
+    next_request_id: AtomicU64,
     receipts: Mutex<Receipts>,
 }
 
@@ -48,7 +48,7 @@ pub(super) enum ReserveError {
     /// The link's queue is full.
     Full,
     /// The link is closed.
-    Lost,
+    LinkLost,
 }
 
 /// A router's answer to a request.
@@ -56,7 +56,7 @@ pub(super) enum ReserveError {
 pub(super) struct Reply {
     pub(super) frame: ToManager,
     /// The handle of a newly bound session, which keeps the session alive.
-    pub(super) bound: Option<super::BoundHandle>,
+    pub(super) bound_session: Option<super::BoundSessionHandle>,
 }
 
 impl RouterLink {
@@ -67,8 +67,8 @@ impl RouterLink {
             sender,
             stalled_sessions: Mutex::default(),
             stall_notify: Notify::new(),
-            pending: Mutex::new(Some(HashMap::default())),
-            next_request: AtomicU64::new(1),
+            pending_requests: Mutex::new(Some(HashMap::default())),
+            next_request_id: AtomicU64::new(1),
             receipts: Mutex::default(),
         })
     }
@@ -82,7 +82,7 @@ impl RouterLink {
     pub(super) fn try_reserve(&self) -> Result<mpsc::Permit<'_, ToRouter>, ReserveError> {
         self.sender.try_reserve().map_err(|error| match error {
             mpsc::error::TrySendError::Full(()) => ReserveError::Full,
-            mpsc::error::TrySendError::Closed(()) => ReserveError::Lost,
+            mpsc::error::TrySendError::Closed(()) => ReserveError::LinkLost,
         })
     }
 
@@ -109,7 +109,7 @@ impl RouterLink {
         let mut receipts = self.receipts.lock();
         while let Some(&(session, epoch)) = receipts.unknown_sessions.first() {
             let Ok(permit) = self.try_reserve() else { return };
-            let event = Inbound::Ended(EndReason::Lost);
+            let event = InboundEvent::Ended(EndReason::Lost);
             permit.send(ToRouter::Inbound { session, epoch, sequence: Sequence(1), event });
             receipts.unknown_sessions.pop_first();
         }
@@ -118,20 +118,20 @@ impl RouterLink {
         {
             receipts.last_confirmed = receipts.last_received;
             permit.send(ToRouter::Taken {
-                receipt: receipts.last_received,
-                refused: std::mem::take(&mut receipts.refused_receipts),
+                last_receipt: receipts.last_received,
+                refused_receipts: std::mem::take(&mut receipts.refused_receipts),
             });
         }
     }
 
     /// Queues a session to continue sending when the link has capacity.
-    pub(super) fn queue_stalled(&self, session: &Arc<Session>) {
+    pub(super) fn queue_stalled_session(&self, session: &Arc<Session>) {
         self.stalled_sessions.lock().push_back(session.clone());
         self.stall_notify.notify_one();
     }
 
     /// Resumes stalled sessions whenever the link has capacity again. Returns only when the link is lost. Cancel-safe.
-    pub(super) async fn resume_stalled(&self) {
+    pub(super) async fn resume_stalled_sessions(&self) {
         loop {
             while self.stalled_sessions.lock().is_empty() {
                 self.stall_notify.notified().await;
@@ -158,10 +158,10 @@ impl RouterLink {
 
     /// Sends a request and waits for its answer. `None`: the link is lost, or the router can't serve it.
     pub(super) async fn request(&self, frame: impl FnOnce(RequestId) -> ToRouter) -> Option<Reply> {
-        let request = RequestId(self.next_request.fetch_add(1, Ordering::Relaxed));
+        let request = RequestId(self.next_request_id.fetch_add(1, Ordering::Relaxed));
         let (reply, answered) = oneshot::channel();
         let permit = self.sender.reserve().await.ok()?;
-        self.pending.lock().as_mut()?.insert(request, reply);
+        self.pending_requests.lock().as_mut()?.insert(request, reply);
         let _guard = PendingRequestGuard { link: self, request };
         permit.send(frame(request));
         answered.await.ok()
@@ -169,12 +169,12 @@ impl RouterLink {
 
     /// Takes the reply channel of a request, if the request is still pending.
     pub(super) fn take_pending(&self, request: RequestId) -> Option<oneshot::Sender<Reply>> {
-        self.pending.lock().as_mut()?.remove(&request)
+        self.pending_requests.lock().as_mut()?.remove(&request)
     }
 
     /// Handles the loss of the link. Pending requests are retried elsewhere, and stalled sessions are reattached.
-    pub(super) fn handle_loss(&self) {
-        let pending = self.pending.lock().take();
+    pub(super) fn handle_disconnect(&self) {
+        let pending = self.pending_requests.lock().take();
         drop(pending);
         self.stalled_sessions.lock().clear();
     }
@@ -204,7 +204,7 @@ mod tests {
     #[tokio::test]
     async fn sessions_blocked_on_a_full_link_continue_in_order_when_it_has_capacity() {
         let (sender, mut receiver) = mpsc::channel(2);
-        let link = RouterLink::new(NodeId(1), vesta_wire::attach::VERSION, sender);
+        let link = RouterLink::new(NodeId(1), vesta_wire::attach::PROTOCOL_VERSION, sender);
         let bound = |number| BoundSession {
             session: SessionId { shard: ShardId(0), number },
             epoch: Epoch(1),
@@ -215,13 +215,13 @@ mod tests {
         for session in &sessions {
             for _ in 0..5 {
                 let stanza = Envelope::new(StanzaType::Message(MessageType::Chat));
-                session.submit(Inbound::Stanza(Arc::new(stanza), Trace::NONE));
+                session.submit(InboundEvent::Stanza(Arc::new(stanza), Trace::NONE));
             }
         }
         let mut seen = [Vec::new(), Vec::new()];
         while seen.iter().map(Vec::len).sum::<usize>() < 10 {
             tokio::select! {
-                () = link.resume_stalled() => panic!("the link is not lost"),
+                () = link.resume_stalled_sessions() => panic!("the link is not lost"),
                 frame = receiver.recv() => match frame {
                     Some(ToRouter::Inbound { session, sequence, .. }) => {
                         seen[session.number as usize - 1].push(sequence.0);
@@ -237,7 +237,7 @@ mod tests {
     #[test]
     fn unknown_session_is_reported_to_the_router_before_the_stanza_receipt() {
         let (sender, mut receiver) = mpsc::channel(1);
-        let link = RouterLink::new(NodeId(1), vesta_wire::attach::VERSION, sender);
+        let link = RouterLink::new(NodeId(1), vesta_wire::attach::PROTOCOL_VERSION, sender);
         link.try_reserve().expect("a new link has room").send(ToRouter::Ping);
         link.record_unknown_session(SessionId { shard: ShardId(0), number: 1 }, Epoch(1));
         link.record_receipt(1, true);
@@ -246,9 +246,10 @@ mod tests {
             receiver.try_recv().ok()
         };
         let frames: Vec<_> = std::iter::from_fn(next).collect();
-        let [ToRouter::Ping, ToRouter::Inbound { event, .. }, ToRouter::Taken { receipt: 1, .. }] = &frames[..] else {
+        let [ToRouter::Ping, ToRouter::Inbound { event, .. }, ToRouter::Taken { last_receipt: 1, .. }] = &frames[..]
+        else {
             panic!("{frames:?}")
         };
-        assert!(matches!(event, Inbound::Ended(EndReason::Lost)));
+        assert!(matches!(event, InboundEvent::Ended(EndReason::Lost)));
     }
 }

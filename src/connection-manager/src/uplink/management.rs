@@ -1,7 +1,7 @@
 //! XEP-0198 state of one session's stream: acks owed to the client, ack requests sent to it, and its unacked stanzas.
 //!
 //! A client that cannot resume is asked for an ack immediately, so that few stanzas are delivered twice if its connection breaks. A client
-//! that can resume is asked when [`ACK_REQUEST_STANZAS`] stanzas are unacked, and for fewer at the sweep of idle sessions.
+//! that can resume is asked when [`ACK_REQUEST_THRESHOLD_STANZAS`] stanzas are unacked, and for fewer at the sweep of idle sessions.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use vesta_xmpp::Envelope;
 use vesta_xmpp::management::{Counters, HandledCountTooHigh, Resumable};
 
 /// A resumable client is asked for an ack when this many stanzas are unacked.
-const ACK_REQUEST_STANZAS: u64 = 8;
+const ACK_REQUEST_THRESHOLD_STANZAS: u64 = 8;
 /// An ack is requested after this many bytes even while an earlier request is unanswered. A slow client thus reports its progress through
 /// a backlog, and the router rejects a flood of stanzas instead of ending that client's session.
-const ACK_REQUEST_BYTES: u32 = 32 * 1024;
+const ACK_REQUEST_THRESHOLD_BYTES: u32 = 32 * 1024;
 /// Unwritten or unacked bytes at which a client's burst is throttled. Even with the responses in flight, the outbox stays below 4 MiB.
 pub(crate) const BACKLOG_THRESHOLD_BYTES: usize = 1024 * 1024;
 /// Unacked stanzas at which a client's burst is throttled. The outbox holds 2,000.
@@ -34,9 +34,9 @@ pub(super) struct StreamManagement {
     /// Whether an ack request to the client is unanswered.
     awaits_ack: bool,
     /// The last sequence number covered by an ack request.
-    requested_up_to: u64,
+    ack_requested_up_to: u64,
     /// The bytes queued for the client since the last ack request.
-    bytes_since_request: u32,
+    bytes_since_ack_request: u32,
     /// The unacked queue, oldest first, up to the last frame received. It mirrors the router's outbox, which bounds it.
     unacked_queue: VecDeque<Arc<Envelope>>,
     /// The bytes of `unacked_queue`.
@@ -69,14 +69,14 @@ impl StreamManagement {
 
     /// Continues counting on a resumed stream.
     pub(super) fn with_counters(counters: Counters, resumption: Resumption) -> Self {
-        let requested_up_to = counters.acknowledged();
+        let ack_requested_up_to = counters.acknowledged();
         let (owes_ack, awaits_ack, unacked_queue, restore_up_to) = (false, false, VecDeque::new(), None);
         Self {
             counters,
             owes_ack,
             awaits_ack,
-            requested_up_to,
-            bytes_since_request: 0,
+            ack_requested_up_to,
+            bytes_since_ack_request: 0,
             unacked_queue,
             unacked_bytes: 0,
             stalled_sweeps: 0,
@@ -93,7 +93,7 @@ impl StreamManagement {
     }
 
     /// Notes that the router accepted more stanzas. Returns the count to send, if the client is owed an ack.
-    pub(super) fn handle_accepted(&mut self, accepted: Sequence, has_unaccepted: bool) -> Option<u32> {
+    pub(super) fn handle_router_ack(&mut self, accepted: Sequence, has_unaccepted: bool) -> Option<u32> {
         let owed = self.owes_ack;
         self.owes_ack &= has_unaccepted;
         owed.then(|| self.counters.handled(accepted.0))
@@ -125,7 +125,7 @@ impl StreamManagement {
     }
 
     /// The handled count for the final ack.
-    pub(super) fn handled(&self, accepted: Sequence) -> u32 {
+    pub(super) fn handled_count(&self, accepted: Sequence) -> u32 {
         self.counters.handled(accepted.0)
     }
 
@@ -135,7 +135,7 @@ impl StreamManagement {
         let threshold = match self.resumption {
             Resumption::Never => 1,
             Resumption::Granted(_) if self.has_backlog() => 1,
-            Resumption::Granted(_) => ACK_REQUEST_STANZAS,
+            Resumption::Granted(_) => ACK_REQUEST_THRESHOLD_STANZAS,
             // The client has not started counting yet.
             Resumption::Requested(..) => return false,
         };
@@ -148,17 +148,18 @@ impl StreamManagement {
     }
 
     fn should_request_ack_after(&mut self, sent: Sequence, threshold: u64) -> bool {
-        let is_due = !self.awaits_ack && sent.0 >= self.requested_up_to.max(self.counters.acknowledged()) + threshold;
+        let is_due =
+            !self.awaits_ack && sent.0 >= self.ack_requested_up_to.max(self.counters.acknowledged()) + threshold;
         if is_due {
             self.record_ack_request(sent);
         }
         is_due
     }
 
-    /// Whether an ack request must directly follow the stanza `sent`, because [`ACK_REQUEST_BYTES`] is reached.
+    /// Whether an ack request must directly follow the stanza `sent`, because [`ACK_REQUEST_THRESHOLD_BYTES`] is reached.
     pub(super) fn should_request_ack_mid_batch(&mut self, sent: Sequence) -> bool {
-        let is_due =
-            self.bytes_since_request >= ACK_REQUEST_BYTES && !matches!(self.resumption, Resumption::Requested(..));
+        let is_due = self.bytes_since_ack_request >= ACK_REQUEST_THRESHOLD_BYTES
+            && !matches!(self.resumption, Resumption::Requested(..));
         if is_due {
             self.record_ack_request(sent);
         }
@@ -166,7 +167,7 @@ impl StreamManagement {
     }
 
     fn record_ack_request(&mut self, sent: Sequence) {
-        (self.awaits_ack, self.requested_up_to, self.bytes_since_request) = (true, sent.0, 0);
+        (self.awaits_ack, self.ack_requested_up_to, self.bytes_since_ack_request) = (true, sent.0, 0);
     }
 
     /// Handles the client's ack of `handled` stanzas.
@@ -180,7 +181,7 @@ impl StreamManagement {
         self.unacked_bytes -= self
             .unacked_queue
             .drain(..newly_acked.min(self.unacked_queue.len()))
-            .map(|stanza| stanza.weight())
+            .map(|stanza| stanza.estimated_size())
             .sum::<usize>();
         if newly_acked > 0 {
             self.stalled_sweeps = 0;
@@ -193,15 +194,15 @@ impl StreamManagement {
     }
 
     /// The last sequence number that the client acknowledged.
-    pub(super) fn acknowledged(&self) -> Sequence {
+    pub(super) fn last_acked_sequence(&self) -> Sequence {
         Sequence(self.counters.acknowledged())
     }
 
     /// Adds a stanza for the client to the unacked queue.
     pub(super) fn push_unacked(&mut self, stanza: Arc<Envelope>) {
-        let weight = stanza.weight();
+        let weight = stanza.estimated_size();
         self.unacked_bytes += weight;
-        self.bytes_since_request = self.bytes_since_request.saturating_add(weight as u32);
+        self.bytes_since_ack_request = self.bytes_since_ack_request.saturating_add(weight as u32);
         self.unacked_queue.push_back(stanza);
     }
 
@@ -242,7 +243,7 @@ impl StreamManagement {
             .take(RESTORE_CHUNK_STANZAS)
             .take_while(|at| {
                 let fits = bytes < RESTORE_CHUNK_BYTES;
-                bytes += self.unacked_queue[*at].weight();
+                bytes += self.unacked_queue[*at].estimated_size();
                 fits
             })
             .last()?;
@@ -298,12 +299,15 @@ mod tests {
     #[test]
     fn resumable_client_gets_an_ack_request_after_many_stanzas_or_a_delay() {
         let mut management = StreamManagement::with_counters(Counters::new(0, 0), Resumption::Granted(300));
-        assert!(!management.should_request_ack(Sequence(ACK_REQUEST_STANZAS - 1)));
-        assert!(management.should_request_ack_at_sweep(Sequence(ACK_REQUEST_STANZAS - 1)));
-        assert!(!management.should_request_ack(Sequence(2 * ACK_REQUEST_STANZAS)), "one ack request at a time");
-        management.handle_ack(7, Sequence(2 * ACK_REQUEST_STANZAS)).expect("the ack count is valid");
-        assert!(management.should_request_ack(Sequence(2 * ACK_REQUEST_STANZAS)));
-        assert!(!management.should_request_ack_at_sweep(Sequence(2 * ACK_REQUEST_STANZAS)));
+        assert!(!management.should_request_ack(Sequence(ACK_REQUEST_THRESHOLD_STANZAS - 1)));
+        assert!(management.should_request_ack_at_sweep(Sequence(ACK_REQUEST_THRESHOLD_STANZAS - 1)));
+        assert!(
+            !management.should_request_ack(Sequence(2 * ACK_REQUEST_THRESHOLD_STANZAS)),
+            "one ack request at a time"
+        );
+        management.handle_ack(7, Sequence(2 * ACK_REQUEST_THRESHOLD_STANZAS)).expect("the ack count is valid");
+        assert!(management.should_request_ack(Sequence(2 * ACK_REQUEST_THRESHOLD_STANZAS)));
+        assert!(!management.should_request_ack_at_sweep(Sequence(2 * ACK_REQUEST_THRESHOLD_STANZAS)));
     }
 
     #[test]
@@ -345,11 +349,11 @@ mod tests {
     #[test]
     fn early_ack_request_gets_further_acks_until_no_stanza_is_pending() {
         let mut management = new(2, 0);
-        assert_eq!(management.handle_accepted(Sequence(3), true), None, "the client has not requested an ack");
+        assert_eq!(management.handle_router_ack(Sequence(3), true), None, "the client has not requested an ack");
         assert_eq!(management.handle_ack_request(Sequence(3), true), 1);
-        assert_eq!(management.handle_accepted(Sequence(4), true), Some(2));
-        assert_eq!(management.handle_accepted(Sequence(5), false), Some(3));
-        assert_eq!(management.handle_accepted(Sequence(6), false), None);
+        assert_eq!(management.handle_router_ack(Sequence(4), true), Some(2));
+        assert_eq!(management.handle_router_ack(Sequence(5), false), Some(3));
+        assert_eq!(management.handle_router_ack(Sequence(6), false), None);
     }
 
     #[test]
@@ -359,7 +363,7 @@ mod tests {
         assert!(management.should_request_ack(Sequence(6)));
         assert!(!management.should_request_ack(Sequence(7)), "the first is not answered");
         management.handle_ack(1, Sequence(7)).expect("the ack count is valid");
-        assert_eq!(management.acknowledged(), Sequence(5));
+        assert_eq!(management.last_acked_sequence(), Sequence(5));
         assert!(management.should_request_ack(Sequence(7)));
         management.handle_ack(1, Sequence(7)).expect("the ack count is valid");
         assert!(

@@ -59,7 +59,7 @@ use session::Session;
 
 /// The manager's links to the routers, and its sessions.
 pub(crate) struct Uplink {
-    manager: ManagerName,
+    manager_name: ManagerName,
     dialer: Arc<dyn AttachDialer>,
     metrics: Metrics,
     clock: Clock,
@@ -69,9 +69,9 @@ pub(crate) struct Uplink {
     /// Counts route changes, so that tasks can wait for one.
     route_changes: watch::Sender<u64>,
     sessions: Registry,
-    relays: relay::Relays,
+    relays: relay::RelayDispatcher,
     /// Receives the routers' requests to open streams to other servers.
-    dial_sender: std::sync::OnceLock<tokio::sync::mpsc::Sender<vesta_xmpp::BareJid>>,
+    dial_request_sender: std::sync::OnceLock<tokio::sync::mpsc::Sender<vesta_xmpp::BareJid>>,
     /// Shards whose presumed leader denied being the leader. Their sessions are announced again when it reports that it leads, or after a
     /// short delay.
     shards_to_reannounce: Mutex<HashSet<ShardId>>,
@@ -80,14 +80,14 @@ pub(crate) struct Uplink {
     /// The most recently reported list of routers.
     routers: Mutex<Vec<RouterInfo>>,
     /// The router addresses for which a [`peer`] task is already running.
-    addresses: Mutex<HashSet<Arc<str>>>,
+    dialed_addresses: Mutex<HashSet<Arc<str>>>,
     tasks: TaskTracker,
     stop: CancellationToken,
 }
 
 impl fmt::Debug for Uplink {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Uplink").field("manager", &self.manager).finish_non_exhaustive()
+        formatter.debug_struct("Uplink").field("manager", &self.manager_name).finish_non_exhaustive()
     }
 }
 
@@ -95,28 +95,28 @@ impl Uplink {
     /// Starts linking to the configured routers.
     pub(crate) fn start(config: &Config, dialer: Arc<dyn AttachDialer>, metrics: Metrics, clock: Clock) -> Arc<Self> {
         let uplink = Arc::new(Self {
-            manager: ManagerName { name: config.name.clone(), incarnation: crate::random::number() },
+            manager_name: ManagerName { name: config.name.clone(), incarnation: crate::random::next_u64() },
             dialer,
             metrics,
             clock,
             request_timeout: config.request_timeout,
             outgoing_limits: OutgoingLimits {
-                bytes: config.limits.outgoing_bytes,
-                stanzas: config.limits.outgoing_stanzas,
+                bytes_max: config.limits.outgoing_bytes_max,
+                stanzas_max: config.limits.outgoing_stanzas_max,
             },
             routes: RwLock::default(),
             route_changes: watch::Sender::new(0),
             sessions: Registry::new(),
             relays: Default::default(),
-            dial_sender: Default::default(),
+            dial_request_sender: Default::default(),
             shards_to_reannounce: Mutex::default(),
             unreachable_shards: RwLock::default(),
             routers: Mutex::default(),
-            addresses: Mutex::default(),
+            dialed_addresses: Mutex::default(),
             tasks: TaskTracker::new(),
             stop: CancellationToken::new(),
         });
-        let discovery = uplink.clone().discover_routers(config.routers.clone());
+        let discovery = uplink.clone().discover_routers(config.router_addresses.clone());
         uplink.tasks.spawn(uplink.stop.clone().run_until_cancelled_owned(discovery));
         uplink
     }
@@ -139,7 +139,7 @@ impl Uplink {
     /// Samples the links and the reachability of the shards for the metrics.
     pub(crate) fn report_metrics(&self) {
         let routes = self.routes.read();
-        crate::metrics::ROUTER_LINK.report(routes.queue_level());
+        crate::metrics::ROUTER_LINK_QUEUE.report_level(routes.queue_level());
         self.metrics.unreachable_shards.set(routes.leaderless_shards().len() as i64);
     }
 
@@ -201,19 +201,19 @@ impl Uplink {
     }
 
     /// Registers a session that a router has just bound.
-    fn add_session(self: &Arc<Self>, bound: BoundSession, link: &Arc<RouterLink>) -> BoundHandle {
+    fn add_session(self: &Arc<Self>, bound: BoundSession, link: &Arc<RouterLink>) -> BoundSessionHandle {
         let term = bound.term;
-        self.add(Session::new(bound, link, self.clock.now_s()), term)
+        self.register_session(Session::new(bound, link, self.clock.now_seconds()), term)
     }
 
     /// Registers a session that a router has just resumed on a stream of this manager.
-    fn add_resumed(self: &Arc<Self>, resumed: ResumedSession, link: &Arc<RouterLink>) -> BoundHandle {
-        let term = resumed.bound.term;
-        self.add(Session::resumed(resumed, link, self.clock.now_s()), term)
+    fn add_resumed(self: &Arc<Self>, resumed: ResumedSession, link: &Arc<RouterLink>) -> BoundSessionHandle {
+        let term = resumed.bound_session.term;
+        self.register_session(Session::from_resumed(resumed, link, self.clock.now_seconds()), term)
     }
 
     /// Registers a session. `term` is the term of the leader that bound or resumed it.
-    fn add(self: &Arc<Self>, session: Arc<Session>, term: Term) -> BoundHandle {
+    fn register_session(self: &Arc<Self>, session: Arc<Session>, term: Term) -> BoundSessionHandle {
         if let Some(older) = self.sessions.insert(&session) {
             let error = vesta_xmpp::StreamError::new(vesta_xmpp::stream_error::StreamCondition::Conflict);
             older.handle_close(error);
@@ -222,17 +222,17 @@ impl Uplink {
         // The leader may have changed before the session was registered. Even the same router does not know the session in a newer term.
         let has_newer_term = term < self.routes.read().term(session.id.shard);
         self.attach(&session, has_newer_term);
-        BoundHandle { session, uplink: self.clone() }
+        BoundSessionHandle { session, uplink: self.clone() }
     }
 }
 
 /// A live session, held by its connection. Dropping it ends the session, or detaches one that can be resumed.
-pub(crate) struct BoundHandle {
+pub(crate) struct BoundSessionHandle {
     session: Arc<Session>,
     uplink: Arc<Uplink>,
 }
 
-impl BoundHandle {
+impl BoundSessionHandle {
     /// The session that this handle keeps alive.
     pub(crate) fn session(&self) -> &Arc<Session> {
         &self.session
@@ -246,14 +246,14 @@ impl BoundHandle {
     }
 }
 
-impl Drop for BoundHandle {
+impl Drop for BoundSessionHandle {
     fn drop(&mut self) {
         self.end(EndReason::Lost);
         self.uplink.metrics.sessions.dec();
     }
 }
 
-impl fmt::Debug for BoundHandle {
+impl fmt::Debug for BoundSessionHandle {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_tuple("BoundHandle").field(&self.session.id).finish()
     }

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use tracing::field::Empty;
 use tracing::{Instrument, Span, info_span};
 use vesta_wire::ShardId;
-use vesta_wire::attach::{OLDEST_VERSION, RouterInfo, ToManager, ToRouter, VERSION};
+use vesta_wire::attach::{OLDEST_SUPPORTED_VERSION, PROTOCOL_VERSION, RouterInfo, ToManager, ToRouter};
 use vesta_wire::link::{LinkError, ManagerLink};
 
 use super::Uplink;
@@ -29,8 +29,8 @@ const FRAME_BATCH_MAX: usize = 128;
 
 impl Uplink {
     /// Spawns the task that maintains the link to a router, unless one exists.
-    pub(super) fn add_peer(self: &Arc<Self>, info: RouterInfo) {
-        if !self.stop.is_cancelled() && self.addresses.lock().insert(info.address.clone()) {
+    pub(super) fn ensure_link_task(self: &Arc<Self>, info: RouterInfo) {
+        if !self.stop.is_cancelled() && self.dialed_addresses.lock().insert(info.address.clone()) {
             let uplink = self.clone();
             self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(uplink.maintain_link(info)));
         }
@@ -46,10 +46,10 @@ impl Uplink {
                 }
                 Err(error) => tracing::warn!(router = %info.address, %error, "cannot connect to a router; retrying"),
             }
-            tokio::time::sleep(backoff.next()).await;
+            tokio::time::sleep(backoff.next_delay()).await;
         }
         tracing::info!(router = %info.address, "no router has this address any more; no longer connecting to it");
-        self.addresses.lock().remove(&info.address);
+        self.dialed_addresses.lock().remove(&info.address);
     }
 
     /// Dials a router and serves the link until it is lost.
@@ -65,19 +65,19 @@ impl Uplink {
         let refused =
             |reason: &str| LinkError::Refused { address: info.address.to_string(), reason: reason.to_owned() };
         let mut channel = self.dialer.attach(info).await?;
-        let hello = ToRouter::Hello { manager: self.manager.clone(), version: VERSION };
+        let hello = ToRouter::Hello { manager: self.manager_name.clone(), version: PROTOCOL_VERSION };
         channel.sender.send(hello).await.map_err(|_| refused("it closed the link immediately"))?;
         let welcome = tokio::time::timeout(WELCOME_TIMEOUT, channel.receiver.recv()).await;
-        let Ok(Some(ToManager::Welcome { version, node, shards, routers, leaders })) = welcome else {
+        let Ok(Some(ToManager::Welcome { version, node, shard_count, routers, leaders })) = welcome else {
             return Err(refused("it sent no welcome frame"));
         };
-        if version < OLDEST_VERSION {
+        if version < OLDEST_SUPPORTED_VERSION {
             return Err(refused("it is too old for this connection manager: upgrade it"));
         }
         let link = RouterLink::new(node, version, channel.sender.clone());
         {
             let mut routes = self.routes.write();
-            if !routes.set_shards(shards) {
+            if !routes.set_shard_count(shard_count) {
                 return Err(refused("it belongs to a cluster with a different number of shards"));
             }
             if !routes.add_link(&link) {
@@ -90,7 +90,7 @@ impl Uplink {
         self.set_routers(routers);
         self.update_leaders(leaders);
         // Also announce the sessions of shards whose leader was already known before the link came up.
-        Span::current().record("xmpp.sessions", guard.attach_led_shards());
+        Span::current().record("xmpp.sessions", guard.attach_sessions_of_led_shards());
         self.route_changes.send_modify(|count| *count += 1);
         Ok((guard, channel))
     }
@@ -112,7 +112,7 @@ impl Uplink {
                     }
                     link.send_receipt();
                 }
-                () = link.resume_stalled() => return,
+                () = link.resume_stalled_sessions() => return,
                 now = ticks.tick() => {
                     if now.duration_since(last_contact) > SILENCE_TIMEOUT {
                         return;
@@ -148,7 +148,7 @@ struct LinkGuard {
 
 impl LinkGuard {
     /// Announces the sessions of the shards that the router leads. Returns their number.
-    fn attach_led_shards(&self) -> usize {
+    fn attach_sessions_of_led_shards(&self) -> usize {
         let led = self.uplink.routes.read().shards_led_by(self.link.node);
         led.into_iter().map(|shard| self.uplink.attach_shard(shard, false)).sum()
     }
@@ -158,7 +158,7 @@ impl Drop for LinkGuard {
     fn drop(&mut self) {
         self.uplink.routes.write().remove_link(&self.link);
         self.uplink.metrics.router_links.dec();
-        self.link.handle_loss();
+        self.link.handle_disconnect();
         self.uplink.route_changes.send_modify(|count| *count += 1);
         self.uplink.for_each_session(|session| self.uplink.attach(session, false));
     }

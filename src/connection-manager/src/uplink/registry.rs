@@ -9,7 +9,7 @@ use vesta_xmpp::hash::HashMap;
 use super::session::Session;
 
 /// The number of lock stripes. It equals the default number of shards, so that links of different shards do not contend for a lock.
-const STRIPES: usize = 64;
+const STRIPE_COUNT: usize = 64;
 
 type Stripe = Mutex<HashMap<SessionId, Arc<Session>>>;
 
@@ -21,11 +21,11 @@ pub(super) struct Registry {
 
 impl Registry {
     pub(super) fn new() -> Self {
-        Self { stripes: (0..STRIPES).map(|_| Stripe::default()).collect() }
+        Self { stripes: (0..STRIPE_COUNT).map(|_| Stripe::default()).collect() }
     }
 
     fn stripe(&self, shard: ShardId) -> &Stripe {
-        &self.stripes[shard.0 as usize % STRIPES]
+        &self.stripes[shard.0 as usize % STRIPE_COUNT]
     }
 
     /// Inserts a session, and returns the one of an older epoch that it replaces.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
-use vesta_wire::attach::{RELAY_VERSION, Relay, RelayKind, ToRouter};
+use vesta_wire::attach::{FIRST_VERSION_WITH_RELAY, Relay, RelayKind, ToRouter};
 use vesta_xmpp::hash::HashMap;
 
 use super::Uplink;
@@ -29,12 +29,12 @@ pub(crate) enum RelayError {
 
 /// A request from another manager.
 #[derive(Debug)]
-pub(crate) struct Incoming {
+pub(crate) struct RelayedRequest {
     link: Arc<RouterLink>,
     request: Relay,
 }
 
-impl Incoming {
+impl RelayedRequest {
     pub(crate) fn payload(&self) -> Bytes {
         self.request.payload.clone()
     }
@@ -46,21 +46,21 @@ impl Incoming {
 }
 
 #[derive(Default)]
-pub(super) struct Relays {
+pub(super) struct RelayDispatcher {
     next_id: AtomicU64,
     /// The response channels of pending requests. Each belongs to an HTTP request in progress, so the connection limit bounds their number.
-    pending: Mutex<HashMap<u64, oneshot::Sender<Option<Bytes>>>>,
-    incoming: OnceLock<mpsc::Sender<Incoming>>,
+    pending_replies: Mutex<HashMap<u64, oneshot::Sender<Option<Bytes>>>>,
+    incoming_sender: OnceLock<mpsc::Sender<RelayedRequest>>,
 }
 
-impl Relays {
+impl RelayDispatcher {
     pub(super) fn receive(&self, link: &Arc<RouterLink>, relay: Relay) {
         if relay.kind == RelayKind::Request {
-            let incoming = Incoming { link: link.clone(), request: relay };
-            if self.incoming.get().is_none_or(|queue| queue.try_send(incoming).is_err()) {
+            let incoming = RelayedRequest { link: link.clone(), request: relay };
+            if self.incoming_sender.get().is_none_or(|queue| queue.try_send(incoming).is_err()) {
                 tracing::debug!("dropped a request from another connection manager");
             }
-        } else if let Some(requester) = self.pending.lock().remove(&relay.id) {
+        } else if let Some(requester) = self.pending_replies.lock().remove(&relay.id) {
             // The requester may have given up.
             let _ = requester.send((relay.kind == RelayKind::Response).then_some(relay.payload));
         }
@@ -68,35 +68,35 @@ impl Relays {
 }
 
 /// Forgets a request when its future is dropped.
-struct PendingRelayGuard<'a>(&'a Relays, u64);
+struct PendingRelayGuard<'a>(&'a RelayDispatcher, u64);
 
 impl Drop for PendingRelayGuard<'_> {
     fn drop(&mut self) {
-        self.0.pending.lock().remove(&self.1);
+        self.0.pending_replies.lock().remove(&self.1);
     }
 }
 
 impl Uplink {
     /// The random id of this process, by which other connection managers address it.
     pub(crate) fn incarnation(&self) -> u64 {
-        self.manager.incarnation
+        self.manager_name.incarnation
     }
 
     /// Returns the queue of requests from other managers. Only the receiver from the first call gets requests.
-    pub(crate) fn relayed_requests(&self) -> mpsc::Receiver<Incoming> {
+    pub(crate) fn relayed_requests(&self) -> mpsc::Receiver<RelayedRequest> {
         let (sender, receiver) = mpsc::channel(INCOMING_REQUESTS_MAX);
-        self.relays.incoming.get_or_init(|| sender);
+        self.relays.incoming_sender.get_or_init(|| sender);
         receiver
     }
 
     /// Sends a request to the manager `peer`, and waits for its response. The caller sets the timeout.
     pub(crate) async fn relay(&self, peer: u64, payload: Bytes) -> Result<Bytes, RelayError> {
         let mut links = self.routes.read().links();
-        links.retain(|link| link.version >= RELAY_VERSION);
+        links.retain(|link| link.version >= FIRST_VERSION_WITH_RELAY);
         if links.is_empty() {
             return Err(RelayError::NoRouter);
         }
-        let first = (crate::random::number() % links.len() as u64) as usize;
+        let first = (crate::random::next_u64() % links.len() as u64) as usize;
         links.rotate_left(first);
         for link in links {
             match self.relay_through(&link, peer, payload.clone()).await {
@@ -112,27 +112,32 @@ impl Uplink {
     pub(crate) async fn report_to_routers(&self, report: Bytes) -> Option<Vec<Bytes>> {
         let mut links = self.routes.read().links();
         let has_links = !links.is_empty();
-        links.retain(|link| link.version >= RELAY_VERSION);
+        links.retain(|link| link.version >= FIRST_VERSION_WITH_RELAY);
         links.sort_by_key(|link| link.node);
         let requests = links.iter().map(|link| {
-            tokio::time::timeout(PROBE_INTERVAL / 2, self.relay_through(link, Relay::ROUTER, report.clone()))
+            tokio::time::timeout(PROBE_INTERVAL / 2, self.relay_through(link, Relay::ROUTER_PEER, report.clone()))
         });
         let responses = futures_util::future::join_all(requests).await.into_iter().flatten().flatten();
         (!has_links || !links.is_empty()).then(|| responses.collect())
     }
 
-    async fn relay_through(&self, link: &RouterLink, peer: u64, payload: Bytes) -> Result<Bytes, RelayError> {
+    async fn relay_through(
+        &self,
+        link: &RouterLink,
+        peer_incarnation: u64,
+        payload: Bytes,
+    ) -> Result<Bytes, RelayError> {
         let id = self.relays.next_id.fetch_add(1, Ordering::Relaxed);
         let (sender, mut response) = oneshot::channel();
-        self.relays.pending.lock().insert(id, sender);
+        self.relays.pending_replies.lock().insert(id, sender);
         let _pending = PendingRelayGuard(&self.relays, id);
-        let mut frame = Relay { peer, id, kind: RelayKind::Request, payload };
+        let mut frame = Relay { peer_incarnation, id, kind: RelayKind::Request, payload };
         loop {
             link.send(ToRouter::Relay(frame)).await.ok_or(RelayError::NoRouter)?;
             if let Ok(response) = tokio::time::timeout(PROBE_INTERVAL, &mut response).await {
                 return response.ok().flatten().ok_or(RelayError::UnknownPeer);
             }
-            frame = Relay { peer, id, kind: RelayKind::Probe, payload: Bytes::new() };
+            frame = Relay { peer_incarnation, id, kind: RelayKind::Probe, payload: Bytes::new() };
         }
     }
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use vesta_telemetry::Trace;
 use vesta_wire::StreamId;
-use vesta_wire::attach::{LOGIN_VERSION, RequestId, StreamDetails, ToManager, ToRouter};
-use vesta_wire::peers::{PEERS_VERSION, PeerCall, PeerReply};
+use vesta_wire::attach::{FIRST_VERSION_WITH_LOGIN, RequestId, StreamDetails, ToManager, ToRouter};
+use vesta_wire::peers::{FIRST_VERSION_WITH_PEER_CALLS, PeerCall, PeerReply};
 use vesta_xmpp::management::{Counters, Refusal};
 use vesta_xmpp::sasl::SaslCondition;
 use vesta_xmpp::sasl::login::{Attempt, Credential, Verdict};
@@ -17,7 +17,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, ns};
 
 use super::backoff::Backoff;
 use super::link::Reply;
-use super::{BoundHandle, Uplink, resumption};
+use super::{BoundSessionHandle, Uplink, resumption};
 
 /// The first pause before a retry, unless a leader update arrives earlier.
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
@@ -31,22 +31,27 @@ impl Uplink {
     /// Asks the account's leader to verify a login attempt, and returns the verdict with the credential generation if it is accepted.
     /// If no router answers in time, the verdict is `temporary-auth-failure` (RFC 6120 §6.5.11). `is_internal` means that the host uses
     /// only stored passwords.
-    pub(crate) async fn verify(
+    pub(crate) async fn verify_credentials(
         &self,
         mut attempt: Box<Attempt>,
         is_internal: bool,
         trace: Trace,
     ) -> (Verdict, Option<u64>) {
-        match self.verify_once(&attempt, is_internal, trace).await {
+        match self.verify_credentials_once(&attempt, is_internal, trace).await {
             (Verdict::Redirect(account), _) => {
                 attempt.account = account;
-                self.verify_once(&attempt, is_internal, trace).await
+                self.verify_credentials_once(&attempt, is_internal, trace).await
             }
             verdict => verdict,
         }
     }
 
-    async fn verify_once(&self, attempt: &Attempt, is_internal: bool, trace: Trace) -> (Verdict, Option<u64>) {
+    async fn verify_credentials_once(
+        &self,
+        attempt: &Attempt,
+        is_internal: bool,
+        trace: Trace,
+    ) -> (Verdict, Option<u64>) {
         let (account, unavailable) = (&attempt.account, (Verdict::Denied(SaslCondition::TemporaryAuthFailure), None));
         let timeout = if self.is_shard_unreachable(account) { LEADERLESS_TIMEOUT } else { self.request_timeout };
         let is_simple = attempt.agent.is_none() && attempt.upgrades.is_empty();
@@ -70,15 +75,17 @@ impl Uplink {
             }
         };
         match reply.map(|reply| reply.frame) {
-            Some(ToManager::Answered { answer, generation, .. }) => (Verdict::from_answer(account, answer), generation),
-            Some(ToManager::Verdict { verdict, generation, .. }) => (*verdict, generation),
+            Some(ToManager::Answered { answer, credential_generation, .. }) => {
+                (Verdict::from_answer(account, answer), credential_generation)
+            }
+            Some(ToManager::Verdict { verdict, credential_generation, .. }) => (*verdict, credential_generation),
             _ => unavailable,
         }
     }
 
     /// Whether all linked routers understand `Login` frames. `false` during a rolling upgrade from release 0.1.0.
     pub(crate) fn supports_login_frames(&self) -> bool {
-        self.routes.read().links().iter().all(|link| link.version >= LOGIN_VERSION)
+        self.routes.read().links().iter().all(|link| link.version >= FIRST_VERSION_WITH_LOGIN)
     }
 
     /// Binds a resource (RFC 6120 §7). The session lives from the router's answer until the handle is dropped.
@@ -92,7 +99,7 @@ impl Uplink {
         stream: StreamId,
         details: StreamDetails,
         trace: Trace,
-    ) -> Result<BoundHandle, StanzaError> {
+    ) -> Result<BoundSessionHandle, StanzaError> {
         let reply = self
             .request(&account, |request| ToRouter::Bind {
                 request,
@@ -104,8 +111,8 @@ impl Uplink {
             })
             .await;
         match reply {
-            Some(Reply { bound: Some(handle), .. }) => {
-                handle.session().set_stream(stream);
+            Some(Reply { bound_session: Some(handle), .. }) => {
+                handle.session().set_stream_id(stream);
                 Ok(handle)
             }
             Some(Reply { frame: ToManager::Bound { result: Err(error), .. }, .. }) => Err(error),
@@ -124,28 +131,28 @@ impl Uplink {
         handled: u32,
         stream: StreamId,
         details: StreamDetails,
-    ) -> Result<(BoundHandle, u32), Refusal> {
+    ) -> Result<(BoundSessionHandle, u32), Refusal> {
         let failed = |condition, reason| {
             self.metrics.record_resumption_refused(&account, reason);
             Refusal::Failed { condition, handled: None }
         };
-        let (session, digest) =
-            resumption::parse(previous).ok_or_else(|| failed(Condition::ItemNotFound, "malformed_id"))?;
+        let (session_number, secret_digest) =
+            resumption::parse_id(previous).ok_or_else(|| failed(Condition::ItemNotFound, "malformed_id"))?;
         let frame = |request| ToRouter::Resume {
             request,
             account: account.clone(),
-            session,
-            digest,
-            handled,
+            session_number,
+            secret_digest,
+            handled_count: handled,
             stream,
-            login: details.login.clone(),
-            generation: details.generation,
+            login_description: details.login_description.clone(),
+            credential_generation: details.credential_generation,
         };
         match self.request(&account, frame).await {
-            Some(Reply { bound: Some(handle), frame: ToManager::Resumed { result: Ok(resumed), .. } }) => {
-                handle.session().set_stream(stream);
-                let counters = Counters::new(resumed.received_before.0, resumed.sent_before.0);
-                Ok((handle, counters.handled(resumed.accepted.0)))
+            Some(Reply { bound_session: Some(handle), frame: ToManager::Resumed { result: Ok(resumed), .. } }) => {
+                handle.session().set_stream_id(stream);
+                let counters = Counters::new(resumed.received_before_enable.0, resumed.sent_before_enable.0);
+                Ok((handle, counters.handled(resumed.last_accepted.0)))
             }
             Some(Reply { frame: ToManager::Resumed { result: Err(refusal), .. }, .. }) => Err(refusal),
             _ => Err(failed(Condition::ResourceConstraint, "no_router")),
@@ -196,13 +203,13 @@ impl Uplink {
         timeout: Duration,
         call: impl Fn(bool) -> PeerCall,
     ) -> Option<PeerReply> {
-        if self.routes.read().links().iter().any(|link| link.version < PEERS_VERSION) {
+        if self.routes.read().links().iter().any(|link| link.version < FIRST_VERSION_WITH_PEER_CALLS) {
             return None;
         }
         let is_repeated = AtomicBool::new(false);
         let frame = |request| ToRouter::PeerCall {
             request,
-            queue: queue.clone(),
+            queue_jid: queue.clone(),
             call: Box::new(call(is_repeated.swap(true, Ordering::Relaxed))),
         };
         match self.request_within(timeout, queue, frame).await?.frame {
@@ -214,7 +221,7 @@ impl Uplink {
     /// Returns the routers' requests to open a stream for a peer's queue. Only the receiver from the first call gets requests.
     pub(crate) fn dial_requests(&self) -> tokio::sync::mpsc::Receiver<BareJid> {
         let (sender, receiver) = tokio::sync::mpsc::channel(4096);
-        self.dial_sender.get_or_init(|| sender);
+        self.dial_request_sender.get_or_init(|| sender);
         receiver
     }
 
@@ -239,7 +246,7 @@ impl Uplink {
                     return reply;
                 }
                 // Wait for a leader update or for the retry delay, whichever comes first.
-                let _ = tokio::time::timeout(backoff.next(), changes.changed()).await;
+                let _ = tokio::time::timeout(backoff.next_delay(), changes.changed()).await;
             }
         };
         tokio::time::timeout(time_limit, Box::pin(attempts)).await.ok()

@@ -12,15 +12,15 @@ use super::link::RouterLink;
 /// The routing table. Terms only increase, so updates from older terms are ignored.
 #[derive(Debug, Default)]
 pub(super) struct Routes {
-    shards: Option<u32>,
+    shard_count: Option<u32>,
     leaders: HashMap<ShardId, (Term, Option<NodeId>)>,
     links: HashMap<NodeId, Arc<RouterLink>>,
 }
 
 impl Routes {
     /// Sets the number of shards, which is fixed for the cluster's lifetime. Returns `false` if another router reported a different number.
-    pub(super) fn set_shards(&mut self, shards: u32) -> bool {
-        shards > 0 && *self.shards.get_or_insert(shards) == shards
+    pub(super) fn set_shard_count(&mut self, shards: u32) -> bool {
+        shards > 0 && *self.shard_count.get_or_insert(shards) == shards
     }
 
     /// The links that are up.
@@ -30,7 +30,7 @@ impl Routes {
 
     /// The shard of a bare JID. `None` until a router has reported the number of shards.
     pub(super) fn shard_of(&self, bare: &str) -> Option<ShardId> {
-        Some(shard_of(bare, self.shards?))
+        Some(shard_of(bare, self.shard_count?))
     }
 
     /// Applies a leader update. Returns whether it changed the table.
@@ -55,17 +55,17 @@ impl Routes {
 
     /// Whether every shard's leader is known and linked.
     pub(super) fn reaches_all_leaders(&self) -> bool {
-        self.shards.is_some_and(|shards| (0..shards).all(|shard| self.leader_link(ShardId(shard)).is_some()))
+        self.shard_count.is_some_and(|shards| (0..shards).all(|shard| self.leader_link(ShardId(shard)).is_some()))
     }
 
     /// Whether most shards have a known and linked leader.
     pub(super) fn reaches_most_leaders(&self) -> bool {
-        2 * self.leaderless_shards().len() < self.shards.unwrap_or(0) as usize
+        2 * self.leaderless_shards().len() < self.shard_count.unwrap_or(0) as usize
     }
 
     /// The shards whose leader is not known or not linked.
     pub(super) fn leaderless_shards(&self) -> Vec<ShardId> {
-        let shards = (0..self.shards.unwrap_or(0)).map(ShardId);
+        let shards = (0..self.shard_count.unwrap_or(0)).map(ShardId);
         shards.filter(|shard| self.leader_link(*shard).is_none()).collect()
     }
 
@@ -136,8 +136,8 @@ mod tests {
     #[test]
     fn the_number_of_shards_never_changes() {
         let mut routes = Routes::default();
-        assert!(routes.set_shards(8));
-        assert!(routes.set_shards(8));
-        assert!(!routes.set_shards(64));
+        assert!(routes.set_shard_count(8));
+        assert!(routes.set_shard_count(8));
+        assert!(!routes.set_shard_count(64));
     }
 }

@@ -3,18 +3,18 @@
 
 use std::collections::VecDeque;
 
-use vesta_telemetry::{Histogram, Span, Trace, Value};
+use vesta_telemetry::{AttributeValue, Histogram, Span, Trace};
 use vesta_wire::Sequence;
-use vesta_wire::attach::Inbound;
+use vesta_wire::attach::InboundEvent;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, IqType, Jid, MessageType, PresenceType, StanzaType, ns};
 
 /// The maximum number of events in flight to the router. At this many unaccepted events, reads from the client's socket pause.
-pub(crate) const STANZAS_MAX: usize = 256;
+pub(crate) const WINDOW_STANZAS_MAX: usize = 256;
 // The whole window may be retransmitted, so it must fit in the recipients' deduplication window.
-const _: () = assert!(STANZAS_MAX as u64 <= vesta_wire::dedup_keys::WINDOW_SIZE);
+const _: () = assert!(WINDOW_STANZAS_MAX as u64 <= vesta_wire::dedup_keys::WINDOW_SIZE);
 /// The maximum bytes in flight to the router.
-pub(crate) const BYTES_MAX: usize = 1024 * 1024;
+pub(crate) const WINDOW_BYTES_MAX: usize = 1024 * 1024;
 /// The maximum number of in-flight requests whose responses may be large: an archive page has up to 512 KiB, and an outbox 4 MiB.
 pub(crate) const REQUESTS_IN_FLIGHT_MAX: usize = 4;
 /// Limits, in events and in bytes, on reading ahead to reach the client's acks, which follow its other stanzas on the socket.
@@ -26,50 +26,50 @@ const IDLE_CAPACITY: usize = 4;
 /// The events after the last accepted one, in order.
 #[derive(Debug, Default)]
 pub(super) struct Window {
-    accepted: Sequence,
-    events: VecDeque<Inbound>,
+    last_accepted_sequence: Sequence,
+    events: VecDeque<InboundEvent>,
     /// How many events were sent to the current leader.
     sent_to_current_leader: u16,
     /// How many events were sent to any leader.
     sent_to_any_leader: u16,
-    bytes: u32,
+    buffered_bytes: u32,
 }
 
 impl Window {
     /// Creates the window of a resumed session, whose input up to `accepted` was accepted through another manager.
-    pub(super) fn from(accepted: Sequence) -> Self {
-        Self { accepted, ..Self::default() }
+    pub(super) fn starting_after(accepted: Sequence) -> Self {
+        Self { last_accepted_sequence: accepted, ..Self::default() }
     }
 
     /// Appends an event. The socket's reader must enforce the limit: see [`Window::has_capacity`].
-    pub(super) fn push(&mut self, event: Inbound) {
-        self.bytes += size_bytes(&event);
+    pub(super) fn push(&mut self, event: InboundEvent) {
+        self.buffered_bytes += size_bytes(&event);
         self.events.push_back(event);
     }
 
     /// Whether another stanza may be read.
     pub(super) fn has_capacity(&self) -> bool {
-        self.events.len() < STANZAS_MAX && (self.bytes as usize) < BYTES_MAX
+        self.events.len() < WINDOW_STANZAS_MAX && (self.buffered_bytes as usize) < WINDOW_BYTES_MAX
     }
 
     /// Whether another stanza may be read while the session waits for an ack.
     pub(super) fn has_read_ahead_capacity(&self) -> bool {
-        self.events.len() < READ_AHEAD_STANZAS && (self.bytes as usize) < READ_AHEAD_BYTES
+        self.events.len() < READ_AHEAD_STANZAS && (self.buffered_bytes as usize) < READ_AHEAD_BYTES
     }
 
     /// The sequence number of the last accepted event.
-    pub(super) fn accepted(&self) -> Sequence {
-        self.accepted
+    pub(super) fn last_accepted_sequence(&self) -> Sequence {
+        self.last_accepted_sequence
     }
 
     /// The sequence number of the newest event.
-    pub(super) fn last(&self) -> Sequence {
-        Sequence(self.accepted.0 + self.events.len() as u64)
+    pub(super) fn last_sequence(&self) -> Sequence {
+        Sequence(self.last_accepted_sequence.0 + self.events.len() as u64)
     }
 
     /// The last event that was sent to any leader.
     pub(super) fn last_sent(&self) -> Sequence {
-        Sequence(self.accepted.0 + u64::from(self.sent_to_any_leader))
+        Sequence(self.last_accepted_sequence.0 + u64::from(self.sent_to_any_leader))
     }
 
     /// The number of unaccepted events.
@@ -78,11 +78,11 @@ impl Window {
     }
 
     /// Takes the next event to be sent.
-    pub(super) fn next_unsent(&mut self) -> Option<(Sequence, Inbound)> {
+    pub(super) fn next_unsent(&mut self) -> Option<(Sequence, InboundEvent)> {
         let event = self.events.get(usize::from(self.sent_to_current_leader))?.clone();
         self.sent_to_current_leader += 1;
         self.sent_to_any_leader = self.sent_to_any_leader.max(self.sent_to_current_leader);
-        Some((Sequence(self.accepted.0 + u64::from(self.sent_to_current_leader)), event))
+        Some((Sequence(self.last_accepted_sequence.0 + u64::from(self.sent_to_current_leader)), event))
     }
 
     /// Whether an event has not been sent to the current leader.
@@ -100,16 +100,17 @@ impl Window {
         let sent = usize::from(self.sent_to_current_leader);
         let Some(next) = self.events.get(sent) else { return false };
         let in_flight = || self.events.iter().take(sent);
-        sent < STANZAS_MAX
-            && ((self.bytes as usize) < BYTES_MAX || (in_flight().map(size_bytes).sum::<u32>() as usize) < BYTES_MAX)
+        sent < WINDOW_STANZAS_MAX
+            && ((self.buffered_bytes as usize) < WINDOW_BYTES_MAX
+                || (in_flight().map(size_bytes).sum::<u32>() as usize) < WINDOW_BYTES_MAX)
             && (!may_have_large_response(next)
                 || in_flight().filter(|event| may_have_large_response(event)).count() < REQUESTS_IN_FLIGHT_MAX)
     }
 
-    /// Records the latency, and ends the traces, of the messages that [`Window::accept`] is about to remove.
+    /// Records the latency, and ends the traces, of the messages that [`Window::mark_accepted_up_to`] is about to remove.
     pub(super) fn end_traces(&self, sequence: Sequence, latency: &Histogram) {
-        for event in self.events.iter().take(sequence.0.saturating_sub(self.accepted.0) as usize) {
-            if let Inbound::Stanza(stanza, trace) = event
+        for event in self.events.iter().take(sequence.0.saturating_sub(self.last_accepted_sequence.0) as usize) {
+            if let InboundEvent::Stanza(stanza, trace) = event
                 && trace.is_some()
             {
                 latency.observe_trace(trace.age().unwrap_or_default(), *trace);
@@ -121,7 +122,7 @@ impl Window {
     /// Ends the trace of the message that `error` answers, as failed.
     pub(super) fn fail_trace(&mut self, error: &Envelope) {
         let answered = self.events.iter_mut().take(self.sent_to_any_leader.into()).find_map(|event| match event {
-            Inbound::Stanza(stanza, trace) if trace.is_some() && stanza.id == error.id => Some((stanza, trace)),
+            InboundEvent::Stanza(stanza, trace) if trace.is_some() && stanza.id == error.id => Some((stanza, trace)),
             _ => None,
         });
         if let Some((stanza, trace)) = answered {
@@ -131,12 +132,12 @@ impl Window {
     }
 
     /// Drops the events up to `sequence`. A duplicate or premature acceptance has no effect.
-    pub(super) fn accept(&mut self, sequence: Sequence) {
-        let done = (sequence.0.saturating_sub(self.accepted.0) as usize).min(self.events.len());
+    pub(super) fn mark_accepted_up_to(&mut self, sequence: Sequence) {
+        let done = (sequence.0.saturating_sub(self.last_accepted_sequence.0) as usize).min(self.events.len());
         for event in self.events.drain(..done) {
-            self.bytes -= size_bytes(&event);
+            self.buffered_bytes -= size_bytes(&event);
         }
-        self.accepted.0 += done as u64;
+        self.last_accepted_sequence.0 += done as u64;
         let done = u16::try_from(done).unwrap_or(u16::MAX);
         (self.sent_to_current_leader, self.sent_to_any_leader) =
             (self.sent_to_current_leader.saturating_sub(done), self.sent_to_any_leader.saturating_sub(done));
@@ -152,27 +153,27 @@ impl Window {
 
     /// Drops all events, once they are no longer needed.
     pub(super) fn clear(&mut self) {
-        self.accept(Sequence(u64::MAX));
+        self.mark_accepted_up_to(Sequence(u64::MAX));
     }
 }
 
 fn end_trace(stanza: &Envelope, trace: Trace, error: Option<&'static str>) {
     let name = if stanza.kind == StanzaType::Message(MessageType::Groupchat) { "room message" } else { "message" };
-    let size = ("messaging.message.envelope.size", Value::Number(stanza.weight() as u64));
-    Span::root(trace).end(name, error, &[("messaging.system", Value::Text("xmpp")), size]);
+    let size = ("messaging.message.envelope.size", AttributeValue::Number(stanza.estimated_size() as u64));
+    Span::root(trace).end(name, error, &[("messaging.system", AttributeValue::Text("xmpp")), size]);
 }
 
 /// A stanza's size in bytes. It fits in `u32`, because the scanner rejects stanzas of 4 GiB.
-fn size_bytes(event: &Inbound) -> u32 {
+fn size_bytes(event: &InboundEvent) -> u32 {
     match event {
-        Inbound::Stanza(stanza, _) | Inbound::Rejected(Some(stanza)) => stanza.weight() as u32,
-        Inbound::Rejected(None) | Inbound::Ended(_) | Inbound::Resumable(_) => 0,
+        InboundEvent::Stanza(stanza, _) | InboundEvent::Rejected(Some(stanza)) => stanza.estimated_size() as u32,
+        InboundEvent::Rejected(None) | InboundEvent::Ended(_) | InboundEvent::Resumable(_) => 0,
     }
 }
 
 /// Whether the server itself answers the event, possibly with a response far larger than the request.
-fn may_have_large_response(event: &Inbound) -> bool {
-    let Inbound::Stanza(stanza, _) = event else { return false };
+fn may_have_large_response(event: &InboundEvent) -> bool {
+    let InboundEvent::Stanza(stanza, _) = event else { return false };
     let has_payload = |namespace| stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == namespace);
     match stanza.kind {
         // A room passes a vCard request for an occupant to that occupant's account.
@@ -192,8 +193,8 @@ mod tests {
 
     use super::*;
 
-    fn stanza() -> Inbound {
-        Inbound::Stanza(Arc::new(Envelope::new(StanzaType::Message(MessageType::Chat))), Trace::NONE)
+    fn stanza() -> InboundEvent {
+        InboundEvent::Stanza(Arc::new(Envelope::new(StanzaType::Message(MessageType::Chat))), Trace::NONE)
     }
 
     fn drain_unsent(window: &mut Window) -> Vec<u64> {
@@ -205,7 +206,7 @@ mod tests {
         let mut window = Window::default();
         (0..4).for_each(|_| window.push(stanza()));
         assert_eq!(drain_unsent(&mut window), [1, 2, 3, 4]);
-        window.accept(Sequence(2));
+        window.mark_accepted_up_to(Sequence(2));
         window.rewind();
         window.push(stanza());
         assert_eq!(drain_unsent(&mut window), [3, 4, 5]);
@@ -219,27 +220,27 @@ mod tests {
     fn in_flight_requests_are_limited_and_stanza_order_is_kept() {
         let mut window = Window::default();
         for _ in 0..REQUESTS_IN_FLIGHT_MAX + 1 {
-            window.push(Inbound::Stanza(Arc::new(Envelope::iq(IqType::Get, "1", None)), Trace::NONE));
+            window.push(InboundEvent::Stanza(Arc::new(Envelope::iq(IqType::Get, "1", None)), Trace::NONE));
             window.push(stanza());
         }
         assert_eq!(drain_sendable(&mut window), 2 * REQUESTS_IN_FLIGHT_MAX);
         assert_eq!(window.last_sent(), Sequence(2 * REQUESTS_IN_FLIGHT_MAX as u64));
-        window.accept(Sequence(1));
+        window.mark_accepted_up_to(Sequence(1));
         assert_eq!(drain_sendable(&mut window), 2);
     }
 
     #[test]
     fn read_ahead_events_are_sent_within_the_in_flight_limits() {
         let mut window = Window::default();
-        (0..2 * STANZAS_MAX).for_each(|_| window.push(stanza()));
-        assert_eq!(drain_sendable(&mut window), STANZAS_MAX);
+        (0..2 * WINDOW_STANZAS_MAX).for_each(|_| window.push(stanza()));
+        assert_eq!(drain_sendable(&mut window), WINDOW_STANZAS_MAX);
 
         let large = Envelope {
-            content: vec![b' '; BYTES_MAX / 4].into(),
+            content: vec![b' '; WINDOW_BYTES_MAX / 4].into(),
             ..Envelope::new(StanzaType::Message(MessageType::Chat))
         };
         let mut window = Window::default();
-        (0..10).for_each(|_| window.push(Inbound::Stanza(Arc::new(large.clone()), Trace::NONE)));
+        (0..10).for_each(|_| window.push(InboundEvent::Stanza(Arc::new(large.clone()), Trace::NONE)));
         assert_eq!(drain_sendable(&mut window), 4);
     }
 
@@ -248,21 +249,21 @@ mod tests {
         let mut window = Window::default();
         (0..3).for_each(|_| window.push(stanza()));
         drain_unsent(&mut window);
-        window.accept(Sequence(2));
-        window.accept(Sequence(2));
-        window.accept(Sequence(1));
-        assert_eq!((window.accepted(), window.len()), (Sequence(2), 1));
+        window.mark_accepted_up_to(Sequence(2));
+        window.mark_accepted_up_to(Sequence(2));
+        window.mark_accepted_up_to(Sequence(1));
+        assert_eq!((window.last_accepted_sequence(), window.len()), (Sequence(2), 1));
     }
 
     #[test]
     fn window_is_full_at_its_limit_and_frees_its_memory_when_empty() {
         let mut window = Window::default();
-        (0..STANZAS_MAX).for_each(|_| window.push(stanza()));
+        (0..WINDOW_STANZAS_MAX).for_each(|_| window.push(stanza()));
         assert!(!window.has_capacity());
-        window.accept(Sequence(1));
+        window.mark_accepted_up_to(Sequence(1));
         assert!(window.has_capacity());
-        window.push(Inbound::Ended(EndReason::Closed));
+        window.push(InboundEvent::Ended(EndReason::Closed));
         window.clear();
-        assert_eq!((window.len(), window.bytes, window.events.capacity()), (0, 0, 0));
+        assert_eq!((window.len(), window.buffered_bytes, window.events.capacity()), (0, 0, 0));
     }
 }

@@ -5,14 +5,14 @@ use std::net::IpAddr;
 use http::uri::Authority;
 use http::{HeaderMap, HeaderValue, header};
 use url::Url;
-use vesta_common::client_address::behind_proxies;
+use vesta_common::client_address::from_forwarded_for;
 
-use super::{Request, Web};
+use super::{Request, WebServer};
 use crate::tls::certificates::server_name;
 
 /// The last address in `X-Forwarded-For` that is not a trusted proxy's. The client can forge the addresses before it.
-pub(super) fn address(peer: IpAddr, headers: &HeaderMap, is_trusted: impl Fn(IpAddr) -> bool) -> IpAddr {
-    behind_proxies(peer, headers.get_all("x-forwarded-for").iter().map(HeaderValue::as_bytes), is_trusted)
+pub(super) fn client_ip(peer: IpAddr, headers: &HeaderMap, is_trusted: impl Fn(IpAddr) -> bool) -> IpAddr {
+    from_forwarded_for(peer, headers.get_all("x-forwarded-for").iter().map(HeaderValue::as_bytes), is_trusted)
 }
 
 /// The host and port that the request is addressed to.
@@ -22,14 +22,14 @@ pub(super) fn authority(request: &Request) -> Option<Authority> {
 }
 
 /// Allows programs that are not browsers, pages on one of the server's own names, and the configured origins.
-pub(super) fn is_origin_allowed(web: &Web, request: &Request) -> bool {
+pub(super) fn is_origin_allowed(web: &WebServer, request: &Request) -> bool {
     let Some(origin) = request.headers().get(header::ORIGIN) else { return true };
     let origin = origin.to_str().unwrap_or_default();
-    if web.config.origins.iter().any(|allowed| allowed == "*" || allowed.eq_ignore_ascii_case(origin)) {
+    if web.config.allowed_origins.iter().any(|allowed| allowed == "*" || allowed.eq_ignore_ascii_case(origin)) {
         return true;
     }
     let Some(host) = Url::parse(origin).ok().and_then(|url| url.host_str().map(str::to_owned)) else { return false };
     authority(request).is_some_and(|authority| authority.host().eq_ignore_ascii_case(&host))
         || web.config.public_url.as_ref().and_then(Url::host_str) == Some(&host)
-        || web.shared.offer().hosts.iter().any(|domain| server_name(domain) == host)
+        || web.shared.feature_offer().hosts.iter().any(|domain| server_name(domain) == host)
 }

@@ -11,17 +11,17 @@ use vesta_xmpp::Secret;
 #[derive(Clone, Debug, Default)]
 pub struct WebConfig {
     /// Listen addresses for HTTP. Their traffic counts as encrypted, because it comes from a proxy or from this machine.
-    pub http: Vec<SocketAddr>,
+    pub http_addresses: Vec<SocketAddr>,
     /// Listen addresses for HTTPS.
-    pub https: Vec<SocketAddr>,
+    pub https_addresses: Vec<SocketAddr>,
     /// The listen addresses that are skipped with a warning if their port is in use.
-    pub optional: Vec<SocketAddr>,
+    pub optional_addresses: Vec<SocketAddr>,
     /// The URL at which clients reach the listener. `None`: derive it from each request.
     pub public_url: Option<Url>,
     /// The IP addresses of the host in `public_url`, for XEP-0487.
     pub public_ips: Vec<IpAddr>,
     /// Further origins whose pages may connect, or `*`.
-    pub origins: Vec<String>,
+    pub allowed_origins: Vec<String>,
     /// The chat page, if it is served.
     pub chat: Option<ChatConfig>,
     /// Uploaded files, if they are served.

@@ -7,13 +7,13 @@ use url::Url;
 use vesta_xmpp::Element;
 
 use super::server::{Connection, Scheme};
-use super::{HttpError, Request, Web, caller};
+use super::{HttpError, Request, WebServer, caller};
 
 const XRD_NAMESPACE: &str = "http://docs.oasis-open.org/ns/xri/xrd-1.0";
 const TTL_SECONDS: u32 = 3600;
 
 pub(super) fn respond(
-    web: &Web,
+    web: &WebServer,
     connection: &Connection,
     request: &Request,
     is_json: bool,
@@ -43,7 +43,7 @@ pub(super) fn respond(
     Ok(axum::Json(json!({ "xmpp": { "ttl": TTL_SECONDS }, "links": links })).into_response())
 }
 
-fn requested_url(web: &Web, connection: &Connection, request: &Request) -> Option<Url> {
+fn requested_url(web: &WebServer, connection: &Connection, request: &Request) -> Option<Url> {
     let is_forwarded_https = web.shared.is_trusted_proxy(connection.peer)
         && request.headers().get("x-forwarded-proto").is_some_and(|scheme| scheme == "https");
     let scheme = if connection.scheme == Scheme::Https || is_forwarded_https { "https" } else { "http" };

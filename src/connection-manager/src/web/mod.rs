@@ -38,7 +38,7 @@ pub use self::chat::is_installed as is_chat_installed;
 pub use self::config::{ChatConfig, FilesConfig, S3Config, Storage, WebConfig};
 pub(crate) use self::server::Scheme;
 use crate::bytestreams::Bytestreams;
-use crate::connection::Shared;
+use crate::connection::ManagerState;
 
 /// How long the last responses may take at shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_millis(500);
@@ -82,48 +82,58 @@ impl IntoResponse for HttpError {
 
 /// The state of the web listener.
 #[derive(Debug)]
-pub(crate) struct Web {
-    pub(crate) shared: Arc<Shared>,
+pub(crate) struct WebServer {
+    pub(crate) shared: Arc<ManagerState>,
     config: WebConfig,
     files: Option<files::Files>,
-    bosh: bosh::Sessions,
+    bosh_sessions: bosh::Sessions,
     bytestreams: Bytestreams,
     /// Cancelled when the listeners close. Connections then finish their requests and close.
-    accepting: CancellationToken,
+    stop_accepting: CancellationToken,
     stop: CancellationToken,
     /// HTTP connections.
-    connections: TaskTracker,
+    connection_tasks: TaskTracker,
     tasks: TaskTracker,
 }
 
-impl Web {
+impl WebServer {
     pub(crate) fn new(
-        shared: Arc<Shared>,
+        shared: Arc<ManagerState>,
         config: WebConfig,
         files: Option<files::Files>,
-        accepting: CancellationToken,
+        stop_accepting: CancellationToken,
     ) -> Arc<Self> {
-        let (bosh, bytestreams, stop, connections, tasks) = Default::default();
-        Arc::new(Self { shared, config, files, bosh, bytestreams, accepting, stop, connections, tasks })
+        let (bosh_sessions, bytestreams, stop, connection_tasks, tasks) = Default::default();
+        Arc::new(Self {
+            shared,
+            config,
+            files,
+            bosh_sessions,
+            bytestreams,
+            stop_accepting,
+            stop,
+            connection_tasks,
+            tasks,
+        })
     }
 
     /// Starts the background tasks.
     pub(crate) fn start(self: &Arc<Self>) {
-        self.spawn(self.clone().serve_relayed());
-        if !self.config.http.is_empty() || !self.config.https.is_empty() {
+        self.spawn(self.clone().serve_relayed_requests());
+        if !self.config.http_addresses.is_empty() || !self.config.https_addresses.is_empty() {
             self.spawn(files::sweep(self.clone()));
         }
     }
 
     /// Serves the requests that other managers relay for this manager's BOSH sessions and bytestreams.
-    async fn serve_relayed(self: Arc<Self>) {
+    async fn serve_relayed_requests(self: Arc<Self>) {
         let mut requests = self.shared.uplink.relayed_requests();
         while let Some(request) = requests.recv().await {
             let (web, payload) = (self.clone(), request.payload());
             self.spawn(async move {
                 let response = match Bytestreams::is_request(&payload) {
                     true => web.bytestreams.handle_request(payload).await,
-                    false => bosh::answer_relayed(&web, &payload).await,
+                    false => bosh::answer_relayed_request(&web, &payload).await,
                 };
                 request.respond(response).await;
             });
@@ -151,19 +161,19 @@ impl Web {
 
     /// Lets requests that are in progress complete, until `deadline`.
     pub(crate) async fn finish_transfers(&self, deadline: Instant) {
-        self.connections.close();
-        if timeout_at(deadline, self.connections.wait()).await.is_err() {
-            tracing::info!(connections = self.connections.len(), "closing HTTP connections that are still in use");
+        self.connection_tasks.close();
+        if timeout_at(deadline, self.connection_tasks.wait()).await.is_err() {
+            tracing::info!(connections = self.connection_tasks.len(), "closing HTTP connections that are still in use");
         }
     }
 
     pub(crate) async fn stop(&self) {
-        self.connections.close();
+        self.connection_tasks.close();
         self.tasks.close();
         // Connections that take longer are cancelled below.
-        let _ = timeout(STOP_TIMEOUT, self.connections.wait()).await;
+        let _ = timeout(STOP_TIMEOUT, self.connection_tasks.wait()).await;
         self.stop.cancel();
-        self.connections.wait().await;
+        self.connection_tasks.wait().await;
         self.tasks.wait().await;
     }
 }

@@ -7,20 +7,20 @@ use tokio::time::timeout;
 use vesta_xmpp::sasl::{decode_base64, encode_base64};
 use vesta_xmpp::{BareJid, Element};
 
-use super::{HttpError, Request, Web};
+use super::{HttpError, Request, WebServer};
 
 pub(super) const PATH_PREFIX: &str = "/modules/";
 const NAMESPACE: &str = "urn:vesta:http";
 const BODY_BYTES_MAX: usize = 16 * 1024;
-const TARGET_BYTES_MAX: usize = 4 * 1024;
+const REQUEST_TARGET_BYTES_MAX: usize = 4 * 1024;
 /// Forbids scripts, because module responses share their origin with the chat page.
 const CONTENT_SECURITY_POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; img-src data:; sandbox allow-forms";
 
-pub(super) async fn respond(web: &Web, request: Request) -> Result<Response, HttpError> {
+pub(super) async fn respond(web: &WebServer, request: Request) -> Result<Response, HttpError> {
     let (head, body) = request.into_parts();
     let (target, query) = (&head.uri.path()[PATH_PREFIX.len()..], head.uri.query().unwrap_or_default());
-    if target.len() + query.len() > TARGET_BYTES_MAX {
+    if target.len() + query.len() > REQUEST_TARGET_BYTES_MAX {
         return Err(HttpError::new(StatusCode::URI_TOO_LONG, "The URL is longer than 4 KiB."));
     }
     if !target.is_ascii() || !query.is_ascii() {
@@ -28,7 +28,7 @@ pub(super) async fn respond(web: &Web, request: Request) -> Result<Response, Htt
     }
     let (host, path) = target.split_at(target.find('/').ok_or_else(HttpError::not_found)?);
     let host = BareJid::parse(&percent_encoding::percent_decode_str(host).decode_utf8_lossy()).ok();
-    let is_served = |host: &BareJid| web.shared.offer().hosts.iter().any(|known| known == host.as_str());
+    let is_served = |host: &BareJid| web.shared.feature_offer().hosts.iter().any(|known| known == host.as_str());
     let host = host.filter(is_served).ok_or_else(HttpError::not_found)?;
     let body =
         match timeout(web.shared.limits.authentication_timeout, Limited::new(body, BODY_BYTES_MAX).collect()).await {

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::server::{Connection, Scheme};
-use super::{HttpError, Request, Web, bosh, caller, chat, files, host_meta, module_routes, websocket};
+use super::{HttpError, Request, WebServer, bosh, caller, chat, files, host_meta, module_routes, websocket};
 use crate::metrics::LimitLabel;
 
 const ACME_CHALLENGE_PREFIX: &str = "/.well-known/acme-challenge/";
@@ -23,7 +23,7 @@ enum Route {
     HostMeta { is_json: bool },
     Upload,
     Download,
-    Challenge,
+    AcmeChallenge,
     Chat,
     Module,
     Unknown,
@@ -33,7 +33,7 @@ impl Route {
     fn from_request(request: &Request, scheme: Scheme) -> Self {
         let path = request.uri().path();
         match path.strip_suffix('/').unwrap_or(path) {
-            _ if path.starts_with(ACME_CHALLENGE_PREFIX) => Route::Challenge,
+            _ if path.starts_with(ACME_CHALLENGE_PREFIX) => Route::AcmeChallenge,
             _ if scheme == Scheme::AcmeOnly => Route::Unknown,
             "/ws" | "/xmpp-websocket" => Route::WebSocket,
             "/http-bind" => Route::Bosh,
@@ -56,7 +56,7 @@ impl Route {
             Route::HostMeta { .. } => ("host_meta", "GET, HEAD, OPTIONS"),
             Route::Upload => ("upload", "GET, HEAD, PUT, OPTIONS"),
             Route::Download => ("download", "GET, HEAD, PUT, OPTIONS"),
-            Route::Challenge => ("acme", "GET"),
+            Route::AcmeChallenge => ("acme", "GET"),
             Route::Chat => ("chat", "GET, HEAD"),
             Route::Module => ("module", "GET, POST"),
             Route::Unknown => ("unknown", ""),
@@ -68,7 +68,7 @@ impl Route {
 ///
 /// A page that unloads sends its last BOSH request and closes at once. That request must still be processed, so it runs as a task.
 pub(super) fn start_request(
-    web: Arc<Web>,
+    web: Arc<WebServer>,
     connection: Arc<Connection>,
     mut request: Request,
 ) -> impl Future<Output = Response> + Send {
@@ -86,7 +86,7 @@ pub(super) fn start_request(
     })
 }
 
-async fn respond(web: &Arc<Web>, connection: &Connection, route: Route, request: Request) -> Response {
+async fn respond(web: &Arc<WebServer>, connection: &Connection, route: Route, request: Request) -> Response {
     // Files and discovery are public, and no route uses cookies.
     let allowed_origin = match route {
         Route::HostMeta { .. } | Route::Upload | Route::Download => Some(HeaderValue::from_static("*")),
@@ -105,13 +105,13 @@ async fn respond(web: &Arc<Web>, connection: &Connection, route: Route, request:
 }
 
 async fn dispatch(
-    web: &Arc<Web>,
+    web: &Arc<WebServer>,
     connection: &Connection,
     route: Route,
     request: Request,
 ) -> Result<Response, HttpError> {
-    let client = caller::address(connection.peer, request.headers(), |it| web.shared.is_trusted_proxy(it));
-    let is_costly = matches!(route, Route::Upload | Route::Download | Route::Challenge | Route::Module);
+    let client = caller::client_ip(connection.peer, request.headers(), |it| web.shared.is_trusted_proxy(it));
+    let is_costly = matches!(route, Route::Upload | Route::Download | Route::AcmeChallenge | Route::Module);
     web.shared.admission.check_request(client, is_costly, Instant::now()).map_err(|limit| match limit {
         LimitLabel::Banned => HttpError::new(StatusCode::FORBIDDEN, "This address is banned."),
         _ => HttpError::new(StatusCode::TOO_MANY_REQUESTS, "Too many requests from this address."),
@@ -133,7 +133,7 @@ async fn dispatch(
         Route::HostMeta { is_json } => host_meta::respond(web, connection, &request, is_json),
         Route::Upload => files::upload(web, request).await,
         Route::Download => files::download(web, client, request.into_parts().0).await,
-        Route::Challenge => {
+        Route::AcmeChallenge => {
             serve_acme_challenge(web, request.uri().path()[ACME_CHALLENGE_PREFIX.len()..].to_owned()).await
         }
         Route::Module => module_routes::respond(web, request).await,
@@ -150,7 +150,7 @@ fn preflight_response(methods: &'static str) -> Response {
     (StatusCode::NO_CONTENT, headers).into_response()
 }
 
-async fn serve_acme_challenge(web: &Web, token: String) -> Result<Response, HttpError> {
+async fn serve_acme_challenge(web: &WebServer, token: String) -> Result<Response, HttpError> {
     let response = crate::acme::challenge_response(&web.shared, &token).await?;
     response.map(IntoResponse::into_response).ok_or_else(HttpError::not_found)
 }

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Web, routes};
+use super::{WebServer, routes};
 use crate::connection::Transport;
 use crate::connection::limits::AdmittedConnection;
 use crate::metrics::{LimitLabel, ResultLabel, TransportLabel};
@@ -44,13 +44,13 @@ pub(super) struct Connection {
     pub(super) scheme: Scheme,
     /// The connection's slot in the admission limits. `None` for a trusted proxy, whose requests come from many clients, and after an
     /// upgrade to WebSocket.
-    pub(super) admitted: Mutex<Option<AdmittedConnection>>,
-    requests: AtomicU64,
+    pub(super) admission_guard: Mutex<Option<AdmittedConnection>>,
+    request_count: AtomicU64,
 }
 
 /// Runs the streams of HTTP/2 connections as tasks of the web listener.
 #[derive(Clone)]
-struct Executor(Arc<Web>);
+struct Executor(Arc<WebServer>);
 
 impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executor {
     fn execute(&self, future: F) {
@@ -58,20 +58,21 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executo
     }
 }
 
-impl Web {
+impl WebServer {
     /// Serves a new connection, unless a limit refuses it.
     pub(crate) fn accept(self: &Arc<Self>, stream: TcpStream, peer: IpAddr, scheme: Scheme) {
         let admission = &self.shared.admission;
         let (admitted, reservation) = match self.shared.is_trusted_proxy(peer) {
-            true => (None, admission.reserve()),
+            true => (None, admission.reserve_connection_slot()),
             false => (admission.admit(peer, TransportLabel::Http, Instant::now()), None),
         };
         if admitted.is_none() && reservation.is_none() {
             return;
         }
-        let connection = Arc::new(Connection { peer, scheme, admitted: admitted.into(), requests: AtomicU64::new(0) });
+        let connection =
+            Arc::new(Connection { peer, scheme, admission_guard: admitted.into(), request_count: AtomicU64::new(0) });
         let web = self.clone();
-        self.connections.spawn(self.stop.clone().run_until_cancelled_owned(async move {
+        self.connection_tasks.spawn(self.stop.clone().run_until_cancelled_owned(async move {
             web.serve(stream, connection).await;
             drop(reservation);
         }));
@@ -88,7 +89,7 @@ impl Web {
         };
         let (web, request_connection) = (self.clone(), connection.clone());
         let service = service_fn(move |request| {
-            request_connection.requests.fetch_add(1, Ordering::Relaxed);
+            request_connection.request_count.fetch_add(1, Ordering::Relaxed);
             let response = routes::start_request(web.clone(), request_connection.clone(), request);
             Box::pin(async move { Ok::<_, Infallible>(response.await) })
         });
@@ -97,7 +98,7 @@ impl Web {
             let mut builder = http2::Builder::new(Executor(self.clone()));
             builder.max_concurrent_streams(HTTP2_STREAMS_MAX).max_send_buf_size(BUFFER_BYTES / 2);
             // Each stream has its own part of the connection's window, or uploads that wait would block the running ones.
-            let window = self.shared.admission.budgets.stream_window;
+            let window = self.shared.admission.budgets.http2_stream_window_bytes;
             builder.initial_connection_window_size(HTTP2_STREAMS_MAX * window).initial_stream_window_size(window);
             let server = builder.serve_connection(io, service);
             self.run_connection(&connection, Box::pin(server).as_mut(), |server| server.graceful_shutdown()).await
@@ -117,7 +118,7 @@ impl Web {
         mut server: Pin<&mut F>,
         shut_down: impl FnOnce(Pin<&mut F>),
     ) -> Option<F::Output> {
-        let requests = || connection.requests.load(Ordering::Relaxed);
+        let requests = || connection.request_count.load(Ordering::Relaxed);
         let idle = pin!(async {
             let (mut seen, mut pause) = (0, self.shared.limits.authentication_timeout);
             loop {
@@ -131,7 +132,7 @@ impl Web {
         tokio::select! {
             outcome = &mut server => return Some(outcome),
             () = idle => {}
-            () = self.accepting.cancelled() => {}
+            () = self.stop_accepting.cancelled() => {}
         }
         if requests() == 0 {
             return None;
@@ -152,7 +153,10 @@ impl Web {
             Ok(Ok(hello)) => {
                 let accept = async { timeout(limit, tls::accept_web(&shared.certificates, hello)).await };
                 shared
-                    .handshake(shared.admission.quota_key(peer).filter(|_| !shared.is_trusted_proxy(peer)), accept)
+                    .run_handshake_when_admitted(
+                        shared.admission.quota_key(peer).filter(|_| !shared.is_trusted_proxy(peer)),
+                        accept,
+                    )
                     .await
                     .ok()?
             }

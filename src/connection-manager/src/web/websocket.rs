@@ -10,12 +10,12 @@ use tokio::time::Instant;
 use vesta_xmpp::framing::SUBPROTOCOL;
 
 use super::server::Connection;
-use super::{HttpError, Request, Web};
+use super::{HttpError, Request, WebServer};
 use crate::connection::{Encryption, Transport, WebSocket};
 use crate::metrics::TransportLabel;
 
 pub(super) fn upgrade(
-    web: &Arc<Web>,
+    web: &Arc<WebServer>,
     connection: &Connection,
     client: IpAddr,
     request: Request,
@@ -37,7 +37,8 @@ pub(super) fn upgrade(
     }
     let accept = tungstenite::handshake::derive_accept_key(key.as_bytes());
     let shared = web.shared.clone();
-    let admitted = connection.admitted.lock().take().map(|admitted| admitted.with_transport(TransportLabel::WebSocket));
+    let admitted =
+        connection.admission_guard.lock().take().map(|admitted| admitted.with_transport(TransportLabel::WebSocket));
     let admitted = admitted.or_else(|| shared.admission.admit(client, TransportLabel::WebSocket, Instant::now()));
     let admitted = admitted.ok_or_else(|| HttpError::new(StatusCode::TOO_MANY_REQUESTS, "Too many connections."))?;
     let upgraded = hyper::upgrade::on(request);

@@ -26,25 +26,25 @@ pub struct Account {
     is_roster_stale: bool,
     pub(crate) message_store: MessageStoreCache,
     /// The filters' rules, once they are loaded.
-    pub(crate) rules: Option<RuleSet>,
+    pub(crate) filter_rules: Option<RuleSet>,
     /// Whether a [watcher](crate::hooks::Watcher) has selected the account. Loaded with the rules.
-    pub(crate) is_watched: bool,
+    pub(crate) has_message_watcher: bool,
     /// The account's shared groups. Cached only while the account has sessions, because only then is it notified of changes.
     pub(crate) groups: Option<Groups>,
-    keys: StoredKeys,
+    stored_keys: StoredKeys,
     /// Whether an import was still writing the account's data when the keys were loaded.
     is_being_imported: bool,
     retain_caches: bool,
     pub(crate) timers: Timers,
     /// Values cached by modules, one per type.
-    modules: Vec<ModuleValue>,
+    module_caches: Vec<ModuleCacheEntry>,
 }
 
 #[derive(Debug)]
-struct ModuleValue {
+struct ModuleCacheEntry {
     value: Box<dyn Any + Send + Sync>,
     /// The approximate memory use, if the module has stated it.
-    bytes: Option<usize>,
+    size_bytes: Option<usize>,
 }
 
 impl Account {
@@ -56,21 +56,21 @@ impl Account {
             roster: None,
             is_roster_stale: false,
             message_store: MessageStoreCache::default(),
-            rules: None,
-            is_watched: false,
+            filter_rules: None,
+            has_message_watcher: false,
             groups: None,
-            keys: StoredKeys::default(),
+            stored_keys: StoredKeys::default(),
             is_being_imported: false,
             retain_caches: false,
             timers: Timers::default(),
-            modules: Vec::new(),
+            module_caches: Vec::new(),
         }
     }
 
     /// Resets the account after a handler panic. Only the message store state and the timers are kept. The rest may be inconsistent and is
     /// reloaded.
     #[must_use]
-    pub fn after_panic(self) -> Self {
+    pub fn reset_after_panic(self) -> Self {
         Self { message_store: self.message_store, timers: self.timers, ..Self::new(self.jid) }
     }
 
@@ -85,17 +85,17 @@ impl Account {
     }
 
     /// Whether to keep values of unknown size while the account is offline: a module has asked for it, or the message store's state is loaded.
-    pub fn is_worth_keeping(&self) -> bool {
+    pub fn should_stay_cached(&self) -> bool {
         self.retain_caches || self.message_store.is_loaded()
     }
 
     /// The approximate memory use of the caches that remain after [`Account::drop_unsized_values`]. `None` if they must not be kept while
     /// the account is offline: they are empty, or an import may be about to change the data.
     pub fn offline_cache_bytes(&self) -> Option<usize> {
-        let rules = self.rules.iter().flat_map(|rules| &rules.0).map(|rules| rules.bytes());
-        let values = self.modules.iter().filter_map(|value| value.bytes);
-        let bytes = self.roster.as_ref().map_or(0, |roster| roster.bytes)
-            + self.keys.bytes()
+        let rules = self.filter_rules.iter().flat_map(|rules| &rules.0).map(|rules| rules.size_bytes());
+        let values = self.module_caches.iter().filter_map(|value| value.size_bytes);
+        let bytes = self.roster.as_ref().map_or(0, |roster| roster.size_bytes)
+            + self.stored_keys.size_bytes()
             + rules.chain(values).sum::<usize>();
         let has_data =
             !self.is_known_missing() && (bytes > 0 || self.exists == Some(true) || self.message_store.is_loaded());
@@ -104,31 +104,31 @@ impl Account {
     }
 
     /// Whether any of the account's data was read from the store.
-    pub fn has_read_store(&self) -> bool {
-        self.exists.is_some() || self.roster.is_some() || self.keys.is_loaded() || self.message_store.is_loaded()
+    pub fn has_loaded_from_store(&self) -> bool {
+        self.exists.is_some() || self.roster.is_some() || self.stored_keys.is_loaded() || self.message_store.is_loaded()
     }
 
     /// Whether modules have cached values without stating their size.
     pub fn has_unsized_values(&self) -> bool {
-        self.modules.iter().any(|value| value.bytes.is_none())
+        self.module_caches.iter().any(|value| value.size_bytes.is_none())
     }
 
     /// Drops the values that modules have cached without stating their size, and spare capacity.
     pub fn drop_unsized_values(&mut self) {
         self.message_store.shrink_to_fit();
-        self.modules.retain(|value| value.bytes.is_some());
+        self.module_caches.retain(|value| value.size_bytes.is_some());
     }
 
     /// Reads a stored value. A missing value costs no query once the account's keys are loaded.
-    pub(crate) async fn value(&mut self, ports: &dyn Ports, key: &str) -> Result<Option<Bytes>, StoreError> {
-        match self.keys.contains(key) {
+    pub(crate) async fn read_value(&mut self, ports: &dyn Ports, key: &str) -> Result<Option<Bytes>, StoreError> {
+        match self.stored_keys.contains(key) {
             Some(false) => return Ok(None),
             Some(true) => {}
             None => {
                 ports.yield_if_fenced(ports.fence_off(&self.jid).await)?;
                 let keys = ports.store().data_keys(&self.jid).await?;
                 self.is_being_imported |= keys.iter().any(|it| it == UNFINISHED_IMPORT_KEY);
-                self.keys = StoredKeys::new(&keys);
+                self.stored_keys = StoredKeys::new(&keys);
                 if !keys.iter().any(|it| it == key) {
                     return Ok(None);
                 }
@@ -136,7 +136,7 @@ impl Account {
         }
         let value = ports.store().data(&self.jid, key).await?;
         if value.is_none() {
-            self.keys.remove(key);
+            self.stored_keys.remove(key);
         }
         Ok(value)
     }
@@ -145,49 +145,49 @@ impl Account {
     pub(crate) fn record_added_keys(&self, changes: &[Change]) {
         for change in changes {
             if let Change::DataPut { key, .. } = change {
-                self.keys.insert(key);
+                self.stored_keys.insert(key);
             }
         }
     }
 
     /// Whether the account's cached filter rules allow a stanza.
     pub(crate) fn rules_allow(&self, direction: Direction, stanza: &Envelope) -> bool {
-        self.rules.as_ref().is_none_or(|rules| rules.allows(&self.jid, direction, stanza))
+        self.filter_rules.as_ref().is_none_or(|rules| rules.allows(&self.jid, direction, stanza))
     }
 
     /// Returns the module value of type `T` cached for this account.
     pub fn cached<T: Send + Sync + 'static>(&self) -> Option<&T> {
-        self.modules.iter().find_map(|it| it.value.downcast_ref())
+        self.module_caches.iter().find_map(|it| it.value.downcast_ref())
     }
 
     /// Caches a module's value, replacing any of the same type. The value is discarded when the account is removed or its caches are
     /// dropped.
     pub fn cache<T: Send + Sync + 'static>(&mut self, value: T) {
         self.forget_cached::<T>();
-        self.modules.push(ModuleValue { value: Box::new(value), bytes: None });
+        self.module_caches.push(ModuleCacheEntry { value: Box::new(value), size_bytes: None });
     }
 
     /// Like [`Account::cache`], for a value that other users' requests need and that takes about `bytes` of memory. It stays cached while
     /// the account is offline, within `storage.cache_size`.
     pub fn cache_sized<T: Send + Sync + 'static>(&mut self, value: T, bytes: usize) {
         self.forget_cached::<T>();
-        self.modules.push(ModuleValue { value: Box::new(value), bytes: Some(bytes) });
+        self.module_caches.push(ModuleCacheEntry { value: Box::new(value), size_bytes: Some(bytes) });
     }
 
     /// Discards a module's cached value, for example after a failed write that may still have been applied.
     pub fn forget_cached<T: Send + Sync + 'static>(&mut self) {
-        self.modules.retain(|it| !it.value.is::<T>());
+        self.module_caches.retain(|it| !it.value.is::<T>());
     }
 
     /// Removes and returns a module's cached value.
     pub fn take_cached<T: Send + Sync + 'static>(&mut self) -> Option<T> {
-        let at = self.modules.iter().position(|it| it.value.is::<T>())?;
-        self.modules.swap_remove(at).value.downcast().ok().map(|value| *value)
+        let at = self.module_caches.iter().position(|it| it.value.is::<T>())?;
+        self.module_caches.swap_remove(at).value.downcast().ok().map(|value| *value)
     }
 
     /// Discards the cached values of all modules.
     pub(crate) fn clear_module_caches(&mut self) {
-        self.modules.clear();
+        self.module_caches.clear();
     }
 
     /// Whether the account exists. The first call queries the store.
@@ -237,11 +237,11 @@ impl Account {
     pub(crate) fn reset(&mut self, exists: Option<bool>) {
         self.exists = exists;
         self.roster = None;
-        self.rules = None;
+        self.filter_rules = None;
         self.groups = None;
-        self.keys = StoredKeys::default();
+        self.stored_keys = StoredKeys::default();
         self.message_store.invalidate();
-        self.modules.clear();
+        self.module_caches.clear();
     }
 }
 
@@ -252,20 +252,20 @@ impl Account {
             ports.load_archive_ids().await?;
             let mut state = ports
                 .yield_if_fenced(ports.store().log_state(ports.fence(), &self.jid, INITIAL_DEDUP_ENTRIES).await)?;
-            let (messages, since) = (ports.recent().messages(&self.jid), ports.remembers_since());
+            let (messages, since) = (ports.recent().for_account(&self.jid), ports.remembers_since());
             // The first few entries nearly always cover the window.
             if state.recent.len() == INITIAL_DEDUP_ENTRIES as usize && messages.all_in_window(&state.recent, since) {
                 state = ports
                     .yield_if_fenced(ports.store().log_state(ports.fence(), &self.jid, DEDUP_ENTRIES_MAX).await)?;
             }
-            messages.inherit(&state.recent, since);
+            messages.insert_from_previous_leader(&state.recent, since);
             self.message_store.set_loaded(&state);
         }
         Ok(())
     }
 
     /// The number of offline messages.
-    pub(crate) async fn offline_messages(&mut self, ports: &dyn Ports) -> Result<u64, StoreError> {
+    pub(crate) async fn offline_message_count(&mut self, ports: &dyn Ports) -> Result<u64, StoreError> {
         self.load_message_store(ports).await?;
         Ok(self.message_store.offline_count())
     }

@@ -19,7 +19,7 @@ pub struct Contacts<'a> {
 
 impl Contacts<'_> {
     /// Whether `entity` is subscribed to the account's presence.
-    pub fn sees_presence(&self, entity: &Jid) -> bool {
+    pub fn is_presence_subscriber(&self, entity: &Jid) -> bool {
         self.roster.is_subscriber(entity) || self.groups.contains(entity)
     }
 
@@ -31,7 +31,7 @@ impl Contacts<'_> {
     /// Whether the roster shows `entity` in one of these groups.
     pub fn is_in_any_group(&self, entity: &Jid, names: &[String]) -> bool {
         let personal = self.roster.items.get(entity.bare_str()).into_iter().flat_map(|item| &item.groups);
-        personal.chain(self.groups.names_of(entity)).any(|name| names.contains(name))
+        personal.chain(self.groups.names_containing(entity)).any(|name| names.contains(name))
     }
 
     /// Everyone who is subscribed to the account's presence, each once.
@@ -51,7 +51,7 @@ impl Contacts<'_> {
 impl Context<'_> {
     /// The contacts of the context's account.
     pub async fn contacts(&mut self) -> Result<Contacts<'_>, StoreError> {
-        let (account, groups) = (self.account.jid.clone(), groups::current(self).await?);
+        let (account, groups) = (self.account.jid.clone(), groups::get_or_load(self).await?);
         Ok(Contacts { account, groups, roster: Cow::Borrowed(self.account.roster(self.ports).await?) })
     }
 

@@ -45,7 +45,7 @@ pub struct Context<'a> {
     /// The services of all virtual hosts, by domain.
     pub(crate) services: &'a BTreeMap<String, HostedService>,
     /// The cache of logins in progress.
-    pub(crate) logins: &'a LoginCache,
+    pub(crate) login_cache: &'a LoginCache,
     /// The stream error that closes this event's session after the response is sent.
     pub(crate) close_error: Option<StreamError>,
 }
@@ -86,7 +86,7 @@ impl<'a> Context<'a> {
         self.deployment.limits
     }
 
-    /// Whether the configuration gives the account a [privilege](Hooks::privilege) at any host.
+    /// Whether the configuration gives the account a [privilege](Hooks::grant_privilege) at any host.
     pub(crate) fn is_privileged(&self) -> bool {
         self.deployment.is_privileged(&self.account.jid)
     }
@@ -102,8 +102,8 @@ impl<'a> Context<'a> {
     }
 
     /// Reads one of the account's stored values. A missing value usually costs no query.
-    pub async fn data(&mut self, key: &str) -> Result<Option<Bytes>, StoreError> {
-        self.account.value(self.ports, key).await
+    pub async fn read_value(&mut self, key: &str) -> Result<Option<Bytes>, StoreError> {
+        self.account.read_value(self.ports, key).await
     }
 
     /// Waits until no write of an earlier leader can still arrive. Call it before caching data read from [`Context::store`].
@@ -112,7 +112,7 @@ impl<'a> Context<'a> {
     }
 
     /// Counts an event in the metric `vesta_module_events`.
-    pub fn count(&self, module: &'static str, event: &'static str, times: usize) {
+    pub fn count_event(&self, module: &'static str, event: &'static str, times: usize) {
         self.ports.count(module, event, times as u64);
     }
 
@@ -122,13 +122,13 @@ impl<'a> Context<'a> {
     }
 
     /// The stanzas that a session's client has not acknowledged, oldest first.
-    pub fn unacked(&self, session: &Session) -> Vec<Arc<Envelope>> {
+    pub fn unacked_stanzas(&self, session: &Session) -> Vec<Arc<Envelope>> {
         self.ports.unacked(session.key)
     }
 
     /// The generation of the shard's Raft group, which rises with each quorum recovery or new in-memory Raft log. Records that were
     /// replicated in an earlier generation may have been lost.
-    pub fn generation(&self) -> u64 {
+    pub fn raft_generation(&self) -> u64 {
         self.ports.fence().generation
     }
 
@@ -158,12 +158,12 @@ impl<'a> Context<'a> {
     }
 
     /// How many offline messages the account has.
-    pub async fn offline_messages(&mut self) -> Result<u64, StoreError> {
-        self.account.offline_messages(self.ports).await
+    pub async fn offline_message_count(&mut self) -> Result<u64, StoreError> {
+        self.account.offline_message_count(self.ports).await
     }
 
     /// How many offline messages are from `sender`. This costs a query, and a message that is being stored may count twice.
-    pub async fn offline_messages_from(&self, sender: &BareJid) -> Result<u64, StoreError> {
+    pub async fn offline_message_count_from(&self, sender: &BareJid) -> Result<u64, StoreError> {
         let (pending, peer) =
             (self.account.message_store.offline_writes_from(sender) as u64, Some(sender.clone().into()));
         let query =
@@ -210,7 +210,7 @@ impl<'a> Context<'a> {
             return Ok(true);
         }
         Ok(self.account.roster(self.ports).await?.is_subscriber(entity)
-            || groups::current(self).await?.contains(entity))
+            || groups::get_or_load(self).await?.contains(entity))
     }
 
     /// Writes changes to the account's durable data atomically. Only the engine may change the roster.

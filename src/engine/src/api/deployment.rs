@@ -9,7 +9,7 @@ use vesta_xmpp::{BareJid, Secret};
 use super::account::Account;
 use super::hooks::{Context, Hooks, Privilege};
 use super::service::HostedService;
-use crate::data::host::{Collision, DomainKind, RouteTable, assign_domains};
+use crate::data::host::{DomainCollision, DomainKind, RouteTable, assign_domains};
 use crate::data::login_cache::LoginCache;
 use crate::data::ports::Ports;
 use crate::data::provider::Policy;
@@ -19,64 +19,65 @@ use crate::data::settings::{Limits, SCRAM_ITERATIONS_MIN, Settings};
 pub(crate) struct Deployment {
     pub(crate) settings: Settings,
     pub(crate) limits: Limits,
-    pub(crate) hosts: HashMap<String, Hooks>,
+    pub(crate) hooks_by_host: HashMap<String, Hooks>,
     /// The services of all virtual hosts, by domain.
     pub(crate) services: BTreeMap<String, HostedService>,
     /// The deployment secret from which salts for unknown accounts are derived. Set on first read.
     pub(crate) decoy_secret: OnceLock<Secret>,
     pub(crate) routes: Arc<RouteTable>,
-    pub(crate) collisions: Vec<Collision>,
+    pub(crate) collisions: Vec<DomainCollision>,
     /// Each privileged account, with the hosts at which it has its privileges.
     pub(crate) privileges: HashMap<BareJid, Vec<(String, Privilege)>>,
     pub(crate) has_filters: bool,
     /// Caches verifiers between the two steps of a SASL exchange.
-    pub(crate) logins: LoginCache,
+    pub(crate) login_cache: LoginCache,
 }
 
 impl Deployment {
-    pub(crate) fn new(settings: Settings, hosts: impl Iterator<Item = Hooks>) -> Self {
+    pub(crate) fn new(settings: Settings, hooks_by_host: impl Iterator<Item = Hooks>) -> Self {
         let settings = Settings { scram_iterations: settings.scram_iterations.max(SCRAM_ITERATIONS_MIN), ..settings };
-        let hosts: HashMap<String, Hooks> = hosts.map(|hooks| (hooks.host().domain.clone(), hooks)).collect();
-        let claims = hosts.iter().flat_map(|(host, hooks)| {
+        let hooks_by_host: HashMap<String, Hooks> =
+            hooks_by_host.map(|hooks| (hooks.host().domain.clone(), hooks)).collect();
+        let claims = hooks_by_host.iter().flat_map(|(host, hooks)| {
             hooks.services.iter().map(move |(domain, service)| (domain.as_str(), host.as_str(), service.clone()))
         });
-        let (host_names, components) = (hosts.keys().map(String::as_str), settings.peers.components.keys());
+        let (host_names, components) = (hooks_by_host.keys().map(String::as_str), settings.peers.components.keys());
         let (services, collisions) = assign_domains(host_names, components.map(String::as_str), claims);
         let services: BTreeMap<_, _> =
             services.into_iter().map(|(domain, (host, service))| (domain, HostedService { host, service })).collect();
         let mut privileges: HashMap<_, Vec<_>> = HashMap::default();
-        for (host, hooks) in &hosts {
+        for (host, hooks) in &hooks_by_host {
             for (account, privilege) in &hooks.privileges {
                 privileges.entry(account.clone()).or_default().push((host.clone(), *privilege));
             }
         }
-        let has_filters = hosts.values().any(|hooks| !hooks.filters.is_empty() || !hooks.watchers.is_empty());
+        let has_filters = hooks_by_host.values().any(|hooks| !hooks.filters.is_empty() || !hooks.watchers.is_empty());
         let mut routes = RouteTable::new(settings.peers.federation.clone());
-        hosts.keys().for_each(|domain| routes.add(domain, DomainKind::Host));
+        hooks_by_host.keys().for_each(|domain| routes.add(domain, DomainKind::Host));
         settings.peers.components.keys().for_each(|domain| routes.add(domain, DomainKind::Component));
         services.keys().for_each(|domain| routes.add(domain, DomainKind::Service));
         Self {
             settings,
             limits: Limits::default(),
-            hosts,
+            hooks_by_host,
             services,
             routes: Arc::new(routes),
             collisions,
             privileges,
             has_filters,
             decoy_secret: OnceLock::new(),
-            logins: LoginCache::default(),
+            login_cache: LoginCache::default(),
         }
     }
 
-    /// Maps each host and service domain to the virtual host that owns its data ([`Engine::data_owners`](crate::Engine::data_owners)).
-    pub(crate) fn data_owners(&self) -> BTreeMap<String, String> {
-        let claims = self.hosts.iter().flat_map(|(host, hooks)| {
+    /// Maps each host and service domain to the virtual host that owns its data ([`Engine::owning_hosts_by_domain`](crate::Engine::owning_hosts_by_domain)).
+    pub(crate) fn owning_hosts_by_domain(&self) -> BTreeMap<String, String> {
+        let claims = self.hooks_by_host.iter().flat_map(|(host, hooks)| {
             let domains = hooks.services.iter().map(|(domain, _)| domain).chain(&hooks.reserved_domains);
             domains.map(move |domain| (domain.as_str(), host.as_str(), ()))
         });
-        let (services, _) = assign_domains(self.hosts.keys().map(String::as_str), std::iter::empty(), claims);
-        let hosts = self.hosts.keys().map(|host| (host.clone(), host.clone()));
+        let (services, _) = assign_domains(self.hooks_by_host.keys().map(String::as_str), std::iter::empty(), claims);
+        let hosts = self.hooks_by_host.keys().map(|host| (host.clone(), host.clone()));
         services.into_iter().map(|(domain, (host, ()))| (domain, host)).chain(hosts).collect()
     }
 
@@ -86,18 +87,18 @@ impl Deployment {
 
     /// The login policy of a virtual host. `None` for any other domain.
     pub(crate) fn login_policy(&self, domain: &str) -> Option<&Policy> {
-        self.hosts.contains_key(domain).then(|| self.settings.login_policy(domain))
+        self.hooks_by_host.contains_key(domain).then(|| self.settings.login_policy(domain))
     }
 
     /// The hooks of the virtual host `domain`, or of the host that owns the service at `domain`.
     pub(crate) fn hooks_for(&self, domain: &str) -> Option<&Hooks> {
-        let of_service = || self.hosts.get(&self.services.get(domain)?.host);
-        self.hosts.get(domain).or_else(of_service)
+        let of_service = || self.hooks_by_host.get(&self.services.get(domain)?.host);
+        self.hooks_by_host.get(domain).or_else(of_service)
     }
 
     /// Like [`Deployment::hooks_for`], but also for the domain of a disabled service.
     pub(crate) fn owning_host_hooks(&self, domain: &str) -> Option<&Hooks> {
-        self.hooks_for(domain).or_else(|| self.hosts.get(self.data_owners().get(domain)?))
+        self.hooks_for(domain).or_else(|| self.hooks_by_host.get(self.owning_hosts_by_domain().get(domain)?))
     }
 
     /// The context for an event of `account`. `None` if its domain is not served, in which case the event is dropped.
@@ -121,7 +122,7 @@ impl Deployment {
             settings: &self.settings,
             routes: &self.routes,
             services: &self.services,
-            logins: &self.logins,
+            login_cache: &self.login_cache,
             close_error: None,
         })
     }

@@ -132,7 +132,7 @@ pub struct SessionActivity {
     pub activity: Activity,
 }
 
-/// A timer set with [`Context::after`](super::hooks::Context::after) has expired.
+/// A timer set with [`Context::call_after`](super::hooks::Context::call_after) has expired.
 #[derive(Debug)]
 pub struct Timer;
 
@@ -147,10 +147,10 @@ pub struct IqResponse {
 #[derive(Debug)]
 pub struct AccountRemoved;
 
-/// The account's earlier logins, or those of one device, are revoked ([`Hooks::access_ended`](super::hooks::Hooks::access_ended)).
+/// The account's earlier logins, or those of one device, are revoked ([`Hooks::access_revoked`](super::hooks::Hooks::access_revoked)).
 #[derive(Debug)]
 #[non_exhaustive]
-pub struct AccessEnded {
+pub struct AccessRevoked {
     /// The id of the revoked device. `None` if all earlier logins are revoked, because the account's credential generation has risen.
     pub device: Option<String>,
 }

@@ -14,7 +14,7 @@ impl Context<'_> {
     }
 
     /// Applies the operator's rules to a stanza that this entity would pass on to `recipient`.
-    pub fn inspect_relayed(&self, stanza: Arc<Envelope>, recipient: &Jid) -> Decision {
+    pub fn filter_relayed_stanza(&self, stanza: Arc<Envelope>, recipient: &Jid) -> Decision {
         match &self.settings.inspector {
             Some(inspector) => inspector.inspect_relayed(stanza, recipient),
             None => Decision::Pass(stanza),

@@ -39,7 +39,7 @@ pub trait Rules: Debug + Send + Sync {
     fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> FilterDecision;
 
     /// The approximate memory use, which counts against `storage.cache_size` while the account is offline. Must be cheap to call.
-    fn bytes(&self) -> usize {
+    fn size_bytes(&self) -> usize {
         1024
     }
 }
@@ -56,7 +56,7 @@ pub trait Filter: Send + Sync {
 pub(crate) struct RuleSet(pub(crate) Box<[Arc<dyn Rules>]>);
 
 impl RuleSet {
-    pub(crate) fn check(&self, account: &BareJid, direction: Direction, stanza: &Envelope) -> FilterDecision {
+    pub(crate) fn evaluate(&self, account: &BareJid, direction: Direction, stanza: &Envelope) -> FilterDecision {
         let peer = if direction == Direction::Inbound { &stanza.from } else { &stanza.to };
         let is_foreign = |peer: &&Jid| peer.bare_str() != account.as_str() && peer.as_str() != account.domain();
         let mut decisions =
@@ -65,7 +65,7 @@ impl RuleSet {
     }
 
     pub(crate) fn allows(&self, account: &BareJid, direction: Direction, stanza: &Envelope) -> bool {
-        matches!(self.check(account, direction, stanza), FilterDecision::Pass)
+        matches!(self.evaluate(account, direction, stanza), FilterDecision::Pass)
     }
 }
 

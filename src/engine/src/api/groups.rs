@@ -41,11 +41,11 @@ pub(crate) struct Groups(Box<[Arc<Group>]>);
 
 impl Groups {
     pub(crate) fn contains(&self, entity: &Jid) -> bool {
-        self.names_of(entity).next().is_some()
+        self.names_containing(entity).next().is_some()
     }
 
     /// The names of the account's groups that also contain `entity`.
-    pub(crate) fn names_of(&self, entity: &Jid) -> impl Iterator<Item = &String> {
+    pub(crate) fn names_containing(&self, entity: &Jid) -> impl Iterator<Item = &String> {
         self.0.iter().filter(move |group| group.members.contains(entity.bare_str())).map(|group| &group.name)
     }
 
@@ -64,18 +64,18 @@ impl Groups {
     }
 
     /// The version of the merged roster.
-    pub(crate) fn version(&self, personal: u64) -> String {
+    pub(crate) fn roster_version(&self, personal: u64) -> String {
         self.0.iter().fold(personal.to_string(), |version, group| format!("{version}-{}", group.version))
     }
 
     /// Merges the user's own roster item for `contact` with the shared groups, and returns the item that the client sees.
-    pub(crate) fn merge(&self, contact: &Jid, personal: Option<Item>) -> Option<Item> {
+    pub(crate) fn merge_roster_item(&self, contact: &Jid, personal: Option<Item>) -> Option<Item> {
         if contact.is_full() || !self.contains(contact) {
             return personal;
         }
         let mut item = personal.unwrap_or_else(|| Item::new(contact.clone()));
         item.name = item.name.or_else(|| self.0.iter().find_map(|group| group.names.get(contact).cloned()));
-        for name in self.names_of(contact) {
+        for name in self.names_containing(contact) {
             if !item.groups.contains(name) {
                 item.groups.push(name.clone());
             }
@@ -85,7 +85,7 @@ impl Groups {
 }
 
 /// The account's groups as they were last loaded.
-pub(crate) fn cached(context: &Context<'_>) -> Groups {
+pub(crate) fn cached_groups(context: &Context<'_>) -> Groups {
     context.account.groups.clone().unwrap_or_default()
 }
 
@@ -98,7 +98,7 @@ pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
 }
 
 /// The account's groups, whether or not it has sessions.
-pub(crate) async fn current(context: &mut Context<'_>) -> Result<Groups, StoreError> {
+pub(crate) async fn get_or_load(context: &mut Context<'_>) -> Result<Groups, StoreError> {
     load(context).await?;
     match &context.account.groups {
         Some(groups) => Ok(groups.clone()),
@@ -108,7 +108,7 @@ pub(crate) async fn current(context: &mut Context<'_>) -> Result<Groups, StoreEr
 
 /// Any local account's groups, from the store.
 pub(crate) async fn load_for_account(context: &Context<'_>, account: &BareJid) -> Result<Groups, StoreError> {
-    match &context.hooks.groups {
+    match &context.hooks.group_source {
         Some(source) => Ok(Groups(source.groups_of(context, account).await?.into())),
         None => Ok(Groups::default()),
     }

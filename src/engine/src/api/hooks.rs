@@ -24,7 +24,7 @@ use vesta_xmpp::{BareJid, Element, IqType, StanzaError};
 pub use super::context::Context;
 pub use super::disco::{Disco, DiscoItem, DiscoNodes, Identity};
 pub use super::event::{
-    AccessEnded, AccountRemoved, GranteeRemoved, InboundMessage, InboundSubscription, IqRequest, IqResponse,
+    AccessRevoked, AccountRemoved, GranteeRemoved, InboundMessage, InboundSubscription, IqRequest, IqResponse,
     MessageDelivered, MessageSent, OutboundMessage, OutboundPresence, SessionActivity, SessionAvailable, SessionEnded,
     SessionUnavailable, Signal, Timer, UndeliverableMessage,
 };
@@ -234,7 +234,7 @@ pub struct Hooks {
     pub bind_features: Vec<(&'static str, crate::data::session::Slot)>,
     stream_features: Vec<Element>,
     iq_handlers: HashMap<&'static str, Vec<IqEntry>>,
-    registration: Option<Arc<dyn RegistrationHandler>>,
+    registration_handler: Option<Arc<dyn RegistrationHandler>>,
     pub(crate) services: Vec<(String, Arc<dyn Service>)>,
     /// Each module's name, whether it is enabled, and the domains of its services.
     modules: Vec<(&'static str, bool, Vec<String>)>,
@@ -243,11 +243,11 @@ pub struct Hooks {
     pub(crate) reserved_domains: Vec<String>,
     pub(crate) filters: Vec<Arc<dyn Filter>>,
     pub(crate) watchers: Vec<Arc<dyn Watcher>>,
-    pub(crate) responders: Vec<(&'static str, Arc<dyn IqResponder>)>,
+    pub(crate) iq_responders: Vec<(&'static str, Arc<dyn IqResponder>)>,
     pub(crate) admin_handlers: Vec<(&'static str, Arc<dyn IqHandler>)>,
     pub(crate) service_extensions: Vec<(String, &'static str, Arc<dyn IqResponder>)>,
-    pub(crate) signals: Vec<(&'static str, Arc<dyn Hook<Signal>>)>,
-    pub(crate) groups: Option<Arc<dyn GroupSource>>,
+    pub(crate) signal_handlers: Vec<(&'static str, Arc<dyn Hook<Signal>>)>,
+    pub(crate) group_source: Option<Arc<dyn GroupSource>>,
     pub(crate) outbound_presence: HookPoint<OutboundPresence>,
     pub(crate) inbound_subscription: HookPoint<InboundSubscription>,
     pub(crate) session_activity: HookPoint<SessionActivity>,
@@ -260,11 +260,11 @@ pub struct Hooks {
     pub(crate) session_unavailable: HookPoint<SessionUnavailable>,
     pub(crate) session_ended: HookPoint<SessionEnded>,
     pub(crate) account_removed: HookPoint<AccountRemoved>,
-    pub(crate) access_ended: HookPoint<AccessEnded>,
+    pub(crate) access_revoked: HookPoint<AccessRevoked>,
     pub(crate) grantee_removed: HookPoint<GranteeRemoved>,
-    pub(crate) bans: Vec<(&'static str, BanPredicate)>,
+    pub(crate) ban_predicates: Vec<(&'static str, BanPredicate)>,
     pub(crate) privileges: Vec<(BareJid, Privilege)>,
-    pub(crate) archive_retention: Option<u64>,
+    pub(crate) archive_retention_ms: Option<u64>,
 }
 
 impl Hooks {
@@ -296,7 +296,7 @@ impl Hooks {
 
     /// Responds to all IQ requests in `namespace` that are addressed to an account.
     pub fn iq_namespace(&mut self, namespace: &'static str, responder: Arc<dyn IqResponder>) {
-        self.responders.push((namespace, responder));
+        self.iq_responders.push((namespace, responder));
     }
 
     /// Answers an administrator's requests in `namespace` to the host or to one of its accounts, as `vesta ctl` sends them.
@@ -319,7 +319,7 @@ impl Hooks {
 
     /// Receives the signals of this name ([`Context::signal`]).
     pub fn signal(&mut self, name: &'static str, handler: Arc<dyn Hook<Signal>>) {
-        self.signals.push((name, handler));
+        self.signal_handlers.push((name, handler));
     }
 
     /// Registers a [`Watcher`], which observes the messages of the accounts that it selects.
@@ -329,7 +329,7 @@ impl Hooks {
 
     /// Supplies the groups whose members are in each other's rosters.
     pub fn groups(&mut self, source: Arc<dyn GroupSource>) {
-        self.groups = Some(source);
+        self.group_source = Some(source);
     }
 
     /// Fires when a client sends available presence, broadcast or directed. Handlers may change the stanza.
@@ -353,18 +353,18 @@ impl Hooks {
 
     /// Sets the handler for registration requests before authentication, and makes streams offer registration. The last handler set wins.
     pub fn registration(&mut self, handler: Arc<dyn RegistrationHandler>) {
-        self.registration = Some(handler);
+        self.registration_handler = Some(handler);
     }
 
     /// Registers a [service](crate::service) that handles stanzas to `domain` and its entities. A domain that already has another
-    /// owner is a [collision](crate::host::Collision).
+    /// owner is a [collision](crate::host::DomainCollision).
     pub fn service(&mut self, domain: String, service: Arc<dyn Service>) {
         self.services.push((domain, service));
     }
 
     /// Serves `GET` or `POST` at `/modules/HOST` followed by `path` on the public web listener. A path that ends with a slash also
     /// matches the paths below it.
-    pub fn http_route(&mut self, method: &'static str, path: &'static str, handler: Arc<dyn HttpHandler>) {
+    pub fn add_http_route(&mut self, method: &'static str, path: &'static str, handler: Arc<dyn HttpHandler>) {
         self.http_routes.push((method, path, handler));
     }
 
@@ -414,8 +414,8 @@ impl Hooks {
     }
 
     /// Sets how long this host's archives keep messages, in milliseconds. The default is forever.
-    pub fn archive_retention(&mut self, milliseconds: u64) {
-        self.archive_retention = Some(milliseconds);
+    pub fn set_archive_retention(&mut self, milliseconds: u64) {
+        self.archive_retention_ms = Some(milliseconds);
     }
 
     /// Fires after a session's available presence has been recorded and broadcast to its contacts. The returned [`Flow`] only decides
@@ -441,8 +441,8 @@ impl Hooks {
 
     /// Fires when the account's credential generation rises or one of its devices is revoked. A module must revoke the credentials that
     /// it issued to earlier logins. The event's own session, if any, stays open. [`Flow::Reject`] reports a failure to the requester.
-    pub fn access_ended(&mut self, order: Order, handler: Arc<dyn Hook<AccessEnded>>) {
-        self.access_ended.add(order, handler);
+    pub fn access_revoked(&mut self, order: Order, handler: Arc<dyn Hook<AccessRevoked>>) {
+        self.access_revoked.add(order, handler);
     }
 
     /// Fires after the removal of an account that holds a [grant](crate::grants) from the context's account or entity. The engine then
@@ -453,28 +453,28 @@ impl Hooks {
 
     /// Declares that a stored value is a ban if its key starts with `prefix` and `is_ban` returns `true` for it. Unlike a grant, a ban is
     /// kept when the account that it names is removed.
-    pub fn bans(&mut self, prefix: &'static str, is_ban: fn(&[u8]) -> bool) {
-        self.bans.push((prefix, is_ban));
+    pub fn add_ban_predicate(&mut self, prefix: &'static str, is_ban: fn(&[u8]) -> bool) {
+        self.ban_predicates.push((prefix, is_ban));
     }
 
     /// Declares that the configuration gives an account special rights at this host. An administrator with fewer rights then cannot change
     /// the account, no identity provider takes it over at login, and nobody can register its name.
-    pub fn privilege(&mut self, account: BareJid, privilege: Privilege) {
+    pub fn grant_privilege(&mut self, account: BareJid, privilege: Privilege) {
         self.privileges.push((account, privilege));
     }
 
     /// Registers a disabled module. Its privileges, its bans and the ownership of its services' data stay in force, because it may be
     /// enabled again. None of its handlers runs.
-    pub fn disabled(&mut self, module: Arc<dyn crate::api::module::Module>) {
+    pub fn add_disabled_module(&mut self, module: Arc<dyn crate::api::module::Module>) {
         let mut declared = Self::new(self.host.clone());
-        declared.add(module);
+        declared.add_module(module);
         self.modules.extend(declared.modules.into_iter().map(|(name, _, domains)| (name, false, domains)));
         self.privileges.extend(declared.privileges);
-        self.bans.extend(declared.bans);
+        self.ban_predicates.extend(declared.ban_predicates);
         self.reserved_domains.extend(declared.services.into_iter().map(|(domain, _)| domain));
     }
 
-    pub(crate) fn add(&mut self, module: Arc<dyn crate::api::module::Module>) {
+    pub(crate) fn add_module(&mut self, module: Arc<dyn crate::api::module::Module>) {
         let (name, services_before) = (module.name(), self.services.len());
         module.register(self);
         self.modules.push((
@@ -513,7 +513,7 @@ impl Hooks {
     }
 
     pub(crate) fn registration_handler(&self) -> Option<&Arc<dyn RegistrationHandler>> {
-        self.registration.as_ref()
+        self.registration_handler.as_ref()
     }
 
     pub(crate) fn stream_features(&self) -> &[Element] {

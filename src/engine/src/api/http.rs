@@ -1,4 +1,4 @@
-//! Modules' routes on the public web listener ([`Hooks::http_route`](super::hooks::Hooks::http_route)).
+//! Modules' routes on the public web listener ([`Hooks::add_http_route`](super::hooks::Hooks::add_http_route)).
 //!
 //! A connection manager passes the request to the leader of the virtual host's shard, where it runs among the host's other events. So a
 //! route is for small pages and forms. Anybody can call it.

@@ -33,13 +33,13 @@ impl Context<'_> {
 
     /// Sends an administrator's IQ set to a service's entity and awaits the result. Only an account's event may call this, so that no
     /// two events wait for each other. Returns `None` if the entity does not exist.
-    pub async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
+    pub async fn send_admin_iq(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
         self.ports.administer(entity, payload).await
     }
 
     /// Whether the account's filters let it send a stanza to `to`.
     pub fn may_send(&self, stanza: &Envelope, to: &Jid) -> bool {
-        let is_unfiltered = self.account.rules.as_ref().is_none_or(|rules| rules.0.is_empty());
+        let is_unfiltered = self.account.filter_rules.as_ref().is_none_or(|rules| rules.0.is_empty());
         is_unfiltered || self.account.rules_allow(Direction::Outbound, &stanza.clone().with_to(to.clone()))
     }
 
@@ -65,7 +65,7 @@ impl Context<'_> {
     }
 
     /// Like [`Context::signal`], at the cost of one frame per shard. The signal may arrive twice.
-    pub fn signal_many(&self, name: &'static str, topic: &str, body: Bytes, to: &[Jid]) {
+    pub fn fan_out_signal(&self, name: &'static str, topic: &str, body: Bytes, to: &[Jid]) {
         let (signal, mut to) = self.signal_stanza(name, topic, body, to);
         to.retain(|to| self.may_send(&signal, to));
         self.ports.fan_out_request(signal, to);
@@ -96,7 +96,7 @@ pub(crate) async fn receive_signal(context: &mut Context<'_>, stanza: &Envelope)
     };
     let is_local = |from: &BareJid| context.domain_kind(from.domain()).is_some_and(DomainKind::is_local);
     let Some(from) = stanza.from.as_ref().and_then(Jid::as_bare).filter(is_local) else { return false };
-    if let Some((name, handler)) = context.hooks.signals.iter().find(|(name, _)| *name == &*payload.name) {
+    if let Some((name, handler)) = context.hooks.signal_handlers.iter().find(|(name, _)| *name == &*payload.name) {
         let mut signal =
             Signal { name, from, topic: stanza.id.clone().unwrap_or_default(), body: stanza.content.clone() };
         handler.on(context, &mut signal).await;

@@ -22,7 +22,7 @@ use crate::data::store::{Credentials, StoreError};
 
 /// The name of the stored value that marks an entity for removal once it has no records. If the records are lost with the whole cluster,
 /// the shard's leader finds the entity by this value and probes its presence, so that the entity checks whether it is empty.
-pub const UNTIL_EMPTY: &str = "until-empty";
+pub const REMOVE_WHEN_EMPTY_KEY: &str = "until-empty";
 
 /// Serves an additional domain of a virtual host.
 #[async_trait]
@@ -103,3 +103,7 @@ pub(crate) struct HostedService {
 pub fn is_service_itself(address: &BareJid) -> bool {
     address.local().is_none()
 }
+
+/// The former name of [`REMOVE_WHEN_EMPTY_KEY`].
+#[deprecated(note = "renamed to `REMOVE_WHEN_EMPTY_KEY`")]
+pub const UNTIL_EMPTY: &str = REMOVE_WHEN_EMPTY_KEY;

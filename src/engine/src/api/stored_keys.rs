@@ -41,7 +41,7 @@ impl StoredKeys {
         self.hashes().iter_mut().for_each(|hashes| hashes.retain(|it| *it != removed));
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn size_bytes(&self) -> usize {
         self.hashes().as_deref().map_or(0, size_of_val)
     }
 

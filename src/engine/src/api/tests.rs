@@ -194,7 +194,7 @@ fn session_lifecycle_events_trigger_their_hooks() {
     assert_eq!(take_calls(), ["spy unavailable"]);
     romeo.disconnects();
     assert_eq!(take_calls(), ["spy ended"]);
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     take_calls();
     romeo.disconnects();
     assert_eq!(take_calls(), ["spy unavailable", "spy ended"]);
@@ -236,7 +236,7 @@ impl Module for PingHandler {
 fn an_iq_reaches_the_handler_of_its_scope() {
     let world = World::new(vec![Arc::new(PingHandler)]);
     let romeo = world.connect("romeo@example.net/orchard");
-    world.account("juliet@example.com");
+    world.ensure_account("juliet@example.com");
     let scopes = [
         ("", "OwnAccount, visible: true"),
         ("romeo@example.net", "OwnAccount, visible: true"),

@@ -17,17 +17,17 @@ const TIMERS_PER_ACCOUNT_MAX: usize = 256;
 
 /// An account's running timers, by id.
 #[derive(Default)]
-pub(crate) struct Timers(BTreeMap<u64, Pending>);
+pub(crate) struct Timers(BTreeMap<u64, PendingTimer>);
 
-enum Pending {
+enum PendingTimer {
     Timer(Arc<dyn Hook<Timer>>),
     Request { to: Jid, id: String, handler: Arc<dyn Hook<IqResponse>> },
     Answered,
 }
 
-impl Pending {
+impl PendingTimer {
     fn is_answered_by(&self, stanza: &Envelope) -> bool {
-        matches!(self, Pending::Request { to, id, .. } if stanza.from.as_ref() == Some(to) && stanza.id.as_deref() == Some(id))
+        matches!(self, PendingTimer::Request { to, id, .. } if stanza.from.as_ref() == Some(to) && stanza.id.as_deref() == Some(id))
     }
 }
 
@@ -54,8 +54,8 @@ impl Context<'_> {
     ///
     /// # Errors
     /// `resource-constraint` if the account has too many timers.
-    pub fn after(&mut self, delay: Duration, handler: Arc<dyn Hook<Timer>>) -> Result<(), StanzaError> {
-        self.start_timer(delay, Pending::Timer(handler))
+    pub fn call_after(&mut self, delay: Duration, handler: Arc<dyn Hook<Timer>>) -> Result<(), StanzaError> {
+        self.start_timer(delay, PendingTimer::Timer(handler))
     }
 
     /// Sends an IQ from the account's bare JID. `handler` is called once, with the response or after `timeout`, as an event of this
@@ -73,12 +73,12 @@ impl Context<'_> {
     ) -> Result<(), StanzaError> {
         let id = self.ports.random_id();
         let request = Envelope::iq(kind, &id, Some(payload)).with_from(self.account.jid.clone()).with_to(to.clone());
-        self.start_timer(timeout, Pending::Request { to, id, handler })?;
+        self.start_timer(timeout, PendingTimer::Request { to, id, handler })?;
         self.ports.route(DeliveryClass::BestEffort, Arc::new(request));
         Ok(())
     }
 
-    fn start_timer(&mut self, delay: Duration, pending: Pending) -> Result<(), StanzaError> {
+    fn start_timer(&mut self, delay: Duration, pending: PendingTimer) -> Result<(), StanzaError> {
         let timers = &mut self.account.timers.0;
         if timers.len() >= TIMERS_PER_ACCOUNT_MAX {
             return Err(StanzaError::new(Condition::ResourceConstraint).with_text("Too many requests are pending."));
@@ -93,16 +93,19 @@ impl Context<'_> {
 /// Passes a response to the module that awaits it.
 pub(crate) async fn deliver_response(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let pending = context.account.timers.0.values_mut().find(|it| it.is_answered_by(&stanza));
-    if let Some(Pending::Request { handler, .. }) = pending.map(|it| std::mem::replace(it, Pending::Answered)) {
+    if let Some(PendingTimer::Request { handler, .. }) = pending.map(|it| std::mem::replace(it, PendingTimer::Answered))
+    {
         handler.on(context, &mut IqResponse { stanza: Some(stanza) }).await;
     }
 }
 
-pub(crate) async fn expire(context: &mut Context<'_>, id: u64) {
+pub(crate) async fn handle_timer_expiry(context: &mut Context<'_>, id: u64) {
     match context.account.timers.0.remove(&id) {
-        Some(Pending::Timer(handler)) => drop(handler.on(context, &mut Timer).await),
-        Some(Pending::Request { handler, .. }) => drop(handler.on(context, &mut IqResponse { stanza: None }).await),
-        Some(Pending::Answered) | None => {}
+        Some(PendingTimer::Timer(handler)) => drop(handler.on(context, &mut Timer).await),
+        Some(PendingTimer::Request { handler, .. }) => {
+            drop(handler.on(context, &mut IqResponse { stanza: None }).await)
+        }
+        Some(PendingTimer::Answered) | None => {}
     }
 }
 
@@ -135,7 +138,7 @@ mod tests {
     #[async_trait]
     impl Hook<SessionAvailable> for Pinger {
         async fn on(&self, context: &mut Context<'_>, _: &mut SessionAvailable) -> Flow {
-            context.after(Duration::from_secs(1), Arc::new(Pinger)).map_or_else(Flow::Reject, |()| Flow::Continue)
+            context.call_after(Duration::from_secs(1), Arc::new(Pinger)).map_or_else(Flow::Reject, |()| Flow::Continue)
         }
     }
 
@@ -161,11 +164,12 @@ mod tests {
     fn request_ends_once_with_its_response_or_its_timeout() {
         for (responder, outcome) in [(0, "answered"), (1, "timed-out")] {
             let world = World::new(vec![Arc::new(Pinger)]);
-            let actors = [world.online("juliet@example.com/balcony"), world.connect("tybalt@example.com/street")];
+            let actors =
+                [world.connect_available("juliet@example.com/balcony"), world.connect("tybalt@example.com/street")];
             world.advance(999);
             world.nobody_receives_anything();
             world.advance(1);
-            let id = actors[0].takes().and_then(|ping| ping.id).expect("a ping");
+            let id = actors[0].take_received().and_then(|ping| ping.id).expect("a ping");
             actors[responder].sends(&format!("<iq type='result' id='{id}' to='juliet@example.com'/>"));
             world.advance(5_000);
             actors[0].receives(&format!("<iq type='set' id='{outcome}'/>"));

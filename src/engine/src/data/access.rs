@@ -1,7 +1,7 @@
 //! Decides whether an account may be used, and whether a credential derived from an earlier login is still valid (T20).
 //!
-//! Streams, FAST tokens, push registrations, console sessions and API tokens record the account's [`Generation`]. Everything that
-//! accepts one of them calls [`Access::check`] at that moment.
+//! Streams, FAST tokens, push registrations, console sessions and API tokens record the account's [`CredentialGeneration`]. Everything that
+//! accepts one of them calls [`AccountAccess::check_credential`] at that moment.
 
 use bytes::Bytes;
 use vesta_xmpp::StanzaError;
@@ -11,24 +11,24 @@ use super::identity::{Identity, LINK_KEY_PREFIX, identity_key};
 use super::time::Timestamp;
 
 /// The name of the provider that checks Vesta's stored passwords.
-pub const INTERNAL: &str = "internal";
+pub const INTERNAL_PROVIDER: &str = "internal";
 pub(crate) const CERTIFICATE_PROVIDER: &str = "certificate";
 pub(crate) const ANONYMOUS_PROVIDER: &str = "anonymous";
 /// The key of the stored value that marks an account as self-registered, which means that its user chose the name.
-pub const SELF_REGISTERED: &str = "identity:self-registered";
+pub const SELF_REGISTERED_KEY: &str = "identity:self-registered";
 
 /// An account's credential generation. It rises when the account is locked, when its password, role or owning identity provider changes,
 /// and when that provider disables the user. The first value is derived from the creation time, so a later account of the same name never
 /// has the same generation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Generation(pub u64);
+pub struct CredentialGeneration(pub u64);
 
-impl Generation {
+impl CredentialGeneration {
     /// The generation of an account that was imported or created by an earlier release, and has not changed since.
     const INITIAL: Self = Self(0);
 
     /// The generation of a new account.
-    pub fn first(now: Timestamp) -> Self {
+    pub fn for_new_account(now: Timestamp) -> Self {
         Self(now.0.saturating_mul(1_000))
     }
 
@@ -40,9 +40,9 @@ impl Generation {
 
 /// Why access is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Denial {
+pub enum AccessDenial {
     /// The account does not exist.
-    #[error("the account has been removed")]
+    #[error("The account has been removed.")]
     Removed,
     /// An administrator has locked the account.
     #[error("the account is locked")]
@@ -55,8 +55,8 @@ pub enum Denial {
     Revoked,
 }
 
-impl From<Denial> for StanzaError {
-    fn from(denial: Denial) -> Self {
+impl From<AccessDenial> for StanzaError {
+    fn from(denial: AccessDenial) -> Self {
         StanzaError::new(Condition::NotAuthorized).with_text(denial.to_string())
     }
 }
@@ -64,9 +64,9 @@ impl From<Denial> for StanzaError {
 /// The stored facts that decide who may use an account.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
-pub struct Access {
+pub struct AccountAccess {
     /// The current generation.
-    pub generation: Generation,
+    pub generation: CredentialGeneration,
     /// Whether an administrator has locked the account.
     pub is_locked: bool,
     /// Whether the account has stored SCRAM verifiers. They are used only while no external provider owns the account.
@@ -74,41 +74,43 @@ pub struct Access {
     /// Whether the account has a stored role. The configuration can give further [privileges](crate::hooks::Privilege).
     pub has_role: bool,
     /// The account's links to identity providers: its stored values whose keys begin with `identity:`.
-    pub links: Vec<(String, Bytes)>,
+    pub provider_links: Vec<(String, Bytes)>,
 }
 
-impl Access {
+impl AccountAccess {
     /// The provider that owns the account. `None` until a provider is linked: a stored password alone does not set an owner.
     ///
     /// An account can have several links: one to single sign-on in addition to its owner's or, if an earlier release stored them, to any
     /// providers. In that case `internal` has the highest priority, `oidc` the lowest, and the others are ordered by name.
-    pub fn owner(&self) -> Option<&str> {
-        let providers = self.links.iter().filter(|(key, _)| key != SELF_REGISTERED);
+    pub fn owning_provider(&self) -> Option<&str> {
+        let providers = self.provider_links.iter().filter(|(key, _)| key != SELF_REGISTERED_KEY);
         let providers = providers
             .filter_map(|(key, _)| key.strip_prefix(LINK_KEY_PREFIX))
             .filter(|name| *name != CERTIFICATE_PROVIDER);
-        providers.min_by_key(|name| (*name != INTERNAL, *name == "oidc", *name))
+        providers.min_by_key(|name| (*name != INTERNAL_PROVIDER, *name == "oidc", *name))
     }
 
     /// Whether an external identity provider owns the account.
     pub fn is_external(&self) -> bool {
-        self.owner().is_some_and(|owner| owner != INTERNAL)
+        self.owning_provider().is_some_and(|owner| owner != INTERNAL_PROVIDER)
     }
 
-    /// The account's link to a provider, in the format of [`Identity::record`].
-    pub fn link(&self, provider: &str) -> Option<&Bytes> {
+    /// The account's link to a provider, in the format of [`Identity::to_stored_bytes`].
+    pub fn provider_link(&self, provider: &str) -> Option<&Bytes> {
         let key = identity_key(provider);
-        self.links.iter().find(|(link_key, _)| *link_key == key).map(|(_, link)| link)
+        self.provider_links.iter().find(|(link_key, _)| *link_key == key).map(|(_, link)| link)
     }
 
     /// Whether the user chose the account's name at registration, so that no provider has verified the name.
     pub fn is_self_registered(&self) -> bool {
-        self.links.iter().any(|(key, _)| key == SELF_REGISTERED)
+        self.provider_links.iter().any(|(key, _)| key == SELF_REGISTERED_KEY)
     }
 
     /// Whether the provider that owns the account has disabled or removed the user.
     pub fn is_disabled(&self) -> bool {
-        self.owner().and_then(|owner| self.link(owner)).is_some_and(|link| Identity::is_disabled(link))
+        self.owning_provider()
+            .and_then(|owner| self.provider_link(owner))
+            .is_some_and(|link| Identity::is_disabled(link))
     }
 
     /// Decides whether a credential may be used now. `issued` is the generation that it has recorded: `None` for a fresh login, and
@@ -116,15 +118,15 @@ impl Access {
     ///
     /// # Errors
     /// The account is locked or disabled, or the credential is revoked.
-    pub fn check(&self, issued: Option<Generation>) -> Result<(), Denial> {
+    pub fn check_credential(&self, issued: Option<CredentialGeneration>) -> Result<(), AccessDenial> {
         if self.is_locked {
-            return Err(Denial::Locked);
+            return Err(AccessDenial::Locked);
         }
         if self.is_disabled() {
-            return Err(Denial::Disabled);
+            return Err(AccessDenial::Disabled);
         }
         // An imported account brings credentials that were issued under another server's generations.
-        let is_current = |issued| issued == self.generation || self.generation == Generation::INITIAL;
-        issued.is_none_or(is_current).then_some(()).ok_or(Denial::Revoked)
+        let is_current = |issued| issued == self.generation || self.generation == CredentialGeneration::INITIAL;
+        issued.is_none_or(is_current).then_some(()).ok_or(AccessDenial::Revoked)
     }
 }

@@ -10,7 +10,7 @@
 //! | messages that an earlier leader may have sent to a session | the session and the message store entry | the router, before it sends them |
 //!
 //! **The deduplication window** covers at least the last [`ROTATION_INTERVAL`], and at most twice that. More than
-//! [`KEYS_PER_PERIOD_MAX`] keys in that time (a few hundred messages per second and shard) shorten it. The window does not depend on an
+//! [`KEYS_PER_ROTATION_MAX`] keys in that time (a few hundred messages per second and shard) shorten it. The window does not depend on an
 //! account's own traffic.
 //!
 //! Keys that a new leader loads from the message store are *inherited*: the message was stored, but only the previous leader knew whether
@@ -32,7 +32,7 @@ use super::time::Timestamp;
 /// unacked stanzas.
 pub const ROTATION_INTERVAL: Duration = Duration::from_secs(300);
 /// The maximum number of keys kept since the last rotation (P7), at 17 bytes each. The previous period holds as many again.
-pub const KEYS_PER_PERIOD_MAX: usize = 114_688;
+pub const KEYS_PER_ROTATION_MAX: usize = 114_688;
 
 /// The deduplication table of one shard.
 #[derive(Debug, Default)]
@@ -45,7 +45,7 @@ pub struct DedupTable {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyHash(u64);
 
-/// Maps each key to a message store id, a recorded number, or 0. The value may have [`INHERITED_BIT`] set.
+/// Maps each key to a message store id, a recorded number, or 0. The value may have [`FROM_PREVIOUS_LEADER_BIT`] set.
 #[derive(Debug, Default)]
 struct KeyWindow {
     current: HashMap<u64, u64>,
@@ -53,7 +53,7 @@ struct KeyWindow {
 }
 
 /// The bit that marks a value as inherited. The milliseconds in an id will not reach it for more than a hundred years.
-const INHERITED_BIT: u64 = 1 << 63;
+const FROM_PREVIOUS_LEADER_BIT: u64 = 1 << 63;
 
 impl KeyWindow {
     fn get(&self, KeyHash(key): KeyHash) -> Option<u64> {
@@ -61,7 +61,7 @@ impl KeyWindow {
     }
 
     fn insert(&mut self, KeyHash(key): KeyHash, entry: u64) {
-        if self.current.len() >= KEYS_PER_PERIOD_MAX {
+        if self.current.len() >= KEYS_PER_ROTATION_MAX {
             self.rotate();
         }
         self.current.insert(key, entry);
@@ -94,16 +94,16 @@ impl DedupTable {
 
     /// Records the key as seen.
     pub fn insert(&self, key: KeyHash) {
-        self.record_latest(key, 0);
+        self.record_latest_number(key, 0);
     }
 
     /// Records `number` as the latest value seen for the key, such as a session's newest sequence number.
-    pub fn record_latest(&self, key: KeyHash, number: u64) {
+    pub fn record_latest_number(&self, key: KeyHash, number: u64) {
         self.keys().insert(key, number);
     }
 
     /// The number last recorded for the key.
-    pub fn newest(&self, key: KeyHash) -> Option<u64> {
+    pub fn latest_number(&self, key: KeyHash) -> Option<u64> {
         self.keys().get(key)
     }
 
@@ -113,7 +113,7 @@ impl DedupTable {
     }
 
     /// A view of the table for the messages of one account.
-    pub(crate) fn messages<'a>(&'a self, account: &'a BareJid) -> AccountDedup<'a> {
+    pub(crate) fn for_account<'a>(&'a self, account: &'a BareJid) -> AccountDedup<'a> {
         AccountDedup { table: self, account }
     }
 }
@@ -122,9 +122,9 @@ impl DedupTable {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DedupHashes {
     /// The key derived from the ingress id.
-    pub(crate) ingress: Option<DedupHash>,
+    pub(crate) ingress_id_hash: Option<DedupHash>,
     /// The key derived from the sender's origin id.
-    pub(crate) origin: Option<DedupHash>,
+    pub(crate) origin_id_hash: Option<DedupHash>,
 }
 
 /// A view of the deduplication table for the messages of one account.
@@ -136,7 +136,7 @@ pub(crate) struct AccountDedup<'a> {
 
 impl AccountDedup<'_> {
     fn key_hashes(self, hashes: DedupHashes) -> impl Iterator<Item = KeyHash> {
-        let hashes = [hashes.ingress, hashes.origin].into_iter().flatten();
+        let hashes = [hashes.ingress_id_hash, hashes.origin_id_hash].into_iter().flatten();
         hashes.map(move |hash| self.table.hash_key((self.account, hash)))
     }
 
@@ -146,16 +146,20 @@ impl AccountDedup<'_> {
         stored: &[(StoredId, Option<DedupHash>, Option<DedupHash>)],
         since: Timestamp,
     ) -> bool {
-        stored.iter().all(|(id, ..)| *id >= StoredId::first_of(since))
+        stored.iter().all(|(id, ..)| *id >= StoredId::first_at_or_after(since))
     }
 
     /// Adds the keys that a new leader has loaded from the message store. Keys already in the table are newer and stay unchanged.
-    pub(crate) fn inherit(self, stored: &[(StoredId, Option<DedupHash>, Option<DedupHash>)], since: Timestamp) {
-        for (id, ingress, origin) in stored.iter().filter(|(id, ..)| *id >= StoredId::first_of(since)) {
-            for key in self.key_hashes(DedupHashes { ingress: *ingress, origin: *origin }) {
+    pub(crate) fn insert_from_previous_leader(
+        self,
+        stored: &[(StoredId, Option<DedupHash>, Option<DedupHash>)],
+        since: Timestamp,
+    ) {
+        for (id, ingress, origin) in stored.iter().filter(|(id, ..)| *id >= StoredId::first_at_or_after(since)) {
+            for key in self.key_hashes(DedupHashes { ingress_id_hash: *ingress, origin_id_hash: *origin }) {
                 let mut keys = self.table.keys();
                 if keys.get(key).is_none() {
-                    keys.insert(key, id.0 | INHERITED_BIT);
+                    keys.insert(key, id.0 | FROM_PREVIOUS_LEADER_BIT);
                 }
             }
         }
@@ -163,17 +167,19 @@ impl AccountDedup<'_> {
 
     /// The id of an earlier message with one of these keys, if there is one. The id is 0 if that message was not stored.
     pub(crate) fn find(self, hashes: DedupHashes) -> Option<StoredId> {
-        self.key_hashes(hashes).find_map(|key| self.table.keys().get(key)).map(|entry| StoredId(entry & !INHERITED_BIT))
+        self.key_hashes(hashes)
+            .find_map(|key| self.table.keys().get(key))
+            .map(|entry| StoredId(entry & !FROM_PREVIOUS_LEADER_BIT))
     }
 
     /// Returns whether the message's keys were loaded from an earlier leader's writes, and clears that flag. The caller then becomes
     /// responsible for delivering the message.
-    pub(crate) fn claim_inherited(self, hashes: DedupHashes) -> bool {
+    pub(crate) fn claim_from_previous_leader(self, hashes: DedupHashes) -> bool {
         let mut is_inherited = false;
         for key in self.key_hashes(hashes) {
             let mut keys = self.table.keys();
-            if let Some(entry) = keys.get(key).filter(|entry| entry & INHERITED_BIT != 0) {
-                keys.insert(key, entry & !INHERITED_BIT);
+            if let Some(entry) = keys.get(key).filter(|entry| entry & FROM_PREVIOUS_LEADER_BIT != 0) {
+                keys.insert(key, entry & !FROM_PREVIOUS_LEADER_BIT);
                 is_inherited = true;
             }
         }
@@ -189,7 +195,7 @@ impl AccountDedup<'_> {
     pub(crate) fn forget(self, id: StoredId, hashes: DedupHashes) {
         for key in self.key_hashes(hashes) {
             let mut keys = self.table.keys();
-            if keys.get(key).is_some_and(|entry| entry & !INHERITED_BIT == id.0) {
+            if keys.get(key).is_some_and(|entry| entry & !FROM_PREVIOUS_LEADER_BIT == id.0) {
                 keys.remove(key);
             }
         }
@@ -205,9 +211,9 @@ pub fn window_start(now: Timestamp) -> Timestamp {
 #[deprecated(note = "renamed to `ROTATION_INTERVAL`")]
 pub const TURN_EVERY: Duration = ROTATION_INTERVAL;
 
-/// The former name of [`KEYS_PER_PERIOD_MAX`].
-#[deprecated(note = "renamed to `KEYS_PER_PERIOD_MAX`")]
-pub const YOUNG_MAX: usize = KEYS_PER_PERIOD_MAX;
+/// The former name of [`KEYS_PER_ROTATION_MAX`].
+#[deprecated(note = "renamed to `KEYS_PER_ROTATION_MAX`")]
+pub const YOUNG_MAX: usize = KEYS_PER_ROTATION_MAX;
 
 /// The former name of [`DedupTable`].
 #[deprecated(note = "renamed to `DedupTable`")]
@@ -229,7 +235,7 @@ mod tests {
 
     fn hashes(ingress: u128, origin: u128) -> DedupHashes {
         let hash = |number| (number != 0).then_some(DedupHash(number));
-        DedupHashes { ingress: hash(ingress), origin: hash(origin) }
+        DedupHashes { ingress_id_hash: hash(ingress), origin_id_hash: hash(origin) }
     }
 
     fn jid(jid: &str) -> BareJid {
@@ -239,7 +245,7 @@ mod tests {
     #[test]
     fn message_is_found_by_either_deduplication_key_within_its_account() {
         let (table, juliet, nurse) = (DedupTable::default(), jid("juliet@example.com"), jid("nurse@example.com"));
-        let messages = table.messages(&juliet);
+        let messages = table.for_account(&juliet);
         messages.insert(StoredId(7), hashes(1, 2));
         messages.insert(StoredId(0), hashes(0, 3));
         assert_eq!(messages.find(hashes(1, 9)), Some(StoredId(7)));
@@ -247,7 +253,7 @@ mod tests {
         assert_eq!(messages.find(hashes(0, 3)), Some(StoredId(0)));
         assert_eq!(messages.find(hashes(9, 8)), None);
         assert_eq!(messages.find(hashes(0, 0)), None);
-        assert_eq!(table.messages(&nurse).find(hashes(1, 2)), None);
+        assert_eq!(table.for_account(&nurse).find(hashes(1, 2)), None);
         messages.forget(StoredId(8), hashes(1, 2));
         assert_eq!(messages.find(hashes(1, 2)), Some(StoredId(7)), "forgetting another id keeps the key");
         messages.forget(StoredId(7), hashes(1, 2));
@@ -257,17 +263,19 @@ mod tests {
     #[test]
     fn deduplication_keys_from_the_previous_leader_are_claimed_once() {
         let (table, juliet) = (DedupTable::default(), jid("juliet@example.com"));
-        let messages = table.messages(&juliet);
-        let (new_id, old_id) = (StoredId::first_of(NOW), StoredId::first_of(Timestamp(1)));
+        let messages = table.for_account(&juliet);
+        let (new_id, old_id) = (StoredId::first_at_or_after(NOW), StoredId::first_at_or_after(Timestamp(1)));
         messages.insert(new_id, hashes(8, 0));
         let stored = [
             (new_id, Some(DedupHash(8)), None),
             (new_id, Some(DedupHash(7)), Some(DedupHash(6))),
             (old_id, Some(DedupHash(5)), None),
         ];
-        messages.inherit(&stored, window_start(NOW));
-        assert!(!messages.claim_inherited(hashes(8, 0)), "a key that this leader recorded is not inherited");
-        assert!(messages.claim_inherited(hashes(7, 6)) && !messages.claim_inherited(hashes(7, 6)));
+        messages.insert_from_previous_leader(&stored, window_start(NOW));
+        assert!(!messages.claim_from_previous_leader(hashes(8, 0)), "a key that this leader recorded is not inherited");
+        assert!(
+            messages.claim_from_previous_leader(hashes(7, 6)) && !messages.claim_from_previous_leader(hashes(7, 6))
+        );
         assert_eq!(messages.find(hashes(7, 0)), Some(new_id));
         assert_eq!(messages.find(hashes(5, 0)), None, "too long ago");
     }
@@ -282,9 +290,9 @@ mod tests {
         assert!(table.contains(key(0)), "a key survives one rotation");
         table.rotate();
         assert!(!table.contains(key(0)));
-        (0..=KEYS_PER_PERIOD_MAX).for_each(|number| table.insert(key(number)));
-        assert!(table.contains(key(0)) && table.contains(key(KEYS_PER_PERIOD_MAX)));
-        (0..=2 * KEYS_PER_PERIOD_MAX).for_each(|number| table.insert(key(number)));
+        (0..=KEYS_PER_ROTATION_MAX).for_each(|number| table.insert(key(number)));
+        assert!(table.contains(key(0)) && table.contains(key(KEYS_PER_ROTATION_MAX)));
+        (0..=2 * KEYS_PER_ROTATION_MAX).for_each(|number| table.insert(key(number)));
         assert!(!table.contains(key(0)));
         table.rotate();
         table.rotate();

@@ -19,18 +19,18 @@ pub enum DeliveryClass {
 
 impl DeliveryClass {
     /// The class of a stanza that is relayed for a client.
-    pub fn of(stanza: &Envelope) -> Self {
+    pub fn for_stanza(stanza: &Envelope) -> Self {
         if stanza.is_ephemeral() { Self::StateUpdate } else { Self::Durable }
     }
 
     /// The class of a stanza that an entity sends to its occupants.
-    pub(crate) fn of_entity_stanza(stanza: &Envelope) -> Self {
+    pub(crate) fn for_entity_stanza(stanza: &Envelope) -> Self {
         use PresenceType::{Available, Unavailable};
         match stanza.kind {
             StanzaType::Message(MessageType::Groupchat) | StanzaType::Presence(Available | Unavailable) => {
                 Self::OrderedBroadcast
             }
-            _ => Self::of(stanza),
+            _ => Self::for_stanza(stanza),
         }
     }
 }

@@ -91,7 +91,7 @@ pub fn relay_targets(stanza: &Envelope) -> Vec<Jid> {
         (StanzaType::Presence(_) | StanzaType::Message(MessageType::Groupchat | MessageType::Error), _) => Vec::new(),
         (_, Some(to)) if to.is_full() => vec![to.clone()],
         (StanzaType::Message(_), _) if stanza.flags.has(vesta_xmpp::Flags::MUC_USER) => {
-            let user = stanza.to_element().ok().as_ref().and_then(vesta_xmpp::payload::muc::user::User::of);
+            let user = stanza.to_element().ok().as_ref().and_then(vesta_xmpp::payload::muc::user::User::from_stanza);
             let user = user.unwrap_or_default();
             user.invitations.into_iter().take(INVITEES_MAX).chain(user.decline).filter_map(|it| it.to).collect()
         }
@@ -106,6 +106,10 @@ pub fn body_of(message: &Envelope) -> Option<String> {
 }
 
 /// Formats an optional JID for an event field. `None` becomes the empty string.
-pub fn address(jid: &Option<vesta_xmpp::Jid>) -> String {
+pub fn format_optional_jid(jid: &Option<vesta_xmpp::Jid>) -> String {
     jid.as_ref().map(ToString::to_string).unwrap_or_default()
 }
+
+/// The former name of [`format_optional_jid`].
+#[deprecated(note = "renamed to `format_optional_jid`")]
+pub use format_optional_jid as address;

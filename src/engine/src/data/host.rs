@@ -32,9 +32,9 @@ impl DomainKind {
 /// The domains that stanzas can be routed to.
 #[derive(Clone, Debug, Default)]
 pub struct RouteTable {
-    owners: BTreeMap<String, DomainKind>,
+    domain_kinds: BTreeMap<String, DomainKind>,
     /// The filter that decides which unlisted domains count as remote servers. `None` without federation.
-    remote: Option<DomainFilter>,
+    remote_filter: Option<DomainFilter>,
 }
 
 /// Allow and deny lists. An entry covers a domain and its subdomains.
@@ -54,8 +54,8 @@ impl DomainFilter {
     }
 }
 
-/// Whether a sender's bare JID or domain equals `party`, a quota key from [`RouteTable::party`].
-pub fn belongs_to_sender(sender: &vesta_xmpp::Jid, party: &str) -> bool {
+/// Whether a sender's bare JID or domain equals `party`, a quota key from [`RouteTable::sender_quota_key`].
+pub fn matches_quota_key(sender: &vesta_xmpp::Jid, party: &str) -> bool {
     sender.bare_str() == party || sender.domain() == party
 }
 
@@ -68,19 +68,19 @@ pub fn is_within(domain: &str, parent: &str) -> bool {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 #[error("{domain} cannot be a service of {host}, because it {owner}")]
 #[non_exhaustive]
-pub struct Collision {
+pub struct DomainCollision {
     /// The domain.
     pub domain: String,
     /// The virtual host whose service has claimed it.
     pub host: String,
     /// The domain's actual owner.
-    pub owner: Owner,
+    pub owner: DomainOwner,
 }
 
-/// The existing owner of the domain in a [`Collision`].
+/// The existing owner of the domain in a [`DomainCollision`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 #[non_exhaustive]
-pub enum Owner {
+pub enum DomainOwner {
     /// The domain is a virtual host.
     #[error("is a virtual host")]
     Host,
@@ -101,22 +101,22 @@ pub(crate) fn assign_domains<'a, S>(
     hosts: impl Iterator<Item = &'a str>,
     components: impl Iterator<Item = &'a str>,
     claims: impl Iterator<Item = (&'a str, &'a str, S)>,
-) -> (BTreeMap<String, (String, S)>, Vec<Collision>) {
+) -> (BTreeMap<String, (String, S)>, Vec<DomainCollision>) {
     let (hosts, components) = (BTreeSet::from_iter(hosts), BTreeSet::from_iter(components));
     let (mut claims, mut services, mut collisions) = (Vec::from_iter(claims), BTreeMap::new(), Vec::new());
     claims.sort_by_key(|(_, host, _)| *host);
     for (domain, host, service) in claims {
         let mut parents = std::iter::successors(Some(domain), |domain| Some(domain.split_once('.')?.1));
         let (host, owner) = match parents.find(|parent| hosts.contains(parent)) {
-            Some(nearest) if nearest == domain => (host.to_owned(), Owner::Host),
-            _ if components.contains(domain) => (host.to_owned(), Owner::Component),
-            Some(nearest) if nearest != host => (host.to_owned(), Owner::OtherHost(nearest.into())),
+            Some(nearest) if nearest == domain => (host.to_owned(), DomainOwner::Host),
+            _ if components.contains(domain) => (host.to_owned(), DomainOwner::Component),
+            Some(nearest) if nearest != host => (host.to_owned(), DomainOwner::OtherHost(nearest.into())),
             _ => match services.insert(domain.to_owned(), (host.to_owned(), service)) {
-                Some((earlier, _)) => (earlier, Owner::Service),
+                Some((earlier, _)) => (earlier, DomainOwner::Service),
                 None => continue,
             },
         };
-        collisions.push(Collision { domain: domain.into(), host, owner });
+        collisions.push(DomainCollision { domain: domain.into(), host, owner });
     }
     (services, collisions)
 }
@@ -124,23 +124,23 @@ pub(crate) fn assign_domains<'a, S>(
 impl RouteTable {
     /// Creates an empty table. Domains that are not added count as remote servers if `remote` allows them.
     pub fn new(remote: Option<DomainFilter>) -> Self {
-        Self { owners: BTreeMap::new(), remote }
+        Self { domain_kinds: BTreeMap::new(), remote_filter: remote }
     }
 
     /// Whether federation is enabled or an external component is configured.
     pub fn has_peers(&self) -> bool {
-        self.remote.is_some() || self.domains(DomainKind::Component).next().is_some()
+        self.remote_filter.is_some() || self.domains(DomainKind::Component).next().is_some()
     }
 
     /// Adds a domain, unless it has an owner already.
     pub fn add(&mut self, domain: &str, kind: DomainKind) {
-        self.owners.entry(domain.to_owned()).or_insert(kind);
+        self.domain_kinds.entry(domain.to_owned()).or_insert(kind);
     }
 
     /// The domain's owner, if there is a route to it.
     pub fn kind(&self, domain: &str) -> Option<DomainKind> {
-        let remote = || self.remote.as_ref().filter(|it| it.admits(domain)).map(|_| DomainKind::Remote);
-        self.owners.get(domain).copied().or_else(remote)
+        let remote = || self.remote_filter.as_ref().filter(|it| it.admits(domain)).map(|_| DomainKind::Remote);
+        self.domain_kinds.get(domain).copied().or_else(remote)
     }
 
     /// Whether the domain is a virtual host.
@@ -154,7 +154,7 @@ impl RouteTable {
     }
 
     /// The key to which a sender's stanzas are charged in limits: its bare JID, or its domain if it is on a remote server.
-    pub fn party<'a>(&self, sender: &'a vesta_xmpp::Jid) -> &'a str {
+    pub fn sender_quota_key<'a>(&self, sender: &'a vesta_xmpp::Jid) -> &'a str {
         match self.kind(sender.domain()) {
             Some(DomainKind::Remote) => sender.domain(),
             _ => sender.bare_str(),
@@ -163,6 +163,6 @@ impl RouteTable {
 
     /// The domains of one kind.
     pub fn domains(&self, kind: DomainKind) -> impl Iterator<Item = &str> {
-        self.owners.iter().filter(move |(_, owner)| **owner == kind).map(|(domain, _)| domain.as_str())
+        self.domain_kinds.iter().filter(move |(_, owner)| **owner == kind).map(|(domain, _)| domain.as_str())
     }
 }

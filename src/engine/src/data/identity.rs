@@ -4,7 +4,7 @@ use bytes::Bytes;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 use vesta_xmpp::{BareJid, Element};
 
-use super::access::{Access, CERTIFICATE_PROVIDER, INTERNAL};
+use super::access::{AccountAccess, CERTIFICATE_PROVIDER, INTERNAL_PROVIDER};
 use super::ports::OutcomeUnknown;
 use super::provider::Outcome;
 
@@ -40,14 +40,14 @@ impl Identity {
     }
 
     /// Serializes the link that is stored with the account. If the stored link equals the result, the account is up to date.
-    pub fn record(&self) -> Bytes {
+    pub fn to_stored_bytes(&self) -> Bytes {
         self.to_stored_element().to_bytes("")
     }
 
     pub(crate) fn to_stored_element(&self) -> Element {
         let profile: String = self.profile.iter().map(|(path, value)| format!("{path}\0{value}\0")).collect();
         let record = Element::new("", "identity").with("subject", &self.subject).with("password", &self.password_stamp);
-        record.with("profile", encode_base64(&Hash::Sha256.of(profile.as_bytes())[..12]))
+        record.with("profile", encode_base64(&Hash::Sha256.compute_digest(profile.as_bytes())[..12]))
     }
 
     /// Whether a stored link says that the provider has disabled or removed the user.
@@ -81,14 +81,14 @@ impl Identity {
 
 /// A directory's answer about a user who logs in by other means than the directory's password.
 #[derive(Clone, Debug)]
-pub struct Lookup {
+pub struct DirectoryLookup {
     /// The directory's name.
     pub provider: String,
     /// The directory's answer. `Rejected` means that the user is disabled.
     pub outcome: Outcome,
 }
 
-impl Lookup {
+impl DirectoryLookup {
     /// Adds the answer to a request from [`Identity::to_request`]. An accepted user must first be provisioned by a separate request.
     pub fn add_to(&self, request: Element) -> Element {
         let status = match self.outcome {
@@ -111,11 +111,11 @@ impl Lookup {
     }
 
     /// Whether the directory's answer allows a login to the account through `provider`.
-    pub(crate) fn allows(&self, provider: &str, access: Option<&Access>) -> Result<bool, OutcomeUnknown> {
-        let owner = access.and_then(Access::owner);
+    pub(crate) fn allows_login(&self, provider: &str, access: Option<&AccountAccess>) -> Result<bool, OutcomeUnknown> {
+        let owner = access.and_then(AccountAccess::owning_provider);
         Ok(match self.outcome {
             Outcome::Accepted(_) => true,
-            Outcome::Rejected => owner == Some(INTERNAL),
+            Outcome::Rejected => owner == Some(INTERNAL_PROVIDER),
             Outcome::Unknown => owner != Some(&self.provider),
             // If the account has an owner, the last synchronization decides. An account without one may belong to the directory.
             Outcome::Unavailable if owner.is_some() || (access.is_some() && provider == CERTIFICATE_PROVIDER) => true,

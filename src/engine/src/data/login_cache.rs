@@ -11,7 +11,7 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Secret};
 
-use super::access::Generation;
+use super::access::CredentialGeneration;
 use super::store::{Fence, Verifier};
 
 /// The minimum number of cached logins. At twice this number the older half is evicted, and those logins read the store again (P7: about
@@ -23,7 +23,7 @@ const CACHED_LOGINS_MIN: usize = 2_048;
 pub(crate) struct LoginVerifier {
     pub(crate) verifier: Verifier,
     /// The account's credential generation. `None` for a decoy verifier, which hides that the account is missing or cannot log in.
-    pub(crate) generation: Option<Generation>,
+    pub(crate) generation: Option<CredentialGeneration>,
 }
 
 impl LoginVerifier {
@@ -45,7 +45,7 @@ struct State {
     current: HashMap<Key, (Fence, LoginVerifier)>,
     previous: HashMap<Key, (Fence, LoginVerifier)>,
     /// The generations of accepted logins: the current half of the cache, then the previous half.
-    accepted_logins: [HashMap<BareJid, (Fence, Generation)>; 2],
+    accepted_logins: [HashMap<BareJid, (Fence, CredentialGeneration)>; 2],
     change_count: u64,
 }
 
@@ -95,7 +95,7 @@ impl LoginCache {
         change_count: ChangeCount,
         fence: Fence,
         account: &BareJid,
-        generation: Generation,
+        generation: CredentialGeneration,
     ) {
         let mut state = self.state();
         if state.change_count != change_count.0 {
@@ -108,7 +108,7 @@ impl LoginCache {
     }
 
     /// The generation of the account's latest login, if its access has not changed since.
-    pub(crate) fn accepted_generation(&self, fence: Fence, account: &BareJid) -> Option<Generation> {
+    pub(crate) fn accepted_generation(&self, fence: Fence, account: &BareJid) -> Option<CredentialGeneration> {
         let (cached_fence, generation) = *self.state().accepted_logins.iter().find_map(|half| half.get(account))?;
         (cached_fence == fence).then_some(generation)
     }
@@ -148,7 +148,7 @@ mod tests {
                 server_key: key,
                 alternatives: Vec::new(),
             },
-            generation: Some(Generation(1)),
+            generation: Some(CredentialGeneration(1)),
         }
     }
 

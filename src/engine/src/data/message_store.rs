@@ -29,7 +29,7 @@ pub struct StoredId(pub u64);
 impl StoredId {
     /// The id of an entry that arrives `now`. Always greater than `last`.
     pub fn next(last: StoredId, now: Timestamp) -> Self {
-        Self::first_of(now).max(Self(last.0 + 1))
+        Self::first_at_or_after(now).max(Self(last.0 + 1))
     }
 
     /// An id of the same millisecond, not less than this one, that clients see in opaque form ([`crate::archive_ids`]).
@@ -44,7 +44,7 @@ impl StoredId {
     }
 
     /// The smallest possible id of an entry that arrived at `time` or later.
-    pub fn first_of(time: Timestamp) -> Self {
+    pub fn first_at_or_after(time: Timestamp) -> Self {
         Self(time.0.saturating_mul(1 << COUNTER_BITS))
     }
 
@@ -186,32 +186,32 @@ impl StoredMessage {
     /// stanza.
     pub fn read(&self, owner: &BareJid, ids: ArchiveIds) -> Option<Envelope> {
         let mut stanza = Envelope::read_standalone(&self.stanza).ok()?;
-        attach_id(&mut stanza, owner, ids, self.id, self.archived);
+        attach_stanza_id(&mut stanza, owner, ids, self.id, self.archived);
         Some(stanza)
     }
 
     /// Like [`StoredMessage::read`], but replaces a message that is too large to deliver with a notice, because it would end every
     /// session that gets it. Earlier releases have stored such messages.
-    pub fn read_size_limited(&self, owner: &BareJid, ids: ArchiveIds, limits: Limits) -> Option<Envelope> {
-        const ID_BYTES_MAX: usize = 256;
+    pub fn parse_with_size_limit(&self, owner: &BareJid, ids: ArchiveIds, limits: Limits) -> Option<Envelope> {
+        const ID_ATTRIBUTE_BYTES_MAX: usize = 256;
         let stanza = self.read(owner, ids)?;
         // Allow 32 KiB for the addresses, and for the elements that the server added after its size check.
-        if self.stanza.len() <= limits.message_bytes() + (32 << 10) {
+        if self.stanza.len() <= limits.message_bytes_max() + (32 << 10) {
             return Some(stanza);
         }
         let Envelope { kind, from, to, id, .. } = stanza;
-        let id = id.filter(|id| id.len() <= ID_BYTES_MAX);
+        let id = id.filter(|id| id.len() <= ID_ATTRIBUTE_BYTES_MAX);
         let mut notice = Envelope { from, to, id, flags: Flags::BODY, ..Envelope::new(kind) };
         let text = format!("[This message has {} bytes, which is too large to deliver.]", self.stanza.len());
         notice.append(&Element::new(ns::CLIENT, "body").with_text(text));
-        attach_id(&mut notice, owner, ids, self.id, self.archived);
+        attach_stanza_id(&mut notice, owner, ids, self.id, self.archived);
         Some(notice)
     }
 }
 
 /// Tags the owner's copy of a message with its entry id. An archived message also gets a stanza id for clients (XEP-0313 §3.2, XEP-0359).
 /// Other entities never see the id.
-pub(crate) fn attach_id(stanza: &mut Envelope, owner: &BareJid, ids: ArchiveIds, id: StoredId, archived: bool) {
+pub(crate) fn attach_stanza_id(stanza: &mut Envelope, owner: &BareJid, ids: ArchiveIds, id: StoredId, archived: bool) {
     if archived {
         stanza.append(&StanzaId { id: ids.format(owner, id), by: owner.clone().into() }.to_element());
     }
@@ -253,6 +253,6 @@ mod tests {
         let second = StoredId::next(first, Timestamp(400));
         assert!(second > first);
         assert_eq!(second.arrival_time(), Timestamp(1_000), "stamps don't go back either");
-        assert_eq!(StoredId::next(second, Timestamp(1_001)), StoredId::first_of(Timestamp(1_001)));
+        assert_eq!(StoredId::next(second, Timestamp(1_001)), StoredId::first_at_or_after(Timestamp(1_001)));
     }
 }

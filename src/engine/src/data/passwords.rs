@@ -15,7 +15,7 @@ use vesta_xmpp::sasl::Hash;
 use super::provider::PasswordRules;
 use super::store::{Credentials, Verifier};
 
-pub(crate) const HASHES: [Hash; 3] = [Hash::Sha1, Hash::Sha256, Hash::Sha512];
+pub(crate) const SCRAM_HASHES: [Hash; 3] = [Hash::Sha1, Hash::Sha256, Hash::Sha512];
 
 /// A new password in all forms that clients may use.
 pub(crate) struct PasswordForms {
@@ -27,8 +27,8 @@ pub(crate) struct PasswordForms {
 
 impl PasswordForms {
     /// The verifiers for all hash functions, each with one of the salts.
-    pub(crate) fn derive(&self, salts: [Vec<u8>; 3], iterations: u32) -> Credentials {
-        let verifiers = HASHES.into_iter().zip(salts).map(|(hash, salt)| {
+    pub(crate) fn derive_credentials(&self, salts: [Vec<u8>; 3], iterations: u32) -> Credentials {
+        let verifiers = SCRAM_HASHES.into_iter().zip(salts).map(|(hash, salt)| {
             let derive = |form: &Secret| Keys::derive(hash, form, &salt, iterations);
             let Keys { stored_key, server_key } = derive(&self.primary);
             let alternatives = self.alternatives.iter().map(derive).collect();
@@ -42,7 +42,7 @@ impl Credentials {
     /// The verifiers of a password that is already in use, so that no rule for new passwords applies. Takes milliseconds.
     pub fn from_existing_password(password: &Secret, salts: [Vec<u8>; 3], iterations: u32) -> Self {
         let as_typed = |_| PasswordForms { primary: password.clone(), alternatives: Vec::new() };
-        password_forms(password).unwrap_or_else(as_typed).derive(salts, iterations)
+        password_forms(password).unwrap_or_else(as_typed).derive_credentials(salts, iterations)
     }
 }
 
@@ -62,7 +62,7 @@ pub(crate) fn password_forms(typed: &Secret) -> Result<PasswordForms, &'static s
     let primary = prepare_password(typed).ok_or("it is empty, too long, or has characters that are not allowed")?;
     // A SASLprep client may also send its form by PLAIN, which applies OpaqueString to it.
     let prepared = saslprep(typed).filter(|prepared| prepare_password(prepared).is_some()).ok_or(
-        "clients could not log in with it: it has characters that SASLprep (RFC 4013) prohibits, or mixes right-to-left text with \
+        "it has characters that SASLprep (RFC 4013) prohibits, or mixes right-to-left text with \
          other characters",
     )?;
     let mut alternatives = Vec::new();

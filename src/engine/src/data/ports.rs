@@ -37,7 +37,7 @@ pub trait ClockPorts {
     /// A random 128-bit identifier that is safe to use in an XML attribute.
     fn random_id(&self) -> String;
 
-    /// Calls [`Engine::timer`](crate::Engine::timer) with `id` after `delay`, unless the leadership ends first.
+    /// Calls [`Engine::handle_timer`](crate::Engine::handle_timer) with `id` after `delay`, unless the leadership ends first.
     fn set_timer(&self, account: &BareJid, delay: Duration, id: u64);
 
     /// Counts a module's event in the metrics.
@@ -163,7 +163,7 @@ pub trait StorePorts {
     fn store(&self) -> &dyn Store;
 
     /// Submits changes to the store without waiting. When they complete, `continuation` is passed to
-    /// [`Engine::write_completed`](crate::Engine::write_completed), in the order of the calls and ahead of later events. The ack to the
+    /// [`Engine::handle_write_completed`](crate::Engine::handle_write_completed), in the order of the calls and ahead of later events. The ack to the
     /// event's sender waits for that too. With no changes, the continuation only waits for earlier writes.
     fn log(&self, account: &BareJid, changes: Vec<Change>, continuation: WriteContinuation);
 
@@ -185,8 +185,8 @@ pub trait StorePorts {
 
 impl dyn Ports + '_ {
     /// Routes a client's stanza, or the answer to one, in the class that its kind implies.
-    pub(crate) fn relay(&self, stanza: Arc<Envelope>) {
-        self.route(DeliveryClass::of(&stanza), stanza);
+    pub(crate) fn route_client_stanza(&self, stanza: Arc<Envelope>) {
+        self.route(DeliveryClass::for_stanza(&stanza), stanza);
     }
 
     /// Leaves the event to the next leader if the store rejected a write because a newer leader exists.

@@ -8,8 +8,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use vesta_xmpp::{BareJid, Secret};
 
-use super::access::{ANONYMOUS_PROVIDER, Access, CERTIFICATE_PROVIDER, INTERNAL};
-use super::identity::{Identity, Lookup};
+use super::access::{ANONYMOUS_PROVIDER, AccountAccess, CERTIFICATE_PROVIDER, INTERNAL_PROVIDER};
+use super::identity::{DirectoryLookup, Identity};
 
 /// An external provider, such as a directory. It logs the cause when it is unavailable.
 #[async_trait]
@@ -68,7 +68,7 @@ impl Provider {
     /// The provider's name in the configuration.
     pub fn name(&self) -> &'static str {
         match self {
-            Provider::Internal => INTERNAL,
+            Provider::Internal => INTERNAL_PROVIDER,
             Provider::Certificate => CERTIFICATE_PROVIDER,
             Provider::Anonymous => ANONYMOUS_PROVIDER,
             Provider::External(authenticator) => authenticator.name(),
@@ -138,7 +138,7 @@ impl Policy {
 
     /// Whether the host can offer SCRAM: it uses stored passwords, and no external provider checks passwords.
     pub fn allows_scram(&self) -> bool {
-        self.has(INTERNAL) && !self.providers.iter().any(Provider::checks_passwords_externally)
+        self.has(INTERNAL_PROVIDER) && !self.providers.iter().any(Provider::checks_passwords_externally)
     }
 
     /// The external providers that check passwords.
@@ -147,25 +147,25 @@ impl Policy {
     }
 
     /// Whether `first` is in the list, and `second` does not come before it.
-    pub(crate) fn precedes(&self, first: &str, second: &str) -> bool {
+    pub(crate) fn provider_precedes(&self, first: &str, second: &str) -> bool {
         self.providers.iter().map(Provider::name).find(|name| [first, second].contains(name)) == Some(first)
     }
 
     /// The only provider whose password is accepted for an account. `None`: the first provider that knows the user decides.
-    pub fn password_owner<'a>(&self, access: &'a Access, is_privileged: bool) -> Option<&'a str> {
-        access.owner().or((access.has_role || is_privileged).then_some(INTERNAL))
+    pub fn sole_password_provider<'a>(&self, access: &'a AccountAccess, is_privileged: bool) -> Option<&'a str> {
+        access.owning_provider().or((access.has_role || is_privileged).then_some(INTERNAL_PROVIDER))
     }
 
-    /// [`Policy::check_owned_password`] for an account without an owner.
+    /// [`Policy::check_password_with_providers`] for an account without an owner.
     pub async fn check_password(&self, account: &BareJid, password: &Secret, internal: Outcome) -> Outcome {
-        self.check_owned_password(None, account, password, internal).await.0
+        self.check_password_with_providers(None, account, password, internal).await.0
     }
 
-    /// Asks the providers in order. If the account has a [`Policy::password_owner`], only its answer counts. The others are still asked,
+    /// Asks the providers in order. If the account has a [`Policy::sole_password_provider`], only its answer counts. The others are still asked,
     /// and the caller always computes the stored verifiers' answer `internal`, so that timing does not reveal who decided (T14).
     ///
     /// Also returns whether every provider that was asked has answered.
-    pub async fn check_owned_password(
+    pub async fn check_password_with_providers(
         &self,
         owner: Option<&str>,
         account: &BareJid,
@@ -190,12 +190,12 @@ impl Policy {
     }
 
     /// Asks the host's directory, if it has one, about a user who has logged in with a certificate or by single sign-on.
-    pub async fn look_up(&self, account: &BareJid) -> Option<Lookup> {
+    pub async fn look_up(&self, account: &BareJid) -> Option<DirectoryLookup> {
         for provider in &self.providers {
             if let Provider::External(authenticator) = provider
                 && let Some(outcome) = authenticator.look_up(account).await
             {
-                return Some(Lookup { provider: provider.name().into(), outcome });
+                return Some(DirectoryLookup { provider: provider.name().into(), outcome });
             }
         }
         None

@@ -72,7 +72,7 @@ impl RosterItem {
     }
 
     /// The approximate memory use in a [`Roster`], including the spare capacity of its tree.
-    fn bytes(&self) -> usize {
+    fn size_bytes(&self) -> usize {
         let texts: usize = self.groups.iter().chain(&self.name).map(|text| size_of::<String>() + text.len()).sum();
         size_of::<(Jid, Self)>() * 3 / 2
             + self.contact.as_str().len()
@@ -110,23 +110,23 @@ pub struct Roster {
     /// Changed only by [`Roster::save`].
     pub(crate) items: BTreeMap<Jid, RosterItem>,
     /// The approximate memory use of the items.
-    pub(crate) bytes: usize,
+    pub(crate) size_bytes: usize,
 }
 
 impl From<StoredRoster> for Roster {
     fn from(stored: StoredRoster) -> Self {
-        let bytes = stored.items.iter().map(RosterItem::bytes).sum();
+        let bytes = stored.items.iter().map(RosterItem::size_bytes).sum();
         let items = stored.items.into_iter().map(|item| (item.contact.clone(), item)).collect();
-        Self { version: stored.version, items, bytes }
+        Self { version: stored.version, items, size_bytes: bytes }
     }
 }
 
 impl Roster {
     /// Adds or replaces an item, or removes it if it is blank.
     pub(crate) fn save(&mut self, item: RosterItem) {
-        self.bytes -= self.items.remove(&item.contact).as_ref().map_or(0, RosterItem::bytes);
+        self.size_bytes -= self.items.remove(&item.contact).as_ref().map_or(0, RosterItem::size_bytes);
         if !item.is_blank() {
-            self.bytes += item.bytes();
+            self.size_bytes += item.size_bytes();
             self.items.insert(item.contact.clone(), item);
         }
     }
@@ -162,12 +162,12 @@ impl Roster {
     }
 
     /// A copy of a contact's item, or a new blank item.
-    pub(crate) fn item(&self, contact: &Jid) -> RosterItem {
+    pub(crate) fn item_or_default(&self, contact: &Jid) -> RosterItem {
         self.get(contact).cloned().unwrap_or_else(|| RosterItem::new(contact.clone()))
     }
 
     /// The number of items whose `listed` flag equals the argument.
-    pub(crate) fn count_by_listed(&self, listed: bool) -> usize {
+    pub(crate) fn count_with_listed_flag(&self, listed: bool) -> usize {
         self.items.values().filter(|item| item.listed == listed).count()
     }
 }

@@ -41,7 +41,7 @@ pub struct Session {
     /// When the session was bound.
     pub bound_at: Timestamp,
     /// The latest available presence, if there is one.
-    pub available: Option<Available>,
+    pub available: Option<AvailablePresence>,
     /// Whether the session has requested the roster and therefore gets roster pushes (RFC 6121 §2.2).
     pub interested: bool,
     /// The values that modules keep with the session.
@@ -50,16 +50,16 @@ pub struct Session {
     /// can find in the archive are not sent to it.
     pub reads_archive: Option<StoredId>,
     /// The entities outside the roster that got directed presence (RFC 6121 §4.6). They get unavailable presence when the session ends.
-    /// Bounded by [`DIRECTED_MAX`].
+    /// Bounded by [`DIRECTED_PRESENCE_RECIPIENTS_MAX`].
     pub directed: BTreeSet<Jid>,
 }
 
 /// The maximum number of directed presence recipients per session.
-pub const DIRECTED_MAX: usize = 1000;
+pub const DIRECTED_PRESENCE_RECIPIENTS_MAX: usize = 1000;
 
 /// An available presence.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Available {
+pub struct AvailablePresence {
     /// RFC 6121 §4.7.2.3: −128 to 127.
     pub priority: i8,
     /// The stanza as broadcast: `from` is the full JID, `to` is empty.
@@ -72,7 +72,7 @@ pub struct Available {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SessionChange {
     /// Sets the available presence. `None` also clears the directed presence (RFC 6121 §4.6.3).
-    Presence(Option<Available>),
+    Presence(Option<AvailablePresence>),
     /// The session has asked for its roster.
     Interested,
     /// Sets or clears a module's slot.
@@ -93,7 +93,7 @@ impl Slot {
     /// The slot that records how the session logged in: see [`SessionLogin`](crate::login::SessionLogin).
     pub const LOGIN: Slot = Slot(388);
     /// Set, with any value, if a push notification can wake the session's client. The session then stays resumable for days.
-    pub const HIBERNATES: Slot = Slot(198);
+    pub const WAKEABLE_BY_PUSH: Slot = Slot(198);
     /// The maximum size of a slot's value. Every router of the shard holds the value for as long as the session lasts.
     pub const BYTES_MAX: usize = 256;
 }
@@ -141,7 +141,7 @@ impl Session {
             SessionChange::Slot(slot, value) => self.slots.set(slot, value),
             SessionChange::ReadsArchive(newest) => self.reads_archive = self.reads_archive.max(Some(newest)),
             SessionChange::AddDirected(to) => {
-                if self.directed.len() < DIRECTED_MAX {
+                if self.directed.len() < DIRECTED_PRESENCE_RECIPIENTS_MAX {
                     self.directed.insert(to);
                 }
             }
@@ -166,3 +166,11 @@ impl Session {
         self.available.as_ref().map(|available| available.priority)
     }
 }
+
+/// The former name of [`DIRECTED_PRESENCE_RECIPIENTS_MAX`].
+#[deprecated(note = "renamed to `DIRECTED_PRESENCE_RECIPIENTS_MAX`")]
+pub const DIRECTED_MAX: usize = DIRECTED_PRESENCE_RECIPIENTS_MAX;
+
+/// The former name of [`AvailablePresence`].
+#[deprecated(note = "renamed to `AvailablePresence`")]
+pub type Available = AvailablePresence;

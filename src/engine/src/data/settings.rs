@@ -69,33 +69,33 @@ impl Default for Settings {
 #[non_exhaustive]
 pub struct Limits {
     /// The largest stanza that a client or a peer may send.
-    pub stanza_bytes: usize,
+    pub stanza_bytes_max: usize,
     /// The maximum total size of the messages in one peer's queue.
-    pub queue_bytes: u64,
+    pub peer_queue_bytes_max: u64,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { stanza_bytes: 512 << 10, queue_bytes: 128 << 20 }
+        Self { stanza_bytes_max: 512 << 10, peer_queue_bytes_max: 128 << 20 }
     }
 }
 
 impl Limits {
     /// The maximum size of a message that is stored or delivered, after modules have changed it. It is at least 960 KiB, just under the 1
     /// MiB that `vesta-client` reads, so that lowering the stanza limit does not hide stored messages of an ordinary size.
-    pub fn message_bytes(&self) -> usize {
+    pub fn message_bytes_max(&self) -> usize {
         const SERVER_ADDED_BYTES: usize = 64 << 10;
-        (self.stanza_bytes + SERVER_ADDED_BYTES).max((1 << 20) - SERVER_ADDED_BYTES)
+        (self.stanza_bytes_max + SERVER_ADDED_BYTES).max((1 << 20) - SERVER_ADDED_BYTES)
     }
 
     /// Checks a message's size.
     ///
     /// # Errors
-    /// `policy-violation` if the message is larger than [`Limits::message_bytes`].
-    pub fn check_message(&self, message: &Envelope) -> Result<(), StanzaError> {
-        let limit = self.message_bytes();
+    /// `policy-violation` if the message is larger than [`Limits::message_bytes_max`].
+    pub fn check_message_size(&self, message: &Envelope) -> Result<(), StanzaError> {
+        let limit = self.message_bytes_max();
         let text = || format!("The stanza would be delivered with more than {limit} bytes.");
-        (message.size() <= limit)
+        (message.content_size() <= limit)
             .then_some(())
             .ok_or_else(|| StanzaError::new(Condition::PolicyViolation).with_text(text()))
     }

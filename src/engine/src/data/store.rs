@@ -9,7 +9,7 @@ use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::{BareJid, Jid, Secret};
 
-use super::access::{Access, Generation};
+use super::access::{AccountAccess, CredentialGeneration};
 use super::message_store::{MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery};
 use super::roster::RosterItem;
 use super::time::Timestamp;
@@ -70,23 +70,23 @@ impl Verifier {
     }
 }
 
-/// The changes that are stored atomically with an account's next credential [`Generation`].
+/// The changes that are stored atomically with an account's next credential [`CredentialGeneration`].
 #[derive(Clone, Debug, Default)]
 pub struct AccessChange {
     /// Replaces the verifiers.
     pub credentials: Option<Credentials>,
     /// Changes to the values that link the account to identity providers.
-    pub values: Vec<Change>,
+    pub value_changes: Vec<Change>,
     /// The provider's name and the time, if a provider takes the account over without an administrator's command. The store records the
     /// takeover in the audit log.
-    pub audit: Option<(String, Timestamp)>,
+    pub takeover_audit_entry: Option<(String, Timestamp)>,
 }
 
 /// A row of [`Store::grants_to`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
     /// The account or entity whose data contains the grant.
-    pub holder: BareJid,
+    pub grantor: BareJid,
     /// The key and value of the grant, or `None` if the grant is a roster item.
     pub value: Option<(String, Bytes)>,
 }
@@ -207,19 +207,25 @@ pub trait Store: Send + Sync + 'static {
         &self,
         account: &BareJid,
         hash: Hash,
-    ) -> Result<Option<(Verifier, Generation)>, StoreError> {
-        let access = self.access(account).await?.filter(|access| access.check(None).is_ok() && !access.is_external());
+    ) -> Result<Option<(Verifier, CredentialGeneration)>, StoreError> {
+        let access =
+            self.access(account).await?.filter(|access| access.check_credential(None).is_ok() && !access.is_external());
         Ok(self.verifier(account, hash).await?.zip(access.map(|access| access.generation)))
     }
 
     /// The account's credential generation, lock, roles and provider links. `None` if the account does not exist.
-    async fn access(&self, _account: &BareJid) -> Result<Option<Access>, StoreError> {
+    async fn access(&self, _account: &BareJid) -> Result<Option<AccountAccess>, StoreError> {
         Err(StoreError::Broken("this store keeps no credential generations".into()))
     }
 
     /// Atomically stores a change, increments the account's credential generation, and deletes its console sessions and API tokens. Returns
     /// `false` if the account does not exist.
-    async fn raise_generation(&self, _: Fence, _account: &BareJid, _: AccessChange) -> Result<bool, StoreError> {
+    async fn increment_credential_generation(
+        &self,
+        _: Fence,
+        _account: &BareJid,
+        _: AccessChange,
+    ) -> Result<bool, StoreError> {
         Err(StoreError::Broken("this store keeps no credential generations".into()))
     }
 

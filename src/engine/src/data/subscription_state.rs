@@ -45,18 +45,18 @@ use Request::{Subscribe, Subscribed, Unsubscribe, Unsubscribed};
 
 /// Whether the stanza is forwarded: to the contact if outbound, to the user's resources if inbound.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Forward {
+pub(crate) enum ShouldForward {
     /// The appendix's MUST.
     Yes,
     /// The appendix's MUST NOT.
     No,
 }
-use Forward::{No, Yes};
+use ShouldForward::{No, Yes};
 
-type TransitionTable = [(State, Forward, State); 9];
+type TransitionTable = [(State, ShouldForward, State); 9];
 
 /// §A.2.1
-const SUBSCRIBE_OUT: TransitionTable = [
+const OUTBOUND_SUBSCRIBE_TRANSITIONS: TransitionTable = [
     (None, Yes, NonePendingOut),
     (NonePendingOut, Yes, NonePendingOut),
     (NonePendingIn, Yes, NonePendingOutIn),
@@ -69,7 +69,7 @@ const SUBSCRIBE_OUT: TransitionTable = [
 ];
 
 /// §A.2.2
-const UNSUBSCRIBE_OUT: TransitionTable = [
+const OUTBOUND_UNSUBSCRIBE_TRANSITIONS: TransitionTable = [
     (None, Yes, None),
     (NonePendingOut, Yes, None),
     (NonePendingIn, Yes, NonePendingIn),
@@ -82,7 +82,7 @@ const UNSUBSCRIBE_OUT: TransitionTable = [
 ];
 
 /// §A.2.3. In the states without `From`, a stanza that is not forwarded is a pre-approval (§3.4).
-const SUBSCRIBED_OUT: TransitionTable = [
+const OUTBOUND_SUBSCRIBED_TRANSITIONS: TransitionTable = [
     (None, No, None),
     (NonePendingOut, No, NonePendingOut),
     (NonePendingIn, Yes, From),
@@ -95,7 +95,7 @@ const SUBSCRIBED_OUT: TransitionTable = [
 ];
 
 /// §A.2.4. A stanza that is not forwarded cancels a pre-approval (§3.4).
-const UNSUBSCRIBED_OUT: TransitionTable = [
+const OUTBOUND_UNSUBSCRIBED_TRANSITIONS: TransitionTable = [
     (None, No, None),
     (NonePendingOut, No, NonePendingOut),
     (NonePendingIn, Yes, None),
@@ -108,7 +108,7 @@ const UNSUBSCRIBED_OUT: TransitionTable = [
 ];
 
 /// §A.3.1. If the contact is already subscribed (`From`), the server answers `subscribed` itself.
-const SUBSCRIBE_IN: TransitionTable = [
+const INBOUND_SUBSCRIBE_TRANSITIONS: TransitionTable = [
     (None, Yes, NonePendingIn),
     (NonePendingOut, Yes, NonePendingOutIn),
     (NonePendingIn, No, NonePendingIn),
@@ -121,7 +121,7 @@ const SUBSCRIBE_IN: TransitionTable = [
 ];
 
 /// §A.3.2
-const UNSUBSCRIBE_IN: TransitionTable = [
+const INBOUND_UNSUBSCRIBE_TRANSITIONS: TransitionTable = [
     (None, No, None),
     (NonePendingOut, No, NonePendingOut),
     (NonePendingIn, Yes, None),
@@ -134,7 +134,7 @@ const UNSUBSCRIBE_IN: TransitionTable = [
 ];
 
 /// §A.3.3
-const SUBSCRIBED_IN: TransitionTable = [
+const INBOUND_SUBSCRIBED_TRANSITIONS: TransitionTable = [
     (None, No, None),
     (NonePendingOut, Yes, To),
     (NonePendingIn, No, NonePendingIn),
@@ -147,7 +147,7 @@ const SUBSCRIBED_IN: TransitionTable = [
 ];
 
 /// §A.3.4
-const UNSUBSCRIBED_IN: TransitionTable = [
+const INBOUND_UNSUBSCRIBED_TRANSITIONS: TransitionTable = [
     (None, No, None),
     (NonePendingOut, Yes, None),
     (NonePendingIn, No, NonePendingIn),
@@ -201,34 +201,34 @@ impl State {
     }
 
     /// The transition for a stanza from the user (§A.2).
-    pub(crate) fn outbound(self, request: Request) -> (Forward, State) {
-        look_up(
+    pub(crate) fn outbound_transition(self, request: Request) -> (ShouldForward, State) {
+        find_transition(
             self,
             match request {
-                Subscribe => &SUBSCRIBE_OUT,
-                Unsubscribe => &UNSUBSCRIBE_OUT,
-                Subscribed => &SUBSCRIBED_OUT,
-                Unsubscribed => &UNSUBSCRIBED_OUT,
+                Subscribe => &OUTBOUND_SUBSCRIBE_TRANSITIONS,
+                Unsubscribe => &OUTBOUND_UNSUBSCRIBE_TRANSITIONS,
+                Subscribed => &OUTBOUND_SUBSCRIBED_TRANSITIONS,
+                Unsubscribed => &OUTBOUND_UNSUBSCRIBED_TRANSITIONS,
             },
         )
     }
 
     /// The transition for a stanza from the contact (§A.3).
-    pub(crate) fn inbound(self, request: Request) -> (Forward, State) {
-        look_up(
+    pub(crate) fn inbound_transition(self, request: Request) -> (ShouldForward, State) {
+        find_transition(
             self,
             match request {
-                Subscribe => &SUBSCRIBE_IN,
-                Unsubscribe => &UNSUBSCRIBE_IN,
-                Subscribed => &SUBSCRIBED_IN,
-                Unsubscribed => &UNSUBSCRIBED_IN,
+                Subscribe => &INBOUND_SUBSCRIBE_TRANSITIONS,
+                Unsubscribe => &INBOUND_UNSUBSCRIBE_TRANSITIONS,
+                Subscribed => &INBOUND_SUBSCRIBED_TRANSITIONS,
+                Unsubscribed => &INBOUND_UNSUBSCRIBED_TRANSITIONS,
             },
         )
     }
 }
 
 /// Looks up a transition. Relies on each table's rows being in the order of the `State` variants.
-fn look_up(state: State, table: &TransitionTable) -> (Forward, State) {
+fn find_transition(state: State, table: &TransitionTable) -> (ShouldForward, State) {
     let (_, forward, next) = table[state as usize];
     (forward, next)
 }
@@ -259,7 +259,7 @@ mod tests {
 
     /// The appendix restated as rules: each stanza concerns one direction, and changes only that direction's subscription and pending
     /// flags.
-    fn expected_outbound(before: StateFlags, request: Request) -> (Forward, StateFlags) {
+    fn expected_outbound(before: StateFlags, request: Request) -> (ShouldForward, StateFlags) {
         match request {
             Subscribe => (Yes, StateFlags { pending_out: !before.subscribed_to, ..before }),
             Unsubscribe => (Yes, StateFlags { subscribed_to: false, pending_out: false, ..before }),
@@ -271,7 +271,7 @@ mod tests {
         }
     }
 
-    fn expected_inbound(before: StateFlags, request: Request) -> (Forward, StateFlags) {
+    fn expected_inbound(before: StateFlags, request: Request) -> (ShouldForward, StateFlags) {
         match request {
             Subscribe if before.subscribed_from || before.pending_in => (No, before),
             Subscribe => (Yes, StateFlags { pending_in: true, ..before }),
@@ -290,13 +290,13 @@ mod tests {
     fn all_72_state_table_rows_match_the_rfc_prose() {
         for state in STATES {
             for request in [Subscribe, Unsubscribe, Subscribed, Unsubscribed] {
-                let (forward, next) = state.outbound(request);
+                let (forward, next) = state.outbound_transition(request);
                 assert_eq!(
                     (forward, flags_of(next)),
                     expected_outbound(flags_of(state), request),
                     "§A.2 {state:?} {request:?}"
                 );
-                let (forward, next) = state.inbound(request);
+                let (forward, next) = state.inbound_transition(request);
                 assert_eq!(
                     (forward, flags_of(next)),
                     expected_inbound(flags_of(state), request),
@@ -309,14 +309,14 @@ mod tests {
     #[test]
     fn table_rows_are_in_subscription_state_order() {
         let tables = [
-            SUBSCRIBE_OUT,
-            UNSUBSCRIBE_OUT,
-            SUBSCRIBED_OUT,
-            UNSUBSCRIBED_OUT,
-            SUBSCRIBE_IN,
-            UNSUBSCRIBE_IN,
-            SUBSCRIBED_IN,
-            UNSUBSCRIBED_IN,
+            OUTBOUND_SUBSCRIBE_TRANSITIONS,
+            OUTBOUND_UNSUBSCRIBE_TRANSITIONS,
+            OUTBOUND_SUBSCRIBED_TRANSITIONS,
+            OUTBOUND_UNSUBSCRIBED_TRANSITIONS,
+            INBOUND_SUBSCRIBE_TRANSITIONS,
+            INBOUND_UNSUBSCRIBE_TRANSITIONS,
+            INBOUND_SUBSCRIBED_TRANSITIONS,
+            INBOUND_UNSUBSCRIBED_TRANSITIONS,
         ];
         for table in tables {
             assert_eq!(table.map(|(state, ..)| state), STATES);

@@ -12,56 +12,56 @@ use vesta_xmpp::{BareJid, Envelope, Flags, Jid, StanzaType};
 
 use super::dedup::{DedupHashes, KeyHash};
 use super::entity::Outgoing;
-use super::host::belongs_to_sender;
+use super::host::matches_quota_key;
 use super::message_store::{MessageStoreState, StoredId};
 use super::time::Timestamp;
 
 /// The maximum number of one sender's pending writes to an account (P7). The limit for all senders together is twice that. Further messages
 /// are refused with `resource-constraint`. For stanzas that are only queued behind the writes, both limits are four times higher.
-pub const WRITES_MAX: usize = 1_024;
+pub const PENDING_WRITES_PER_SENDER_MAX: usize = 1_024;
 
 /// The maximum number of offline messages that are sent before the store marks them as delivered. A leader change may repeat this many, so
 /// managers must remember them (P2).
-pub const FLUSH_PAGE_MAX: u32 = 32;
+pub const OFFLINE_FLUSH_MESSAGES_MAX: u32 = 32;
 
 /// The number of newest entries whose deduplication keys a leader loads first.
 pub(crate) const INITIAL_DEDUP_ENTRIES: u32 = 64;
 /// The number of entries that a leader loads if the first ones do not cover the [deduplication window](crate::dedup).
 pub(crate) const DEDUP_ENTRIES_MAX: u32 = 8_192;
 
-/// The step to run after a message store write. The router passes it to [`Engine::write_completed`](crate::Engine::write_completed).
+/// The step to run after a message store write. The router passes it to [`Engine::handle_write_completed`](crate::Engine::handle_write_completed).
 #[derive(Debug)]
 pub struct WriteContinuation {
     /// The write's number from [`MessageStoreCache::begin_write`].
-    pub(crate) number: u64,
-    pub(crate) step: Step,
+    pub(crate) write_number: u64,
+    pub(crate) step: AfterWriteStep,
 }
 
 #[derive(Debug)]
-pub(crate) enum Step {
-    /// An inbound message is stored and can be delivered. `is_returned`: it was first sent to a session that ended without acking it.
-    Received { stanza: Arc<Envelope>, entry: Entry, is_returned: bool },
+pub(crate) enum AfterWriteStep {
+    /// An inbound message is stored and can be delivered. `was_unacked_at_session_end`: it was first sent to a session that ended without acking it.
+    Received { stanza: Arc<Envelope>, entry: StoredEntry, was_unacked_at_session_end: bool },
     /// An outbound message is stored. It was routed already.
-    Sent { stanza: Arc<Envelope>, entry: Entry },
+    Sent { stanza: Arc<Envelope>, entry: StoredEntry },
     /// An inbound stanza was queued behind earlier writes, which have now completed.
     Queued { stanza: Arc<Envelope> },
     /// An outbound message was routed already, and its copies were queued behind earlier writes.
     SentQueued { stanza: Arc<Envelope> },
     /// A duplicate was queued behind the write of the first copy.
-    Duplicate { stanza: Arc<Envelope>, keys: DedupHashes },
+    Duplicate { stanza: Arc<Envelope>, dedup_hashes: DedupHashes },
     /// An entry was marked as offline.
     MarkedOffline { stanza: Arc<Envelope> },
-    /// An entity's stanzas were queued behind earlier writes. `cause` is the stanza that triggered them.
-    EntityStanzasQueued { outgoing: Vec<Outgoing>, cause: Arc<Envelope> },
+    /// An entity's stanzas were queued behind earlier writes. `triggering_stanza` is the stanza that triggered them.
+    EntityStanzasQueued { outgoing: Vec<Outgoing>, triggering_stanza: Arc<Envelope> },
     /// An entity's message is stored and can be sent.
-    EntityMessageStored { outgoing: Outgoing, cause: Arc<Envelope>, entry: StoredId },
+    EntityMessageStored { outgoing: Outgoing, triggering_stanza: Arc<Envelope>, stored_id: StoredId },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Entry {
+pub(crate) struct StoredEntry {
     pub(crate) id: StoredId,
     /// Whether the entry is in the archive.
-    pub(crate) archived: bool,
+    pub(crate) is_archived: bool,
 }
 
 impl WriteContinuation {
@@ -69,41 +69,44 @@ impl WriteContinuation {
     #[cfg(any(test, feature = "testing"))]
     pub fn noop() -> Self {
         let stanza = Arc::new(Envelope::new(StanzaType::Message(vesta_xmpp::MessageType::Chat)));
-        Self { number: 0, step: Step::SentQueued { stanza } }
+        Self { write_number: 0, step: AfterWriteStep::SentQueued { stanza } }
     }
 
     /// Whether the write stores only a receipt or a read marker, whose delay by some milliseconds nobody notices.
     pub fn is_deferrable(&self) -> bool {
-        let (Step::Received { stanza, .. } | Step::Sent { stanza, .. }) = &self.step else { return false };
+        let (AfterWriteStep::Received { stanza, .. } | AfterWriteStep::Sent { stanza, .. }) = &self.step else {
+            return false;
+        };
         let has_any = |flags: [Flags; 2]| flags.into_iter().any(|flag| stanza.flags.has(flag));
-        has_any([Flags::RECEIPT, Flags::MARKER]) && !has_any([Flags::BODY, Flags::CONTENT])
+        has_any([Flags::RECEIPT, Flags::MARKER]) && !has_any([Flags::BODY, Flags::VISIBLE_CONTENT])
     }
 
     /// The sender, if the queued stanza is an IQ.
     pub(crate) fn iq_sender(&self) -> Option<&Jid> {
         match &self.step {
-            Step::Queued { stanza } if matches!(stanza.kind, StanzaType::Iq(_)) => stanza.from.as_ref(),
+            AfterWriteStep::Queued { stanza } if matches!(stanza.kind, StanzaType::Iq(_)) => stanza.from.as_ref(),
             _ => None,
         }
     }
 
     /// The inbound stanza, which goes to the next leader if this leadership ends first.
-    pub fn inbound(&self) -> Option<&Arc<Envelope>> {
+    pub fn inbound_stanza(&self) -> Option<&Arc<Envelope>> {
         match &self.step {
-            Step::Received { stanza, .. }
-            | Step::Queued { stanza }
-            | Step::Duplicate { stanza, .. }
-            | Step::MarkedOffline { stanza } => Some(stanza),
-            Step::EntityStanzasQueued { cause, .. } | Step::EntityMessageStored { cause, .. } => Some(cause),
-            Step::Sent { .. } | Step::SentQueued { .. } => None,
+            AfterWriteStep::Received { stanza, .. }
+            | AfterWriteStep::Queued { stanza }
+            | AfterWriteStep::Duplicate { stanza, .. }
+            | AfterWriteStep::MarkedOffline { stanza } => Some(stanza),
+            AfterWriteStep::EntityStanzasQueued { triggering_stanza, .. }
+            | AfterWriteStep::EntityMessageStored { triggering_stanza, .. } => Some(triggering_stanza),
+            AfterWriteStep::Sent { .. } | AfterWriteStep::SentQueued { .. } => None,
         }
     }
 
     /// The stanza to bounce if the continuation fails.
     pub fn stanza(&self) -> Option<&Arc<Envelope>> {
         match &self.step {
-            Step::Sent { stanza, .. } => Some(stanza),
-            _ => self.inbound(),
+            AfterWriteStep::Sent { stanza, .. } => Some(stanza),
+            _ => self.inbound_stanza(),
         }
     }
 }
@@ -112,8 +115,8 @@ impl WriteContinuation {
 #[derive(Debug, Default)]
 pub(crate) struct MessageStoreCache {
     /// `None` until the state is loaded from the store.
-    loaded: Option<LoadedState>,
-    pending: VecDeque<PendingWrite>,
+    loaded_state: Option<LoadedState>,
+    pending_writes: VecDeque<PendingWrite>,
     last_write_number: u64,
     /// Whether a flush of offline messages is in progress.
     is_flushing: bool,
@@ -124,23 +127,23 @@ struct LoadedState {
     last_id: StoredId,
     offline_count: u64,
     /// Whether there have been offline messages since the state was loaded.
-    has_had_offline: bool,
+    has_had_offline_messages: bool,
     /// The hash of one pair of sender and recipient full JID that is known to have no offline messages.
-    pair_without_offline: Option<KeyHash>,
+    jid_pair_without_offline_messages: Option<KeyHash>,
 }
 
 impl LoadedState {
-    fn add_offline(&mut self) {
+    fn increment_offline_count(&mut self) {
         self.offline_count += 1;
-        self.has_had_offline = true;
+        self.has_had_offline_messages = true;
     }
 }
 
 #[derive(Debug)]
 struct PendingWrite {
-    number: u64,
+    write_number: u64,
     /// The sender and the direction.
-    from: Option<(Jid, MessageDirection)>,
+    sender_and_direction: Option<(Jid, MessageDirection)>,
     /// The id of the stored entry, or 0 if there is none.
     id: StoredId,
     offline_state: OfflineState,
@@ -150,7 +153,7 @@ impl PendingWrite {
     fn is_live_inbound(&self) -> bool {
         self.offline_state == OfflineState::NotOffline
             && self.id > StoredId(0)
-            && matches!(self.from, Some((_, MessageDirection::In)))
+            && matches!(self.sender_and_direction, Some((_, MessageDirection::In)))
     }
 }
 
@@ -174,135 +177,141 @@ pub(crate) enum MessageDirection {
 
 impl MessageStoreCache {
     pub(crate) fn is_loaded(&self) -> bool {
-        self.loaded.is_some()
+        self.loaded_state.is_some()
     }
 
     pub(crate) fn shrink_to_fit(&mut self) {
-        self.pending.shrink_to_fit();
+        self.pending_writes.shrink_to_fit();
     }
 
     pub(crate) fn set_loaded(&mut self, state: &MessageStoreState) {
-        self.loaded = Some(LoadedState {
+        self.loaded_state = Some(LoadedState {
             last_id: state.last,
             offline_count: state.waiting,
-            has_had_offline: state.waiting > 0,
-            pair_without_offline: None,
+            has_had_offline_messages: state.waiting > 0,
+            jid_pair_without_offline_messages: None,
         });
     }
 
     /// Drops the cached state, because the account was created or removed.
     pub(crate) fn invalidate(&mut self) {
-        self.loaded = None;
+        self.loaded_state = None;
     }
 
     /// The number of offline messages, or 0 if the state is not loaded.
     pub(crate) fn offline_count(&self) -> u64 {
-        self.loaded.map_or(0, |loaded| loaded.offline_count)
+        self.loaded_state.map_or(0, |loaded| loaded.offline_count)
     }
 
-    pub(crate) fn has_had_offline(&self) -> bool {
-        self.loaded.is_some_and(|loaded| loaded.has_had_offline)
+    pub(crate) fn has_had_offline_messages(&self) -> bool {
+        self.loaded_state.is_some_and(|loaded| loaded.has_had_offline_messages)
     }
 
     /// Whether the cache knows that this pair of sender and recipient full JID has no offline messages.
-    pub(crate) fn pair_has_no_offline_messages(&self, pair: KeyHash) -> bool {
-        self.loaded.is_some_and(|loaded| loaded.pair_without_offline == Some(pair))
+    pub(crate) fn jid_pair_has_no_offline_messages(&self, pair: KeyHash) -> bool {
+        self.loaded_state.is_some_and(|loaded| loaded.jid_pair_without_offline_messages == Some(pair))
     }
 
-    /// Sets or clears the one pair that [`MessageStoreCache::pair_has_no_offline_messages`] remembers.
-    pub(crate) fn set_pair_without_offline(&mut self, pair: Option<KeyHash>) {
-        if let Some(loaded) = &mut self.loaded {
-            loaded.pair_without_offline = pair;
+    /// Sets or clears the one pair that [`MessageStoreCache::jid_pair_has_no_offline_messages`] remembers.
+    pub(crate) fn set_jid_pair_without_offline_messages(&mut self, pair: Option<KeyHash>) {
+        if let Some(loaded) = &mut self.loaded_state {
+            loaded.jid_pair_without_offline_messages = pair;
         }
     }
 
     /// Whether writes are pending. Until they complete, only this cache knows the ids in use.
     pub(crate) fn has_pending_writes(&self) -> bool {
-        !self.pending.is_empty()
+        !self.pending_writes.is_empty()
     }
 
-    /// Whether a sender's [party](crate::RouteTable::party), which is its account or its remote domain, may add a write.
-    pub(crate) fn has_capacity(&self, party: impl FnOnce() -> Option<String>) -> bool {
-        self.is_within_quota(WRITES_MAX, party)
+    /// Whether a sender's [party](crate::RouteTable::sender_quota_key), which is its account or its remote domain, may add a write.
+    pub(crate) fn has_write_capacity(&self, party: impl FnOnce() -> Option<String>) -> bool {
+        self.is_within_quota(PENDING_WRITES_PER_SENDER_MAX, party)
     }
 
     /// Whether a sender's account or remote domain may queue another stanza behind the pending writes.
     pub(crate) fn has_queue_capacity(&self, party: impl FnOnce() -> Option<String>) -> bool {
-        self.is_within_quota(4 * WRITES_MAX, party)
+        self.is_within_quota(4 * PENDING_WRITES_PER_SENDER_MAX, party)
     }
 
     /// Whether a sender's party (its account or remote domain) is within its quota of pending writes. The total capacity is twice `quota`,
     /// and a party may use half of the capacity that the other parties leave free.
     fn is_within_quota(&self, quota: usize, party: impl FnOnce() -> Option<String>) -> bool {
-        let total = self.pending.len();
+        let total = self.pending_writes.len();
         total < quota
             || party().is_some_and(|party| {
-                let senders = self.pending.iter().filter_map(|it| it.from.as_ref());
-                senders.filter(|(from, _)| belongs_to_sender(from, &party)).count() + total < 2 * quota
+                let senders = self.pending_writes.iter().filter_map(|it| it.sender_and_direction.as_ref());
+                senders.filter(|(from, _)| matches_quota_key(from, &party)).count() + total < 2 * quota
             })
     }
 
     /// How many of the pending writes store an offline message from this account.
     pub(crate) fn offline_writes_from(&self, sender: &BareJid) -> usize {
         let senders = self
-            .pending
+            .pending_writes
             .iter()
             .filter(|it| it.offline_state == OfflineState::Offline)
-            .filter_map(|it| it.from.as_ref());
+            .filter_map(|it| it.sender_and_direction.as_ref());
         senders.filter(|(from, _)| from.bare_str() == sender.as_str()).count()
     }
 
     /// Whether this sender has a pending write in this direction, which its later stanzas must follow.
-    pub(crate) fn has_pending_from(&self, from: &Jid, direction: MessageDirection) -> bool {
-        self.pending.iter().any(|it| {
-            it.from.as_ref().is_some_and(|(other, other_direction)| *other_direction == direction && other == from)
+    pub(crate) fn has_pending_write_from(&self, from: &Jid, direction: MessageDirection) -> bool {
+        self.pending_writes.iter().any(|it| {
+            it.sender_and_direction
+                .as_ref()
+                .is_some_and(|(other, other_direction)| *other_direction == direction && other == from)
         })
     }
 
     /// Whether this sender has a queued inbound stanza without an id, which may still get one.
-    pub(crate) fn has_queued_without_id(&self, from: &Jid) -> bool {
+    pub(crate) fn has_queued_stanza_without_id(&self, from: &Jid) -> bool {
         let is_from_sender =
             |(other, direction): &(Jid, MessageDirection)| *direction == MessageDirection::In && other == from;
-        self.pending.iter().any(|it| it.id == StoredId(0) && it.from.as_ref().is_some_and(is_from_sender))
+        self.pending_writes
+            .iter()
+            .any(|it| it.id == StoredId(0) && it.sender_and_direction.as_ref().is_some_and(is_from_sender))
     }
 
     /// Whether this entry's write is pending.
     pub(crate) fn is_entry_pending(&self, id: StoredId) -> bool {
-        self.pending.iter().any(|it| it.id == id)
+        self.pending_writes.iter().any(|it| it.id == id)
     }
 
     /// Whether this sender has a pending offline message.
-    pub(crate) fn has_pending_offline_from(&self, from: &Jid) -> bool {
-        self.pending.iter().any(|it| {
-            it.offline_state == OfflineState::Offline && it.from.as_ref().is_some_and(|(other, _)| other == from)
+    pub(crate) fn has_pending_offline_write_from(&self, from: &Jid) -> bool {
+        self.pending_writes.iter().any(|it| {
+            it.offline_state == OfflineState::Offline
+                && it.sender_and_direction.as_ref().is_some_and(|(other, _)| other == from)
         })
     }
 
     /// The ids of the pending inbound entries that will be delivered live instead of stored offline.
     pub(crate) fn live_inbound_ids(&self) -> Vec<StoredId> {
-        self.pending.iter().filter(|it| it.is_live_inbound()).map(|it| it.id).collect()
+        self.pending_writes.iter().filter(|it| it.is_live_inbound()).map(|it| it.id).collect()
     }
 
     /// The id of this sender's first pending inbound entry that will be delivered live.
     pub(crate) fn first_live_inbound_id(&self, from: &Jid) -> Option<StoredId> {
-        let is_of_sender = |it: &&PendingWrite| it.from.as_ref().is_some_and(|(other, _)| other == from);
-        self.pending.iter().filter(is_of_sender).find(|it| it.is_live_inbound()).map(|it| it.id)
+        let is_of_sender =
+            |it: &&PendingWrite| it.sender_and_direction.as_ref().is_some_and(|(other, _)| other == from);
+        self.pending_writes.iter().filter(is_of_sender).find(|it| it.is_live_inbound()).map(|it| it.id)
     }
 
     /// Marks these pending entries as offline messages, so that they are not delivered live.
     pub(crate) fn mark_offline(&mut self, ids: &[StoredId]) {
-        for entry in self.pending.iter_mut().filter(|it| it.is_live_inbound() && ids.contains(&it.id)) {
+        for entry in self.pending_writes.iter_mut().filter(|it| it.is_live_inbound() && ids.contains(&it.id)) {
             entry.offline_state = OfflineState::Offline;
-            if let Some(loaded) = &mut self.loaded {
-                loaded.add_offline();
-                loaded.pair_without_offline = None;
+            if let Some(loaded) = &mut self.loaded_state {
+                loaded.increment_offline_count();
+                loaded.jid_pair_without_offline_messages = None;
             }
         }
     }
 
     /// Assigns the next entry's id. The state must be loaded.
     pub(crate) fn next_id(&mut self, now: Timestamp, is_opaque: bool) -> StoredId {
-        let loaded = self.loaded.as_mut().expect("the message store's state is loaded before an id is assigned");
+        let loaded = self.loaded_state.as_mut().expect("the message store's state is loaded before an id is assigned");
         let next = StoredId::next(loaded.last_id, now);
         loaded.last_id = if is_opaque { next.opaque() } else { next };
         loaded.last_id
@@ -311,20 +320,25 @@ impl MessageStoreCache {
     /// Registers a pending write. Returns the number for [`MessageStoreCache::end_write`].
     pub(crate) fn begin_write(
         &mut self,
-        from: Option<(Jid, MessageDirection)>,
+        sender_and_direction: Option<(Jid, MessageDirection)>,
         id: StoredId,
         offline_state: OfflineState,
     ) -> u64 {
         self.last_write_number += 1;
-        self.pending.push_back(PendingWrite { number: self.last_write_number, from, id, offline_state });
+        self.pending_writes.push_back(PendingWrite {
+            write_number: self.last_write_number,
+            sender_and_direction,
+            id,
+            offline_state,
+        });
         self.last_write_number
     }
 
     /// Removes a write that has completed or failed, and returns its offline state.
     pub(crate) fn end_write(&mut self, number: u64) -> OfflineState {
         // The write that ends is almost always the first in the queue.
-        let at = self.pending.iter().position(|it| it.number == number);
-        at.and_then(|at| self.pending.remove(at)).map_or(OfflineState::NotOffline, |it| it.offline_state)
+        let at = self.pending_writes.iter().position(|it| it.write_number == number);
+        at.and_then(|at| self.pending_writes.remove(at)).map_or(OfflineState::NotOffline, |it| it.offline_state)
     }
 
     pub(crate) fn is_flushing(&self) -> bool {
@@ -342,8 +356,8 @@ impl MessageStoreCache {
 
     /// Increments or decrements the number of offline messages.
     pub(crate) fn adjust_offline_count(&mut self, increment: bool) {
-        match &mut self.loaded {
-            Some(loaded) if increment => loaded.add_offline(),
+        match &mut self.loaded_state {
+            Some(loaded) if increment => loaded.increment_offline_count(),
             Some(loaded) => loaded.offline_count = loaded.offline_count.saturating_sub(1),
             None => {}
         }
@@ -352,19 +366,21 @@ impl MessageStoreCache {
     /// Zeroes the number of offline messages after a complete flush. This also corrects it for undelivered messages that were counted
     /// twice.
     pub(crate) fn reset_offline_count(&mut self) {
-        if let Some(loaded) = &mut self.loaded {
+        if let Some(loaded) = &mut self.loaded_state {
             loaded.offline_count = 0;
         }
     }
 
     /// Records that a flush has delivered these offline messages.
     pub(crate) fn mark_flushed(&mut self, ids: &[StoredId]) {
-        for entry in
-            self.pending.iter_mut().filter(|it| it.offline_state == OfflineState::Offline && ids.contains(&it.id))
+        for entry in self
+            .pending_writes
+            .iter_mut()
+            .filter(|it| it.offline_state == OfflineState::Offline && ids.contains(&it.id))
         {
             entry.offline_state = OfflineState::Flushed;
         }
-        if let Some(loaded) = &mut self.loaded {
+        if let Some(loaded) = &mut self.loaded_state {
             loaded.offline_count = loaded.offline_count.saturating_sub(ids.len() as u64);
         }
     }
@@ -373,3 +389,11 @@ impl MessageStoreCache {
 /// The former name of [`WriteContinuation`].
 #[deprecated(note = "renamed to `WriteContinuation`")]
 pub type Logged = WriteContinuation;
+
+/// The former name of [`PENDING_WRITES_PER_SENDER_MAX`].
+#[deprecated(note = "renamed to `PENDING_WRITES_PER_SENDER_MAX`")]
+pub const WRITES_MAX: usize = PENDING_WRITES_PER_SENDER_MAX;
+
+/// The former name of [`OFFLINE_FLUSH_MESSAGES_MAX`].
+#[deprecated(note = "renamed to `OFFLINE_FLUSH_MESSAGES_MAX`")]
+pub const FLUSH_PAGE_MAX: u32 = OFFLINE_FLUSH_MESSAGES_MAX;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use vesta_xmpp::sasl::login::{Attempt, Verdict};
-use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
+use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, MessageType, StanzaError, StanzaType, ns};
 
@@ -18,8 +18,8 @@ use crate::api::hooks::{Context, Direction, Hooks, IqRequest, Privilege, Scope, 
 use crate::api::http;
 use crate::api::module::Module;
 use crate::api::timers;
-use crate::data::access::{Access, Denial, Generation};
-use crate::data::host::{Collision, DomainKind, Host, RouteTable};
+use crate::data::access::{AccessDenial, AccountAccess, CredentialGeneration};
+use crate::data::host::{DomainCollision, DomainKind, Host, RouteTable};
 use crate::data::message_store::StoredId;
 use crate::data::ports::Ports;
 use crate::data::provider::Policy;
@@ -29,7 +29,7 @@ use crate::data::store::{Store, StoreError};
 use crate::data::time::Timestamp;
 use crate::data::writes::WriteContinuation;
 use crate::rfc6121::accounts::devices::SessionLogin;
-use crate::rfc6121::accounts::verification::{Verification, Verified};
+use crate::rfc6121::accounts::verification::{Verification, VerifiedLogin};
 use crate::rfc6121::accounts::{access_checks, admission, internal, verification};
 use crate::rfc6121::{dispatch, presence, roster, routing};
 
@@ -49,7 +49,7 @@ pub struct Undelivered {
 
 impl Engine {
     /// Creates an engine for these virtual hosts, each with its enabled modules in execution order. The caller must check
-    /// [`Engine::collisions`].
+    /// [`Engine::domain_collisions`].
     pub fn new(settings: Settings, hosts: impl IntoIterator<Item = (Host, Vec<Arc<dyn Module>>)>) -> Self {
         let hooks = hosts.into_iter().map(|(host, modules)| build_hooks(host, modules));
         Self { deployment: Deployment::new(settings, hooks) }
@@ -68,21 +68,21 @@ impl Engine {
 
     /// The hooks of a virtual host, including the data that its modules have registered.
     pub fn hooks(&self, domain: &str) -> Option<&Hooks> {
-        self.deployment.hosts.get(domain)
+        self.deployment.hooks_by_host.get(domain)
     }
 
     /// The services that are disabled because another host or service already owns their domain.
-    pub fn collisions(&self) -> &[Collision] {
+    pub fn domain_collisions(&self) -> &[DomainCollision] {
         &self.deployment.collisions
     }
 
     /// Maps each domain to the virtual host that owns its data. It covers the hosts' own domains and those of their services, enabled or
     /// not.
-    pub fn data_owners(&self) -> BTreeMap<String, String> {
-        self.deployment.data_owners()
+    pub fn owning_hosts_by_domain(&self) -> BTreeMap<String, String> {
+        self.deployment.owning_hosts_by_domain()
     }
 
-    /// The [privileges](Hooks::privilege) that the configuration gives an account, each with its host.
+    /// The [privileges](Hooks::grant_privilege) that the configuration gives an account, each with its host.
     pub fn privileges(&self, account: &BareJid) -> &[(String, Privilege)] {
         self.deployment.privileges.get(account).map_or(&[], Vec::as_slice)
     }
@@ -159,7 +159,7 @@ impl Engine {
     }
 
     /// Processes a stanza from a session's client. `from` is the session's full JID.
-    pub async fn outbound(
+    pub async fn handle_outbound(
         &self,
         account: &mut Account,
         session: &Arc<Session>,
@@ -176,7 +176,7 @@ impl Engine {
 
     /// Processes a stanza to the account from any source. For a stanza to a virtual host itself, the account is the host's bare JID. A
     /// stanza to a service's domain goes to that service.
-    pub async fn inbound(&self, account: &mut Account, stanza: Arc<Envelope>, ports: &dyn Ports) {
+    pub async fn handle_inbound(&self, account: &mut Account, stanza: Arc<Envelope>, ports: &dyn Ports) {
         let service = self.deployment.services.get(account.jid.domain());
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         match service {
@@ -186,14 +186,14 @@ impl Engine {
     }
 
     /// Called when a queued write of messages has become durable, or has failed.
-    pub async fn write_completed(
+    pub async fn handle_write_completed(
         &self,
         account: &mut Account,
         continuation: WriteContinuation,
         outcome: Result<(), StoreError>,
         ports: &dyn Ports,
     ) {
-        let offline_state = account.message_store.end_write(continuation.number);
+        let offline_state = account.message_store.end_write(continuation.write_number);
         let iq_sender = continuation.iq_sender().and_then(|iq_sender| {
             ports.sessions(&account.jid).into_iter().find(|session| session.jid.as_str() == iq_sender.as_str())
         });
@@ -208,9 +208,9 @@ impl Engine {
     /// # Errors
     /// The store failed. Retry later.
     pub async fn prune(&self, domain: &str, store: &dyn Store, now: Timestamp, limit: u32) -> Result<u64, StoreError> {
-        let retention = self.deployment.hooks_for(domain).and_then(|hooks| hooks.archive_retention);
+        let retention = self.deployment.hooks_for(domain).and_then(|hooks| hooks.archive_retention_ms);
         let before = retention.map_or(0, |milliseconds| now.0.saturating_sub(milliseconds));
-        store.log_prune(domain, StoredId::first_of(Timestamp(before)), limit).await
+        store.log_prune(domain, StoredId::first_at_or_after(Timestamp(before)), limit).await
     }
 
     /// Processes the end of a session, for any reason. `session` is its last record, and is no longer among the account's sessions.
@@ -230,22 +230,28 @@ impl Engine {
     /// Whether the account's cached filters allow a broadcast, so that it can go directly to a session without an account event.
     pub fn admits_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
         !self.deployment.has_filters
-            || account.is_some_and(|it| it.rules.is_some() && it.rules_allow(Direction::Inbound, stanza))
+            || account.is_some_and(|it| it.filter_rules.is_some() && it.rules_allow(Direction::Inbound, stanza))
     }
 
     /// Whether a module watches this broadcast for the account. If so, it must be processed as an account event unless the recipient's
     /// session is active.
     pub fn watches_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
-        account.is_some_and(|it| it.is_watched) && stanza.kind == StanzaType::Message(MessageType::Groupchat)
+        account.is_some_and(|it| it.has_message_watcher) && stanza.kind == StanzaType::Message(MessageType::Groupchat)
     }
 
-    /// Whether any module has a hook for [`Engine::activity`].
+    /// Whether any module has a hook for [`Engine::handle_activity_change`].
     pub fn observes_activity(&self) -> bool {
-        self.deployment.hosts.values().any(|hooks| !hooks.session_activity.is_empty())
+        self.deployment.hooks_by_host.values().any(|hooks| !hooks.session_activity.is_empty())
     }
 
     /// Notifies the modules that a session was detached or resumed, or that its client's state has changed.
-    pub async fn activity(&self, account: &mut Account, session: Arc<Session>, activity: Activity, ports: &dyn Ports) {
+    pub async fn handle_activity_change(
+        &self,
+        account: &mut Account,
+        session: Arc<Session>,
+        activity: Activity,
+        ports: &dyn Ports,
+    ) {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         routing::filter::try_load(&mut context).await;
         let hooks = context.hooks;
@@ -253,21 +259,21 @@ impl Engine {
     }
 
     /// Runs a module's timer that has expired.
-    pub async fn timer(&self, account: &mut Account, id: u64, ports: &dyn Ports) {
+    pub async fn handle_timer(&self, account: &mut Account, id: u64, ports: &dyn Ports) {
         if let Some(mut context) = self.deployment.context(account, None, ports) {
-            timers::expire(&mut context, id).await;
+            timers::handle_timer_expiry(&mut context, id).await;
         }
     }
 
     /// Resends presence to a client that may have missed some, as after its initial presence (RFC 6121 §4.2.2).
-    pub async fn refresh(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
+    pub async fn resend_presence(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         routing::filter::try_load(&mut context).await;
-        presence::refresh(&mut context, session).await;
+        presence::resend_presence(&mut context, session).await;
     }
 
     /// Reroutes a stanza that was still unacked when its session ended, following RFC 6121 §8. Call it in the stanzas' original order.
-    pub async fn undelivered(&self, account: &mut Account, undelivered: Undelivered, ports: &dyn Ports) {
+    pub async fn handle_undelivered(&self, account: &mut Account, undelivered: Undelivered, ports: &dyn Ports) {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         dispatch::handle_undelivered(&mut context, undelivered.stanza, undelivered.is_only).await;
     }
@@ -287,7 +293,7 @@ impl Engine {
     ///
     /// # Errors
     /// The store failed. Retry later.
-    pub async fn send_again(
+    pub async fn resend_stored_messages(
         &self,
         account: &mut Account,
         session: SessionKey,
@@ -295,25 +301,29 @@ impl Engine {
         ports: &dyn Ports,
     ) -> Result<(), StoreError> {
         match self.deployment.context(account, None, ports) {
-            Some(mut context) => routing::offline::send_again(&mut context, session, entries).await,
+            Some(mut context) => routing::offline::resend_stored_messages(&mut context, session, entries).await,
             None => Ok(()),
         }
     }
 
     /// Answers one SASL step. Unknown accounts are answered like known ones (T14).
-    pub async fn authenticate(&self, question: Question, ports: &dyn Ports) -> Answer {
+    pub async fn authenticate(&self, question: CredentialQuery, ports: &dyn Ports) -> CredentialAnswer {
         self.authenticate_stream(question, ports).await.0
     }
 
     /// Like [`Engine::authenticate`], but on success also returns the credential generation, which the stream must present when it binds or
     /// resumes.
-    pub async fn authenticate_stream(&self, question: Question, ports: &dyn Ports) -> (Answer, Option<Generation>) {
-        internal::answer(&self.deployment, question, ports).await
+    pub async fn authenticate_stream(
+        &self,
+        question: CredentialQuery,
+        ports: &dyn Ports,
+    ) -> (CredentialAnswer, Option<CredentialGeneration>) {
+        internal::answer_sasl_question(&self.deployment, question, ports).await
     }
 
     /// The credential generation of the login that [`Engine::admit`] has just granted. Call it in the same event.
-    pub fn admitted_generation(&self, account: &Account) -> Option<Generation> {
-        account.cached::<Access>().map(|access| access.generation)
+    pub fn login_credential_generation(&self, account: &Account) -> Option<CredentialGeneration> {
+        account.cached::<AccountAccess>().map(|access| access.generation)
     }
 
     /// Decides whether a stream that has authenticated may bind a resource now. `login` is its value of [`Slot::LOGIN`](crate::Slot).
@@ -323,11 +333,11 @@ impl Engine {
     pub async fn check_bind(
         &self,
         account: &mut Account,
-        stream_generation: Option<Generation>,
+        stream_generation: Option<CredentialGeneration>,
         login: &[u8],
         ports: &dyn Ports,
     ) -> Result<(), StanzaError> {
-        let mut context = self.deployment.context(account, None, ports).ok_or(Denial::Removed)?;
+        let mut context = self.deployment.context(account, None, ports).ok_or(AccessDenial::Removed)?;
         access_checks::check_bind(&self.deployment, &mut context, stream_generation, SessionLogin::parse(login).device)
             .await
     }
@@ -340,21 +350,21 @@ impl Engine {
     pub async fn check_resumption(
         &self,
         account: &BareJid,
-        stream_generation: Option<Generation>,
+        stream_generation: Option<CredentialGeneration>,
         ports: &dyn Ports,
     ) -> Result<(), StanzaError> {
-        access_checks::check_stream(&self.deployment, account, stream_generation, ports).await
+        access_checks::check_stream_access(&self.deployment, account, stream_generation, ports).await
     }
 
     /// The first step of a login: verifies any kind of credential. It may wait for a provider, so it must not run in an account's event.
     pub async fn verify(&self, attempt: Attempt, ports: &dyn Ports) -> Verification {
-        verification::verify(&self.deployment, attempt, ports).await
+        verification::verify_login(&self.deployment, attempt, ports).await
     }
 
     /// The second step of a login: checks the account's access, provisions the account if necessary, and records the device.
-    pub async fn admit(&self, account: &mut Account, verified: Verified, ports: &dyn Ports) -> Verdict {
+    pub async fn admit(&self, account: &mut Account, verified: VerifiedLogin, ports: &dyn Ports) -> Verdict {
         match self.deployment.context(account, None, ports) {
-            Some(mut context) => admission::admit(&self.deployment, &mut context, verified).await,
+            Some(mut context) => admission::admit_login(&self.deployment, &mut context, verified).await,
             None => Verdict::Denied(SaslCondition::NotAuthorized),
         }
     }
@@ -403,7 +413,7 @@ fn build_hooks(host: Host, modules: Vec<Arc<dyn Module>>) -> Hooks {
     routing::register(&mut hooks);
     crate::rfc6121::accounts::admin_requests::register(&mut hooks);
     for module in modules {
-        hooks.add(module);
+        hooks.add_module(module);
     }
     hooks
 }

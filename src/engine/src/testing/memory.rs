@@ -11,7 +11,7 @@ use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::{BareJid, Secret};
 
 use crate::Timestamp;
-use crate::login::{Access, Generation};
+use crate::login::{AccountAccess, CredentialGeneration};
 use crate::message_store::{MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery, View};
 use crate::roster::RosterItem;
 use crate::store::{
@@ -22,15 +22,15 @@ use crate::store::{
 /// A [`Store`] for tests that keeps all data in memory.
 #[derive(Default)]
 pub struct MemoryStore {
-    data: Mutex<Data>,
-    latency: OnceLock<Box<Latency>>,
+    data: Mutex<StoreState>,
+    latency: OnceLock<Box<LatencyFn>>,
 }
 
 /// Simulates the one-way latency to or from the store.
-type Latency = dyn Fn() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync;
+type LatencyFn = dyn Fn() -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync;
 
 #[derive(Default)]
-struct Data {
+struct StoreState {
     accounts: BTreeMap<BareJid, AccountRow>,
     pending_removals: BTreeSet<BareJid>,
     secrets: HashMap<String, Secret>,
@@ -40,7 +40,7 @@ struct Data {
     is_unavailable: bool,
     are_writes_paused: bool,
     is_full: bool,
-    bug: Option<Bug>,
+    planted_bug: Option<Bug>,
     paused_writes: VecDeque<PausedWrite>,
     calls: Vec<&'static str>,
 }
@@ -61,7 +61,7 @@ struct PausedWrite {
     fence: Fence,
     account: BareJid,
     changes: Vec<Change>,
-    done: Box<dyn FnOnce(Result<(), StoreError>) + Send>,
+    on_complete: Box<dyn FnOnce(Result<(), StoreError>) + Send>,
     /// The result, once the write is committed but not yet reported.
     outcome: Option<Result<(), StoreError>>,
 }
@@ -70,7 +70,7 @@ struct PausedWrite {
 struct AccountRow {
     credentials: Option<Credentials>,
     created_at: Timestamp,
-    generation: Generation,
+    generation: CredentialGeneration,
     roster: StoredRoster,
     messages: BTreeMap<StoredId, MessageEntry>,
     last_message_id: StoredId,
@@ -90,7 +90,7 @@ impl MemoryStore {
         std::mem::take(&mut self.lock().calls)
     }
 
-    /// While `full` is set, submitted writes fail immediately instead of queueing behind the paused ones ([`MemoryStore::hold`]).
+    /// While `full` is set, submitted writes fail immediately instead of queueing behind the paused ones ([`MemoryStore::pause_writes`]).
     pub fn set_full(&self, full: bool) {
         self.lock().is_full = full;
     }
@@ -114,11 +114,11 @@ impl MemoryStore {
 
     /// Plants `bug` in the store.
     pub fn plant_bug(&self, bug: Bug) {
-        self.lock().bug = Some(bug);
+        self.lock().planted_bug = Some(bug);
     }
 
     /// Discards the matching paused writes without reporting a result, as if their writer had died.
-    pub fn discard_held_writes(&self, is_lost: impl Fn(Fence) -> bool) {
+    pub fn discard_paused_writes(&self, is_lost: impl Fn(Fence) -> bool) {
         let (lost, held) =
             std::mem::take(&mut self.lock().paused_writes).into_iter().partition(|it: &PausedWrite| is_lost(it.fence));
         self.lock().paused_writes = held;
@@ -127,14 +127,14 @@ impl MemoryStore {
     }
 
     /// Pauses all writes submitted from now on: they stay queued until the test releases them.
-    pub fn hold(&self) {
+    pub fn pause_writes(&self) {
         self.lock().are_writes_paused = true;
     }
 
     /// Stops pausing writes, and completes the paused ones in order.
-    pub fn release(&self) {
+    pub fn resume_writes(&self) {
         self.lock().are_writes_paused = false;
-        while self.complete_next() {}
+        while self.complete_next_write() {}
     }
 
     /// Commits the next paused write without reporting its result. Returns `false` if all are committed.
@@ -154,12 +154,14 @@ impl MemoryStore {
     }
 
     /// Reports the result of the oldest paused write, committing it first if necessary. Returns `false` if there is none.
-    pub fn complete_next(&self) -> bool {
+    pub fn complete_next_write(&self) -> bool {
         if self.lock().paused_writes.front().is_some_and(|held| held.outcome.is_none()) {
             self.commit_next();
         }
         let oldest = self.lock().paused_writes.pop_front();
-        let Some((done, outcome)) = oldest.and_then(|held| Some((held.done, held.outcome?))) else { return false };
+        let Some((done, outcome)) = oldest.and_then(|held| Some((held.on_complete, held.outcome?))) else {
+            return false;
+        };
         done(outcome);
         true
     }
@@ -192,23 +194,23 @@ impl MemoryStore {
         self.lock().accounts.get(account).map(|row| row.roster.items.clone()).unwrap_or_default()
     }
 
-    fn lock(&self) -> MutexGuard<'_, Data> {
+    fn lock(&self) -> MutexGuard<'_, StoreState> {
         self.data.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn begin_call(&self, call: &'static str) -> Result<MutexGuard<'_, Data>, StoreError> {
+    fn begin_call(&self, call: &'static str) -> Result<MutexGuard<'_, StoreState>, StoreError> {
         let mut data = self.lock();
         data.calls.push(call);
         if data.is_unavailable { Err(StoreError::Unavailable("simulated outage".into())) } else { Ok(data) }
     }
 }
 
-impl Data {
+impl StoreState {
     /// Checks the fence: only the newest leader of a shard may write.
     fn check_fence(&mut self, fence: Fence) -> Result<(), StoreError> {
         let newest = self.fences.entry(fence.shard).or_default();
         let own = (fence.generation, fence.term);
-        if own < *newest && self.bug != Some(Bug::Unfenced) {
+        if own < *newest && self.planted_bug != Some(Bug::Unfenced) {
             return Err(StoreError::Fenced);
         }
         *newest = own.max(*newest);
@@ -288,13 +290,13 @@ impl AccountRow {
 }
 
 impl AccountRow {
-    fn access(&self) -> Access {
+    fn access(&self) -> AccountAccess {
         let links = self.values.iter().filter(|(key, _)| key.starts_with("identity:"));
-        Access {
+        AccountAccess {
             generation: self.generation,
             has_password: self.credentials.as_ref().is_some_and(|it| !it.verifiers.is_empty()),
-            links: links.map(|(key, value)| (key.clone(), value.clone())).collect(),
-            ..Access::default()
+            provider_links: links.map(|(key, value)| (key.clone(), value.clone())).collect(),
+            ..AccountAccess::default()
         }
     }
 }
@@ -311,17 +313,17 @@ impl Store for MemoryStore {
         &self,
         account: &BareJid,
         hash: Hash,
-    ) -> Result<Option<(Verifier, Generation)>, StoreError> {
+    ) -> Result<Option<(Verifier, CredentialGeneration)>, StoreError> {
         let data = self.begin_call("verifier")?;
         let row = data.accounts.get(account).filter(|row| !row.access().is_external());
         Ok(row.and_then(|row| Some((row.credentials.as_ref()?.verifiers.get(&hash)?.clone(), row.generation))))
     }
 
-    async fn access(&self, account: &BareJid) -> Result<Option<Access>, StoreError> {
+    async fn access(&self, account: &BareJid) -> Result<Option<AccountAccess>, StoreError> {
         Ok(self.begin_call("access")?.accounts.get(account).map(AccountRow::access))
     }
 
-    async fn raise_generation(
+    async fn increment_credential_generation(
         &self,
         fence: Fence,
         account: &BareJid,
@@ -333,7 +335,7 @@ impl Store for MemoryStore {
             row.generation.0 += 1;
             row.credentials = change.credentials.or(row.credentials.take());
         }
-        self.write(fence, account, change.values).await.map(|()| true)
+        self.write(fence, account, change.value_changes).await.map(|()| true)
     }
 
     async fn grants_to(
@@ -351,7 +353,8 @@ impl Store for MemoryStore {
             };
             let items = row.roster.items.iter().filter(|it| it.contact == **account && **it != name_only_item(it));
             let all = values.map(|(key, value)| Some((key.clone(), value.clone()))).chain(items.map(|_| None));
-            Some(Vec::from_iter(all.map(|value| Grant { holder: holder.clone(), value }))).filter(|all| !all.is_empty())
+            Some(Vec::from_iter(all.map(|value| Grant { grantor: holder.clone(), value })))
+                .filter(|all| !all.is_empty())
         };
         let data = self.begin_call("grants_to")?;
         let holders = data.accounts.iter().filter(|(holder, _)| after.is_none_or(|after| *holder > after));
@@ -376,7 +379,7 @@ impl Store for MemoryStore {
         let row = AccountRow {
             credentials: Some(credentials.clone()),
             created_at: now,
-            generation: Generation::first(now),
+            generation: CredentialGeneration::for_new_account(now),
             ..AccountRow::default()
         };
         data.accounts.insert(account.clone(), row);
@@ -449,7 +452,7 @@ impl Store for MemoryStore {
         let mut data = self.begin_call("log_state")?;
         data.check_fence(fence)?;
         let Some(row) = data.accounts.get(account) else { return Ok(MessageStoreState::default()) };
-        let recent = if data.bug == Some(Bug::Markless) { 0 } else { recent };
+        let recent = if data.planted_bug == Some(Bug::Markless) { 0 } else { recent };
         let newest = row.messages.values().rev().take(recent as usize);
         Ok(MessageStoreState {
             last: row.last_message_id,
@@ -600,19 +603,25 @@ impl Store for MemoryStore {
             return done(Err(StoreError::Unavailable("simulated full write queue".into())));
         }
         if data.are_writes_paused || !data.paused_writes.is_empty() {
-            if data.bug == Some(Bug::Hasty) {
+            if data.planted_bug == Some(Bug::Hasty) {
                 let ignore_outcome = Box::new(drop);
                 data.paused_writes.push_back(PausedWrite {
                     fence,
                     account: account.clone(),
                     changes,
-                    done: ignore_outcome,
+                    on_complete: ignore_outcome,
                     outcome: None,
                 });
                 drop(data);
                 return done(Ok(()));
             }
-            data.paused_writes.push_back(PausedWrite { fence, account: account.clone(), changes, done, outcome: None });
+            data.paused_writes.push_back(PausedWrite {
+                fence,
+                account: account.clone(),
+                changes,
+                on_complete: done,
+                outcome: None,
+            });
             return;
         }
         drop(data);

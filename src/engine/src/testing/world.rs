@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
 use crate::hooks::Activity;
-use vesta_xmpp::sasl::{Answer, Question};
+use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, FullJid};
 
@@ -63,8 +63,8 @@ impl World {
     }
 
     /// The value of a module's event counter. `name` has the form `module event`.
-    pub fn count(&self, name: &str) -> u64 {
-        self.ports.state().counts.get(name).copied().unwrap_or_default()
+    pub fn counter_value(&self, name: &str) -> u64 {
+        self.ports.state().event_counters.get(name).copied().unwrap_or_default()
     }
 
     /// The world's store.
@@ -73,7 +73,7 @@ impl World {
     }
 
     /// Creates an account if it does not exist. It has no credentials: use [`World::administer`] to create one with a password.
-    pub fn account(&self, jid: &str) -> BareJid {
+    pub fn ensure_account(&self, jid: &str) -> BareJid {
         let jid = BareJid::parse(jid).expect("the test's JID");
         let no_credentials = Credentials { verifiers: BTreeMap::new() };
         if expect_ready(self.ports.store.create_account(FENCE, &jid, &no_credentials, self.ports.now())) == Ok(true) {
@@ -85,7 +85,7 @@ impl World {
     /// Binds a session, and creates its account if necessary.
     pub fn connect(&self, jid: &str) -> Actor<'_> {
         let jid = FullJid::parse(jid).expect("the test's JID");
-        self.account(jid.bare_str());
+        self.ensure_account(jid.bare_str());
         let mut state = self.ports.state();
         state.last_id += 1;
         let key = SessionKey { number: state.last_id, epoch: 1 };
@@ -102,7 +102,7 @@ impl World {
     }
 
     /// Binds a session that requests its roster and sends presence, then discards all stanzas received by anyone.
-    pub fn online(&self, jid: &str) -> Actor<'_> {
+    pub fn connect_available(&self, jid: &str) -> Actor<'_> {
         let actor = self.connect(jid);
         actor.sends("<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>");
         actor.sends("<presence/>");
@@ -121,7 +121,7 @@ impl World {
 
     /// Writes an item directly to an account's stored roster, without notifications.
     pub fn put_roster_item(&self, account: &str, item: RosterItem) {
-        let account = self.account(account);
+        let account = self.ensure_account(account);
         let version = expect_ready(self.ports.store.roster(&account)).expect("the store works").version + 1;
         let change = Change::RosterPut { version, item };
         expect_ready(self.ports.store.write(FENCE, &account, vec![change])).expect("the store works");
@@ -130,7 +130,7 @@ impl World {
 
     /// Copies an account's values from another world, as if the server had been restarted with other modules.
     pub fn copy_values(&self, from: &Self, account: &str) {
-        let account = self.account(account);
+        let account = self.ensure_account(account);
         let values = expect_ready(from.ports.store.all_data(&account)).expect("the store works");
         let changes = values.into_iter().map(|(key, value)| Change::DataPut { key, value }).collect();
         expect_ready(self.ports.store.write(FENCE, &account, changes)).expect("the store works");
@@ -138,7 +138,7 @@ impl World {
 
     /// Writes an archived offline message directly to the store, unchecked, as an import or an earlier release may have done.
     pub fn put_offline_message(&self, account: &str, xml: &str) {
-        let (account, stanza) = (self.account(account), parse_stanza(xml));
+        let (account, stanza) = (self.ensure_account(account), parse_stanza(xml));
         let (mut bytes, peer) = (Vec::new(), stanza.from.clone().expect("a sender"));
         stanza.write_standalone(&mut bytes);
         let entry = MessageEntry {
@@ -155,7 +155,7 @@ impl World {
     }
 
     /// Makes a remote domain reachable.
-    pub fn remote_domain(&self, domain: &str) {
+    pub fn add_remote_domain(&self, domain: &str) {
         self.ports.state().routes.add(domain, DomainKind::Remote);
     }
 
@@ -166,7 +166,7 @@ impl World {
     }
 
     /// Takes the next stanza that was sent to a remote domain, if there is one.
-    pub fn remote_takes(&self) -> Option<Envelope> {
+    pub fn take_sent_to_remote(&self) -> Option<Envelope> {
         self.ports.state().sent_to_remote.pop_front().map(|stanza| Envelope::clone(&stanza))
     }
 
@@ -218,19 +218,19 @@ impl World {
     }
 
     /// Pauses all store writes from now on, so that none becomes durable.
-    pub fn hold_store(&self) {
-        self.store().hold();
+    pub fn pause_store_writes(&self) {
+        self.store().pause_writes();
     }
 
     /// Makes the paused writes durable in order, and processes the resulting events.
-    pub fn release_store(&self) {
-        self.store().release();
+    pub fn resume_store_writes(&self) {
+        self.store().resume_writes();
         self.run_until_idle();
     }
 
     /// Makes the oldest paused write durable, and processes the resulting events. Returns `false` if there is none.
-    pub fn release_next(&self) -> bool {
-        let was_paused = self.store().complete_next();
+    pub fn complete_next_write(&self) -> bool {
+        let was_paused = self.store().complete_next_write();
         self.run_until_idle();
         was_paused
     }
@@ -241,20 +241,20 @@ impl World {
         let now = self.ports.now();
         let due: Vec<_> = self.ports.state().timers.extract_if(.., |(due, ..)| *due <= now).collect();
         for (_, account, id) in due {
-            self.with_account(&account, |engine, account, ports| expect_ready(engine.timer(account, id, ports)));
+            self.with_account(&account, |engine, account, ports| expect_ready(engine.handle_timer(account, id, ports)));
             self.run_until_idle();
         }
     }
 
     /// From now on, offline messages are flushed to clients only when they have read everything else.
-    pub fn set_slow(&self) {
+    pub fn simulate_slow_clients(&self) {
         self.ports.state().has_slow_clients = true;
     }
 
     /// From now on new entries get opaque archive ids, as in a server. By default the ids are predictable, so that tests can write them as
     /// literals.
     pub fn use_opaque_ids(&self) {
-        self.ports.state().opaque_ids = true;
+        self.ports.state().uses_opaque_ids = true;
     }
 
     /// Removes an account from the store and does nothing else, like a router that dies right after that commit.
@@ -271,7 +271,7 @@ impl World {
     }
 
     /// While `undecided` is set, the shard cannot commit changes to sessions.
-    pub fn set_undecided(&self, undecided: bool) {
+    pub fn set_commits_failing(&self, undecided: bool) {
         self.ports.state().cannot_commit = undecided;
     }
 
@@ -293,7 +293,7 @@ impl World {
     ///
     /// # Errors
     /// The engine refused the request or failed to run it.
-    pub fn ask(&self, address: &str, is_set: bool, payload: &str) -> Result<Option<Element>, AdminError> {
+    pub fn send_admin_iq(&self, address: &str, is_set: bool, payload: &str) -> Result<Option<Element>, AdminError> {
         let payload = Element::parse(payload.as_bytes()).expect("the test's XML");
         self.run_admin_command(address, AdminCommand::Ask { is_set, payload })
     }
@@ -307,7 +307,7 @@ impl World {
     }
 
     /// Runs one SASL step.
-    pub fn authenticate(&self, question: Question) -> Answer {
+    pub fn authenticate(&self, question: CredentialQuery) -> CredentialAnswer {
         expect_ready(self.ports.engine.authenticate(question, &self.ports))
     }
 
@@ -323,8 +323,8 @@ impl World {
     }
 
     /// The total number of key derivations offloaded from the event threads.
-    pub fn derivations(&self) -> u64 {
-        self.ports.state().derivations
+    pub fn key_derivation_count(&self) -> u64 {
+        self.ports.state().key_derivation_count
     }
 
     /// The engine of this world.
@@ -350,19 +350,19 @@ impl World {
                 });
                 continue;
             };
-            self.ports.state().ingress = None;
+            self.ports.state().ingress_id_hash = None;
             match event {
                 Event::Inbound(stanza, ingress) => {
                     let to = self.ports.engine.recipient(&stanza).expect("a routed stanza has an address").to_bare();
-                    self.ports.state().ingress = ingress;
+                    self.ports.state().ingress_id_hash = ingress;
                     self.with_account(&to, |engine, account, ports| {
-                        expect_ready(engine.inbound(account, stanza, ports))
+                        expect_ready(engine.handle_inbound(account, stanza, ports))
                     });
                 }
                 Event::WriteCompleted(account, continuation, ingress, outcome) => {
-                    self.ports.state().ingress = ingress;
+                    self.ports.state().ingress_id_hash = ingress;
                     self.with_account(&account, |engine, account, ports| {
-                        expect_ready(engine.write_completed(account, continuation, outcome, ports));
+                        expect_ready(engine.handle_write_completed(account, continuation, outcome, ports));
                     });
                 }
                 Event::Ended(session) => {
@@ -384,7 +384,7 @@ impl Actor<'_> {
         let state = if activity == Activity::Resumed { Activity::Active } else { activity };
         self.world.ports.state().activities.insert(self.key, state);
         self.world.with_account(&session.jid.to_bare(), |engine, account, ports| {
-            expect_ready(engine.activity(account, session, activity, ports))
+            expect_ready(engine.handle_activity_change(account, session, activity, ports))
         });
         self.world.run_until_idle();
     }
@@ -415,10 +415,10 @@ impl Actor<'_> {
         let session = self.session().expect("the session has not ended");
         let stanza = Arc::new(stanza.with_from(session.jid.clone()));
         let frame = self.world.ports.state().frames_sent;
-        self.world.ports.state().ingress = Some(DedupHash::ingress(1, 0, self.key.number, frame, 0));
+        self.world.ports.state().ingress_id_hash = Some(DedupHash::ingress(1, 0, self.key.number, frame, 0));
         self.world.ports.state().is_client_frame = true;
         self.world.with_account(&session.jid.to_bare(), |engine, account, ports| {
-            expect_ready(engine.outbound(account, &session, stanza, ports));
+            expect_ready(engine.handle_outbound(account, &session, stanza, ports));
         });
         self.world.ports.state().is_client_frame = false;
         self.world.run_until_idle();
@@ -469,7 +469,7 @@ impl Actor<'_> {
     }
 
     /// Takes the actor's next received stanza without checking it.
-    pub fn takes(&self) -> Option<Envelope> {
+    pub fn take_received(&self) -> Option<Envelope> {
         let taken = self.with_bound_session(|bound| bound.inbox.pop_front());
         self.world.run_until_idle();
         taken
@@ -477,7 +477,7 @@ impl Actor<'_> {
 
     /// Ends the actor's stream.
     pub fn disconnects(&self) {
-        self.world.ports.state().end(self.key, None);
+        self.world.ports.state().end_session(self.key, None);
         self.world.run_until_idle();
     }
 
@@ -489,20 +489,20 @@ impl Actor<'_> {
         self.world.with_account(&jid.to_bare(), |engine, account, ports| {
             for stanza in undelivered {
                 let is_only = stanza.to.as_ref().is_some_and(|to| *to == *jid);
-                expect_ready(engine.undelivered(account, Undelivered { stanza, is_only }, ports));
+                expect_ready(engine.handle_undelivered(account, Undelivered { stanza, is_only }, ports));
             }
         });
         self.world.run_until_idle();
     }
 
-    /// Runs [`Engine::send_again`]: a new leader resends stored messages that an earlier leader may not have delivered to this session.
+    /// Runs [`Engine::resend_stored_messages`]: a new leader resends stored messages that an earlier leader may not have delivered to this session.
     ///
     /// # Errors
     /// The store query failed.
     pub fn resend_stored(&self, entries: &[StoredId]) -> Result<(), StoreError> {
         let account = self.with_bound_session(|bound| bound.session.jid.to_bare());
         self.world.with_account(&account, |engine, account, ports| {
-            expect_ready(engine.send_again(account, self.key, entries, ports))
+            expect_ready(engine.resend_stored_messages(account, self.key, entries, ports))
         })
     }
 

@@ -50,7 +50,7 @@ pub(super) enum Event {
 pub(super) struct State {
     pub(super) now: Timestamp,
     pub(super) last_id: u64,
-    pub(super) counts: BTreeMap<String, u64>,
+    pub(super) event_counters: BTreeMap<String, u64>,
     pub(super) activities: BTreeMap<SessionKey, Activity>,
     pub(super) timers: BTreeSet<(Timestamp, BareJid, u64)>,
     pub(super) bound_sessions: Vec<BoundSession>,
@@ -64,17 +64,17 @@ pub(super) struct State {
     /// Whether the shard is unable to commit.
     pub(super) cannot_commit: bool,
     /// The deduplication key of the current event's stanza.
-    pub(super) ingress: Option<DedupHash>,
+    pub(super) ingress_id_hash: Option<DedupHash>,
     /// Whether the current event is a client's stanza. As on a router, only stanzas that such an event routes have an ingress id.
     pub(super) is_client_frame: bool,
     /// The number of stanzas that clients have sent. A retransmission does not increase it.
     pub(super) frames_sent: u64,
     /// The number of key derivations.
-    pub(super) derivations: u64,
+    pub(super) key_derivation_count: u64,
     /// Whether clients must have read everything before they have capacity for offline messages.
     pub(super) has_slow_clients: bool,
     /// Whether new entries get opaque archive ids.
-    pub(super) opaque_ids: bool,
+    pub(super) uses_opaque_ids: bool,
     /// The accounts whose offline flush waits for their sessions to have capacity.
     pub(super) flushing_accounts: BTreeSet<BareJid>,
 }
@@ -91,7 +91,7 @@ impl State {
         self.flushing_accounts.take(&account)
     }
 
-    pub(super) fn end(&mut self, key: SessionKey, error: Option<StreamError>) {
+    pub(super) fn end_session(&mut self, key: SessionKey, error: Option<StreamError>) {
         let Some(at) = self.bound_sessions.iter().position(|it| it.session.key == key) else { return };
         let mut bound = self.bound_sessions.remove(at);
         bound.close_error = error;
@@ -126,7 +126,7 @@ impl WorldPorts {
 #[async_trait]
 impl ClockPorts for WorldPorts {
     fn count(&self, module: &'static str, event: &'static str, times: u64) {
-        *self.state().counts.entry(format!("{module} {event}")).or_default() += times;
+        *self.state().event_counters.entry(format!("{module} {event}")).or_default() += times;
     }
 
     fn now(&self) -> Timestamp {
@@ -146,7 +146,7 @@ impl ClockPorts for WorldPorts {
     }
 
     async fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) {
-        self.state().derivations += 1;
+        self.state().key_derivation_count += 1;
         work();
     }
 }
@@ -199,7 +199,7 @@ impl SessionPorts for WorldPorts {
             let is_resent = stanza.flags.has(Flags::MAYBE_DELIVERED);
             if stanza.account_stored_id() == 0 && stanza.stored_id() > 0 {
                 let high_water_mark =
-                    bound.high_water_marks.entry(stanza.from_bare().expect("a room's address")).or_default();
+                    bound.high_water_marks.entry(stanza.sender_bare_jid().expect("a room's address")).or_default();
                 if is_resent && stanza.stored_id() <= *high_water_mark {
                     continue;
                 }
@@ -219,7 +219,7 @@ impl SessionPorts for WorldPorts {
     }
 
     async fn close(&self, _: &BareJid, key: SessionKey, error: StreamError) {
-        self.state().end(key, Some(error));
+        self.state().end_session(key, Some(error));
     }
 
     fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)> {
@@ -254,7 +254,7 @@ impl RoutingPorts for WorldPorts {
         assert!(self.domain_kind(&domain).is_some(), "routed to nowhere: {domain}");
         let mut state = self.state();
         if state.routes.is_local(&domain) {
-            let ingress = state.ingress.filter(|_| state.is_client_frame);
+            let ingress = state.ingress_id_hash.filter(|_| state.is_client_frame);
             state.events.push_back(Event::Inbound(stanza, ingress));
         } else {
             state.sent_to_remote.push_back(Arc::unwrap_or_clone(stanza));
@@ -286,7 +286,7 @@ impl RoutingPorts for WorldPorts {
     }
 
     fn ingress(&self) -> Option<DedupHash> {
-        self.state().ingress
+        self.state().ingress_id_hash
     }
 
     fn await_entry(&self, _account: &BareJid, _entry: StoredId) {}
@@ -352,6 +352,6 @@ impl StorePorts for WorldPorts {
     }
 
     fn issues_opaque_ids(&self) -> bool {
-        self.state().opaque_ids
+        self.state().uses_opaque_ids
     }
 }

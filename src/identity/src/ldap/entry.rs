@@ -28,12 +28,12 @@ pub struct User {
 }
 
 /// Returns an attribute's values. The name is matched case-insensitively, because servers differ in its letter case.
-pub(super) fn values<'a>(entry: &'a SearchEntry, attribute: &str) -> &'a [String] {
+pub(super) fn attribute_values<'a>(entry: &'a SearchEntry, attribute: &str) -> &'a [String] {
     entry.attrs.iter().find(|(name, _)| name.eq_ignore_ascii_case(attribute)).map_or(&[], |(_, values)| values)
 }
 
 fn first_value<'a>(entry: &'a SearchEntry, attribute: &str) -> Option<&'a str> {
-    values(entry, attribute).first().map(String::as_str)
+    attribute_values(entry, attribute).first().map(String::as_str)
 }
 
 /// Whether the entry is disabled or expired. A lockout after failed logins does not count, or an attacker could end anyone's sessions.
@@ -59,8 +59,8 @@ impl Ldap {
 
     /// Converts a value of the user name attribute to the account's JID.
     pub(super) fn account_of(&self, value: &str) -> Option<BareJid> {
-        let (name, suffix) = value.split_at_checked(value.len().checked_sub(self.suffix.len())?)?;
-        account_from_username(name, &self.host).filter(|_| suffix.eq_ignore_ascii_case(&self.suffix))
+        let (name, suffix) = value.split_at_checked(value.len().checked_sub(self.username_suffix.len())?)?;
+        account_from_username(name, &self.host).filter(|_| suffix.eq_ignore_ascii_case(&self.username_suffix))
     }
 
     /// One user for each of the entry's names that is a valid localpart.
@@ -83,11 +83,11 @@ impl Ldap {
             let identity = Identity {
                 password_stamp,
                 profile: self.config.vcard.fields().map(field).collect(),
-                ..Identity::new(super::NAME, account)
+                ..Identity::new(super::PROVIDER_NAME, account)
             };
             User { dn: entry.dn.clone(), identity, is_disabled: is_disabled(entry) }
         };
-        values(entry, &self.config.username_attribute)
+        attribute_values(entry, &self.config.username_attribute)
             .iter()
             .filter_map(|value| self.account_of(value))
             .map(user)

@@ -7,8 +7,8 @@ use ldap3::{LdapError, Scope, SearchEntry};
 use vesta_xmpp::BareJid;
 
 use super::config::parenthesized;
-use super::entry::values;
-use super::pool::Purpose;
+use super::entry::attribute_values;
+use super::pool::ConnectionPurpose;
 use super::{Ldap, User};
 
 /// The maximum number of entries that one directory listing reads, which bounds its memory use (P7).
@@ -16,13 +16,13 @@ const ENTRIES_MAX: usize = 1_000_000;
 
 /// The users and groups that were read from the directory.
 #[derive(Debug, Default)]
-pub struct Listing {
+pub struct DirectoryListing {
     /// The users who may log in.
     pub users: BTreeMap<BareJid, User>,
     /// The number of entries that are disabled, have no valid user name, or share a name with another entry.
-    pub skipped: usize,
+    pub skipped_entry_count: usize,
     /// The names of disabled entries.
-    pub disabled: BTreeSet<BareJid>,
+    pub disabled_accounts: BTreeSet<BareJid>,
     groups: Vec<Group>,
     users_by_dn: HashMap<String, BareJid>,
     groups_by_dn: HashMap<String, usize>,
@@ -32,9 +32,9 @@ pub struct Listing {
 struct Group {
     name: String,
     /// The normalized DNs of the member users and nested groups.
-    members: Vec<String>,
+    member_dns: Vec<String>,
     /// The accounts that the `memberUid` attribute lists.
-    accounts: Vec<BareJid>,
+    member_uid_accounts: Vec<BareJid>,
 }
 
 /// Removes the differences in letter case and spacing between two spellings of a DN.
@@ -44,7 +44,7 @@ fn normalize_dn(dn: &str) -> String {
     parts.collect::<Vec<_>>().join(",")
 }
 
-impl Listing {
+impl DirectoryListing {
     /// The names of all groups.
     pub fn group_names(&self) -> BTreeSet<&str> {
         self.groups.iter().map(|group| group.name.as_str()).collect()
@@ -68,8 +68,10 @@ impl Listing {
         while let Some(index) = to_visit.pop() {
             if seen.insert(index) {
                 let group = &self.groups[index];
-                to_visit.extend(group.members.iter().filter_map(|dn| self.groups_by_dn.get(dn)));
-                members.extend(group.members.iter().filter_map(|dn| self.users_by_dn.get(dn)).chain(&group.accounts));
+                to_visit.extend(group.member_dns.iter().filter_map(|dn| self.groups_by_dn.get(dn)));
+                members.extend(
+                    group.member_dns.iter().filter_map(|dn| self.users_by_dn.get(dn)).chain(&group.member_uid_accounts),
+                );
             }
         }
         members.retain(|account| self.users.contains_key(*account));
@@ -87,16 +89,18 @@ impl Ldap {
     ///
     /// # Errors
     /// No server returned a complete listing.
-    pub async fn list(&self) -> Result<Listing, String> {
-        self.pool.run(Purpose::Search, |ldap| self.read_listing(ldap)).await
+    pub async fn list(&self) -> Result<DirectoryListing, String> {
+        self.pool.with_connection(ConnectionPurpose::Search, |ldap| self.read_listing(ldap)).await
     }
 
-    async fn read_listing(&self, mut ldap: ldap3::Ldap) -> Result<Listing, LdapError> {
-        let (config, mut listing, mut ambiguous) = (&self.config, Listing::default(), Vec::new());
+    async fn read_listing(&self, mut ldap: ldap3::Ldap) -> Result<DirectoryListing, LdapError> {
+        let (config, mut listing, mut ambiguous) = (&self.config, DirectoryListing::default(), Vec::new());
         self.search_all(&mut ldap, &config.base_dn, &config.user_filter, self.user_attributes(), |entry| {
             let users = self.users_from_entry(&entry);
-            listing.skipped += usize::from(users.iter().all(|user| user.is_disabled));
-            listing.disabled.extend(users.iter().filter(|it| it.is_disabled).map(|it| it.identity.account.clone()));
+            listing.skipped_entry_count += usize::from(users.iter().all(|user| user.is_disabled));
+            listing
+                .disabled_accounts
+                .extend(users.iter().filter(|it| it.is_disabled).map(|it| it.identity.account.clone()));
             for user in users.into_iter().filter(|user| !user.is_disabled) {
                 listing.users_by_dn.entry(normalize_dn(&user.dn)).or_insert_with(|| user.identity.account.clone());
                 ambiguous.extend(
@@ -105,7 +109,7 @@ impl Ldap {
             }
         })
         .await?;
-        listing.skipped += ambiguous.iter().filter_map(|account| listing.users.remove(account)).count();
+        listing.skipped_entry_count += ambiguous.iter().filter_map(|account| listing.users.remove(account)).count();
         let (mut entries, attributes) =
             (Vec::new(), ["cn", "member", "uniqueMember", "memberUid"].map(String::from).to_vec());
         self.search_all(
@@ -118,14 +122,20 @@ impl Ldap {
         .await?;
         for entry in entries {
             let mut members = self.ranged_members(&mut ldap, &entry).await?;
-            members.extend(["member", "uniqueMember"].iter().flat_map(|attribute| values(&entry, attribute)).cloned());
-            let accounts = values(&entry, "memberUid")
+            members.extend(
+                ["member", "uniqueMember"].iter().flat_map(|attribute| attribute_values(&entry, attribute)).cloned(),
+            );
+            let member_uid_accounts = attribute_values(&entry, "memberUid")
                 .iter()
-                .filter_map(|name| self.account_of(&format!("{name}{}", self.suffix)))
+                .filter_map(|name| self.account_of(&format!("{name}{}", self.username_suffix)))
                 .collect();
-            let name = crate::sanitize_vcard_field(values(&entry, "cn").first().unwrap_or(&entry.dn));
+            let name = crate::sanitize_vcard_field(attribute_values(&entry, "cn").first().unwrap_or(&entry.dn));
             listing.groups_by_dn.insert(normalize_dn(&entry.dn), listing.groups.len());
-            listing.groups.push(Group { name, members: members.iter().map(|dn| normalize_dn(dn)).collect(), accounts });
+            listing.groups.push(Group {
+                name,
+                member_dns: members.iter().map(|dn| normalize_dn(dn)).collect(),
+                member_uid_accounts,
+            });
         }
         Ok(listing)
     }

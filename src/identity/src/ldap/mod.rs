@@ -22,12 +22,12 @@ use vesta_xmpp::{BareJid, Secret};
 
 pub use self::config::{Attributes, Config};
 pub use self::entry::User;
-pub use self::listing::Listing;
-use self::pool::{Pool, Purpose};
-use crate::{TestSteps, describe_profile};
+pub use self::listing::DirectoryListing;
+use self::pool::{ConnectionPurpose, Pool};
+use crate::{DiagnosticSteps, describe_profile};
 
 /// The provider's name.
-pub const NAME: &str = "ldap";
+pub const PROVIDER_NAME: &str = "ldap";
 /// The result codes with which servers refuse a user: constraint violation, no such object, inappropriate authentication, invalid
 /// credentials, insufficient access, and unwilling to perform.
 const REJECTION_CODES: [u32; 6] = [19, 32, 48, 49, 50, 53];
@@ -37,7 +37,7 @@ const REJECTION_CODES: [u32; 6] = [19, 32, 48, 49, 50, 53];
 pub struct Ldap {
     config: Arc<Config>,
     host: String,
-    suffix: String,
+    username_suffix: String,
     pool: Pool,
 }
 
@@ -50,16 +50,16 @@ impl Ldap {
         config.validate()?;
         let has_domain =
             ["userPrincipalName", "mail"].iter().any(|name| name.eq_ignore_ascii_case(&config.username_attribute));
-        let suffix = config
+        let username_suffix = config
             .username_suffix
             .clone()
             .unwrap_or_else(|| if has_domain { format!("@{host}") } else { String::new() });
         let config = Arc::new(config.clone());
-        Ok(Self { pool: Pool::new(config.clone())?, config, host: host.into(), suffix })
+        Ok(Self { pool: Pool::new(config.clone())?, config, host: host.into(), username_suffix })
     }
 
     fn filter_for(&self, account: &BareJid) -> String {
-        let value = format!("{}{}", account.local().unwrap_or_default(), self.suffix);
+        let value = format!("{}{}", account.local().unwrap_or_default(), self.username_suffix);
         format!(
             "(&{}({}={}))",
             config::parenthesized(&self.config.user_filter),
@@ -77,7 +77,7 @@ impl Ldap {
                 .await?
                 .success()
         };
-        let (entries, _) = self.pool.run(Purpose::Search, search).await?;
+        let (entries, _) = self.pool.with_connection(ConnectionPurpose::Search, search).await?;
         let users = entries.into_iter().flat_map(|entry| self.users_from_entry(&SearchEntry::construct(entry)));
         Ok(users.filter(|user| user.identity.account == *account).collect())
     }
@@ -92,7 +92,7 @@ impl Ldap {
             let result = ldap.with_timeout(self.config.timeout.0).simple_bind(dn, password).await?;
             if REJECTION_CODES.contains(&result.rc) { Ok(false) } else { result.success().map(|_| true) }
         };
-        self.pool.run(Purpose::Bind, bind).await
+        self.pool.with_connection(ConnectionPurpose::Bind, bind).await
     }
 
     async fn check_login(&self, account: &BareJid, password: &Secret) -> Result<Outcome, String> {
@@ -111,8 +111,8 @@ impl Ldap {
     }
 
     /// Tests the connection to each server, the user listing, and optionally one user's login.
-    pub async fn test(&self, account: Option<&BareJid>, password: Option<&Secret>) -> TestSteps {
-        let mut steps = TestSteps::default();
+    pub async fn run_diagnostics(&self, account: Option<&BareJid>, password: Option<&Secret>) -> DiagnosticSteps {
+        let mut steps = DiagnosticSteps::default();
         for (server, url) in self.config.urls.iter().enumerate() {
             let security = if url.starts_with("ldaps") || self.config.starttls {
                 "with TLS and a valid certificate"
@@ -124,22 +124,22 @@ impl Ldap {
             {
                 let name =
                     Some(self.config.bind_dn.as_str()).filter(|dn| !dn.is_empty()).unwrap_or("an anonymous user");
-                steps.record(self.pool.bind_service(&mut connection).await, |()| format!("bound as {name}"));
+                steps.record(self.pool.bind_service_account(&mut connection).await, |()| format!("bound as {name}"));
             }
         }
-        let counts = |it: &Listing| {
+        let counts = |it: &DirectoryListing| {
             format!(
                 "read {} users and {} groups, and skipped {} entries that are disabled or have no usable name",
                 it.users.len(),
                 it.group_names().len(),
-                it.skipped
+                it.skipped_entry_count
             )
         };
         let Some(listing) = steps.record(self.list().await, counts) else { return steps };
         if listing.users.is_empty() {
             steps.0.push(Err("found no user; check base_dn, user_filter and username_attribute".into()));
         }
-        let roles = self.config.roles.by_rank();
+        let roles = self.config.roles.groups_by_role();
         let groups =
             self.config.shared_groups.iter().chain(roles.iter().flat_map(|(_, groups)| *groups)).map(String::as_str);
         for name in groups
@@ -150,12 +150,17 @@ impl Ldap {
             steps.record(listing.members(name), |members| format!("the group {name:?} has {} members", members.len()));
         }
         if let Some(account) = account {
-            self.test_user(account, password, &mut steps).await;
+            self.diagnose_user(account, password, &mut steps).await;
         }
         steps
     }
 
-    async fn test_user(&self, account: &BareJid, password: Option<&Secret>, steps: &mut TestSteps) -> Option<()> {
+    async fn diagnose_user(
+        &self,
+        account: &BareJid,
+        password: Option<&Secret>,
+        steps: &mut DiagnosticSteps,
+    ) -> Option<()> {
         let found = self.find_users(account).await.and_then(|users| match <[User; 1]>::try_from(users) {
             Ok([user]) if user.is_disabled => Err(format!("{} is disabled", user.dn)),
             Ok([user]) => Ok(user),
@@ -174,7 +179,7 @@ impl Ldap {
 #[async_trait]
 impl Authenticator for Ldap {
     fn name(&self) -> &'static str {
-        NAME
+        PROVIDER_NAME
     }
 
     fn checks_passwords(&self) -> bool {

@@ -21,7 +21,7 @@ const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
 #[derive(Debug)]
 pub(super) struct Connection {
     pub(super) ldap: ldap3::Ldap,
-    server: usize,
+    server_index: usize,
     opened_at: Instant,
     /// Aborts the connection's task when it is dropped.
     _driver: JoinSet<Result<(), LdapError>>,
@@ -29,7 +29,7 @@ pub(super) struct Connection {
 
 /// The use of a connection. A user's bind changes the connection's identity, so searches use separate connections.
 #[derive(Clone, Copy)]
-pub(super) enum Purpose {
+pub(super) enum ConnectionPurpose {
     Search,
     Bind,
 }
@@ -39,10 +39,10 @@ pub(super) struct Pool {
     config: Arc<Config>,
     tls: Arc<rustls::ClientConfig>,
     permits: Semaphore,
-    /// The idle connections, indexed by [`Purpose`].
-    idle: [Mutex<Vec<Connection>>; 2],
+    /// The idle connections, indexed by [`ConnectionPurpose`].
+    idle_connections: [Mutex<Vec<Connection>>; 2],
     /// The time and cause of each server's last failure. `None` while the server works.
-    failures: Mutex<Vec<Option<(Instant, String)>>>,
+    last_failure_by_server: Mutex<Vec<Option<(Instant, String)>>>,
 }
 
 /// An error's cause, for an operator.
@@ -50,15 +50,16 @@ pub(super) fn describe_error(error: &LdapError) -> String {
     match error {
         LdapError::Timeout { .. } => "no answer in time".into(),
         LdapError::LdapResult { result } if result.rc == 32 => "there is no entry with that base DN".into(),
-        error => vesta_common::http::describe(error),
+        error => vesta_common::http::format_error_chain(error),
     }
 }
 
 impl Pool {
     pub(super) fn new(config: Arc<Config>) -> Result<Self, String> {
         let tls = Arc::new(vesta_common::tls::client_config(config.ca_file.as_deref())?);
-        let (permits, failures) = (Semaphore::new(config.pool_size), Mutex::new(vec![None; config.urls.len()]));
-        Ok(Self { config, tls, permits, idle: Default::default(), failures })
+        let (permits, last_failure_by_server) =
+            (Semaphore::new(config.pool_size), Mutex::new(vec![None; config.urls.len()]));
+        Ok(Self { config, tls, permits, idle_connections: Default::default(), last_failure_by_server })
     }
 
     /// Connects to one server, with TLS as configured.
@@ -71,11 +72,16 @@ impl Pool {
         metrics::count_request("ldap", "connect", connected.is_ok());
         let (driver, ldap) = connected
             .map_err(|error| format!("cannot connect to {}: {}", self.config.urls[server], describe_error(&error)))?;
-        Ok(Connection { ldap, server, opened_at: Instant::now(), _driver: JoinSet::from_iter([driver.drive()]) })
+        Ok(Connection {
+            ldap,
+            server_index: server,
+            opened_at: Instant::now(),
+            _driver: JoinSet::from_iter([driver.drive()]),
+        })
     }
 
     /// Binds as the service account, if there is one.
-    pub(super) async fn bind_service(&self, connection: &mut Connection) -> Result<(), String> {
+    pub(super) async fn bind_service_account(&self, connection: &mut Connection) -> Result<(), String> {
         let Config { bind_dn, bind_password, bind_password_file, timeout, .. } = &*self.config;
         if bind_dn.is_empty() {
             return Ok(());
@@ -91,31 +97,36 @@ impl Pool {
         bound.map(drop).map_err(|error| format!("cannot bind as {bind_dn}: {}", describe_error(&error)))
     }
 
-    async fn open(&self, server: usize, purpose: Purpose) -> Result<Connection, String> {
+    async fn open(&self, server: usize, purpose: ConnectionPurpose) -> Result<Connection, String> {
         let mut connection = self.connect(server).await?;
-        if matches!(purpose, Purpose::Search) {
-            self.bind_service(&mut connection).await?;
+        if matches!(purpose, ConnectionPurpose::Search) {
+            self.bind_service_account(&mut connection).await?;
         }
         Ok(connection)
     }
 
     /// Runs a request on an idle connection. If that fails, each server is tried with a new one.
-    pub(super) async fn run<T, F>(&self, purpose: Purpose, request: impl Fn(ldap3::Ldap) -> F) -> Result<T, String>
+    pub(super) async fn with_connection<T, F>(
+        &self,
+        purpose: ConnectionPurpose,
+        request: impl Fn(ldap3::Ldap) -> F,
+    ) -> Result<T, String>
     where
         F: Future<Output = Result<T, LdapError>>,
     {
         let permit = tokio::time::timeout(self.config.timeout.0, self.permits.acquire()).await;
         let _permit = permit.map_err(|_| "too many logins are waiting for the directory; raise pool_size")?;
-        let (idle, request) = (&self.idle[purpose as usize], &request);
+        let (idle, request) = (&self.idle_connections[purpose as usize], &request);
         let attempt = |connection: Connection| async move {
             let outcome = request(connection.ldap.clone()).await;
             metrics::count_request(
                 "ldap",
-                if matches!(purpose, Purpose::Search) { "search" } else { "bind" },
+                if matches!(purpose, ConnectionPurpose::Search) { "search" } else { "bind" },
                 outcome.is_ok(),
             );
-            let value = outcome
-                .map_err(|error| format!("{}: {}", self.config.urls[connection.server], describe_error(&error)))?;
+            let value = outcome.map_err(|error| {
+                format!("{}: {}", self.config.urls[connection.server_index], describe_error(&error))
+            })?;
             idle.lock().push(connection);
             Ok::<_, String>(value)
         };
@@ -129,7 +140,10 @@ impl Pool {
             }
         }
         for server in 0..self.config.urls.len() {
-            if self.failures.lock()[server].as_ref().is_some_and(|(at, _)| at.elapsed() < FAILED_SERVER_BACKOFF) {
+            if self.last_failure_by_server.lock()[server]
+                .as_ref()
+                .is_some_and(|(at, _)| at.elapsed() < FAILED_SERVER_BACKOFF)
+            {
                 continue;
             }
             let outcome = async { attempt(self.open(server, purpose).await?).await }.await;
@@ -138,13 +152,22 @@ impl Pool {
                 return outcome;
             }
         }
-        Err(self.failures.lock().iter().flatten().map(|(_, cause)| cause.as_str()).collect::<Vec<_>>().join("; "))
+        Err(self
+            .last_failure_by_server
+            .lock()
+            .iter()
+            .flatten()
+            .map(|(_, cause)| cause.as_str())
+            .collect::<Vec<_>>()
+            .join("; "))
     }
 
     /// Records a server's failure or recovery. Logs only when its state changes.
     fn record_server_state(&self, server: usize, failure: Option<&String>) {
-        let before =
-            std::mem::replace(&mut self.failures.lock()[server], failure.map(|cause| (Instant::now(), cause.clone())));
+        let before = std::mem::replace(
+            &mut self.last_failure_by_server.lock()[server],
+            failure.map(|cause| (Instant::now(), cause.clone())),
+        );
         match (before, failure) {
             (None, Some(cause)) => tracing::warn!(cause, "an LDAP server is unavailable; run `vesta ctl ldap test`"),
             (Some(_), None) => tracing::info!(server = self.config.urls[server], "the LDAP server is available again"),

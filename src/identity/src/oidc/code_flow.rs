@@ -10,14 +10,14 @@ use vesta_xmpp::Secret;
 use vesta_xmpp::sasl::Hash;
 
 use super::config::parse_secure_url;
-use super::{Failure, Oidc, User, refused};
+use super::{Failure, Oidc, User, refusal_error};
 
-fn digest(text: &str) -> String {
-    URL_SAFE_NO_PAD.encode(Hash::Sha256.of(text.as_bytes()))
+fn sha256_base64url(text: &str) -> String {
+    URL_SAFE_NO_PAD.encode(Hash::Sha256.compute_digest(text.as_bytes()))
 }
 
 fn derive_from_secret(purpose: &str, secret: &str) -> String {
-    digest(&format!("{purpose} {secret}"))
+    sha256_base64url(&format!("{purpose} {secret}"))
 }
 
 impl Oidc {
@@ -37,7 +37,7 @@ impl Oidc {
             ("scope", &self.config.scopes.join(" ")),
             ("state", &derive_from_secret("state", secret)),
             ("nonce", &derive_from_secret("nonce", secret)),
-            ("code_challenge", &digest(&derive_from_secret("verifier", secret))),
+            ("code_challenge", &sha256_base64url(&derive_from_secret("verifier", secret))),
             ("code_challenge_method", "S256"),
         ]);
         Ok(url.into())
@@ -55,7 +55,7 @@ impl Oidc {
         code: &str,
     ) -> Result<User, Failure> {
         if secret.is_empty() || !Secret::from(state).matches(derive_from_secret("state", secret).as_bytes()) {
-            return Err(refused("the login has expired, or was begun in another browser"));
+            return Err(refusal_error("the login has expired, or was begun in another browser"));
         }
         let (discovered, verifier) = (self.discover(|_| true).await?, derive_from_secret("verifier", secret));
         let fields = [
@@ -65,14 +65,14 @@ impl Oidc {
             ("code_verifier", &verifier),
         ];
         let (status, tokens) =
-            self.post("token", discovered.metadata.token_endpoint.as_deref().unwrap_or_default(), &fields).await?;
+            self.post_form("token", discovered.metadata.token_endpoint.as_deref().unwrap_or_default(), &fields).await?;
         let id_token = tokens["id_token"].as_str().filter(|_| status == StatusCode::OK);
         let id_token = id_token.ok_or_else(|| {
-            refused(format!("the provider has returned no ID token ({status}, error {})", tokens["error"]))
+            refusal_error(format!("the provider has returned no ID token ({status}, error {})", tokens["error"]))
         })?;
         let claims = self.validate_jwt(id_token, std::slice::from_ref(&self.config.client_id)).await?;
         if claims["nonce"] != *derive_from_secret("nonce", secret) {
-            return Err(refused("the ID token belongs to another login"));
+            return Err(refusal_error("the ID token belongs to another login"));
         }
         self.user_from_claims(claims, tokens["access_token"].as_str().unwrap_or_default(), true).await
     }

@@ -64,7 +64,7 @@ impl Default for Config {
             username_domain: None,
             groups_claim: "groups".into(),
             allowed_groups: Vec::new(),
-            timeout: Period::seconds(5),
+            timeout: Period::from_secs(5),
             roles: Roles::default(),
         }
     }

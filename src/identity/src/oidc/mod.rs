@@ -17,15 +17,15 @@ use parking_lot::Mutex;
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use tokio::sync::Semaphore;
-use vesta_common::http::{Allowed, Client};
+use vesta_common::http::{AllowList, Client};
 use vesta_engine::login::{Authenticator, Identity, Outcome};
 use vesta_xmpp::Secret;
 
 pub use self::config::Config;
-use crate::{TestSteps, account_from_username, describe_profile, sanitize_vcard_field};
+use crate::{DiagnosticSteps, account_from_username, describe_profile, sanitize_vcard_field};
 
 /// The provider's name.
-pub const NAME: &str = "oidc";
+pub const PROVIDER_NAME: &str = "oidc";
 /// The vCard fields that standard claims fill.
 const PROFILE_CLAIMS: [(&str, &str); 4] =
     [("FN", "name"), ("N/GIVEN", "given_name"), ("N/FAMILY", "family_name"), ("EMAIL/USERID", "email")];
@@ -46,7 +46,7 @@ impl std::fmt::Display for Failure {
     }
 }
 
-fn refused(reason: impl Into<String>) -> Failure {
+fn refusal_error(reason: impl Into<String>) -> Failure {
     Failure::Refused(reason.into())
 }
 
@@ -88,8 +88,11 @@ impl Oidc {
     pub fn new(config: &Config, host: &str) -> Result<Self, String> {
         config.validate()?;
         let issuer = config::parse_secure_url(&config.issuer).and_then(|url| url.host_str().map(str::to_owned));
-        let http =
-            Client::new(Allowed { host: issuer, ..Allowed::default() }, config.ca_file.as_deref(), config.timeout.0)?;
+        let http = Client::new(
+            AllowList { host: issuer, ..AllowList::default() },
+            config.ca_file.as_deref(),
+            config.timeout.0,
+        )?;
         Ok(Self {
             config: config.clone(),
             host: host.into(),
@@ -127,34 +130,35 @@ impl Oidc {
         }
         let name = claim(&claims, &config.username_claim).as_str();
         let name = name.ok_or_else(|| {
-            refused(format!(
+            refusal_error(format!(
                 "the token lacks the claim {:?}; check username_claim and the scopes",
                 config.username_claim
             ))
         })?;
         if config.username_claim == "email" && claims["email_verified"] != true {
-            return Err(refused("the provider has not verified the email address"));
+            return Err(refusal_error("the provider has not verified the email address"));
         }
         let domain = config.username_domain.as_ref().unwrap_or(&self.host);
         let local = name
             .rsplit_once('@')
             .map_or(Some(name), |(local, name_domain)| name_domain.eq_ignore_ascii_case(domain).then_some(local));
         let account = local.and_then(|local| account_from_username(local, &self.host));
-        let account = account.ok_or_else(|| refused(format!("{name:?} is not a user name at {domain}")))?;
+        let account = account.ok_or_else(|| refusal_error(format!("{name:?} is not a user name at {domain}")))?;
         let is_member = |groups: &[String]| {
             claim_strings(claim(&claims, &config.groups_claim)).any(|own| groups.iter().any(|group| group == own))
         };
         if !config.allowed_groups.is_empty() && !is_member(&config.allowed_groups) {
-            return Err(refused(format!("{name:?} is in none of allowed_groups")));
+            return Err(refusal_error(format!("{name:?} is in none of allowed_groups")));
         }
         let profile = PROFILE_CLAIMS
             .iter()
             .filter_map(|(path, name)| Some((path.to_string(), sanitize_vcard_field(claims[name].as_str()?))))
             .collect();
         let subject =
-            sanitize_vcard_field(claims["sub"].as_str().ok_or_else(|| refused("the token names no subject"))?);
-        let role = config.roles.by_rank().into_iter().find(|(_, groups)| is_member(groups)).map(|(role, _)| role);
-        Ok(User { identity: Identity { subject, profile, ..Identity::new(NAME, account) }, role })
+            sanitize_vcard_field(claims["sub"].as_str().ok_or_else(|| refusal_error("the token names no subject"))?);
+        let role =
+            config.roles.groups_by_role().into_iter().find(|(_, groups)| is_member(groups)).map(|(role, _)| role);
+        Ok(User { identity: Identity { subject, profile, ..Identity::new(PROVIDER_NAME, account) }, role })
     }
 
     async fn authenticate_token(&self, token: &Secret, needs_groups: bool) -> Result<User, Failure> {
@@ -163,8 +167,8 @@ impl Oidc {
     }
 
     /// Tries discovery, the client's credentials, and optionally an access token.
-    pub async fn test(&self, token: Option<&Secret>, redirect_uri: &str) -> TestSteps {
-        let (mut steps, text) = (TestSteps::default(), |failure: Failure| failure.to_string());
+    pub async fn run_diagnostics(&self, token: Option<&Secret>, redirect_uri: &str) -> DiagnosticSteps {
+        let (mut steps, text) = (DiagnosticSteps::default(), |failure: Failure| failure.to_string());
         let Some(discovered) = steps
             .record(self.discover(|_| true).await.map_err(text), |_| format!("read {}", self.config.discovery_url()))
         else {
@@ -196,7 +200,7 @@ impl Oidc {
 #[async_trait]
 impl Authenticator for Oidc {
     fn name(&self) -> &'static str {
-        NAME
+        PROVIDER_NAME
     }
 
     async fn check_token(&self, token: &Secret) -> Outcome {

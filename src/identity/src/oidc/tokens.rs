@@ -7,7 +7,7 @@ use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use url::form_urlencoded::{Serializer, byte_serialize};
 
-use super::{Failure, Oidc, claim_strings, refused};
+use super::{Failure, Oidc, claim_strings, refusal_error};
 
 /// The tolerated difference between clocks.
 const LEEWAY_SECONDS: u64 = 10;
@@ -16,7 +16,7 @@ impl Oidc {
     /// The claims of a valid access token.
     pub(super) async fn validate(&self, token: &str) -> Result<Value, Failure> {
         if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
-            return Err(refused("the token contains invalid characters"));
+            return Err(refusal_error("the token contains invalid characters"));
         }
         let audiences = if self.config.audiences.is_empty() {
             std::slice::from_ref(&self.config.client_id)
@@ -34,18 +34,19 @@ impl Oidc {
                 .any(|list| list.split(' ').any(|it| it == wanted))
         };
         if let Some(scope) = self.config.required_scope.as_ref().filter(|scope| !has_scope(scope)) {
-            return Err(refused(format!("the token lacks the scope {scope:?}")));
+            return Err(refusal_error(format!("the token lacks the scope {scope:?}")));
         }
         // A token with a `cnf` claim is valid only with proof of possession of its key (RFC 9449).
         if !claims["cnf"].is_null() {
-            return Err(refused("the token is bound to a key, so it is not a bearer token"));
+            return Err(refusal_error("the token is bound to a key, so it is not a bearer token"));
         }
         Ok(claims)
     }
 
     /// Validates a JWT. Accepts only the provider's published keys and public-key algorithms. The library does not support `alg=none`.
     pub(super) async fn validate_jwt(&self, token: &str, audiences: &[String]) -> Result<Value, Failure> {
-        let header = jsonwebtoken::decode_header(token).map_err(|_| refused("the token is malformed or unsigned"))?;
+        let header =
+            jsonwebtoken::decode_header(token).map_err(|_| refusal_error("the token is malformed or unsigned"))?;
         let matches_kid = |key: &Jwk| header.kid.is_none() || key.common.key_id == header.kid;
         let discovered = self.discover(|it| it.keys.iter().any(matches_kid)).await?;
         let mut validation = Validation::new(header.alg);
@@ -63,15 +64,17 @@ impl Oidc {
                 Err(error) => error,
             };
             return Err(match error.kind() {
-                ErrorKind::ExpiredSignature => refused("the token has expired"),
-                ErrorKind::ImmatureSignature => refused("the token is not valid yet"),
-                ErrorKind::InvalidAudience => refused(format!("the token's audience is not one of {audiences:?}")),
-                ErrorKind::InvalidIssuer => refused("the token is from another issuer"),
-                ErrorKind::MissingRequiredClaim(name) => refused(format!("the token lacks the claim {name:?}")),
+                ErrorKind::ExpiredSignature => refusal_error("the token has expired"),
+                ErrorKind::ImmatureSignature => refusal_error("the token is not valid yet"),
+                ErrorKind::InvalidAudience => {
+                    refusal_error(format!("the token's audience is not one of {audiences:?}"))
+                }
+                ErrorKind::InvalidIssuer => refusal_error("the token is from another issuer"),
+                ErrorKind::MissingRequiredClaim(name) => refusal_error(format!("the token lacks the claim {name:?}")),
                 _ => continue,
             });
         }
-        Err(refused("no key of the provider has signed the token"))
+        Err(refusal_error("no key of the provider has signed the token"))
     }
 
     pub(super) fn client_secret(&self) -> Result<Option<String>, Failure> {
@@ -80,7 +83,7 @@ impl Oidc {
     }
 
     /// Posts a form to the provider, authenticated with Vesta's client credentials (RFC 6749 §2.3.1).
-    pub(super) async fn post(
+    pub(super) async fn post_form(
         &self,
         operation: &'static str,
         url: &str,
@@ -106,9 +109,12 @@ impl Oidc {
             .introspection_endpoint
             .as_ref()
             .filter(|_| self.client_secret().is_ok_and(|it| it.is_some()));
-        let endpoint =
-            endpoint.ok_or_else(|| refused("introspection needs a client secret, and a provider that offers it"))?;
-        match self.post("introspection", endpoint, &[("token", token), ("token_type_hint", "access_token")]).await? {
+        let endpoint = endpoint
+            .ok_or_else(|| refusal_error("introspection needs a client secret, and a provider that offers it"))?;
+        match self
+            .post_form("introspection", endpoint, &[("token", token), ("token_type_hint", "access_token")])
+            .await?
+        {
             (StatusCode::OK, claims) => Ok(claims),
             (StatusCode::BAD_REQUEST, error) if error["error"] != "invalid_client" => Ok(Value::Null),
             (status, _) => Err(Failure::Unavailable(format!(
@@ -133,6 +139,9 @@ impl Oidc {
                 "the token is a refresh token",
             ),
         ];
-        rules.into_iter().find(|(is_satisfied, _)| !is_satisfied).map_or(Ok(claims), |(_, reason)| Err(refused(reason)))
+        rules
+            .into_iter()
+            .find(|(is_satisfied, _)| !is_satisfied)
+            .map_or(Ok(claims), |(_, reason)| Err(refusal_error(reason)))
     }
 }

@@ -13,7 +13,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, PresenceType, Secret, StanzaType, n
 use super::secrets::{Blowfish, SecurityConfig};
 use super::tables::Row;
 use super::{Context, Import, RowResult};
-use crate::importer::{MessageList, message_entry};
+use crate::importer::{MessageCategory, message_entry};
 use crate::{Result, xep0227, xml};
 
 pub(super) fn import(import: &mut Import<'_>, security: &SecurityConfig) -> Result<()> {
@@ -21,7 +21,7 @@ pub(super) fn import(import: &mut Import<'_>, security: &SecurityConfig) -> Resu
     let mut emails = HashMap::new();
     import.for_each_row("ofuser", "accounts", &["username"], |context, row| {
         let account = context.account_jid(row.text("username"))?;
-        context.names.extend(row.clean_text("name").map(|name| (account.clone(), name)));
+        context.full_names.extend(row.clean_text("name").map(|name| (account.clone(), name)));
         if import_user(context, &account, row, cipher.as_ref())? {
             emails.insert(account, row.clean_text("email"));
         }
@@ -34,7 +34,7 @@ pub(super) fn import(import: &mut Import<'_>, security: &SecurityConfig) -> Resu
     import.for_each_row("ofpresence", "times of last logout", &["username"], |context, row| {
         let (account, at) = (context.row_account(row)?, row.time("offlinedate")?);
         context.importer.add_row(&account, Imported::Seen(at))?;
-        Ok(context.importer.add_changes(&account, [stored::last_activity(at)])?)
+        Ok(context.importer.add_changes(&account, [stored::put_last_activity(at)])?)
     })?;
     import.for_each_row("ofprivacylist", "privacy lists", &["username", "name"], |context, row| {
         let account = context.row_account(row)?;
@@ -78,7 +78,7 @@ fn import_user(
         return Err("the password cannot be decrypted; name conf/security.xml with --security-xml".into());
     }
     let importer = &mut *context.importer;
-    if !importer.create(
+    if !importer.create_account_or_entity(
         "accounts",
         account,
         account.as_str(),
@@ -87,7 +87,7 @@ fn import_user(
         return Ok(false);
     }
     if decryption_failed {
-        importer.report.changed(
+        importer.report.record_changed(
             "accounts",
             account,
             "the password cannot be decrypted, so only its SCRAM-SHA-1 keys are imported; see --security-xml",
@@ -98,7 +98,7 @@ fn import_user(
         (None, Some(keys)) => {
             importer.add_verifiers(account, Credentials { verifiers: [(Hash::Sha1, keys)].into() })?
         }
-        (None, None) => importer.report.changed(
+        (None, None) => importer.report.record_changed(
             "accounts",
             account,
             "no password in the input; it needs a new one, or an external provider",
@@ -110,15 +110,18 @@ fn import_user(
 /// Imports the vCards, and adds each user's name and email address, which Vesta keeps in the vCard.
 fn import_profiles(import: &mut Import<'_>, mut emails: HashMap<BareJid, Option<String>>) -> Result<()> {
     let save = |context: &mut Context<'_>, account: &BareJid, card: Element, email: Option<String>| {
-        let card = xml::with_profile(card, context.names.get(account).map(String::as_str), email.as_deref(), false);
-        context.importer.add_changes(account, (!card.nodes().is_empty()).then(|| stored::element(stored::VCARD, &card)))
+        let card =
+            xml::with_profile(card, context.full_names.get(account).map(String::as_str), email.as_deref(), false);
+        context
+            .importer
+            .add_changes(account, (!card.nodes().is_empty()).then(|| stored::put_element(stored::VCARD_KEY, &card)))
     };
     import.for_each_row("ofvcard", "vCards", &["username"], |context, row| {
         let (account, card) = (context.row_account(row)?, xml::parse_payload(row.text("vcard"))?);
         if !card.is(ns::VCARD, "vCard") {
             return Err("not a vCard".into());
         }
-        context.importer.report.imported("vCards", 1);
+        context.importer.report.record_imported("vCards", 1);
         context.accounts_with_photo.extend(card.child(ns::VCARD, "PHOTO").map(|_| account.clone()));
         Ok(save(context, &account, card, emails.remove(&account).flatten())?)
     })?;
@@ -188,26 +191,26 @@ fn import_lockout(context: &mut Context<'_>, row: &Row<'_>) -> RowResult {
         (Ok(start), _) if start > now => {
             return Err("the lockout starts in the future; run `vesta ctl user lock` at that time".into());
         }
-        (_, Ok(_)) => context.importer.report.changed(
+        (_, Ok(_)) => context.importer.report.record_changed(
             "lockouts",
             &account,
             "the lock no longer expires; end it with `vesta ctl user unlock`",
         ),
         _ => {}
     }
-    context.importer.report.imported("lockouts", 1);
+    context.importer.report.record_imported("lockouts", 1);
     Ok(context.importer.add_row(&account, Imported::Locked)?)
 }
 
 fn import_offline_message(context: &mut Context<'_>, row: &Row<'_>) -> RowResult {
     let account = context.row_account(row)?;
     let id = context.importer.message_id(
-        MessageList::Offline,
+        MessageCategory::Offline,
         row.time("creationdate")?,
         row.number("messageid").unwrap_or(0).unsigned_abs(),
     )?;
-    let entry = message_entry(&account, id, xml::parse_stanza(row.text("stanza"))?, None, MessageList::Offline)?;
-    context.importer.report.imported("offline messages", 1);
+    let entry = message_entry(&account, id, xml::parse_stanza(row.text("stanza"))?, None, MessageCategory::Offline)?;
+    context.importer.report.record_imported("offline messages", 1);
     Ok(context.importer.add_changes(&account, [Change::Log(entry)])?)
 }
 
@@ -225,7 +228,7 @@ fn import_properties(import: &mut Import<'_>) -> Result<()> {
                 row.text("name"),
                 row.text("propvalue")
             )));
-            context.importer.report.imported("user properties", 1);
+            context.importer.report.record_imported("user properties", 1);
         }
         Ok(())
     })?;
@@ -243,10 +246,10 @@ fn import_administrators(context: &mut Context<'_>) -> Result<()> {
         let account = if name.contains('@') { BareJid::parse(name).ok() } else { context.account_jid(name).ok() };
         match account.filter(|account| context.ensure_importing(account).is_ok()) {
             Some(account) => {
-                context.importer.report.imported("administrators", 1);
+                context.importer.report.record_imported("administrators", 1);
                 context.importer.add_row(&account, Imported::Role("administrator".into(), String::new()))?;
             }
-            None => context.importer.report.skipped("administrators", name, "their account is not imported"),
+            None => context.importer.report.record_skipped("administrators", name, "their account is not imported"),
         }
     }
     Ok(())

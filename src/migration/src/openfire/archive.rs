@@ -12,7 +12,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Jid, MessageType, StanzaType, ns};
 use super::rooms::{Room, Rooms, groupchat_message};
 use super::tables::Row;
 use super::{Context, Import, RowResult};
-use crate::importer::{MessageList, message_entry};
+use crate::importer::{MessageCategory, message_entry};
 use crate::{Result, xml};
 
 /// How far a room message's timestamp may differ between Openfire's room log and its message archive.
@@ -26,7 +26,7 @@ pub(super) fn import(import: &mut Import<'_>, Rooms { services, rooms }: &mut Ro
             || groupchat_message([("subject", row.clean_text("subject")), ("body", row.clean_text("body"))]),
             xml::parse_stanza,
         )?;
-        let id = context.importer.message_id(MessageList::RoomHistory, at, message_number(row))?;
+        let id = context.importer.message_id(MessageCategory::RoomHistory, at, message_number(row))?;
         import_room_message(context, room, id, message, row.get("nickname"), sender.as_ref())?;
         room.history_range = Some(room.history_range.map_or((at, at), |(first, last)| (first.min(at), last.max(at))));
         if row.get("subject").is_some() && row.get("body").is_none() {
@@ -43,7 +43,7 @@ pub(super) fn import(import: &mut Import<'_>, Rooms { services, rooms }: &mut Ro
             xml::parse_jid(row.text("tojid"))?.to_bare(),
             row.time("sentdate")?,
         );
-        let id = context.importer.message_id(MessageList::Archive, at, message_number(row))?;
+        let id = context.importer.message_id(MessageCategory::Archive, at, message_number(row))?;
         let message = row
             .get("stanza")
             .map_or_else(|| groupchat_message([("body", row.clean_text("body"))]), xml::parse_stanza)?;
@@ -95,13 +95,14 @@ fn import_direct_message(context: &mut Context<'_>, id: StoredId, copies: [(&Bar
     let mut is_imported = false;
     for (owner, message) in copies {
         if context.ensure_importing(owner).is_ok() {
-            context
-                .importer
-                .add_changes(owner, [Change::Log(message_entry(owner, id, message, None, MessageList::Archive)?)])?;
+            context.importer.add_changes(
+                owner,
+                [Change::Log(message_entry(owner, id, message, None, MessageCategory::Archive)?)],
+            )?;
             is_imported = true;
         }
     }
-    context.importer.report.imported("archived messages", is_imported.into());
+    context.importer.report.record_imported("archived messages", is_imported.into());
     if is_imported { Ok(()) } else { Err("their account is not imported".into()) }
 }
 
@@ -126,9 +127,9 @@ fn import_room_message(
         .clone()
         .filter(|from| from.bare_str() == jid.as_str())
         .unwrap_or_else(|| with_optional_resource(jid, nick));
-    let message = room.stored.message(message, from.clone(), sender).ok_or("invalid XML")?;
-    let entry = message_entry(jid, id, message, Some(from), MessageList::RoomHistory)?;
-    context.importer.report.imported("room messages", 1);
+    let message = room.stored.to_archived_message(message, from.clone(), sender).ok_or("invalid XML")?;
+    let entry = message_entry(jid, id, message, Some(from), MessageCategory::RoomHistory)?;
+    context.importer.report.record_imported("room messages", 1);
     Ok(context.importer.add_changes(jid, [Change::Log(entry)])?)
 }
 
@@ -145,7 +146,8 @@ fn import_subject(context: &mut Context<'_>, room: &mut Room) -> Result<()> {
         .filter(|from| from.bare_str() == stored.jid.as_str())
         .unwrap_or_else(|| stored.jid.clone().into());
     let author = author.map(|(_, author)| author).filter(|_| from.is_full());
-    context
-        .importer
-        .add_changes(&stored.jid, stored.message(message, from, author).and_then(|message| stored.subject(message, at)))
+    context.importer.add_changes(
+        &stored.jid,
+        stored.to_archived_message(message, from, author).and_then(|message| stored.subject_change(message, at)),
+    )
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use vesta_modules::groups::{group_address, stored_group};
+use vesta_modules::groups::{group_address, imported_group_changes};
 use vesta_xmpp::BareJid;
 
 use super::accounts::properties_row;
@@ -54,31 +54,32 @@ fn save_group(context: &mut Context<'_>, name: &str, group: &Group) -> Result<()
             && (context.ensure_importing(member).is_ok() || context.importer.is_known(member))
     });
     let members = Vec::from_iter(
-        local.into_iter().map(|member| (member.clone(), context.names.get(member).cloned().unwrap_or_default())),
+        local.into_iter().map(|member| (member.clone(), context.full_names.get(member).cloned().unwrap_or_default())),
     );
     let (is_hidden, importer) = (matches!(sharing("showInRoster"), None | Some("nobody")), &mut *context.importer);
-    let stored = stored_group(name.trim(), sharing("displayName").filter(|label| *label != name), is_hidden, &members);
+    let stored =
+        imported_group_changes(name.trim(), sharing("displayName").filter(|label| *label != name), is_hidden, &members);
     let (changes, entity) = match stored.and_then(|changes| {
         Ok((changes, group_address(&context.domain, Some(name.trim())).ok_or("the domain is too long")?))
     }) {
         Ok(stored) => stored,
         Err(reason) => {
-            importer.report.skipped("groups", name, reason);
+            importer.report.record_skipped("groups", name, reason);
             return Ok(());
         }
     };
-    if !importer.create("groups", &entity, name, importer.options.now)? {
+    if !importer.create_account_or_entity("groups", &entity, name, importer.options.now)? {
         return Ok(());
     }
     others.iter().for_each(|member| {
-        importer.report.skipped("group members", format_args!("{name} {member}"), "not an account here")
+        importer.report.record_skipped("group members", format_args!("{name} {member}"), "not an account here")
     });
     if !is_hidden
         && (sharing("showInRoster") == Some("everybody") || sharing("groupList").is_some_and(|list| list != name))
     {
-        importer.report.changed("groups", name, "only its own members see it in their rosters");
+        importer.report.record_changed("groups", name, "only its own members see it in their rosters");
     }
-    importer.report.imported("group members", members.len());
+    importer.report.record_imported("group members", members.len());
     let notes = group
         .properties
         .iter()

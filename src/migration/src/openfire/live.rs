@@ -22,7 +22,7 @@ pub(super) struct LiveDatabase {
     runtime: Handle,
     connection: Option<Connection>,
     /// The quoted name of each table, by its name in lower case.
-    tables: HashMap<String, String>,
+    quoted_table_names: HashMap<String, String>,
 }
 
 fn read_error(error: impl std::fmt::Display) -> Error {
@@ -58,13 +58,13 @@ impl LiveDatabase {
         let connected = runtime.block_on(async { tokio::time::timeout(CONNECT_TIMEOUT, connect).await });
         let (connection, list) = connected.map_err(|_| read_error("no answer within 20 seconds"))??;
         let (mut live, mut tables) =
-            (Self { runtime, connection: Some(connection), tables: HashMap::new() }, HashMap::new());
+            (Self { runtime, connection: Some(connection), quoted_table_names: HashMap::new() }, HashMap::new());
         live.query(list.into(), &mut |row| {
             let row = row.map_err(read_error)?;
             tables.insert(row.text("name").to_lowercase(), row.text("quoted").to_owned());
             Ok(())
         })?;
-        live.tables = tables;
+        live.quoted_table_names = tables;
         Ok(live)
     }
 
@@ -113,11 +113,11 @@ where
 
 impl Tables for LiveDatabase {
     fn has_table(&self, table: &str) -> bool {
-        self.tables.contains_key(table)
+        self.quoted_table_names.contains_key(table)
     }
 
     fn count(&mut self, table: &str) -> Result<u64> {
-        let (Some(quoted), mut count) = (self.tables.get(table), 0) else { return Ok(0) };
+        let (Some(quoted), mut count) = (self.quoted_table_names.get(table), 0) else { return Ok(0) };
         self.query(format!("SELECT COUNT(*) AS count FROM {quoted}"), &mut |row| {
             count = row.map_err(read_error)?.number("count").unwrap_or(0).unsigned_abs();
             Ok(())
@@ -126,7 +126,7 @@ impl Tables for LiveDatabase {
     }
 
     fn scan(&mut self, table: &str, order: &[&str], each: &mut RowCallback<'_>) -> Result<()> {
-        let Some(quoted) = self.tables.get(table) else { return Ok(()) };
+        let Some(quoted) = self.quoted_table_names.get(table) else { return Ok(()) };
         // MySQL's usual collations treat different names as equal, so sort by bytes.
         let key = |column: &&str| {
             if matches!(self.connection, Some(Connection::MySql(_))) {

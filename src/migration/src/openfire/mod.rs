@@ -48,7 +48,7 @@ pub struct Source {
     /// A PostgreSQL or MySQL URL; Openfire's directory, or its embedded database's; or a `.script` file or SQL dump.
     pub location: String,
     /// `conf/security.xml`. Default: the one near an embedded database.
-    pub security: Option<PathBuf>,
+    pub security_xml_path: Option<PathBuf>,
     /// The domain, if the database does not name it.
     pub domain: Option<String>,
 }
@@ -88,7 +88,7 @@ struct Context<'a> {
     /// Openfire's settings from the table `ofProperty`, decrypted.
     properties: HashMap<String, String>,
     /// The accounts' full names.
-    names: HashMap<BareJid, String>,
+    full_names: HashMap<BareJid, String>,
     /// The accounts whose vCards have a photo.
     accounts_with_photo: HashSet<BareJid>,
 }
@@ -109,7 +109,7 @@ pub fn import(importer: &mut Importer, source: &Source) -> Result<Configuration>
     if !tables.has_table("ofuser") {
         return Err(Error::Input("this is not Openfire's database: it has no table ofUser".into()));
     }
-    let security = SecurityConfig::read(source.security.as_deref().or(default_security.as_deref()))?;
+    let security = SecurityConfig::read(source.security_xml_path.as_deref().or(default_security.as_deref()))?;
     importer.progress.begin(LARGE_TABLES.iter().map(|table| tables.count(table)).sum::<Result<_>>()?);
     let mut import = Import {
         tables,
@@ -117,7 +117,7 @@ pub fn import(importer: &mut Importer, source: &Source) -> Result<Configuration>
             importer,
             domain: String::new(),
             properties: HashMap::new(),
-            names: HashMap::new(),
+            full_names: HashMap::new(),
             accounts_with_photo: HashSet::new(),
         },
     };
@@ -177,7 +177,7 @@ impl Import<'_> {
                 }
                 Err(place) => (place, "the row cannot be read".into()),
             };
-            context.importer.report.skipped(kind, subject, reason);
+            context.importer.report.record_skipped(kind, subject, reason);
             Ok(())
         })
     }
@@ -214,7 +214,7 @@ impl Context<'_> {
             && account.local().is_some()
             && !self.importer.was_skipped(account);
         let now = self.importer.options.now;
-        match may_be_new && self.importer.create("accounts", account, account.as_str(), now)? {
+        match may_be_new && self.importer.create_account_or_entity("accounts", account, account.as_str(), now)? {
             true => Ok(()),
             false => Err("their account is not imported".into()),
         }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::rc::Rc;
 
 use vesta_engine::Timestamp;
-use vesta_modules::stored::{self, Item, WholeNode};
+use vesta_modules::stored::{self, Item, NodeSnapshot};
 use vesta_modules::xep0060_pubsub::node_address;
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::{BareJid, Element, Jid, ns};
@@ -36,7 +36,7 @@ type Options = Vec<(&'static str, String)>;
 /// A node without its items. Equal options are shared, because all nodes are in memory at once.
 struct Node {
     name: Box<str>,
-    created: Timestamp,
+    created_at: Timestamp,
     options: Rc<Options>,
     members: Option<Box<NodeMembers>>,
 }
@@ -102,7 +102,7 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
                 id,
                 payload,
                 publisher: xml::parse_jid(row.text("jid"))?.bare_str().into(),
-                published: row.time("creationdate")?,
+                published_at: row.time("creationdate")?,
             };
             items.push((row.text("nodeid").to_owned(), item));
             Ok(())
@@ -155,7 +155,7 @@ fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<OwnerKey, Vec<Node>>> 
         shared.insert(options.clone());
         nodes.entry(OwnerKey::from_row(row)).or_default().push(Node {
             name: name.into(),
-            created: row.time("creationdate")?,
+            created_at: row.time("creationdate")?,
             options,
             members,
         });
@@ -186,7 +186,7 @@ fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<OwnerKey, Vec<Node>>> 
     Ok(nodes)
 }
 
-fn to_whole_node(node: Node, owner: &BareJid, items: Vec<Item>) -> WholeNode {
+fn to_whole_node(node: Node, owner: &BareJid, items: Vec<Item>) -> NodeSnapshot {
     let NodeMembers { creator, mut affiliations, subscriptions, roster_groups } = *node.members.unwrap_or_default();
     let fields = node.options.iter().map(|(name, value)| Field::new(&format!("pubsub#{name}"), [value]));
     let options = fields
@@ -196,12 +196,12 @@ fn to_whole_node(node: Node, owner: &BareJid, items: Vec<Item>) -> WholeNode {
     if options.value("pubsub#access_model") == Some("whitelist") {
         affiliations.iter_mut().filter(|(_, name)| name == "none").for_each(|(_, name)| *name = "member".into());
     }
-    WholeNode {
+    NodeSnapshot {
         options,
         affiliations,
         subscriptions,
         items,
-        ..WholeNode::new(&node.name, creator.unwrap_or_else(|| owner.clone()), node.created)
+        ..NodeSnapshot::new(&node.name, creator.unwrap_or_else(|| owner.clone()), node.created_at)
     }
 }
 
@@ -212,14 +212,14 @@ fn save_nodes(
     mut items: Vec<(String, Item)>,
     private: &mut HashMap<BareJid, Vec<Element>>,
 ) -> Result<()> {
-    let subdomain = context.importer.ensure_host(&context.domain).pubsub;
+    let subdomain = context.importer.ensure_host(&context.domain).pubsub_subdomain;
     let owner = if owner_key.service == PUBSUB_SERVICE_ID {
         format!("{subdomain}.{}", context.domain)
     } else {
         owner_key.service.clone()
     };
     let Some(owner) = BareJid::parse(&owner).ok().filter(|_| !nodes.is_empty()) else { return Ok(()) };
-    items.sort_by(|(_, one), (_, other)| (one.published, &one.id).cmp(&(other.published, &other.id)));
+    items.sort_by(|(_, one), (_, other)| (one.published_at, &one.id).cmp(&(other.published_at, &other.id)));
     let mut convert = |node: Node| {
         let own = items.extract_if(.., |(name, _)| **name == *node.name).map(|(_, item)| item).collect();
         to_whole_node(node, &owner, own)
@@ -245,24 +245,25 @@ fn save_nodes(
 }
 
 fn save_private_xml(context: &mut Context<'_>, account: &BareJid, elements: Vec<Element>) -> Result<Element> {
-    context.importer.report.imported("private XML elements", elements.len());
+    context.importer.report.record_imported("private XML elements", elements.len());
     let query = Element::new(ns::PRIVATE, "query").with_children(elements);
-    context
-        .importer
-        .add_changes(account, (!query.nodes().is_empty()).then(|| stored::element(stored::PRIVATE, &query)))?;
+    context.importer.add_changes(
+        account,
+        (!query.nodes().is_empty()).then(|| stored::put_element(stored::PRIVATE_XML_KEY, &query)),
+    )?;
     Ok(query)
 }
 
-fn save_service_node(context: &mut Context<'_>, service: &BareJid, node: WholeNode) -> Result<()> {
+fn save_service_node(context: &mut Context<'_>, service: &BareJid, node: NodeSnapshot) -> Result<()> {
     let (importer, name) = (&mut *context.importer, node.name.clone());
     let Some(entity) = node_address(service, &name) else { return Ok(()) };
-    if !importer.create("pubsub nodes", &entity, &name, node.created)? {
+    if !importer.create_account_or_entity("pubsub nodes", &entity, &name, node.created_at)? {
         return Ok(());
     }
-    importer.report.imported("pubsub items", node.items.len());
-    let (changes, had_invalid_option) = stored::service_node(&entity, node);
+    importer.report.record_imported("pubsub items", node.items.len());
+    let (changes, had_invalid_option) = stored::put_service_node(&entity, node);
     if had_invalid_option {
-        importer.report.changed("pubsub nodes", name, "an unsupported option has its default");
+        importer.report.record_changed("pubsub nodes", name, "an unsupported option has its default");
     }
     importer.add_changes(&entity, changes)
 }

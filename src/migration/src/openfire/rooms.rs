@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use data_encoding::BASE32HEX;
 use vesta_engine::Timestamp;
-use vesta_modules::xep0045_muc::{Person, StoredRoom};
+use vesta_modules::xep0045_muc::{ImportedAffiliation, StoredRoom};
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::payload::muc::Affiliation;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
@@ -94,10 +94,10 @@ fn import_room(context: &mut Context<'_>, jid: BareJid, row: &Row<'_>) -> RowRes
     let stored = StoredRoom::new(jid.clone(), &config_form(row), importer.room_secret(&jid))?;
     let [created, modified] =
         ["creationdate", "modificationdate"].map(|column| row.time(column).unwrap_or(importer.options.now));
-    if !importer.create("rooms", &jid, jid.as_str(), created)? {
+    if !importer.create_account_or_entity("rooms", &jid, jid.as_str(), created)? {
         return Ok(None);
     }
-    importer.add_changes(&jid, stored.changes())?;
+    importer.add_changes(&jid, stored.store_changes())?;
     let dropped = [
         (row.number("lockeddate").is_some_and(|time| time > 0), "it is no longer locked"),
         (
@@ -110,13 +110,13 @@ fn import_room(context: &mut Context<'_>, jid: BareJid, row: &Row<'_>) -> RowRes
     dropped
         .into_iter()
         .filter(|(applies, _)| *applies)
-        .for_each(|(_, reason)| importer.report.changed("rooms", &jid, reason));
+        .for_each(|(_, reason)| importer.report.record_changed("rooms", &jid, reason));
     let subject = row.get("subject").map(|text| match text.starts_with("<message ") {
         true => xml::parse_stanza(text),
         false => groupchat_message([("subject", Some(xml::sanitize(text)))]),
     });
     let subject = subject.transpose().unwrap_or_else(|reason| {
-        importer.report.skipped("room subjects", &jid, reason);
+        importer.report.record_skipped("room subjects", &jid, reason);
         None
     });
     Ok(Some(Room {
@@ -143,7 +143,7 @@ fn group_name(text: &str) -> Option<String> {
 }
 
 fn import_affiliations(import: &mut Import<'_>, rooms: &HashMap<i64, Room>, groups: &Groups) -> Result<()> {
-    let mut people: BTreeMap<(BareJid, BareJid), Person> = BTreeMap::new();
+    let mut people: BTreeMap<(BareJid, BareJid), ImportedAffiliation> = BTreeMap::new();
     // A user with several affiliations gets the first one in this list, as in Openfire.
     let rank = |it: Affiliation| {
         [Affiliation::Owner, Affiliation::Admin, Affiliation::Outcast, Affiliation::Member]
@@ -166,7 +166,7 @@ fn import_affiliations(import: &mut Import<'_>, rooms: &HashMap<i64, Room>, grou
                     let group =
                         groups.get(&name).ok_or_else(|| format!("the group {name:?} is not in the database"))?;
                     let subject = format_args!("{name} in {room}");
-                    context.importer.report.changed(
+                    context.importer.report.record_changed(
                         "room affiliations",
                         subject,
                         "granted to the group's current members; later changes to the group have no effect",
@@ -176,14 +176,19 @@ fn import_affiliations(import: &mut Import<'_>, rooms: &HashMap<i64, Room>, grou
                 None => (BTreeSet::from([xml::parse_jid(row.text("jid"))?.to_bare()]), row.clean_text("nickname")),
             };
             for jid in members {
-                let person =
-                    people.entry((room.clone(), jid.clone())).or_insert(Person { jid, affiliation, nick: None });
+                let person = people.entry((room.clone(), jid.clone())).or_insert(ImportedAffiliation {
+                    jid,
+                    affiliation,
+                    nick: None,
+                });
                 person.affiliation = std::cmp::min_by_key(person.affiliation, affiliation, |it| rank(*it));
                 person.nick = nick.clone().or(person.nick.take());
             }
             Ok(())
         })?;
     }
-    import.context.importer.report.imported("room affiliations", people.len());
-    people.into_iter().try_for_each(|((room, _), person)| import.context.importer.add_changes(&room, [person.change()]))
+    import.context.importer.report.record_imported("room affiliations", people.len());
+    people
+        .into_iter()
+        .try_for_each(|((room, _), person)| import.context.importer.add_changes(&room, [person.into_store_change()]))
 }

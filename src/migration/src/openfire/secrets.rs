@@ -33,7 +33,7 @@ pub(super) struct SecurityConfig {
 /// A derived Blowfish key.
 pub(super) struct Blowfish(Vec<u8>);
 
-fn base64(text: &str) -> Option<Vec<u8>> {
+fn parse_base64(text: &str) -> Option<Vec<u8>> {
     decode_base64(&text.split_whitespace().collect::<String>()).ok()
 }
 
@@ -53,7 +53,7 @@ impl SecurityConfig {
         }
         let salt = || {
             text(&["encrypt", "blowfish", "salt"])
-                .and_then(|salt| base64(&salt))
+                .and_then(|salt| parse_base64(&salt))
                 .ok_or_else(|| input_error(path, "encrypt/blowfish/salt is missing or not base64"))
         };
         let key = |key: String| {
@@ -72,7 +72,7 @@ impl SecurityConfig {
     }
 
     pub(super) fn derive_blowfish_key(&self, secret: &str) -> Blowfish {
-        let Some(salt) = &self.salt else { return Blowfish(Hash::Sha1.of(secret.as_bytes())) };
+        let Some(salt) = &self.salt else { return Blowfish(Hash::Sha1.compute_digest(secret.as_bytes())) };
         let mut key = vec![0; 32];
         pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA512, PBKDF2_ROUNDS, salt, secret.as_bytes(), &mut key);
         Blowfish(key)
@@ -91,14 +91,14 @@ impl SecurityConfig {
         key.iter_mut()
             .zip(self.property_key.as_deref().unwrap_or_default().bytes())
             .for_each(|(byte, key_byte)| *byte = key_byte);
-        let iv = iv.and_then(|iv| base64(iv)?.try_into().ok()).unwrap_or(BUILT_IN_IV);
+        let iv = iv.and_then(|iv| parse_base64(iv)?.try_into().ok()).unwrap_or(BUILT_IN_IV);
         decrypt_aes(value, &key, iv).ok_or_else(|| "cannot be decrypted; AES-GCM is not supported".into())
     }
 }
 
 fn decrypt_aes(text: &str, key: &[u8; 16], iv: [u8; 16]) -> Option<String> {
     let (key, mut bytes) =
-        (PaddedBlockDecryptingKey::cbc_pkcs7(UnboundCipherKey::new(&AES_128, key).ok()?).ok()?, base64(text)?);
+        (PaddedBlockDecryptingKey::cbc_pkcs7(UnboundCipherKey::new(&AES_128, key).ok()?).ok()?, parse_base64(text)?);
     String::from_utf8(key.decrypt(&mut bytes, DecryptionContext::Iv128(iv.into())).ok()?.into()).ok()
 }
 

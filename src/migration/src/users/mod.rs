@@ -17,7 +17,7 @@ use crate::{Importer, Report, Result, xml};
 #[derive(Debug)]
 pub struct User {
     /// Identifies the row in the report.
-    pub subject: String,
+    pub report_label: String,
     /// The account.
     pub account: BareJid,
     /// The password.
@@ -82,7 +82,7 @@ fn parse_user(row: &Row, default_domain: &str) -> std::result::Result<User, Stri
         .or_else(|| (!parts.is_empty()).then(|| xml::sanitize(&parts.join(" "))));
     let password = row.get(Column::Password).ok_or("the password is empty")?.to_owned();
     Ok(User {
-        subject: format!("line {}: {account}", row.line),
+        report_label: format!("line {}: {account}", row.line),
         account,
         password,
         name,
@@ -105,8 +105,16 @@ pub fn import(
         importer.progress.advance(1);
         if importer.options.overwrite && importer.exists(&user.account) {
             update_existing(importer, &user)?;
-        } else if importer.create("accounts", &user.account, &user.subject, importer.options.now)? {
-            importer.add_changes(&user.account, user.vcard(None).map(|card| stored::element(stored::VCARD, &card)))?;
+        } else if importer.create_account_or_entity(
+            "accounts",
+            &user.account,
+            &user.report_label,
+            importer.options.now,
+        )? {
+            importer.add_changes(
+                &user.account,
+                user.vcard(None).map(|card| stored::put_element(stored::VCARD_KEY, &card)),
+            )?;
         } else {
             continue;
         }
@@ -116,12 +124,12 @@ pub fn import(
 }
 
 fn update_existing(importer: &mut Importer, user: &User) -> Result<()> {
-    importer.report.changed("accounts", &user.subject, "got the new password and profile");
+    importer.report.record_changed("accounts", &user.report_label, "got the new password and profile");
     let Some(store) = importer.store.as_ref().filter(|_| !importer.options.dry_run) else { return Ok(()) };
     Ok(importer.runtime.block_on(async {
-        let old = store.data(&user.account, stored::VCARD).await?.and_then(|value| Element::parse(&value).ok());
+        let old = store.data(&user.account, stored::VCARD_KEY).await?.and_then(|value| Element::parse(&value).ok());
         if let Some(card) = user.vcard(old) {
-            store.put_value_unfenced(&user.account, stored::VCARD, Some(&card.to_bytes(ns::CLIENT))).await?;
+            store.put_value_unfenced(&user.account, stored::VCARD_KEY, Some(&card.to_bytes(ns::CLIENT))).await?;
         }
         // Revoke the FAST tokens, which must not outlive the old password.
         store.put_value_unfenced(&user.account, "devices", None).await

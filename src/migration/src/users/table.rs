@@ -88,7 +88,7 @@ fn decode<'a>(bytes: &'a [u8], report: &mut Report) -> Result<Cow<'a, str>> {
             format_args!("the file is partly {}, and partly not; save it as UTF-8", encoding.name()),
         ));
     }
-    report.changed(
+    report.record_changed(
         "files",
         format_args!("line {line}"),
         "not UTF-8, so it was read as Windows-1252 (Western European)",
@@ -111,7 +111,7 @@ fn parse_header(number: usize, line: &str, report: &mut Report) -> Result<Option
         for (index, (heading, column)) in headings.iter().zip(&columns).enumerate() {
             match columns[..index].iter().position(|other| other == column) {
                 _ if heading.trim().is_empty() => {}
-                _ if column.is_none() => report.skipped("columns", heading, "unknown"),
+                _ if column.is_none() => report.record_skipped("columns", heading, "unknown"),
                 Some(first) => {
                     return Err(line_error(
                         number,
@@ -182,7 +182,7 @@ pub(super) fn read(
             _ => each(&row),
         };
         if let Err(reason) = outcome {
-            report.skipped("rows", format_args!("line {}", row.line), reason);
+            report.record_skipped("rows", format_args!("line {}", row.line), reason);
         }
     }
     Ok(())

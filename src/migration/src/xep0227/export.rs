@@ -5,7 +5,7 @@ use std::io::Write;
 use tokio::runtime::Handle;
 use vesta_engine::message_store::{StoredMessage, StoredQuery, View};
 use vesta_engine::roster::{RosterItem, Subscription};
-use vesta_engine::service::UNTIL_EMPTY;
+use vesta_engine::service::REMOVE_WHEN_EMPTY_KEY;
 use vesta_engine::store::AccountRecord;
 use vesta_engine::{Store, StoreError};
 use vesta_modules::stored;
@@ -17,7 +17,7 @@ use vesta_xmpp::sasl::{Hash, encode_base64};
 use vesta_xmpp::{BareJid, Element, Envelope, ns};
 
 use super::{NS_PIE, NS_PIE_MAM, NS_PRIVACY, NS_VESTA, credentials, nodes};
-use crate::{Error, Host, Result, xml};
+use crate::{Error, HostServices, Result, xml};
 
 const PAGE_SIZE: u32 = 500;
 /// The key of the value that lists an account's clients. The FAST tokens in it work only in this deployment.
@@ -68,7 +68,7 @@ fn parse(owner: &BareJid, bytes: &[u8]) -> Result<Element> {
         .map_err(|error| StoreError::Broken(format!("stored XML of {owner} is corrupt: {error}")).into())
 }
 
-fn with_value(element: Element, value: &[u8]) -> Element {
+fn with_text_or_base64(element: Element, value: &[u8]) -> Element {
     match std::str::from_utf8(value) {
         Ok(text) if xml::sanitize(text) == text => element.with_text(text),
         _ => element.with("encoding", "base64").with_text(encode_base64(value)),
@@ -110,10 +110,10 @@ impl Exporter<'_> {
     }
 
     /// Writes a host's persistent rooms, groups and pubsub nodes.
-    pub fn write_services(&self, out: &mut dyn Write, domain: &str, host: &Host) -> Result<()> {
-        let mut services = Vec::from_iter(host.rooms.iter().map(|subdomain| ("room", subdomain.as_str())));
+    pub fn write_services(&self, out: &mut dyn Write, domain: &str, host: &HostServices) -> Result<()> {
+        let mut services = Vec::from_iter(host.muc_subdomains.iter().map(|subdomain| ("room", subdomain.as_str())));
         services.sort_unstable();
-        services.extend([("group", vesta_modules::groups::SUBDOMAIN), ("node", &host.pubsub)]);
+        services.extend([("group", vesta_modules::groups::SUBDOMAIN), ("node", &host.pubsub_subdomain)]);
         write_enclosed(out, Element::new(NS_VESTA, "services").with("jid", domain), NS_PIE, |out| {
             services.into_iter().try_for_each(|(kind, subdomain)| {
                 let start_element = Element::new(NS_VESTA, "entity").with("kind", kind).with("service", subdomain);
@@ -138,7 +138,7 @@ impl Exporter<'_> {
         AccountRecord { account, created_at }: &AccountRecord,
     ) -> Result<()> {
         let data = self.runtime.block_on(self.store.all_data(account))?;
-        if data.iter().any(|(key, _)| key == UNTIL_EMPTY) {
+        if data.iter().any(|(key, _)| key == REMOVE_WHEN_EMPTY_KEY) {
             return Ok(());
         }
         write_enclosed(
@@ -147,7 +147,11 @@ impl Exporter<'_> {
             NS_VESTA,
             |out| {
                 for (key, value) in data.iter().filter(|(key, _)| key != UNFINISHED_IMPORT_KEY) {
-                    write_line(out, &with_value(Element::new(NS_VESTA, "value").with("key", key), value), NS_VESTA)?;
+                    write_line(
+                        out,
+                        &with_text_or_base64(Element::new(NS_VESTA, "value").with("key", key), value),
+                        NS_VESTA,
+                    )?;
                 }
                 self.properties_element(account)?
                     .map_or(Ok(()), |properties| write_line(out, &properties, NS_VESTA))?;
@@ -155,7 +159,11 @@ impl Exporter<'_> {
                     self.runtime.block_on(self.store.all_items(account))?
                 {
                     let item = Element::new(NS_VESTA, "item").with("collection", collection).with("key", key);
-                    write_line(out, &with_value(item.with("position", position.to_string()), &value), NS_VESTA)?;
+                    write_line(
+                        out,
+                        &with_text_or_base64(item.with("position", position.to_string()), &value),
+                        NS_VESTA,
+                    )?;
                 }
                 self.write_messages(out, account, View::Archived, NS_VESTA)
             },
@@ -177,14 +185,14 @@ impl Exporter<'_> {
         }
         for (key, value) in self.runtime.block_on(self.store.all_data(account))? {
             match key.as_str() {
-                stored::VCARD | stored::PRIVATE => elements.push(parse(account, &value)?),
-                stored::BLOCK_LIST => elements.push(privacy_list(&String::from_utf8_lossy(&value))),
+                stored::VCARD_KEY | stored::PRIVATE_XML_KEY => elements.push(parse(account, &value)?),
+                stored::BLOCK_LIST_KEY => elements.push(privacy_list(&String::from_utf8_lossy(&value))),
                 DEVICES_KEY if self.dialect == Dialect::Personal => {
                     elements.push(without_tokens(&parse(account, &value)?))
                 }
                 DEVICES_KEY | UNFINISHED_IMPORT_KEY => {}
                 key if key.split(':').next() == Some("pubsub") => {}
-                key => elements.push(with_value(Element::new(NS_VESTA, "value").with("key", key), &value)),
+                key => elements.push(with_text_or_base64(Element::new(NS_VESTA, "value").with("key", key), &value)),
             }
         }
         let pep_nodes = self.runtime.block_on(stored::read_nodes(self.store, account))?;
@@ -205,7 +213,7 @@ impl Exporter<'_> {
         let (is_locked, role) = (user.is_locked, self.runtime.block_on(self.store.granted_role(account))?);
         let state = Element::new(NS_VESTA, "account")
             .with("created", user.created_at.to_string())
-            .with_optional("seen", user.seen_at.map(|time| time.to_string()))
+            .with_optional("seen", user.last_seen_at.map(|time| time.to_string()))
             .with_optional("locked", is_locked.then_some("true"))
             .with_optional("role", role.as_ref().map(|it| &it.role))
             .with_optional("role-domain", role.as_ref().map(|it| &it.domain).filter(|domain| !domain.is_empty()))

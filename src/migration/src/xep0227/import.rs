@@ -11,7 +11,7 @@ use vesta_xmpp::{BareJid, Element, Jid};
 use super::reader::Reader;
 use super::user::{self, parse_stored_value};
 use super::{NS_PIE, NS_PIE_MAM, NS_VESTA};
-use crate::importer::MessageList;
+use crate::importer::MessageCategory;
 use crate::{Importer, Result, input_error, xml};
 
 const NS_XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
@@ -107,18 +107,20 @@ impl Import<'_> {
             (_, "server-data", None) => return self.import_children(reader, path, None),
             (_, "host", None) | (NS_VESTA, "services", None) => match BareJid::parse(text("jid")) {
                 Ok(host) if host.local().is_none() => return self.import_children(reader, path, Some(&host)),
-                _ => self.importer.report.skipped("hosts", text("jid"), "not a domain"),
+                _ => self.importer.report.record_skipped("hosts", text("jid"), "not a domain"),
             },
             (_, "user", Some(host)) => match Jid::from_parts(Some(text("name")), host.domain(), None) {
                 Ok(account) => return user::import(self.importer, reader, &account.to_bare(), element),
                 Err(error) => {
-                    self.importer.report.skipped("accounts", text("name"), format!("invalid address: {error}"))
+                    self.importer.report.record_skipped("accounts", text("name"), format!("invalid address: {error}"))
                 }
             },
             (NS_VESTA, "entity", Some(host)) => return self.import_entity(reader, host, element),
-            (_, name, _) => {
-                self.importer.report.skipped("elements", format_args!("<{name}> in {}", path.display()), "unknown here")
-            }
+            (_, name, _) => self.importer.report.record_skipped(
+                "elements",
+                format_args!("<{name}> in {}", path.display()),
+                "unknown here",
+            ),
         }
         reader.skip()
     }
@@ -127,17 +129,22 @@ impl Import<'_> {
         let (text, importer) = (|name| start_element.attribute(name).unwrap_or_default(), &mut *self.importer);
         let (kind, subdomain) = match text("kind") {
             "room" => ("rooms", text("service").to_owned()),
-            "node" => ("pubsub nodes", importer.ensure_host(host.as_str()).pubsub),
+            "node" => ("pubsub nodes", importer.ensure_host(host.as_str()).pubsub_subdomain),
             _ => ("groups", vesta_modules::groups::SUBDOMAIN.into()),
         };
         let jid = match Jid::from_parts(Some(text("name")), &format!("{subdomain}.{host}"), None) {
             Ok(jid) => jid.to_bare(),
             Err(error) => {
-                importer.report.skipped(kind, text("name"), format!("invalid address: {error}"));
+                importer.report.record_skipped(kind, text("name"), format!("invalid address: {error}"));
                 return reader.skip();
             }
         };
-        if !importer.create(kind, &jid, jid.as_str(), text("created").parse().map_or(reader.modified, Timestamp))? {
+        if !importer.create_account_or_entity(
+            kind,
+            &jid,
+            jid.as_str(),
+            text("created").parse().map_or(reader.modified_at, Timestamp),
+        )? {
             return reader.skip();
         }
         if kind == "rooms" {
@@ -145,12 +152,12 @@ impl Import<'_> {
         }
         while let Some(child) = reader.next_child()? {
             if child.is(NS_PIE_MAM, "archive") {
-                user::import_messages(importer, reader, &jid, MessageList::RoomHistory)?;
+                user::import_messages(importer, reader, &jid, MessageCategory::RoomHistory)?;
                 continue;
             }
             match reader.read_element()?.and_then(|element| entity_row(&element)) {
                 Ok(row) => importer.add_row(&jid, row)?,
-                Err(reason) => importer.report.skipped("values", &jid, reason),
+                Err(reason) => importer.report.record_skipped("values", &jid, reason),
             }
         }
         Ok(())

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use vesta_engine::Timestamp;
-use vesta_modules::stored::{Item, WholeNode};
+use vesta_modules::stored::{Item, NodeSnapshot};
 use vesta_xmpp::payload::data_form::Form;
 use vesta_xmpp::{BareJid, Element, ns};
 
@@ -20,7 +20,7 @@ fn time_of(element: &Element) -> Option<Timestamp> {
     element.attribute_namespaced(NS_VESTA, "time")?.parse().ok().map(Timestamp)
 }
 
-pub(super) fn to_elements(nodes: Vec<WholeNode>) -> [Element; 2] {
+pub(super) fn to_elements(nodes: Vec<NodeSnapshot>) -> [Element; 2] {
     let (mut owner, mut items) = (Element::new(ns::PUBSUB_OWNER, "pubsub"), Element::new(ns::PUBSUB, "pubsub"));
     for node in nodes {
         let part = |name| Element::new(ns::PUBSUB_OWNER, name).with("node", &node.name);
@@ -32,11 +32,14 @@ pub(super) fn to_elements(nodes: Vec<WholeNode>) -> [Element; 2] {
         });
         let lists =
             [part("affiliations").with_children(affiliations), part("subscriptions").with_children(subscriptions)];
-        owner.push(with_time(part("configure"), node.created).with_child(node.options.to_element()));
+        owner.push(with_time(part("configure"), node.created_at).with_child(node.options.to_element()));
         lists.into_iter().filter(|list| !list.nodes().is_empty()).for_each(|list| owner.push(list));
         let item = |it: Item| {
-            with_time(Element::new(ns::PUBSUB, "item").with("id", it.id).with("publisher", it.publisher), it.published)
-                .with_children(it.payload)
+            with_time(
+                Element::new(ns::PUBSUB, "item").with("id", it.id).with("publisher", it.publisher),
+                it.published_at,
+            )
+            .with_children(it.payload)
         };
         items.push(
             Element::new(ns::PUBSUB, "items").with("node", &node.name).with_children(node.items.into_iter().map(item)),
@@ -50,25 +53,29 @@ pub(super) fn read(
     pubsub: &Element,
     account: &BareJid,
     now: Timestamp,
-    nodes: &mut BTreeMap<String, WholeNode>,
+    nodes: &mut BTreeMap<String, NodeSnapshot>,
     report: &mut Report,
 ) {
     for part in pubsub.children() {
         let Some(name) = part.attribute("node").filter(|name| !name.is_empty() && xml::sanitize(name) == *name) else {
-            report.skipped("PEP nodes", account, "the node's name is missing or invalid");
+            report.record_skipped("PEP nodes", account, "the node's name is missing or invalid");
             continue;
         };
-        let node = nodes.entry(name.into()).or_insert_with(|| WholeNode::new(name, account.clone(), now));
-        node.created = time_of(part).unwrap_or(node.created);
+        let node = nodes.entry(name.into()).or_insert_with(|| NodeSnapshot::new(name, account.clone(), now));
+        node.created_at = time_of(part).unwrap_or(node.created_at);
         for child in part.children() {
             if let Err(reason) = add_to_node(node, child, now) {
-                report.skipped("parts of PEP nodes", format_args!("{account} {name} <{}>", child.name()), reason);
+                report.record_skipped(
+                    "parts of PEP nodes",
+                    format_args!("{account} {name} <{}>", child.name()),
+                    reason,
+                );
             }
         }
     }
 }
 
-fn add_to_node(node: &mut WholeNode, element: &Element, now: Timestamp) -> Result<(), SkipReason> {
+fn add_to_node(node: &mut NodeSnapshot, element: &Element, now: Timestamp) -> Result<(), SkipReason> {
     xml::check_payload(element)?;
     let text = |name| element.attribute(name).unwrap_or_default();
     match element.name() {
@@ -82,7 +89,7 @@ fn add_to_node(node: &mut WholeNode, element: &Element, now: Timestamp) -> Resul
             payload: element.children().next().cloned(),
             publisher: xml::parse_jid(text("publisher"))
                 .map_or_else(|_| node.creator.to_string(), |jid| jid.bare_str().into()),
-            published: time_of(element).unwrap_or(now),
+            published_at: time_of(element).unwrap_or(now),
         }),
         _ => return Err("unknown element".into()),
     }

@@ -24,12 +24,12 @@ struct OpenElement {
 pub(super) struct Reader {
     path: PathBuf,
     /// The file's modification time, used for data that has no timestamp.
-    pub(super) modified: Timestamp,
+    pub(super) modified_at: Timestamp,
     xml: quick_xml::Reader<Take<BufReader<File>>>,
     buffer: Vec<u8>,
     open_elements: Vec<OpenElement>,
     /// The namespace declarations in each open element, as a start tag.
-    scopes: Vec<String>,
+    namespace_scopes: Vec<String>,
     reported_position: u64,
 }
 
@@ -37,9 +37,9 @@ impl Reader {
     pub(super) fn open(path: &Path) -> Result<Self> {
         let failed = |error| input_error(path, error);
         let file = File::open(path).map_err(failed)?;
-        let modified = file.metadata().and_then(|it| it.modified()).map_err(failed)?;
-        let modified =
-            Timestamp(modified.duration_since(std::time::UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64));
+        let modified_at = file.metadata().and_then(|it| it.modified()).map_err(failed)?;
+        let modified_at =
+            Timestamp(modified_at.duration_since(std::time::UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64));
         let mut input = BufReader::with_capacity(1 << 16, file);
         if matches!(input.fill_buf().map_err(failed)?, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
             return Err(input_error(path, "the file is UTF-16; save it as UTF-8"));
@@ -48,11 +48,11 @@ impl Reader {
         xml.config_mut().expand_empty_elements = true;
         Ok(Self {
             path: path.into(),
-            modified,
+            modified_at,
             xml,
             buffer: Vec::new(),
             open_elements: Vec::new(),
-            scopes: Vec::new(),
+            namespace_scopes: Vec::new(),
             reported_position: 0,
         })
     }
@@ -112,7 +112,7 @@ impl Reader {
     pub(super) fn next_child(&mut self) -> Result<Option<Element>> {
         loop {
             self.xml.get_mut().set_limit(ELEMENT_BYTES_MAX);
-            self.scopes.truncate(self.open_elements.len());
+            self.namespace_scopes.truncate(self.open_elements.len());
             match self.read_event(&mut String::new())? {
                 Some(0) => {}
                 Some(1) => break,
@@ -121,14 +121,14 @@ impl Reader {
         }
         let Some(OpenElement { start_tag, name }) = self.open_elements.last() else { return Ok(None) };
         let start_element = self
-            .parse(&format!("<{start_tag}/>"), self.scopes.len())
+            .parse(&format!("<{start_tag}/>"), self.namespace_scopes.len())
             .map_err(|reason| self.error(format_args!("<{name}>: {reason}")));
         let tag = quick_xml::events::BytesStart::from_content(start_tag.as_str(), name.len());
         let declarations = tag.attributes().flatten().filter(|it| it.key.as_namespace_binding().is_some());
         let declarations = String::from_iter(
             declarations.map(|it| format!(" {}='{}'", it.key.into_inner(), it.value.replace('\'', "&apos;"))),
         );
-        self.scopes.push(if declarations.is_empty() { declarations } else { format!("<w{declarations}>") });
+        self.namespace_scopes.push(if declarations.is_empty() { declarations } else { format!("<w{declarations}>") });
         start_element.map(Some)
     }
 
@@ -155,7 +155,8 @@ impl Reader {
 
     /// Parses an element within the namespace declarations of its `ancestors`.
     fn parse(&self, text: &str, ancestors: usize) -> std::result::Result<Element, String> {
-        let scopes = Vec::from_iter(self.scopes[..ancestors].iter().map(String::as_str).filter(|it| !it.is_empty()));
+        let scopes =
+            Vec::from_iter(self.namespace_scopes[..ancestors].iter().map(String::as_str).filter(|it| !it.is_empty()));
         let wrapped = [&scopes.concat(), text, &"</w>".repeat(scopes.len())].concat();
         let root = Element::parse(wrapped.as_bytes()).map_err(|error| format!("invalid XML: {error}"))?;
         let unwrap = |mut wrapper: Element, _: &&str| {

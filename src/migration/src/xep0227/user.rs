@@ -6,7 +6,7 @@ use vesta_engine::Timestamp;
 use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{Change, Credentials, Verifier};
-use vesta_modules::stored::{self, WholeNode};
+use vesta_modules::stored::{self, NodeSnapshot};
 use vesta_storage::import::Row;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::sasl::{Hash, decode_base64};
@@ -15,7 +15,7 @@ use vesta_xmpp::{BareJid, Element, Jid, PresenceType, Secret, StanzaType, ns};
 use super::credentials::{self, NS_PIE_SCRAM};
 use super::reader::Reader;
 use super::{NS_PIE_MAM, NS_PRIVACY, NS_VESTA, nodes, vcard4};
-use crate::importer::{MessageList, message_entry};
+use crate::importer::{MessageCategory, message_entry};
 use crate::xml::{self, SkipReason};
 use crate::{Importer, Result};
 
@@ -27,9 +27,9 @@ struct PendingUser {
     verifiers: BTreeMap<Hash, Verifier>,
     roster: BTreeMap<Jid, RosterItem>,
     vcard: Option<Element>,
-    private: Option<Element>,
-    nodes: BTreeMap<String, WholeNode>,
-    privacy: Option<Element>,
+    private_xml: Option<Element>,
+    nodes: BTreeMap<String, NodeSnapshot>,
+    privacy_lists: Option<Element>,
     rows: Vec<Row>,
     is_from_vesta: bool,
 }
@@ -41,21 +41,26 @@ pub(super) fn import(
     start_element: &Element,
 ) -> Result<()> {
     // Reuse the interrupted run's time, so that messages without a timestamp get the same ids even if the file was edited since.
-    reader.modified = importer.previous_creation_time(account).unwrap_or(reader.modified);
-    if !importer.create("accounts", account, account.as_str(), reader.modified)? {
+    reader.modified_at = importer.previous_creation_time(account).unwrap_or(reader.modified_at);
+    if !importer.create_account_or_entity("accounts", account, account.as_str(), reader.modified_at)? {
         return reader.skip();
     }
     importer.ensure_host(account.domain());
     let mut user = PendingUser::default();
     while let Some(child) = reader.next_child()? {
         match (child.namespace(), child.name()) {
-            (_, "offline-messages") => import_messages(importer, reader, account, MessageList::Offline)?,
-            (NS_PIE_MAM, "archive") => import_messages(importer, reader, account, MessageList::Archive)?,
+            (_, "offline-messages") => import_messages(importer, reader, account, MessageCategory::Offline)?,
+            (NS_PIE_MAM, "archive") => import_messages(importer, reader, account, MessageCategory::Archive)?,
             (namespace, name) => {
-                if let Err(reason) =
-                    reader.read_element()?.and_then(|element| user.add(importer, account, element, reader.modified))
+                if let Err(reason) = reader
+                    .read_element()?
+                    .and_then(|element| user.add_element(importer, account, element, reader.modified_at))
                 {
-                    importer.report.skipped("elements", format_args!("{account} <{name} xmlns='{namespace}'>"), reason);
+                    importer.report.record_skipped(
+                        "elements",
+                        format_args!("{account} <{name} xmlns='{namespace}'>"),
+                        reason,
+                    );
                 }
             }
         }
@@ -64,7 +69,7 @@ pub(super) fn import(
 }
 
 impl PendingUser {
-    fn add(
+    fn add_element(
         &mut self,
         importer: &mut Importer,
         account: &BareJid,
@@ -76,7 +81,7 @@ impl PendingUser {
             (ns::ROSTER, "query") => {
                 for item in element.children() {
                     if let Err(reason) = self.add_contact(item) {
-                        importer.report.skipped(
+                        importer.report.record_skipped(
                             "contacts",
                             format_args!("{account} {}", item.attribute("jid").unwrap_or_default()),
                             reason,
@@ -87,7 +92,7 @@ impl PendingUser {
             (_, "presence") => {
                 let request = xml::to_client_stanza(&element)?;
                 let from =
-                    request.from_bare().filter(|_| request.kind == StanzaType::Presence(PresenceType::Subscribe));
+                    request.sender_bare_jid().filter(|_| request.kind == StanzaType::Presence(PresenceType::Subscribe));
                 let from = from.ok_or("not a subscription request with a sender")?;
                 let request = request.with_from(from.clone()).with_to(account.clone());
                 self.roster_entry(from.into()).pending_in = Some(xml::serialize(&request).into());
@@ -96,8 +101,8 @@ impl PendingUser {
                 xml::check_payload(&element)?;
                 self.vcard = Some(element);
             }
-            (ns::PRIVATE, "query") => self.private = xml::check_payload(&element).map(|()| Some(element))?,
-            (NS_PRIVACY, "query") => self.privacy = Some(element),
+            (ns::PRIVATE, "query") => self.private_xml = xml::check_payload(&element).map(|()| Some(element))?,
+            (NS_PRIVACY, "query") => self.privacy_lists = Some(element),
             (ns::PUBSUB | ns::PUBSUB_OWNER, "pubsub") => {
                 nodes::read(&element, account, now, &mut self.nodes, &mut importer.report)
             }
@@ -173,21 +178,24 @@ impl PendingUser {
             .filter(|_| !self.is_from_vesta)
             .and_then(|node| node.items.last()?.payload.as_ref())
             .map(vcard4::to_vcard_temp);
-        importer.report.imported("vCards", (self.vcard.is_some() || from_vcard4.is_some()).into());
-        importer.add_changes(account, self.vcard.or(from_vcard4).map(|card| stored::element(stored::VCARD, &card)))?;
+        importer.report.record_imported("vCards", (self.vcard.is_some() || from_vcard4.is_some()).into());
+        importer.add_changes(
+            account,
+            self.vcard.or(from_vcard4).map(|card| stored::put_element(stored::VCARD_KEY, &card)),
+        )?;
         self.roster.into_values().try_for_each(|item| importer.add_contact(account, item))?;
-        if let Some(query) = &self.privacy {
+        if let Some(query) = &self.privacy_lists {
             let default = query.child(NS_PRIVACY, "default").and_then(|it| it.attribute("name"));
             for list in query.children().filter(|child| child.name() == "list") {
                 importer.add_privacy_list(account, list, default.is_some() && list.attribute("name") == default)?;
             }
         }
-        if let Some(private) = self.private.as_ref().filter(|query| query.children().next().is_some()) {
-            importer.report.imported("private XML elements", private.children().count());
-            importer.add_changes(account, [stored::element(stored::PRIVATE, private)])?;
+        if let Some(private) = self.private_xml.as_ref().filter(|query| query.children().next().is_some()) {
+            importer.report.record_imported("private XML elements", private.children().count());
+            importer.add_changes(account, [stored::put_element(stored::PRIVATE_XML_KEY, private)])?;
         }
         if !self.nodes.is_empty() {
-            importer.add_pep_nodes(account, self.nodes.into_values().collect(), self.private.as_ref())?;
+            importer.add_pep_nodes(account, self.nodes.into_values().collect(), self.private_xml.as_ref())?;
         }
         // Write the credentials last, so that nobody can log in to a partly imported account.
         match password {
@@ -198,7 +206,7 @@ impl PendingUser {
                 None => importer.add_password(account, Secret::from(password)),
             },
             None if self.verifiers.is_empty() => {
-                importer.report.changed(
+                importer.report.record_changed(
                     "accounts",
                     account,
                     "no password in the input; it needs a new one, or an external provider",
@@ -231,25 +239,25 @@ pub(super) fn import_messages(
     importer: &mut Importer,
     reader: &mut Reader,
     owner: &BareJid,
-    list: MessageList,
+    list: MessageCategory,
 ) -> Result<()> {
     let kind = match list {
-        MessageList::Archive => "archived messages",
-        MessageList::Offline => "offline messages",
-        MessageList::RoomHistory => "room messages",
+        MessageCategory::Archive => "archived messages",
+        MessageCategory::Offline => "offline messages",
+        MessageCategory::RoomHistory => "room messages",
     };
     let mut number = 0;
     while reader.next_child()?.is_some() {
         number += 1;
         match reader
             .read_element()?
-            .and_then(|element| parse_message(importer, owner, &element, list, number, reader.modified))
+            .and_then(|element| parse_message(importer, owner, &element, list, number, reader.modified_at))
         {
             Ok(entry) => {
-                importer.report.imported(kind, 1);
+                importer.report.record_imported(kind, 1);
                 importer.add_changes(owner, [Change::Log(entry)])?;
             }
-            Err(reason) => importer.report.skipped(kind, format_args!("{owner} number {number}"), reason),
+            Err(reason) => importer.report.record_skipped(kind, format_args!("{owner} number {number}"), reason),
         }
         importer.progress.advance(reader.take_progress());
     }
@@ -260,12 +268,12 @@ fn parse_message(
     importer: &Importer,
     owner: &BareJid,
     element: &Element,
-    list: MessageList,
+    list: MessageCategory,
     number: u64,
     now: Timestamp,
 ) -> std::result::Result<MessageEntry, SkipReason> {
     let (delay_parent, stanza, old_id) = match list {
-        MessageList::Offline => {
+        MessageCategory::Offline => {
             let is_own =
                 |it: &&Element| it.is(ns::STANZA_ID, "stanza-id") && it.attribute("by") == Some(owner.as_str());
             (element, element, element.children().find(is_own).and_then(|it| it.attribute("id")))
@@ -292,10 +300,10 @@ fn parse_message(
         .map(StoredId)
         .filter(|id| id.arrival_time() == at && at.0 > 0);
     let mut stanza = xml::to_client_stanza(stanza)?;
-    if list == MessageList::Offline {
+    if list == MessageCategory::Offline {
         stanza.to.get_or_insert_with(|| owner.clone().into());
     }
-    let peer = stanza.from.clone().filter(|_| list == MessageList::RoomHistory);
+    let peer = stanza.from.clone().filter(|_| list == MessageCategory::RoomHistory);
     let entry = message_entry(owner, own_id.unwrap_or(new_id), stanza, peer, list)?;
     Ok(MessageEntry { archived: entry.archived || own_id.is_some(), ..entry })
 }

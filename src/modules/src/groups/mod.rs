@@ -23,7 +23,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, StanzaError};
 
 use self::requests::{NAMESPACE, Request, member_list, members_of};
-use crate::entity::{address, hash_name, parse_stored_xml, values_by_account};
+use crate::entity::{hash_name, parse_stored_xml, service_address, values_by_account};
 use crate::refusal::respond;
 
 /// The subdomain of the groups' entities.
@@ -54,7 +54,7 @@ impl Default for Config {
 
 /// The address of the group `name` on a host, or of the groups service if `name` is `None`.
 pub fn group_address(host: &str, name: Option<&str>) -> Option<BareJid> {
-    address(name.map(hash_name).as_deref(), SUBDOMAIN, host)
+    service_address(name.map(hash_name).as_deref(), SUBDOMAIN, host)
 }
 
 /// The module that provides the groups shown in rosters.
@@ -99,13 +99,13 @@ impl Groups {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn cached(&self, entity: &BareJid, version: &str) -> Option<Arc<Group>> {
+    fn cached_group(&self, entity: &BareJid, version: &str) -> Option<Arc<Group>> {
         self.cache().get(entity).filter(|group| group.version == version).cloned()
     }
 
     /// Caches a group, unless another account has just loaded the same version.
     fn insert_cached(&self, entity: &BareJid, group: Group) -> Arc<Group> {
-        let group = self.cached(entity, &group.version).unwrap_or_else(|| Arc::new(group));
+        let group = self.cached_group(entity, &group.version).unwrap_or_else(|| Arc::new(group));
         let mut cache = self.cache();
         if cache.len() >= CACHED_GROUPS_MAX {
             cache.clear();
@@ -118,7 +118,7 @@ impl Groups {
         let Some(value) = context.store().data(entity, GROUP_KEY).await? else { return Ok(None) };
         let header = parse_stored_xml(&value)?;
         let mut group = group_from_header(&header);
-        if let Some(group) = self.cached(entity, &group.version) {
+        if let Some(group) = self.cached_group(entity, &group.version) {
             return Ok(Some(group));
         }
         for (key, name) in context.store().data_with_prefix(entity, MEMBER_KEY_PREFIX).await? {
@@ -224,10 +224,10 @@ impl Groups {
         let mut affected = members_of(&change)?;
         // Derive the new version from the cached one. Otherwise thousands of members would read it from the store at the same time.
         let before = match change.attribute("before") {
-            Some(version) => self.cached(&signal.from, version),
+            Some(version) => self.cached_group(&signal.from, version),
             None => Some(Arc::new(group_from_header(&change))),
         };
-        if let Some(before) = before.filter(|_| self.cached(&signal.from, &signal.topic).is_none()) {
+        if let Some(before) = before.filter(|_| self.cached_group(&signal.from, &signal.topic).is_none()) {
             let members = if matches!(change.name(), "add" | "configure") {
                 &before.members | &affected
             } else {
@@ -290,7 +290,7 @@ fn group_from_header(header: &Element) -> Group {
 ///
 /// # Errors
 /// A name is invalid.
-pub fn stored_group(
+pub fn imported_group_changes(
     name: &str,
     label: Option<&str>,
     is_hidden: bool,
@@ -378,7 +378,7 @@ impl Service for Groups {
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
         let account: &Jid = &context.account.jid;
         for (group, _) in values_by_account(context, domain, &member_key(account)).await? {
-            context.administer(&group, Request::Remove([account.clone()].into()).to_element()).await?;
+            context.send_admin_iq(&group, Request::Remove([account.clone()].into()).to_element()).await?;
         }
         Ok(())
     }
@@ -392,12 +392,16 @@ mod tests {
     use super::*;
     use crate::transcript::{assert_iq_response, assert_receives, online_users, send_iq, world};
 
-    const ROSTER: &str = "<query xmlns='jabber:iq:roster' ver=''/>";
+    const ROSTER_QUERY: &str = "<query xmlns='jabber:iq:roster' ver=''/>";
 
     fn run_group_command(world: &World, verb: &str, names: &[&str]) -> Result<Option<Element>, AdminError> {
         let members: String = names.iter().map(|name| format!("<member jid='{name}@example.com'/>")).collect();
         let group = group_address("example.com", Some("Staff")).expect("an address");
-        world.ask(group.as_str(), true, &format!("<{verb} xmlns='{NAMESPACE}' name='Staff'>{members}</{verb}>"))
+        world.send_admin_iq(
+            group.as_str(),
+            true,
+            &format!("<{verb} xmlns='{NAMESPACE}' name='Staff'>{members}</{verb}>"),
+        )
     }
 
     #[test]
@@ -412,7 +416,7 @@ mod tests {
         romeo.disconnects();
         assert_receives(&juliet, &["unavailable"]);
         let romeo = world.connect("romeo@example.com/pc");
-        assert_iq_response(&romeo, "get", "", ROSTER, "juliet@ <group>Staff");
+        assert_iq_response(&romeo, "get", "", ROSTER_QUERY, "juliet@ <group>Staff");
         romeo.sends("<presence/>");
         assert_receives(&romeo, &["from='romeo@", "from='juliet@"]);
         assert_receives(&juliet, &["from='romeo@"]);
@@ -420,7 +424,7 @@ mod tests {
         assert_receives(&juliet, &["'remove' romeo@", "unavailable"]);
         assert_receives(&romeo, &["'remove' juliet@", "unavailable"]);
         other.receives_nothing();
-        assert!(world.store().roster_items(&world.account("juliet@example.com")).is_empty());
+        assert!(world.store().roster_items(&world.ensure_account("juliet@example.com")).is_empty());
     }
 
     #[test]
@@ -435,7 +439,7 @@ mod tests {
         assert_iq_response(&juliet, "set", "", &set("subscription='remove'>"), "not-allowed");
         send_iq(&juliet, "set", "", &set("name='Love'><group>Staff</group><group>Mine</group>"));
         world.forget_received();
-        assert_iq_response(&juliet, "get", "", ROSTER, "'Love' 'both' Staff Mine");
+        assert_iq_response(&juliet, "get", "", ROSTER_QUERY, "'Love' 'both' Staff Mine");
         run_group_command(&world, "delete", &[]).unwrap();
         assert_receives(&juliet, &["'Love' !'both' !Staff Mine", "unavailable"]);
     }

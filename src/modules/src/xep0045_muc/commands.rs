@@ -19,7 +19,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::discovery;
-use super::room::{Listing, OWNERS_FIELD, ROOM_KEY};
+use super::room::{DirectoryEntry, OWNERS_FIELD, ROOM_KEY};
 use super::service::send_answer;
 
 /// The prefix of the commands' node names.
@@ -34,7 +34,7 @@ const NAME_FIELD: &str = "name";
 const REASON_FIELD: &str = "reason";
 
 /// The disco items that list the commands (XEP-0050 §3.1).
-pub(super) fn items(service: &BareJid) -> Vec<Item> {
+pub(super) fn command_items(service: &BareJid) -> Vec<Item> {
     let item = |(node, name): &(&str, &str)| Item {
         jid: service.clone().into(),
         node: Some([NODE_PREFIX, node].concat()),
@@ -79,7 +79,7 @@ pub(super) async fn execute(
         return Err(StanzaError::new(Condition::ItemNotFound).with_text("This service has no such room."));
     }
     let requester = Requester::new(stanza, &command).ok_or(Condition::BadRequest)?;
-    let request = Envelope::iq(IqType::Set, &requester.to_id(), Some(&request.to_element()));
+    let request = Envelope::iq(IqType::Set, &requester.to_iq_id(), Some(&request.to_element()));
     let request = Envelope { from: Some(context.account.jid.clone().into()), ..request };
     context.send_in_order(stanza, vec![Outgoing::to(room, request)]);
     Ok(None)
@@ -90,7 +90,7 @@ pub(super) fn on_room_response(context: &mut Context<'_>, stanza: &Arc<Envelope>
     // Accept only responses from a room itself, because occupants can send arbitrary stanzas.
     let is_room = |from: &Jid| from.domain() == context.account.jid.domain() && from.resource().is_none();
     let is_from_room = stanza.from.as_ref().is_some_and(is_room);
-    let Some(requester) = stanza.id.as_deref().and_then(Requester::from_id).filter(|_| is_from_room) else { return };
+    let Some(requester) = stanza.id.as_deref().and_then(Requester::from_iq_id).filter(|_| is_from_room) else { return };
     let done = Command { node: requester.node, ..Command::default() }.answer(Status::Completed, None);
     let reply = match stanza.kind {
         StanzaType::Iq(IqType::Result) => Envelope::iq(IqType::Result, "", Some(&done.to_element())),
@@ -116,11 +116,11 @@ impl Requester {
     }
 
     /// Encodes the command name (which has no spaces), the address length in bytes, the address and the id.
-    fn to_id(&self) -> String {
+    fn to_iq_id(&self) -> String {
         format!("{} {} {}{}", self.node, self.jid.as_str().len(), self.jid, self.id)
     }
 
-    fn from_id(id: &str) -> Option<Self> {
+    fn from_iq_id(id: &str) -> Option<Self> {
         let (node, rest) = id.split_once(' ')?;
         let (length, rest) = rest.split_once(' ')?;
         let (jid, id) = rest.split_at_checked(length.parse().ok()?)?;
@@ -160,8 +160,9 @@ async fn create_room_request(context: &Context<'_>, form: &Form) -> Result<(Bare
     let address = format!("{}@{}", required_value(form, ROOM_FIELD)?, context.account.jid.domain());
     let room = BareJid::parse(&address).map_err(|_| Condition::JidMalformed)?;
     let owner = BareJid::parse(required_value(form, OWNER_FIELD)?).map_err(|_| Condition::JidMalformed)?;
-    let (listing, generation) = (context.store().data(&room, ROOM_KEY).await?, context.generation());
-    if listing.and_then(|listing| Listing::parse(&listing)).is_some_and(|it| it.exists_in(generation)) {
+    let (listing, generation) = (context.store().data(&room, ROOM_KEY).await?, context.raft_generation());
+    if listing.and_then(|listing| DirectoryEntry::parse(&listing)).is_some_and(|it| it.exists_in_generation(generation))
+    {
         return Err(StanzaError::new(Condition::Conflict).with_text(format!("The room {room} exists already.")));
     }
     let name = form.value(NAME_FIELD).unwrap_or_default();
@@ -194,9 +195,9 @@ mod tests {
     fn command_requester_round_trips_through_iq_id() {
         let jid = Jid::parse("nurse@example.com/a room 7").expect("a JID");
         let requester = Requester { node: "rooms:create".into(), jid, id: "x 1".into() };
-        assert_eq!(Requester::from_id(&requester.to_id()), Some(requester));
+        assert_eq!(Requester::from_iq_id(&requester.to_iq_id()), Some(requester));
         for other in ["", "x", "a 5 b", "a b c", "rooms:create 999 a@b/c"] {
-            assert_eq!(Requester::from_id(other), None);
+            assert_eq!(Requester::from_iq_id(other), None);
         }
     }
 }

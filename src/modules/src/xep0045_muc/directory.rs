@@ -5,7 +5,7 @@ use vesta_engine::hooks::Context;
 use vesta_xmpp::payload::data_form::Form;
 use vesta_xmpp::{BareJid, Element, ns};
 
-use super::room::{Listing, ROOM_KEY, RoomConfig};
+use super::room::{DirectoryEntry, ROOM_KEY, RoomConfig};
 
 /// The number of rooms per database query.
 const PAGE_SIZE: u32 = 500;
@@ -22,7 +22,7 @@ pub(crate) struct Channel {
 }
 
 fn parse_public_room(address: BareJid, value: &[u8], generation: u64) -> Option<Channel> {
-    Listing::parse(value).filter(|listing| listing.exists_in(generation))?;
+    DirectoryEntry::parse(value).filter(|listing| listing.exists_in_generation(generation))?;
     let room = Element::parse(value).ok().filter(|room| room.attribute("locked").is_none())?;
     let config = RoomConfig::default().with_form(&Form::parse(room.child(ns::DATA_FORMS, "x")?).ok()?).ok()?;
     let (is_open, is_non_anonymous) = (!config.is_members_only && !config.has_password, config.is_non_anonymous);
@@ -37,7 +37,7 @@ fn parse_public_room(address: BareJid, value: &[u8], generation: u64) -> Option<
 }
 
 /// Returns the service's public rooms that satisfy `matches`, sorted by address.
-pub(crate) async fn channels(
+pub(crate) async fn find_public_channels(
     context: &Context<'_>,
     matches: impl Fn(&Channel) -> bool,
 ) -> Result<Vec<Channel>, StoreError> {
@@ -48,7 +48,7 @@ pub(crate) async fn channels(
         after = page.last().filter(|_| page.len() == PAGE_SIZE as usize).map(|(last, _)| last.clone());
         found.extend(
             page.into_iter()
-                .filter_map(|(address, value)| parse_public_room(address, &value, context.generation()))
+                .filter_map(|(address, value)| parse_public_room(address, &value, context.raft_generation()))
                 .filter(&matches),
         );
         if after.is_none() {

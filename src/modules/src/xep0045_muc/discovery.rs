@@ -11,7 +11,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::commands;
-use super::room::{DIRECTORY_KEY, LEGACY_MODERATION_NAMESPACE, Listing, ROOM_KEY, Room, TOMBSTONE_FEATURE};
+use super::room::{DIRECTORY_KEY, DirectoryEntry, LEGACY_MODERATION_NAMESPACE, ROOM_KEY, Room, TOMBSTONE_FEATURE};
 use super::service::{Outcome, send_answer};
 
 /// The maximum number of rooms in one response. Clients page through the rest (XEP-0059).
@@ -63,7 +63,7 @@ pub(super) async fn handle_service_stanza(
             )
         }
         (ns::DISCO_ITEMS, IqType::Get) if payload.attribute("node") == Some(ns::COMMANDS) => {
-            let items = if by_administrator { commands::items(&context.account.jid) } else { Vec::new() };
+            let items = if by_administrator { commands::command_items(&context.account.jid) } else { Vec::new() };
             Some(Items { node: Some(ns::COMMANDS.into()), items }.to_element())
         }
         (ns::DISCO_ITEMS, IqType::Get) => {
@@ -102,11 +102,11 @@ async fn list_rooms(context: &Context<'_>, payload: &Element, key: &str) -> Resu
         Some(rsm::Position::After(jid)) => Some(BareJid::parse(jid).map_err(|_| Condition::ItemNotFound)?),
         Some(_) => return Err(Condition::FeatureNotImplemented.into()),
     };
-    let RoomPage { items, bounds, may_have_more } = scan_page(context, key, after.as_ref(), limit).await?;
+    let RoomPage { items, first_and_last_room, may_have_more } = scan_page(context, key, after.as_ref(), limit).await?;
     let mut result = Items { node: None, items }.to_element();
     // §6.3: a partial list is marked as a page even if the client did not request paging.
     if paging.is_some() || may_have_more {
-        let (first, last) = bounds.map(|(first, last)| (first.to_string(), last.to_string())).unzip();
+        let (first, last) = first_and_last_room.map(|(first, last)| (first.to_string(), last.to_string())).unzip();
         result.push(rsm::Page { first, last, ..rsm::Page::default() }.to_element());
     }
     Ok(result)
@@ -116,7 +116,7 @@ async fn list_rooms(context: &Context<'_>, payload: &Element, key: &str) -> Resu
 struct RoomPage {
     items: Vec<Item>,
     /// The first and the last room that was scanned.
-    bounds: Option<(BareJid, BareJid)>,
+    first_and_last_room: Option<(BareJid, BareJid)>,
     /// Whether the page is full.
     may_have_more: bool,
 }
@@ -129,28 +129,29 @@ async fn scan_page(
     limit: u32,
 ) -> Result<RoomPage, StanzaError> {
     let found = context.store().data_by_account(context.account.jid.domain(), key, after, limit).await?;
-    let generation = context.generation();
+    let generation = context.raft_generation();
     let item = |(jid, value): &(BareJid, bytes::Bytes)| {
-        let listing = Listing::parse(value).filter(|it| it.exists_in(generation))?;
+        let listing = DirectoryEntry::parse(value).filter(|it| it.exists_in_generation(generation))?;
         Some(Item { name: Some(listing.name).filter(|it| !it.is_empty()), ..Item::new(jid.clone()) })
     };
     let items = found.iter().filter_map(item).collect();
-    let bounds = found.first().zip(found.last()).map(|((first, _), (last, _))| (first.clone(), last.clone()));
-    Ok(RoomPage { items, bounds, may_have_more: found.len() >= limit as usize })
+    let first_and_last_room =
+        found.first().zip(found.last()).map(|((first, _), (last, _))| (first.clone(), last.clone()));
+    Ok(RoomPage { items, first_and_last_room, may_have_more: found.len() >= limit as usize })
 }
 
 /// The first page of all rooms, and whether there are more.
 pub(super) async fn first_room_page(context: &Context<'_>) -> Result<(Vec<Item>, bool), StanzaError> {
-    let RoomPage { items, bounds, .. } = scan_page(context, ROOM_KEY, None, ROOMS_PER_PAGE_MAX).await?;
-    let has_more = match bounds {
-        Some((_, last)) => scan_page(context, ROOM_KEY, Some(&last), 1).await?.bounds.is_some(),
+    let RoomPage { items, first_and_last_room, .. } = scan_page(context, ROOM_KEY, None, ROOMS_PER_PAGE_MAX).await?;
+    let has_more = match first_and_last_room {
+        Some((_, last)) => scan_page(context, ROOM_KEY, Some(&last), 1).await?.first_and_last_room.is_some(),
         None => false,
     };
     Ok((items, has_more))
 }
 
 /// Answers disco#info for a room (§6.4).
-pub(super) fn info(
+pub(super) fn room_disco_info(
     context: &Context<'_>,
     room: &Room,
     requester: &Jid,
@@ -205,40 +206,70 @@ pub(super) fn info(
         ];
         features.extend(archive_features.map(str::to_owned));
     }
-    let field = |name: &str, kind, value: String| Field { kind: Some(kind), ..Field::new(name, [value]) };
+    let field = |name: &str, label: &str, kind, value: String| Field {
+        kind: Some(kind),
+        label: Some(label.into()),
+        ..Field::new(name, [value])
+    };
     let flag = |condition: bool| choose(condition, "1", "0");
     let mut form = Form::of_type(FormKind::Result, ns::MUC_INFORMATION_FORM)
-        .with(field("muc#roomconfig_roomname", FieldKind::TextSingle, config.name.clone()))
-        .with(field("muc#roominfo_description", FieldKind::TextSingle, config.description.clone()))
-        .with(field("muc#roominfo_lang", FieldKind::TextSingle, config.language.clone()))
-        .with(field("muc#roomconfig_changesubject", FieldKind::Boolean, flag(config.participants_may_change_subject)))
+        .with(field("muc#roomconfig_roomname", "Name", FieldKind::TextSingle, config.name.clone()))
+        .with(field("muc#roominfo_description", "Description", FieldKind::TextSingle, config.description.clone()))
+        .with(field("muc#roominfo_lang", "Language", FieldKind::TextSingle, config.language.clone()))
+        .with(field(
+            "muc#roomconfig_changesubject",
+            "Occupants may change the subject",
+            FieldKind::Boolean,
+            flag(config.participants_may_change_subject),
+        ))
         .with(field(
             "muc#roomconfig_allowinvites",
+            "Occupants may invite others",
             FieldKind::Boolean,
             flag(!config.is_members_only || config.members_may_invite),
         ))
-        .with(field("muc#roominfo_subjectmod", FieldKind::Boolean, flag(config.participants_may_change_subject)))
-        .with(field("muc#roominfo_slow_mode_duration", FieldKind::TextSingle, config.slow_mode_s.to_string()))
-        .with(field("muc#maxhistoryfetch", FieldKind::TextSingle, config.history_max.to_string()));
+        .with(field(
+            "muc#roominfo_subjectmod",
+            "Participants may change the subject",
+            FieldKind::Boolean,
+            flag(config.participants_may_change_subject),
+        ))
+        .with(field(
+            "muc#roominfo_slow_mode_duration",
+            "Seconds between messages",
+            FieldKind::TextSingle,
+            config.slow_mode_seconds.to_string(),
+        ))
+        .with(field(
+            "muc#maxhistoryfetch",
+            "Maximum number of history messages",
+            FieldKind::TextSingle,
+            config.history_messages_max.to_string(),
+        ));
     // XEP-0045, "Information Leaks": only users who may read a hidden room see its occupant count and subject.
     if config.is_public || room.may_read_archive(requester) {
         let (occupants, subject) = (room.occupants().len().to_string(), room.subject().unwrap_or_default());
-        form = form.with(field("muc#roominfo_occupants", FieldKind::TextSingle, occupants));
-        form = form.with(field("muc#roominfo_subject", FieldKind::TextSingle, subject));
+        form = form.with(field("muc#roominfo_occupants", "Number of occupants", FieldKind::TextSingle, occupants));
+        form = form.with(field("muc#roominfo_subject", "Subject", FieldKind::TextSingle, subject));
     }
     let contacts = room.contact_jids();
     if !contacts.is_empty() {
-        form = form.with(Field { kind: Some(FieldKind::JidMulti), ..Field::new("muc#roominfo_contactjid", contacts) });
+        form = form.with(Field {
+            kind: Some(FieldKind::JidMulti),
+            label: Some("Contact addresses".into()),
+            ..Field::new("muc#roominfo_contactjid", contacts)
+        });
     }
-    if !config.pubsub.is_empty() {
+    if !config.pubsub_node_uri.is_empty() {
         // COMPAT: Smack and Movim read the field name from before version 1.35.5 (2026-05).
         for name in ["muc#roomconfig_pubsub", "muc#roominfo_pubsub"] {
-            form = form.with(field(name, FieldKind::TextSingle, config.pubsub.clone()));
+            form =
+                form.with(field(name, "Associated pubsub node", FieldKind::TextSingle, config.pubsub_node_uri.clone()));
         }
     }
-    if !room.avatars.is_empty() {
-        let avatars = Field::new("muc#roominfo_avatarhash", room.avatars.iter().map(String::as_str));
-        form = form.with(Field { kind: Some(FieldKind::TextMulti), ..avatars });
+    if !room.avatar_hashes.is_empty() {
+        let avatars = Field::new("muc#roominfo_avatarhash", room.avatar_hashes.iter().map(String::as_str));
+        form = form.with(Field { kind: Some(FieldKind::TextMulti), label: Some("Avatar hashes".into()), ..avatars });
     }
     let name = Some(config.name.as_str()).filter(|name| !name.is_empty()).or(context.account.jid.local());
     let identity = Identity::new("conference", "text").with_name(name.unwrap_or_default());
@@ -247,9 +278,9 @@ pub(super) fn info(
 
 /// Answers disco#items for a room (§6.5). Only occupants and members get the occupant list (threat T35), limited to the occupants that they
 /// would see in the room.
-pub(super) fn items(room: &Room, requester: &Jid, payload: &Element) -> Result<Element, StanzaError> {
+pub(super) fn room_disco_items(room: &Room, requester: &Jid, payload: &Element) -> Result<Element, StanzaError> {
     if payload.attribute("node") == Some(ns::COMMANDS) {
-        return Ok(Items { node: Some(ns::COMMANDS.into()), items: room.commands(requester) }.to_element());
+        return Ok(Items { node: Some(ns::COMMANDS.into()), items: room.hat_command_items(requester) }.to_element());
     }
     reject_unknown_node(payload)?;
     let may_list_occupants = room.occupant(requester).is_some() || room.affiliation(requester) >= Affiliation::Member;

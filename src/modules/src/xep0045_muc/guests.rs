@@ -4,16 +4,18 @@ use vesta_engine::hooks::Context;
 use vesta_xmpp::payload::data_form::Form;
 use vesta_xmpp::{Element, Envelope, Jid, StanzaError, ns};
 
-use crate::xep0175_anonymous::check_recipient;
+use crate::xep0175_anonymous::check_guest_may_send_to;
 
 /// Refuses a guest's stanza that invites a remote user or grants one an affiliation. Banning or removing a remote user is allowed.
 pub(super) fn check_recipients(context: &Context<'_>, from: &Jid, stanza: &Envelope) -> Result<(), StanzaError> {
     let Some(stanza) = context.is_guest(from).then(|| stanza.to_element().ok()).flatten() else { return Ok(()) };
-    let named = stanza.children().flat_map(Element::children).flat_map(named_addresses);
-    named.filter_map(|text| Jid::parse(text.trim()).ok()).try_for_each(|named| check_recipient(context, from, &named))
+    let named = stanza.children().flat_map(Element::children).flat_map(invited_or_affiliated_addresses);
+    named
+        .filter_map(|text| Jid::parse(text.trim()).ok())
+        .try_for_each(|named| check_guest_may_send_to(context, from, &named))
 }
 
-fn named_addresses(element: &Element) -> Vec<String> {
+fn invited_or_affiliated_addresses(element: &Element) -> Vec<String> {
     let attribute = |name| element.attribute(name).map(str::to_owned).into_iter().collect();
     match (element.namespace(), element.name()) {
         (ns::MUC_USER, "invite") => attribute("to"),

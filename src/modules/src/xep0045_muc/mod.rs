@@ -43,8 +43,8 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::BareJid;
 
 use crate::xep0313_archive::{self, pages::QueryHandler};
-pub(crate) use directory::{Channel, channels};
-pub use room::stored::{Person, StoredRoom};
+pub(crate) use directory::{Channel, find_public_channels};
+pub use room::stored::{ImportedAffiliation, StoredRoom};
 pub use settings::{Config, Creation, Limits};
 
 /// This module's entry in the table of supported XEPs.
@@ -150,7 +150,7 @@ const SLOW_MODE_SPEC: Spec =
     Spec { number: 500, title: "MUC Slow Mode", version: "0.1.1", status: Status::Complete, since: "0.1.0", note: "" };
 
 /// The multi-user chat module.
-pub struct Rooms {
+pub struct MucService {
     config: Config,
     /// The service administrators, who own every room.
     administrators: Arc<[BareJid]>,
@@ -160,7 +160,7 @@ pub struct Rooms {
     retention_days: u32,
 }
 
-impl Rooms {
+impl MucService {
     /// Creates the module from its own configuration and that of the archive module.
     pub fn new(config: &Config, archive: &xep0313_archive::Config) -> Self {
         let administrators = config.administrators.iter().map(|it| it.0.clone()).collect();
@@ -169,7 +169,7 @@ impl Rooms {
     }
 }
 
-impl Module for Rooms {
+impl Module for MucService {
     fn name(&self) -> &'static str {
         "muc"
     }
@@ -193,8 +193,8 @@ impl Module for Rooms {
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         xep0313_archive::set_retention(self.retention_days, hooks);
-        hooks.bans(room::AFFILIATION_KEY_PREFIX, room::is_ban);
-        self.administrators.iter().for_each(|account| hooks.privilege(account.clone(), Privilege::Operator));
+        hooks.add_ban_predicate(room::AFFILIATION_KEY_PREFIX, room::is_ban);
+        self.administrators.iter().for_each(|account| hooks.grant_privilege(account.clone(), Privilege::Operator));
         for (index, subdomain) in self.config.subdomains().iter().enumerate() {
             let domain = format!("{subdomain}.{}", hooks.host().domain);
             match BareJid::parse(&domain) {

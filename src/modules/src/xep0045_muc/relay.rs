@@ -34,7 +34,7 @@ pub(super) fn real_address(context: &Context<'_>, room: &Room, target: Jid) -> O
 pub(super) fn apply_rules(context: &Context<'_>, room: &Room, stanza: &Arc<Envelope>) -> Decision {
     let recipients = Vec::from_iter(relay_targets(stanza).into_iter().filter_map(|it| real_address(context, room, it)));
     recipients.iter().fold(Decision::Pass(stanza.clone()), |decision, recipient| match decision {
-        Decision::Pass(stanza) => context.inspect_relayed(stanza, recipient),
+        Decision::Pass(stanza) => context.filter_relayed_stanza(stanza, recipient),
         stop => stop,
     })
 }
@@ -98,5 +98,5 @@ fn id_with_jid_hash(session: &Jid, id: &str) -> String {
 }
 
 fn send_to(target: Jid, stanza: Envelope) -> Effects {
-    Effects { send: vec![Outgoing::to(target, Envelope { to: None, ..stanza })], ..Effects::default() }
+    Effects { outgoing_stanzas: vec![Outgoing::to(target, Envelope { to: None, ..stanza })], ..Effects::default() }
 }

@@ -16,7 +16,7 @@ const NAMESPACE: &str = "urn:vesta:rooms:account-removed";
 const PAGE_SIZE: u32 = 256;
 
 /// Asks every room under `domain` that refers to the account to remove those references.
-pub(super) async fn revoke(context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
+pub(super) async fn revoke_account_in_rooms(context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
     let account = &context.account.jid;
     // The second pass checks in the store that no reference is left, instead of trusting the rooms' responses.
     for is_verification_pass in [false, true] {
@@ -28,7 +28,9 @@ pub(super) async fn revoke(context: &Context<'_>, domain: &str) -> Result<(), Ac
                     if is_verification_pass {
                         return Err(OutcomeUnknown.into());
                     }
-                    context.administer(room, Element::new(NAMESPACE, "forget").with("jid", account.as_str())).await?;
+                    context
+                        .send_admin_iq(room, Element::new(NAMESPACE, "forget").with("jid", account.as_str()))
+                        .await?;
                 }
                 if page.len() < PAGE_SIZE as usize {
                     break;

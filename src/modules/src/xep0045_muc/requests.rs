@@ -15,7 +15,7 @@ use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::room::{Effects, FASTENING_NAMESPACE, OWNERS_FIELD, Room, VCARD_KEY, avatar_hashes};
 use super::service::{Outcome, retract_from_archive};
-use super::{Rooms, discovery};
+use super::{MucService, discovery};
 use crate::xep0313_archive::pages;
 
 /// The maximum size of a room's vCard in bytes, including its avatars.
@@ -24,7 +24,7 @@ const VCARD_BYTES_MAX: usize = 128 * 1024;
 /// The effects of a request, and the payload of its result.
 type IqOutcome = Result<(Effects, Option<Element>), StanzaError>;
 
-impl Rooms {
+impl MucService {
     /// Handles an IQ request to the room.
     ///
     /// # Errors
@@ -41,8 +41,8 @@ impl Rooms {
         let reply_with = |result: Element| Ok((Effects::default(), Some(result)));
         match (payload.namespace(), stanza.kind == StanzaType::Iq(IqType::Set)) {
             (ns::PING, false) => done(Effects::default()),
-            (ns::DISCO_INFO, false) => reply_with(discovery::info(context, room, from, &payload)?),
-            (ns::DISCO_ITEMS, false) => reply_with(discovery::items(room, from, &payload)?),
+            (ns::DISCO_INFO, false) => reply_with(discovery::room_disco_info(context, room, from, &payload)?),
+            (ns::DISCO_ITEMS, false) => reply_with(discovery::room_disco_items(room, from, &payload)?),
             (ns::ARCHIVE, is_set) => self.handle_archive_request(context, room, from, &payload, is_set).await,
             (ns::REGISTER, false) => reply_with(room.registration_form(from)?.to_element()),
             (ns::REGISTER, true) => done(room.register(from, &Register::parse(&payload)?, context.now())?),
@@ -88,16 +88,16 @@ impl Rooms {
             return Err(Condition::Forbidden.into());
         }
         match (payload.name(), is_set) {
-            ("query", false) => Ok((Effects::default(), Some(archive::Query::form()))),
+            ("query", false) => Ok((Effects::default(), Some(archive::Query::filter_form()))),
             ("query", true) => {
                 let (results, end) = self
                     .archive_queries
                     .run_query(context, &archive::Query::parse(payload)?, |message| room.redact_for(from, message))
                     .await?;
-                let send = results.into_iter().map(|result| Outgoing::to(from.clone(), result)).collect();
-                Ok((Effects { send, ..Effects::default() }, Some(end.to_element())))
+                let outgoing_stanzas = results.into_iter().map(|result| Outgoing::to(from.clone(), result)).collect();
+                Ok((Effects { outgoing_stanzas, ..Effects::default() }, Some(end.to_element())))
             }
-            ("metadata", false) => Ok((Effects::default(), Some(pages::metadata(context).await?))),
+            ("metadata", false) => Ok((Effects::default(), Some(pages::load_archive_metadata(context).await?))),
             _ => Err(Condition::ServiceUnavailable.into()),
         }
     }
@@ -126,13 +126,13 @@ fn set_vcard(room: &mut Room, from: &Jid, card: &Element) -> Result<Effects, Sta
         let text = format!("The vCard is larger than {VCARD_BYTES_MAX} bytes.");
         return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
     }
-    room.avatars = avatar_hashes(card);
+    room.avatar_hashes = avatar_hashes(card);
     let key = VCARD_KEY.to_owned();
     let change = match card.nodes().is_empty() {
         true => Change::DataRemove { key },
         false => Change::DataPut { key, value },
     };
-    let mut effects = Effects { write: vec![change], ..Effects::default() };
+    let mut effects = Effects { store_changes: vec![change], ..Effects::default() };
     room.broadcast_statuses(vec![Status::ConfigurationChanged], &mut effects);
     Ok(effects)
 }
@@ -150,7 +150,7 @@ async fn moderate(
         return Err(Condition::ItemNotFound.into());
     }
     let (announcement, to) = (retraction.announcement(room), room.all_sessions());
-    if let Some(message) = context.post(stanza, announcement.clone(), &announcement, to).await? {
+    if let Some(message) = context.store_and_send(stanza, announcement.clone(), &announcement, to).await? {
         room.add_to_history(message, context.now());
     }
     Ok(())

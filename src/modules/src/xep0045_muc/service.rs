@@ -18,13 +18,13 @@ use vesta_xmpp::{
 };
 
 use super::room::{
-    Effects, HISTORY_MAX, JoinRequest, Listing, Retraction, Room, RoomEnvironment, broadcast_payload, creator_key,
-    find_corrections, leave_confirmation, not_in_room_presence, owns_every_room,
+    DirectoryEntry, Effects, HISTORY_MESSAGES_MAX, JoinRequest, Retraction, Room, RoomEnvironment, broadcast_payload,
+    creator_key, find_corrections, leave_confirmation, not_in_room_presence, owns_every_room,
 };
-use super::{Creation, Rooms, discovery, relay, removal, requests};
+use super::{Creation, MucService, discovery, relay, removal, requests};
 
 #[async_trait]
-impl Service for Rooms {
+impl Service for MucService {
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
         let Some(from) = stanza.from.clone() else { return };
         let outcome = match is_service_itself(&context.account.jid) {
@@ -83,14 +83,14 @@ impl Service for Rooms {
     }
 
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
-        removal::revoke(context, domain).await
+        removal::revoke_account_in_rooms(context, domain).await
     }
 }
 
 /// The result of handling a stanza. An error is returned to the sender.
 pub(super) type Outcome = Result<(), StanzaError>;
 
-impl Rooms {
+impl MucService {
     /// Handles a stanza addressed to a room or to one of its occupants.
     async fn handle_room_stanza(&self, context: &mut Context<'_>, from: &Jid, stanza: &Arc<Envelope>) -> Outcome {
         let nick = stanza.to.as_ref().and_then(|to| to.resource()).map(str::to_owned);
@@ -137,11 +137,11 @@ impl Rooms {
                 self.handle_iq(context, &mut room, from, stanza).await.and_then(|(mut effects, result)| {
                     let answer = Envelope { to: None, ..stanza.result(result.as_ref()) };
                     // Only a list can exceed the limit. Reading a list changes no state, so it is safe to fail here.
-                    if answer.weight() > ANSWER_BYTES_MAX {
+                    if answer.estimated_size() > IQ_RESULT_BYTES_MAX {
                         return Err(StanzaError::new(Condition::PolicyViolation)
                             .with_text("The requested list exceeds the response size limit."));
                     }
-                    effects.send.push(Outgoing::to(from.clone(), answer));
+                    effects.outgoing_stanzas.push(Outgoing::to(from.clone(), answer));
                     Ok(effects)
                 })
             }
@@ -210,14 +210,14 @@ impl Rooms {
     /// Checks that `creator` may create another room.
     async fn check_room_quota(&self, context: &Context<'_>, creator: &BareJid) -> Outcome {
         let limit = self.config.limits.rooms_per_account as usize;
-        let (key, domain, generation) = (creator_key(creator), context.account.jid.domain(), context.generation());
+        let (key, domain, generation) = (creator_key(creator), context.account.jid.domain(), context.raft_generation());
         if limit == 0 {
             return Ok(());
         }
         let (mut count, mut after) = (0, None);
         loop {
             let found = context.store().data_by_account(domain, &key, after.as_ref(), ROOMS_PAGE_SIZE).await?;
-            let exists = |value| Listing::parse(value).is_some_and(|it| it.exists_in(generation));
+            let exists = |value| DirectoryEntry::parse(value).is_some_and(|it| it.exists_in_generation(generation));
             count += found.iter().filter(|(_, value)| exists(value)).count();
             if count >= limit {
                 let text = format!("You have created {limit} rooms. Destroy one of them first.");
@@ -235,7 +235,7 @@ impl Rooms {
         context.create_entity().await?;
         let secret = context.random_id();
         let room = Room::new(context.account.jid.clone(), owner, secret, self.environment(context).await?);
-        context.write(room.store_all().write).await?;
+        context.write(room.store_all().store_changes).await?;
         context.emit(EventKind::RoomCreated, || {
             vec![
                 ("room", context.account.jid.to_string()),
@@ -246,10 +246,10 @@ impl Rooms {
     }
 
     async fn environment(&self, context: &Context<'_>) -> Result<RoomEnvironment, StanzaError> {
-        let (generation, administrators) = (context.generation(), self.administrators.clone());
+        let (cluster_generation, administrators) = (context.raft_generation(), self.administrators.clone());
         let archive_ids = context.load_archive_ids().await?;
         Ok(RoomEnvironment {
-            generation,
+            cluster_generation,
             administrators,
             limits: self.config.limits,
             engine_limits: context.limits(),
@@ -269,7 +269,7 @@ impl Rooms {
         context.load_message_store().await?;
         let (store, jid) = (context.store(), &context.account.jid);
         let data = store.all_data(jid).await?;
-        let newest = StoredQuery { limit: HISTORY_MAX as u32, backwards: true, ..ARCHIVE_QUERY };
+        let newest = StoredQuery { limit: HISTORY_MESSAGES_MAX as u32, backwards: true, ..ARCHIVE_QUERY };
         let newest = store.log_page(jid, &newest).await?;
         let environment = self.environment(context).await?;
         let room = Room::load(jid, &data, &context.records(), &newest, environment);
@@ -287,7 +287,7 @@ impl Rooms {
 
 /// The maximum size of an IQ result in bytes (P7). A room's lists may have 50,000 entries, which is more than a session or a link between
 /// routers accepts.
-const ANSWER_BYTES_MAX: usize = 3 * 1024 * 1024;
+const IQ_RESULT_BYTES_MAX: usize = 3 * 1024 * 1024;
 /// How many messages after a retracted one are searched for its corrections, which are retracted too.
 const CORRECTIONS_SCAN_MAX: u32 = 250;
 /// The page size of the store query that counts an account's rooms.
@@ -331,7 +331,7 @@ fn handle_presence(
     match (kind, nick) {
         (PresenceType::Available, Some(nick)) => match element.child(ns::MUC, "x") {
             Some(join) => {
-                room.join(&JoinRequest { session: from, nick, join: Join::parse(join)?, presence: presence?, now })
+                room.join(&JoinRequest { session: from, nick, options: Join::parse(join)?, presence: presence?, now })
             }
             None => room.change_presence(from, nick, &presence?, now),
         },
@@ -357,7 +357,7 @@ fn with_request_id(mut effects: Effects, presence: &Envelope) -> Effects {
         matches!(it.stanza.kind, StanzaType::Presence(_))
             && presence.from.as_ref().is_some_and(|from| it.to.contains(from))
     };
-    if let Some(answer) = effects.send.iter_mut().rev().find(is_answer) {
+    if let Some(answer) = effects.outgoing_stanzas.iter_mut().rev().find(is_answer) {
         Arc::make_mut(&mut answer.stanza).id.clone_from(&presence.id);
     }
     effects
@@ -399,7 +399,7 @@ async fn handle_groupchat(context: &mut Context<'_>, mut room: Room, stanza: &Ar
         return Ok(());
     }
     let message = if accepted.is_stored && room.config.is_archived {
-        match context.post(stanza, accepted.message, &accepted.archived, accepted.to).await {
+        match context.store_and_send(stanza, accepted.message, &accepted.archive_copy, accepted.recipients).await {
             Ok(message) => message,
             Err(error) => {
                 context.account.cache(room);
@@ -408,7 +408,7 @@ async fn handle_groupchat(context: &mut Context<'_>, mut room: Room, stanza: &Ar
         }
     } else {
         let message = Arc::new(accepted.message);
-        context.send_in_order(stanza, vec![Outgoing { stanza: message.clone(), to: accepted.to }]);
+        context.send_in_order(stanza, vec![Outgoing { stanza: message.clone(), to: accepted.recipients }]);
         Some(message).filter(|_| accepted.is_stored)
     };
     if let Some(message) = message {
@@ -429,7 +429,7 @@ pub(super) async fn retract_from_archive(
     room: &mut Room,
     retraction: &Retraction,
 ) -> Result<bool, StanzaError> {
-    let query = StoredQuery { ids: Some(vec![retraction.message]), ..ARCHIVE_QUERY };
+    let query = StoredQuery { ids: Some(vec![retraction.archive_id]), ..ARCHIVE_QUERY };
     let found = context.store().log_page(&room.jid, &query).await?;
     let Some(original) = found.first() else { return Ok(false) };
     let Some(tombstone) = room.replace_with_tombstone(retraction, original, context.now()) else { return Ok(false) };
@@ -450,13 +450,13 @@ async fn commit_and_send(
     request: &Arc<Envelope>,
     effects: Effects,
 ) -> Result<bool, StanzaError> {
-    if !effects.write.is_empty() {
-        context.write(effects.write).await?;
+    if !effects.store_changes.is_empty() {
+        context.write(effects.store_changes).await?;
     }
-    if !effects.put_records.is_empty() && context.change_records(effects.put_records).await.is_err() {
+    if !effects.records_to_put.is_empty() && context.change_records(effects.records_to_put).await.is_err() {
         return Ok(false);
     }
-    context.send_in_order(request, effects.send);
+    context.send_in_order(request, effects.outgoing_stanzas);
     Ok(true)
 }
 
@@ -467,7 +467,7 @@ async fn apply_effects(
     request: &Arc<Envelope>,
     mut effects: Effects,
 ) -> Outcome {
-    let (removals, ends) = (std::mem::take(&mut effects.remove_records), effects.destroys_room);
+    let (removals, ends) = (std::mem::take(&mut effects.records_to_remove), effects.destroys_room);
     if !commit_and_send(context, request, effects).await? {
         return Ok(());
     }

@@ -3,31 +3,31 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::{UserManager, Viewer};
-use vesta_management::error::{Result, invalid, optional};
-use vesta_management::types::{Account, Done, OneAccount, Prose, done, parse_document};
-use vesta_management::{Call, Declarations};
+use vesta_management::error::{Result, invalid_input, none_if_not_found};
+use vesta_management::types::{Account, Done, OneAccount, Prose, done_response, parse_document};
+use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{BareJid, Element, ns};
 
-use super::KEY;
+use super::STORAGE_KEY;
 use crate::entity::parse_stored_xml;
 
-pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.command(
+pub(crate) fn declare_commands(declarations: &mut Declarations) {
+    declarations.add_command(
         "user.profile",
         "GET /users/{account}/profile",
         Viewer,
         "Profile. Shows the name and contact details from the account's vCard.",
-        profile,
+        show_profile,
     );
-    declarations.command(
+    declarations.add_command(
         "user.set-profile",
         "PUT /users/{account}/profile",
         UserManager,
         "Edit profile. Omitted fields are cleared.",
         set_profile,
     );
-    declarations.command("user.vcard", "GET /users/{account}/vcard", Viewer, "Whole vCard", show_vcard);
-    declarations.command("user.set-vcard", "PUT /users/{account}/vcard", UserManager, "Replace vCard", set_vcard);
+    declarations.add_command("user.vcard", "GET /users/{account}/vcard", Viewer, "Whole vCard", show_vcard);
+    declarations.add_command("user.set-vcard", "PUT /users/{account}/vcard", UserManager, "Replace vCard", set_vcard);
 }
 
 /// The common fields of a vCard.
@@ -58,10 +58,10 @@ const VCARD_FIELDS: [(&str, Option<&str>); 6] = [
 ];
 
 /// An account's whole vCard.
-pub async fn vcard(call: &Call, account: &BareJid) -> Result<Element> {
-    call.check_account(account).await?;
+pub async fn fetch_vcard(call: &CommandContext, account: &BareJid) -> Result<Element> {
+    call.check_account_exists(account).await?;
     let empty = Element::new(ns::VCARD, "vCard");
-    Ok(optional(call.send_iq_as_owner(account, false, empty.clone()).await)?.unwrap_or(empty))
+    Ok(none_if_not_found(call.send_iq_as_owner(account, false, empty.clone()).await)?.unwrap_or(empty))
 }
 
 fn read_field(card: &Element, (outer, inner): (&str, Option<&str>)) -> Option<String> {
@@ -69,8 +69,8 @@ fn read_field(card: &Element, (outer, inner): (&str, Option<&str>)) -> Option<St
     Some(inner.map_or(Some(field), |inner| field.child(ns::VCARD, inner))?.text())
 }
 
-async fn profile(call: Call, OneAccount { account }: OneAccount) -> Result<Profile> {
-    Ok(Profile::from_vcard(&vcard(&call, &account).await?))
+async fn show_profile(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Profile> {
+    Ok(Profile::from_vcard(&fetch_vcard(&call, &account).await?))
 }
 
 impl Profile {
@@ -80,16 +80,17 @@ impl Profile {
     }
 
     /// Reads the profile directly from the database, which also works while the module is disabled.
-    pub async fn stored(call: &Call, account: &BareJid) -> Result<Self> {
-        let card = call.database().data(account, KEY).await?.map(|value| parse_stored_xml(&value)).transpose()?;
+    pub async fn load_from_database(call: &CommandContext, account: &BareJid) -> Result<Self> {
+        let card =
+            call.database().data(account, STORAGE_KEY).await?.map(|value| parse_stored_xml(&value)).transpose()?;
         Ok(card.as_ref().map(Self::from_vcard).unwrap_or_default())
     }
 }
 
 /// Writes the profile's fields into the account's vCard, and leaves the vCard's other fields unchanged.
-pub async fn save(call: &Call, account: &BareJid, profile: Profile) -> Result<()> {
+pub async fn save_profile(call: &CommandContext, account: &BareJid, profile: Profile) -> Result<()> {
     let Profile { name, nickname, email, phone, organisation, title } = profile;
-    let mut card = vcard(call, account).await?;
+    let mut card = fetch_vcard(call, account).await?;
     for (field @ (outer, inner), value) in
         VCARD_FIELDS.into_iter().zip([name, nickname, email, phone, organisation, title])
     {
@@ -120,9 +121,9 @@ struct NewProfile {
     profile: Profile,
 }
 
-async fn set_profile(call: Call, NewProfile { account, profile }: NewProfile) -> Result<Done> {
-    save(&call, &account, profile).await?;
-    done(format!("Saved the profile of {account}."))
+async fn set_profile(call: CommandContext, NewProfile { account, profile }: NewProfile) -> Result<Done> {
+    save_profile(&call, &account, profile).await?;
+    done_response(format!("Saved the profile of {account}."))
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -131,8 +132,8 @@ struct VCard {
     vcard: String,
 }
 
-async fn show_vcard(call: Call, OneAccount { account }: OneAccount) -> Result<VCard> {
-    Ok(VCard { vcard: String::from_utf8_lossy(&vcard(&call, &account).await?.to_bytes("")).into_owned() })
+async fn show_vcard(call: CommandContext, OneAccount { account }: OneAccount) -> Result<VCard> {
+    Ok(VCard { vcard: String::from_utf8_lossy(&fetch_vcard(&call, &account).await?.to_bytes("")).into_owned() })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -143,11 +144,11 @@ struct NewVCard {
     vcard: Option<Prose>,
 }
 
-async fn set_vcard(call: Call, NewVCard { account, vcard }: NewVCard) -> Result<Done> {
+async fn set_vcard(call: CommandContext, NewVCard { account, vcard }: NewVCard) -> Result<Done> {
     let card = vcard.map_or_else(|| Ok(Element::new(ns::VCARD, "vCard")), |text| parse_document(&text))?;
     if !card.is(ns::VCARD, "vCard") {
-        return Err(invalid(format!("the element must be <vCard xmlns='{}'>", ns::VCARD)));
+        return Err(invalid_input(format!("the element must be <vCard xmlns='{}'>", ns::VCARD)));
     }
     call.send_iq_as_owner(&account, true, card).await?;
-    done(format!("Saved the vCard of {account}."))
+    done_response(format!("Saved the vCard of {account}."))
 }

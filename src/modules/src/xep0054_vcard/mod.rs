@@ -22,7 +22,7 @@ pub const SPEC: Spec =
     Spec { number: 54, title: "vcard-temp", version: "1.3.0", status: Status::Complete, since: "0.1.0", note: "" };
 
 /// The key of an account's vCard in the store.
-pub(crate) const KEY: &str = "vcard";
+pub(crate) const STORAGE_KEY: &str = "vcard";
 
 /// Key `vcard`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -42,17 +42,17 @@ impl Default for Config {
 
 /// The vcard-temp module.
 pub struct VCards {
-    bytes_max: usize,
-    extensions: Vec<Arc<dyn Extension>>,
+    vcard_bytes_max: usize,
+    extensions: Vec<Arc<dyn VCardExtension>>,
 }
 
 /// Hooks through which another module observes or changes vCards.
 #[async_trait]
-pub(crate) trait Extension: Send + Sync {
+pub(crate) trait VCardExtension: Send + Sync {
     /// Called before a vCard is stored.
     async fn before_save(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError>;
 
-    /// Called if a vCard is too large to store. Removes the parts that [`Extension::before_send`] adds back, such as the avatar.
+    /// Called if a vCard is too large to store. Removes the parts that [`VCardExtension::before_send`] adds back, such as the avatar.
     async fn strip_derived_parts(&self, _: &mut Context<'_>, _card: &mut Element) -> Result<(), StanzaError> {
         Ok(())
     }
@@ -71,27 +71,27 @@ pub(crate) trait Extension: Send + Sync {
 impl VCards {
     /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
-        Self { bytes_max: config.bytes_max, extensions: Vec::new() }
+        Self { vcard_bytes_max: config.bytes_max, extensions: Vec::new() }
     }
 
-    pub(crate) fn with_extensions(self, extensions: Vec<Arc<dyn Extension>>) -> Self {
+    pub(crate) fn with_extensions(self, extensions: Vec<Arc<dyn VCardExtension>>) -> Self {
         Self { extensions, ..self }
     }
 
     async fn set(&self, context: &mut Context<'_>, card: VCard) -> IqAnswer {
         let card = card.as_element();
         let mut stored = card.clone();
-        if card.to_bytes(ns::CLIENT).len() > self.bytes_max {
+        if card.to_bytes(ns::CLIENT).len() > self.vcard_bytes_max {
             for extension in &self.extensions {
                 extension.strip_derived_parts(context, &mut stored).await?;
             }
         }
         let change = match stored.nodes().is_empty() {
-            true => Change::DataRemove { key: KEY.into() },
-            false => Change::DataPut { key: KEY.into(), value: stored.to_bytes(ns::CLIENT) },
+            true => Change::DataRemove { key: STORAGE_KEY.into() },
+            false => Change::DataPut { key: STORAGE_KEY.into(), value: stored.to_bytes(ns::CLIENT) },
         };
-        if matches!(&change, Change::DataPut { value, .. } if value.len() > self.bytes_max) {
-            let text = format!("The vCard is larger than {} bytes.", self.bytes_max);
+        if matches!(&change, Change::DataPut { value, .. } if value.len() > self.vcard_bytes_max) {
+            let text = format!("The vCard is larger than {} bytes.", self.vcard_bytes_max);
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
         for extension in &self.extensions {
@@ -128,7 +128,7 @@ impl IqHandler for VCards {
         if request.is_set() {
             return self.set(context, VCard::parse(request.payload()?)?).await;
         }
-        let mut card = load(context).await?;
+        let mut card = load_vcard(context).await?;
         for extension in &self.extensions {
             extension.before_send(context, request.from, &mut card).await?;
         }
@@ -140,8 +140,8 @@ impl IqHandler for VCards {
     }
 }
 
-async fn load(context: &Context<'_>) -> Result<Option<Element>, StanzaError> {
-    let Some(bytes) = context.store().data(&context.account.jid, KEY).await? else { return Ok(None) };
+async fn load_vcard(context: &Context<'_>) -> Result<Option<Element>, StanzaError> {
+    let Some(bytes) = context.store().data(&context.account.jid, STORAGE_KEY).await? else { return Ok(None) };
     Element::parse(&bytes).map(Some).map_err(|error| {
         tracing::error!(account = %context.account.jid, %error, "stored vCard is corrupt; the user has to save it again");
         Condition::InternalServerError.into()
@@ -166,7 +166,7 @@ mod tests {
     #[test]
     fn vcard_is_writable_by_owner_and_readable_by_everyone() {
         let world = world(1000);
-        let juliet = world.online("juliet@example.com/balcony");
+        let juliet = world.connect_available("juliet@example.com/balcony");
         juliet.sends(&format!("<iq type='get' id='v1' to='juliet@example.com'>{EMPTY_CARD}</iq>"));
         juliet.receives(&iq_error("id='v1' from='juliet@example.com'", EMPTY_CARD, "cancel", "item-not-found"));
 
@@ -175,7 +175,7 @@ mod tests {
         juliet.sends(&format!("<iq type='get' id='v3' to='juliet@example.com'>{EMPTY_CARD}</iq>"));
         juliet.receives(&format!("<iq type='result' id='v3' from='juliet@example.com'>{CARD}</iq>"));
 
-        let romeo = world.online("romeo@example.net/orchard");
+        let romeo = world.connect_available("romeo@example.net/orchard");
         romeo.sends(&format!("<iq type='get' id='v4' to='juliet@example.com'>{EMPTY_CARD}</iq>"));
         romeo.receives(&format!("<iq type='result' id='v4' from='juliet@example.com'>{CARD}</iq>"));
         world.nobody_receives_anything();
@@ -185,8 +185,8 @@ mod tests {
     #[test]
     fn missing_vcard_and_missing_account_are_indistinguishable() {
         let world = world(1000);
-        let romeo = world.online("romeo@example.net/orchard");
-        world.account("juliet@example.com");
+        let romeo = world.connect_available("romeo@example.net/orchard");
+        world.ensure_account("juliet@example.com");
         for to in ["juliet@example.com", "nobody@example.com"] {
             for (kind, payload, error_type, condition) in
                 [("get", EMPTY_CARD, "cancel", "service-unavailable"), ("set", CARD, "auth", "forbidden")]
@@ -200,7 +200,7 @@ mod tests {
     #[test]
     fn setting_an_empty_vcard_deletes_it() {
         let world = world(1000);
-        let juliet = world.online("juliet@example.com/balcony");
+        let juliet = world.connect_available("juliet@example.com/balcony");
         for payload in [CARD, EMPTY_CARD] {
             juliet.sends(&format!("<iq type='set' id='v6' to='juliet@example.com'>{payload}</iq>"));
             juliet.receives("<iq type='result' id='v6' from='juliet@example.com'/>");
@@ -213,7 +213,7 @@ mod tests {
     #[test]
     fn oversized_vcard_is_rejected() {
         let world = world(CARD.len());
-        let juliet = world.online("juliet@example.com/balcony");
+        let juliet = world.connect_available("juliet@example.com/balcony");
         juliet.sends(&format!("<iq type='set' id='v8' to='juliet@example.com'>{CARD}</iq>"));
         juliet.receives("<iq type='result' id='v8' from='juliet@example.com'/>");
         let larger = CARD.replace("Juliet Capulet", "Juliet  Capulet");

@@ -47,8 +47,8 @@ pub(super) enum Access {
     Granted,
     /// A subscription waits for an owner's approval, and items cannot be retrieved.
     NeedsApproval,
-    NeedsPresence,
-    NeedsGroup,
+    NeedsPresenceSubscription,
+    NeedsRosterGroup,
     Closed,
     Forbidden,
 }
@@ -58,7 +58,7 @@ use Affiliation::{Member, Outcast, Owner, PublishOnly, Publisher};
 /// A rule: the affiliations, models and condition that it matches, and its outcome. `None` matches anything.
 type AccessRule<Models, Outcome> = (&'static [Affiliation], Models, Option<bool>, Outcome);
 
-const ANY_MODEL: &[AccessModel] =
+const ALL_ACCESS_MODELS: &[AccessModel] =
     &[AccessModel::Open, AccessModel::Presence, AccessModel::Roster, AccessModel::Authorize, AccessModel::Whitelist];
 
 /// The rules for subscribing and retrieving items. `qualifies` means that the requester meets the access model's condition: it sees an
@@ -66,13 +66,13 @@ const ANY_MODEL: &[AccessModel] =
 #[rustfmt::skip]
 const READ_RULES: &[AccessRule<&[AccessModel], Access>] = &[
     // affiliation                   access model         qualifies
-    (&[Outcast, PublishOnly],        ANY_MODEL,           None,        Access::Forbidden),
-    (&[Owner, Publisher, Member],    ANY_MODEL,           None,        Access::Granted),
+    (&[Outcast, PublishOnly],        ALL_ACCESS_MODELS,           None,        Access::Forbidden),
+    (&[Owner, Publisher, Member],    ALL_ACCESS_MODELS,           None,        Access::Granted),
     (&[Affiliation::None],           &[AccessModel::Open],      None,        Access::Granted),
     (&[Affiliation::None],           &[AccessModel::Whitelist], None,        Access::Closed),
-    (&[Affiliation::None],           ANY_MODEL,           Some(true),  Access::Granted),
-    (&[Affiliation::None],           &[AccessModel::Presence],  Some(false), Access::NeedsPresence),
-    (&[Affiliation::None],           &[AccessModel::Roster],    Some(false), Access::NeedsGroup),
+    (&[Affiliation::None],           ALL_ACCESS_MODELS,           Some(true),  Access::Granted),
+    (&[Affiliation::None],           &[AccessModel::Presence],  Some(false), Access::NeedsPresenceSubscription),
+    (&[Affiliation::None],           &[AccessModel::Roster],    Some(false), Access::NeedsRosterGroup),
     (&[Affiliation::None],           &[AccessModel::Authorize], Some(false), Access::NeedsApproval),
 ];
 

@@ -4,10 +4,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::{Operator, Viewer};
 use vesta_management::command::Effect;
-use vesta_management::error::{Result, invalid, missing, optional};
+use vesta_management::error::{Result, invalid_input, none_if_not_found, not_found_error};
 use vesta_management::list::{Listing, Page};
-use vesta_management::types::{Address, Domain, Done, Prose, Saved, done, saved};
-use vesta_management::{Call, Declarations};
+use vesta_management::types::{Address, Domain, Done, Prose, Saved, done_response, saved_response};
+use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::payload::disco::Items;
 use vesta_xmpp::payload::rsm;
@@ -21,77 +21,77 @@ use crate::forms::{self, Setting};
 
 const FIELD_PREFIX: &str = "pubsub#";
 
-pub(super) fn declare(declarations: &mut Declarations) {
-    declarations.command("pubsub.list", "GET /domains/{domain}/nodes", Viewer, "Pubsub nodes", list);
-    declarations.command("pubsub.create", "POST /domains/{domain}/nodes", Operator, "Create node", create);
-    declarations.command(
+pub(super) fn declare_commands(declarations: &mut Declarations) {
+    declarations.add_command("pubsub.list", "GET /domains/{domain}/nodes", Viewer, "Pubsub nodes", list_nodes);
+    declarations.add_command("pubsub.create", "POST /domains/{domain}/nodes", Operator, "Create node", create_node);
+    declarations.add_command(
         "pubsub.get",
         "GET /domains/{domain}/nodes/{node}",
         Viewer,
         "Node. Shows one node's configuration.",
-        get,
+        get_node,
     );
     let text = "Edit node. Omitted fields keep their values.";
-    declarations.command("pubsub.update", "PATCH /domains/{domain}/nodes/{node}", Operator, text, update);
-    declarations.command(
+    declarations.add_command("pubsub.update", "PATCH /domains/{domain}/nodes/{node}", Operator, text, update_node);
+    declarations.add_command(
         "pubsub.show",
         "GET /domains/{domain}/nodes/{node}/settings",
         Viewer,
         "Settings",
         show_settings,
     );
-    declarations.command(
+    declarations.add_command(
         "pubsub.configure",
         "PATCH /domains/{domain}/nodes/{node}/settings",
         Operator,
         "Configure node",
         configure,
     );
-    declarations.command(
+    declarations.add_command(
         "pubsub.set",
         "PUT /domains/{domain}/nodes/{node}/settings/{name}",
         Operator,
         "Change. Changes one of the node's settings.",
         set_setting,
     );
-    declarations.command(
+    declarations.add_command(
         "pubsub.affiliations",
         "GET /domains/{domain}/nodes/{node}/affiliations",
         Viewer,
         "Affiliations. Lists the addresses that are affiliated with the node.",
-        affiliations,
+        list_affiliations,
     );
-    declarations.command(
+    declarations.add_command(
         "pubsub.affiliation",
         "PUT /domains/{domain}/nodes/{node}/affiliations/{member}",
         Operator,
         "Set affiliation",
         set_affiliation,
     );
-    declarations.command(
+    declarations.add_command(
         "pubsub.subscriptions",
         "GET /domains/{domain}/nodes/{node}/subscriptions",
         Viewer,
         "Subscriptions. Lists the node's subscribers.",
-        subscriptions,
+        list_subscriptions,
     );
     declarations
-        .command(
+        .add_command(
             "pubsub.items",
             "GET /domains/{domain}/nodes/{node}/items",
             Operator,
             "Items. Lists the last 50.",
-            items,
+            list_items,
         )
         .effect = Effect::AuditedRead;
-    declarations.command(
+    declarations.add_command(
         "pubsub.purge",
         "DELETE /domains/{domain}/nodes/{node}/items",
         Operator,
         "Purge. Deletes all items of the node.",
         purge,
     );
-    declarations.command(
+    declarations.add_command(
         "pubsub.delete",
         "DELETE /domains/{domain}/nodes/{node}",
         Operator,
@@ -109,21 +109,22 @@ struct Node {
 }
 
 impl Node {
-    async fn send(&self, call: &Call, is_set: bool, request: Element) -> Result<Element> {
+    async fn send_request(&self, call: &CommandContext, is_set: bool, request: Element) -> Result<Element> {
         let entity = node_address(&call.service("pubsub", self.domain.as_str())?, &self.node);
-        let entity = entity.filter(|_| !self.node.is_empty()).ok_or_else(|| invalid("the node needs a name"))?;
-        optional(call.send_iq(&entity, is_set, request).await)?.ok_or_else(|| missing(format!("node {:?}", self.node)))
+        let entity = entity.filter(|_| !self.node.is_empty()).ok_or_else(|| invalid_input("the node needs a name"))?;
+        none_if_not_found(call.send_iq(&entity, is_set, request).await)?
+            .ok_or_else(|| not_found_error(format!("node {:?}", self.node)))
     }
 
     async fn send_owner_request(
         &self,
-        call: &Call,
+        call: &CommandContext,
         is_set: bool,
         verb: &str,
         child: Option<Element>,
     ) -> Result<Element> {
         let verb = Element::new(ns::PUBSUB_OWNER, verb).with("node", &self.node).with_children(child);
-        self.send(call, is_set, Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(verb)).await
+        self.send_request(call, is_set, Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(verb)).await
     }
 }
 
@@ -131,7 +132,7 @@ fn grandchildren(element: &Element) -> impl Iterator<Item = &Element> {
     element.children().flat_map(Element::children)
 }
 
-async fn fetch_config_form(call: &Call, node: &Node) -> Result<Form> {
+async fn fetch_config_form(call: &CommandContext, node: &Node) -> Result<Form> {
     let answer = node.send_owner_request(call, false, "configure", None).await?;
     Ok(Form::parse(grandchildren(&answer).next().unwrap_or(&answer))?)
 }
@@ -150,7 +151,7 @@ struct NodeRow {
     title: Option<String>,
 }
 
-async fn list(call: Call, ListNodes { domain, listing }: ListNodes) -> Result<Page<NodeRow>> {
+async fn list_nodes(call: CommandContext, ListNodes { domain, listing }: ListNodes) -> Result<Page<NodeRow>> {
     let (service, mut rows) = (call.service("pubsub", domain.as_str())?, Vec::new());
     let mut position = rsm::Position::First;
     loop {
@@ -166,8 +167,8 @@ async fn list(call: Call, ListNodes { domain, listing }: ListNodes) -> Result<Pa
     listing.sort_and_page(rows, |it| it.node.clone())
 }
 
-async fn show_settings(call: Call, node: Node) -> Result<Page<Setting>> {
-    Ok(forms::settings(&fetch_config_form(&call, &node).await?, FIELD_PREFIX, false))
+async fn show_settings(call: CommandContext, node: Node) -> Result<Page<Setting>> {
+    Ok(forms::settings_from_form(&fetch_config_form(&call, &node).await?, FIELD_PREFIX, false))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -180,7 +181,7 @@ struct Settings {
 }
 
 fn build_config_form(settings: &[String], typed: &Configuration) -> Result<Element> {
-    let form = forms::merge(forms::parse_setting_lines(FORM_TYPE, FIELD_PREFIX, settings)?, typed.fields())?;
+    let form = forms::merge_fields(forms::parse_setting_lines(FORM_TYPE, FIELD_PREFIX, settings)?, typed.fields())?;
     forms::check_names(&form, &Options::default().to_form(FormKind::Form), FIELD_PREFIX)?;
     Ok(form.to_element())
 }
@@ -193,7 +194,7 @@ struct Details {
     configuration: Configuration,
 }
 
-async fn get(call: Call, target: Node) -> Result<Details> {
+async fn get_node(call: CommandContext, target: Node) -> Result<Details> {
     Ok(Details { configuration: Configuration::read(&fetch_config_form(&call, &target).await?), target })
 }
 
@@ -206,26 +207,26 @@ struct NewNode {
     settings: Vec<String>,
 }
 
-async fn create(
-    call: Call,
+async fn create_node(
+    call: CommandContext,
     NewNode { details: Details { target, configuration }, settings }: NewNode,
 ) -> Result<Saved<Details>> {
     let create = Element::new(ns::PUBSUB, "create").with("node", &target.node);
     let configure = Element::new(ns::PUBSUB, "configure").with_child(build_config_form(&settings, &configuration)?);
-    target.send(&call, true, Element::new(ns::PUBSUB, "pubsub").with_children([create, configure])).await?;
-    saved(format!("Created the node {:?}.", target.node), get(call, target).await?)
+    target.send_request(&call, true, Element::new(ns::PUBSUB, "pubsub").with_children([create, configure])).await?;
+    saved_response(format!("Created the node {:?}.", target.node), get_node(call, target).await?)
 }
 
-async fn update(call: Call, Details { target, configuration }: Details) -> Result<Saved<Details>> {
+async fn update_node(call: CommandContext, Details { target, configuration }: Details) -> Result<Saved<Details>> {
     target.send_owner_request(&call, true, "configure", Some(build_config_form(&[], &configuration)?)).await?;
-    saved(format!("Saved the node {:?}.", target.node), get(call, target).await?)
+    saved_response(format!("Saved the node {:?}.", target.node), get_node(call, target).await?)
 }
 
-async fn configure(call: Call, Settings { target, settings }: Settings) -> Result<Done> {
+async fn configure(call: CommandContext, Settings { target, settings }: Settings) -> Result<Done> {
     target
         .send_owner_request(&call, true, "configure", Some(build_config_form(&settings, &Configuration::default())?))
         .await?;
-    done(format!("Configured the node {:?}.", target.node))
+    done_response(format!("Configured the node {:?}.", target.node))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -238,7 +239,7 @@ struct OneSetting {
     value: Option<Prose>,
 }
 
-async fn set_setting(call: Call, OneSetting { target, name, value }: OneSetting) -> Result<Done> {
+async fn set_setting(call: CommandContext, OneSetting { target, name, value }: OneSetting) -> Result<Done> {
     configure(call, Settings { target, settings: forms::setting_lines(&name, value.as_ref().map(|it| it.as_str())) })
         .await
 }
@@ -257,13 +258,16 @@ struct Affiliate {
     affiliation: String,
 }
 
-async fn affiliations(call: Call, MemberQuery { target, listing }: MemberQuery) -> Result<Page<Affiliate>> {
+async fn list_affiliations(
+    call: CommandContext,
+    MemberQuery { target, listing }: MemberQuery,
+) -> Result<Page<Affiliate>> {
     let list = target.send_owner_request(&call, false, "affiliations", None).await?;
     let rows = grandchildren(&list).map(|it| Affiliate {
         member: attribute_or_empty(it, "jid"),
         affiliation: attribute_or_empty(it, "affiliation"),
     });
-    listing.select(rows, |it| it.member.clone())
+    listing.search_and_page(rows, |it| it.member.clone())
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -272,13 +276,16 @@ struct Subscription {
     state: String,
 }
 
-async fn subscriptions(call: Call, MemberQuery { target, listing }: MemberQuery) -> Result<Page<Subscription>> {
+async fn list_subscriptions(
+    call: CommandContext,
+    MemberQuery { target, listing }: MemberQuery,
+) -> Result<Page<Subscription>> {
     let list = target.send_owner_request(&call, false, "subscriptions", None).await?;
     let rows = grandchildren(&list).map(|it| Subscription {
         subscriber: attribute_or_empty(it, "jid"),
         state: attribute_or_empty(it, "subscription"),
     });
-    listing.select(rows, |it| it.subscriber.clone())
+    listing.search_and_page(rows, |it| it.subscriber.clone())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -292,11 +299,14 @@ struct NewAffiliation {
     affiliation: String,
 }
 
-async fn set_affiliation(call: Call, NewAffiliation { target, member, affiliation }: NewAffiliation) -> Result<Done> {
+async fn set_affiliation(
+    call: CommandContext,
+    NewAffiliation { target, member, affiliation }: NewAffiliation,
+) -> Result<Done> {
     let change =
         Element::new(ns::PUBSUB_OWNER, "affiliation").with("jid", member.bare_str()).with("affiliation", &affiliation);
     target.send_owner_request(&call, true, "affiliations", Some(change)).await?;
-    done(format!("The affiliation of {member} is now {affiliation}."))
+    done_response(format!("The affiliation of {member} is now {affiliation}."))
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -306,9 +316,9 @@ struct Item {
     payload: String,
 }
 
-async fn items(call: Call, node: Node) -> Result<Page<Item>> {
+async fn list_items(call: CommandContext, node: Node) -> Result<Page<Item>> {
     let request = Element::new(ns::PUBSUB, "items").with("node", &node.node).with("max_items", "50");
-    let answer = node.send(&call, false, Element::new(ns::PUBSUB, "pubsub").with_child(request)).await?;
+    let answer = node.send_request(&call, false, Element::new(ns::PUBSUB, "pubsub").with_child(request)).await?;
     let payload =
         |item: &Element| item.children().map(|it| String::from_utf8_lossy(&it.to_bytes("")).into_owned()).collect();
     Ok(grandchildren(&answer)
@@ -317,12 +327,12 @@ async fn items(call: Call, node: Node) -> Result<Page<Item>> {
         .collect())
 }
 
-async fn purge(call: Call, node: Node) -> Result<Done> {
+async fn purge(call: CommandContext, node: Node) -> Result<Done> {
     node.send_owner_request(&call, true, "purge", None).await?;
-    done(format!("Purged the node {:?}.", node.node))
+    done_response(format!("Purged the node {:?}.", node.node))
 }
 
-async fn delete(call: Call, node: Node) -> Result<Done> {
+async fn delete(call: CommandContext, node: Node) -> Result<Done> {
     node.send_owner_request(&call, true, "delete", None).await?;
-    done(format!("Deleted the node {:?}.", node.node))
+    done_response(format!("Deleted the node {:?}.", node.node))
 }

@@ -24,7 +24,7 @@ typed_form!(Configuration {
     subscribe: bool = "pubsub#subscribe",
     /// Whether items are stored.
     persist_items: bool = "pubsub#persist_items",
-    /// The most items to store, or max.
+    /// The maximum number of items to store, or max.
     max_items: String = "pubsub#max_items",
     /// The action when an item is published to a full node.
     #[schemars(extend("enum" = ["discard-oldest", "retract-oldest", "reject", null]))]

@@ -36,7 +36,7 @@ pub(super) fn title(node: &Node) -> Option<String> {
 
 impl Transaction<'_> {
     /// Answers a disco#info or disco#items query for a node.
-    pub(crate) async fn discover(
+    pub(crate) async fn answer_disco_query(
         &mut self,
         context: &mut Context<'_>,
         from: &Jid,
@@ -45,7 +45,7 @@ impl Transaction<'_> {
         let name = query.attribute("node").unwrap_or_default();
         if query.namespace() == ns::DISCO_INFO {
             // A user who may request a subscription may also see the node's metadata.
-            if self.access(context, name, from).await? != Access::NeedsApproval {
+            if self.read_access_for(context, name, from).await? != Access::NeedsApproval {
                 self.check_access(context, name, from).await?;
             }
             return self.node_info(context, name);
@@ -65,14 +65,14 @@ impl Transaction<'_> {
             kind: Some(kind),
             ..Field::new(&format!("pubsub#{name}"), values)
         };
-        let owners = node.owners().chain(self.profile.is_personal.then_some(&self.address)).map(ToString::to_string);
+        let owners = node.owners().chain(self.profile.is_pep.then_some(&self.address)).map(ToString::to_string);
         let subscribers = node.members.keys().filter(|jid| node.is_subscribed(jid, context.now())).count();
         let mut form = Form::of_type(FormKind::Result, "http://jabber.org/protocol/pubsub#meta-data")
             .with(field("creator", FieldKind::JidSingle, vec![node.creator.to_string()]))
             .with(field(
                 "creation_date",
                 FieldKind::TextSingle,
-                vec![DateTime::from_unix_ms(node.created.0).to_string()],
+                vec![DateTime::from_unix_ms(node.created_at.0).to_string()],
             ))
             .with(field("owner", FieldKind::JidMulti, owners.collect()))
             .with(field("num_subscribers", FieldKind::TextSingle, vec![subscribers.to_string()]));
@@ -95,10 +95,14 @@ impl Transaction<'_> {
     }
 
     /// The nodes that `from` has access to.
-    pub(crate) async fn list(&self, context: &mut Context<'_>, from: &Jid) -> Result<Vec<DiscoItem>, Refusal> {
+    pub(crate) async fn list_accessible_nodes(
+        &self,
+        context: &mut Context<'_>,
+        from: &Jid,
+    ) -> Result<Vec<DiscoItem>, Refusal> {
         let mut items = Vec::new();
         for (name, node) in &self.state.nodes {
-            if self.access(context, name, from).await? == Access::Granted {
+            if self.read_access_for(context, name, from).await? == Access::Granted {
                 items.push(DiscoItem { jid: self.address.clone().into(), node: Some(name.clone()), name: title(node) });
             }
         }

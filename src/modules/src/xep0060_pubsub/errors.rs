@@ -6,11 +6,11 @@ use vesta_xmpp::{Element, StanzaError, ns};
 use crate::refusal::Refusal;
 
 /// Builds an error from a general stanza condition and the pubsub-specific condition `name`.
-pub(super) fn error(condition: Condition, name: &str) -> Refusal {
+pub(super) fn pubsub_error(condition: Condition, name: &str) -> Refusal {
     Refusal::new(condition, Element::new(ns::PUBSUB_ERRORS, name))
 }
 
-/// Like [`error`], but with the type `cancel` instead of the condition's default type.
+/// Like [`pubsub_error`], but with the type `cancel` instead of the condition's default type.
 pub(super) fn cancel_error(condition: Condition, name: &str) -> Refusal {
     Refusal::new(StanzaError::new(condition).with_type(ErrorType::Cancel), Element::new(ns::PUBSUB_ERRORS, name))
 }
@@ -32,5 +32,5 @@ pub(super) fn quota_exceeded(text: String) -> Refusal {
 
 /// The error for a requester without a presence subscription. It is the same whether or not the account or the node exists (T14).
 pub(crate) fn presence_subscription_required() -> Refusal {
-    error(Condition::NotAuthorized, "presence-subscription-required")
+    pubsub_error(Condition::NotAuthorized, "presence-subscription-required")
 }

@@ -11,7 +11,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, ns};
 
 use super::access::{self, WriteAccess};
-use super::errors::{bad_request, error, unsupported};
+use super::errors::{bad_request, pubsub_error, unsupported};
 use super::node::{Node, item_collection};
 use super::options::Preset;
 use super::quota::item_bytes;
@@ -33,7 +33,7 @@ pub struct Item {
     /// The publisher's bare JID.
     pub publisher: String,
     /// The time of publication.
-    pub published: Timestamp,
+    pub published_at: Timestamp,
 }
 
 impl Item {
@@ -45,7 +45,7 @@ impl Item {
         let element = parse_stored_xml(&value)?;
         let (payload, publisher) =
             (element.children().next().cloned(), element.attribute("publisher").unwrap_or_default().to_owned());
-        Ok(Self { id: entry.key, payload, publisher, published: Timestamp(entry.position / 1_000) })
+        Ok(Self { id: entry.key, payload, publisher, published_at: Timestamp(entry.position / 1_000) })
     }
 
     pub(super) fn into_element(self, namespace: &str, node: &Node) -> Element {
@@ -62,9 +62,9 @@ pub(super) fn unexpired_positions(node: &Node, now: Timestamp) -> RangeInclusive
 }
 
 fn requested_ids<'a>(request: &Request<'a>) -> Result<Vec<&'a str>, Refusal> {
-    let items = request.verb.children().filter(|child| child.is(ns::PUBSUB, "item"));
+    let items = request.action_element.children().filter(|child| child.is(ns::PUBSUB, "item"));
     let ids: Option<Vec<_>> = items.map(|item| item.attribute("id")).collect();
-    let ids = ids.ok_or_else(|| error(Condition::BadRequest, "item-required"))?;
+    let ids = ids.ok_or_else(|| pubsub_error(Condition::BadRequest, "item-required"))?;
     if ids.len() > REQUESTED_IDS_MAX { Err(bad_request("A request may contain at most 100 items.")) } else { Ok(ids) }
 }
 
@@ -82,7 +82,7 @@ impl Transaction<'_> {
         }
         let (node, rights) = (self.node(name)?, self.check_write_access(context, request)?);
         conditions.map_or(Ok(()), |form| node.options.check_preconditions(&form, &self.profile.limits))?;
-        let Some(item) = self.checked_item(request, node)? else {
+        let Some(item) = self.validate_published_item(request, node)? else {
             self.notify_subscribers(context, name, Element::new(ns::PUBSUB_EVENT, "items").with("node", name)).await?;
             return Ok(None);
         };
@@ -101,11 +101,11 @@ impl Transaction<'_> {
     }
 
     /// Validates a publish request against the node's options (§7.1.3.4 to §7.1.3.6), and returns its item, if any.
-    fn checked_item<'r>(&self, request: &Request<'r>, node: &Node) -> Result<Option<&'r Element>, Refusal> {
+    fn validate_published_item<'r>(&self, request: &Request<'r>, node: &Node) -> Result<Option<&'r Element>, Refusal> {
         let (has_payloads, is_persistent) =
             (node.options.is_enabled("deliver_payloads"), node.options.is_enabled("persist_items"));
-        let refuse = |name| Err(error(Condition::BadRequest, name));
-        let item = match request.verb.children().collect::<Vec<_>>()[..] {
+        let refuse = |name| Err(pubsub_error(Condition::BadRequest, name));
+        let item = match request.action_element.children().collect::<Vec<_>>()[..] {
             [] if is_persistent => return refuse("item-required"),
             [] if has_payloads => return refuse("payload-required"),
             [] => return Ok(None),
@@ -120,7 +120,7 @@ impl Transaction<'_> {
             }
             [] if has_payloads => refuse("payload-required"),
             [payload] if payload.to_bytes("").len() as u64 > limit => {
-                Err(error(Condition::NotAcceptable, "payload-too-big")
+                Err(pubsub_error(Condition::NotAcceptable, "payload-too-big")
                     .with_text(format!("The payload is larger than {limit} bytes.")))
             }
             [] | [_] => Ok(Some(item)),
@@ -147,7 +147,8 @@ impl Transaction<'_> {
         rights: WriteAccess,
         id: &str,
     ) -> Result<(), Refusal> {
-        let item = if rights < WriteAccess::AllItems { self.item(context, request.node()?, id).await? } else { None };
+        let item =
+            if rights < WriteAccess::AllItems { self.load_item(context, request.node()?, id).await? } else { None };
         if item.is_some_and(|item| item.publisher != request.from.bare_str()) {
             Err(Condition::Forbidden.into())
         } else {
@@ -160,7 +161,7 @@ impl Transaction<'_> {
         if self.node(name).is_ok() {
             return Ok(());
         }
-        self.add_node(context, name, &self.address.clone(), self.profile.defaults(name).with_preset(preset))
+        self.add_node(context, name, &self.address.clone(), self.profile.default_options(name).with_preset(preset))
     }
 
     /// Stores an item as the node's newest, within the quotas, and notifies the subscribers.
@@ -172,13 +173,17 @@ impl Transaction<'_> {
         payload: Option<Element>,
         publisher: &Jid,
     ) -> Result<(), Refusal> {
-        let item =
-            Item { id: id.to_owned(), payload, publisher: publisher.bare_str().to_owned(), published: context.now() };
+        let item = Item {
+            id: id.to_owned(),
+            payload,
+            publisher: publisher.bare_str().to_owned(),
+            published_at: context.now(),
+        };
         if self.node(name)?.options.is_enabled("persist_items") {
             self.retract_oldest(context, name, id).await?;
-            self.store(context, name, &item).await?;
+            self.store_item(context, name, &item).await?;
         }
-        context.count(if self.profile.is_personal { "pep" } else { "pubsub" }, "published", 1);
+        context.count_event(if self.profile.is_pep { "pep" } else { "pubsub" }, "published", 1);
         let event = Element::new(ns::PUBSUB_EVENT, "items")
             .with("node", name)
             .with_child(item.into_element(ns::PUBSUB_EVENT, self.node(name)?));
@@ -196,17 +201,17 @@ impl Transaction<'_> {
         let index = self.load_index(context, name).await?;
         let is_full = index.len() as u64 >= max_items && index.iter().all(|entry| entry.key != id);
         if let Some(oldest) = index.first().filter(|_| is_full).map(|entry| entry.key.clone()) {
-            Box::pin(self.remove(context, name, &oldest, should_notify)).await?;
+            Box::pin(self.remove_item(context, name, &oldest, should_notify)).await?;
         }
         Ok(())
     }
 
-    async fn store(&mut self, context: &Context<'_>, name: &str, item: &Item) -> Result<(), Refusal> {
+    async fn store_item(&mut self, context: &Context<'_>, name: &str, item: &Item) -> Result<(), Refusal> {
         let limits = self.profile.limits;
         let value = item.to_bytes();
         let before = self.load_total_item_bytes(context).await?;
         let index = self.load_index(context, name).await?;
-        let position = index.last().map_or(0, |last| last.position + 1).max(item.published.0 * 1_000);
+        let position = index.last().map_or(0, |last| last.position + 1).max(item.published_at.0 * 1_000);
         let replaced =
             index.iter().position(|entry| entry.key == item.id).map(|at| item_bytes(name, &index.remove(at)));
         let entry = ItemEntry { key: item.id.clone(), position, bytes: value.len() as u64 };
@@ -216,21 +221,21 @@ impl Transaction<'_> {
         let (max_items, valid_positions) =
             (node.options.capped_number("max_items", limits.items_max), unexpired_positions(node, context.now()));
         // A personal node with `max_items = max` holds data such as bookmarks, so no item may be dropped silently.
-        let keeps_all = self.profile.is_personal && node.options.get("max_items") == "max";
+        let keeps_all = self.profile.is_pep && node.options.get("max_items") == "max";
         let unexpired =
-            node.index.iter().flatten().filter(|entry| valid_positions.contains(&entry.position)).count() as u64;
+            node.item_index.iter().flatten().filter(|entry| valid_positions.contains(&entry.position)).count() as u64;
         let is_full = replaced.is_none()
             && ((keeps_all && count > max_items)
                 || (node.options.get("publish_node_full") == "reject" && unexpired > max_items));
         self.changes.push(Change::ItemPut { collection: item_collection(name), key: item.id.clone(), position, value });
         self.changed_item_nodes.insert(name.to_owned());
-        self.state.bytes = Some((before + bytes).saturating_sub(replaced.unwrap_or(0)));
+        self.state.total_item_bytes = Some((before + bytes).saturating_sub(replaced.unwrap_or(0)));
         self.keep_newest(name, max_items.min(unexpired))?;
         if is_full {
-            return Err(error(Condition::Conflict, "node-full")
+            return Err(pubsub_error(Condition::Conflict, "node-full")
                 .with_text(format!("The node can hold at most {max_items} items.")));
         }
-        self.state.bytes.filter(|all| *all > before).map_or(Ok(()), |all| self.check_item_quota(all))
+        self.state.total_item_bytes.filter(|all| *all > before).map_or(Ok(()), |all| self.check_item_quota(all))
     }
 
     pub(super) async fn load_index(
@@ -239,25 +244,25 @@ impl Transaction<'_> {
         name: &str,
     ) -> Result<&mut Vec<ItemEntry>, Refusal> {
         let node = self.node_mut(name)?;
-        if node.index.is_none() {
-            node.index = Some(context.store().item_index(&context.account.jid, &item_collection(name)).await?);
+        if node.item_index.is_none() {
+            node.item_index = Some(context.store().item_index(&context.account.jid, &item_collection(name)).await?);
         }
-        Ok(node.index.get_or_insert_default())
+        Ok(node.item_index.get_or_insert_default())
     }
 
     /// Removes all but the newest `count` items. The index must be loaded.
     pub(super) fn keep_newest(&mut self, name: &str, count: u64) -> Result<(), Refusal> {
-        let excess = self.node(name)?.index.as_ref().map_or(0, Vec::len).saturating_sub(count as usize);
+        let excess = self.node(name)?.item_index.as_ref().map_or(0, Vec::len).saturating_sub(count as usize);
         self.remove_entries(name, 0..excess)
     }
 
     fn remove_entries(&mut self, name: &str, range: std::ops::Range<usize>) -> Result<(), Refusal> {
         let removed: Vec<_> =
-            self.node_mut(name)?.index.iter_mut().flat_map(|index| index.drain(range.clone())).collect();
+            self.node_mut(name)?.item_index.iter_mut().flat_map(|index| index.drain(range.clone())).collect();
         if let (Some(first), Some(last)) = (removed.first(), removed.last()) {
-            self.state.bytes = self
+            self.state.total_item_bytes = self
                 .state
-                .bytes
+                .total_item_bytes
                 .map(|all| all.saturating_sub(removed.iter().map(|entry| item_bytes(name, entry)).sum()));
             self.changes.push(Change::ItemsRemove {
                 collection: item_collection(name),
@@ -269,9 +274,9 @@ impl Transaction<'_> {
     }
 
     /// Removes all items.
-    pub(super) fn clear(&mut self, name: &str) -> Result<(), Refusal> {
-        self.node_mut(name)?.index = Some(Vec::new());
-        self.state.bytes = None;
+    pub(super) fn clear_items(&mut self, name: &str) -> Result<(), Refusal> {
+        self.node_mut(name)?.item_index = Some(Vec::new());
+        self.state.total_item_bytes = None;
         self.changes.push(Change::ItemsRemove { collection: item_collection(name), positions: ALL_POSITIONS });
         self.changed_item_nodes.insert(name.to_owned());
         Ok(())
@@ -289,21 +294,24 @@ impl Transaction<'_> {
             return Err(unsupported("persistent-items"));
         }
         if ids.is_empty() {
-            return Err(error(Condition::BadRequest, "item-required"));
+            return Err(pubsub_error(Condition::BadRequest, "item-required"));
         }
-        let should_notify =
-            request.verb.attribute("notify").and_then(parse_boolean).unwrap_or(options.is_enabled("notify_retract"));
+        let should_notify = request
+            .action_element
+            .attribute("notify")
+            .and_then(parse_boolean)
+            .unwrap_or(options.is_enabled("notify_retract"));
         for id in ids {
             self.check_ownership(context, request, rights, id).await?;
             if !request.is_retransmitted && !self.load_index(context, name).await?.iter().any(|entry| entry.key == id) {
                 return Err(Condition::ItemNotFound.into());
             }
-            self.remove(context, name, id, should_notify).await?;
+            self.remove_item(context, name, id, should_notify).await?;
         }
         Ok(None)
     }
 
-    pub(crate) async fn remove(
+    pub(crate) async fn remove_item(
         &mut self,
         context: &mut Context<'_>,
         name: &str,
@@ -331,20 +339,20 @@ impl Transaction<'_> {
         if !self.node(name)?.options.is_enabled("persist_items") {
             return Err(unsupported("persistent-items"));
         }
-        self.clear(name)?;
+        self.clear_items(name)?;
         self.notify_subscribers(context, name, Element::new(ns::PUBSUB_EVENT, "purge").with("node", name))
             .await
             .map(|()| None)
     }
 
-    pub(super) async fn retrieve(
+    pub(super) async fn retrieve_items(
         &mut self,
         context: &mut Context<'_>,
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
         let (name, ids) = (request.node()?, requested_ids(request)?);
         self.check_access(context, name, request.from).await?;
-        let newest = request.verb.attribute("max_items").map(str::parse::<usize>).transpose();
+        let newest = request.action_element.attribute("max_items").map(str::parse::<usize>).transpose();
         let newest = newest.map_err(|_| bad_request("max_items must be a number."))?;
         let mut entries = self.unexpired_entries(context, name).await?;
         entries.retain(|entry| ids.is_empty() || ids.contains(&entry.key.as_str()));
@@ -381,7 +389,7 @@ impl Transaction<'_> {
     }
 
     /// The id of a node's newest item.
-    pub(crate) async fn last_id(&mut self, context: &Context<'_>, name: &str) -> Result<Option<String>, Refusal> {
+    pub(crate) async fn last_item_id(&mut self, context: &Context<'_>, name: &str) -> Result<Option<String>, Refusal> {
         if self.node(name).is_err() {
             return Ok(None);
         }
@@ -389,7 +397,12 @@ impl Transaction<'_> {
     }
 
     /// Reads an item from the store by its id. Uncommitted items are not visible.
-    pub(crate) async fn item(&mut self, context: &Context<'_>, name: &str, id: &str) -> Result<Option<Item>, Refusal> {
+    pub(crate) async fn load_item(
+        &mut self,
+        context: &Context<'_>,
+        name: &str,
+        id: &str,
+    ) -> Result<Option<Item>, Refusal> {
         let Some(entry) = self.unexpired_entries(context, name).await?.into_iter().find(|entry| entry.key == id) else {
             return Ok(None);
         };

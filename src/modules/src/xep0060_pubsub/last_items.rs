@@ -16,9 +16,9 @@ use super::transaction::Transaction;
 use crate::refusal::Refusal;
 
 /// The byte budget for the last published items that one account sends to a resource that becomes available.
-const SENT_BYTES_MAX: usize = 256 << 10;
+const LAST_ITEMS_SENT_BYTES_MAX: usize = 256 << 10;
 /// The most bytes of last items that one account caches. One item may take half. Other items are read each time.
-const CACHED_BYTES_MAX: usize = 32 << 10;
+const LAST_ITEMS_CACHE_BYTES_MAX: usize = 32 << 10;
 
 impl Transaction<'_> {
     /// Sends a node's newest item to a resource that has become available, if the node is configured to do so and the resource has access.
@@ -30,8 +30,11 @@ impl Transaction<'_> {
     ) -> Result<(), Refusal> {
         let sends_on_presence =
             self.options(name).is_some_and(|options| options.get("send_last_published_item") == "on_sub_and_presence");
-        let bytes: usize = self.notifications.iter().map(|it| it.message.size()).sum();
-        if sends_on_presence && bytes < SENT_BYTES_MAX && self.access(context, name, to).await? == Access::Granted {
+        let bytes: usize = self.notifications.iter().map(|it| it.message.content_size()).sum();
+        if sends_on_presence
+            && bytes < LAST_ITEMS_SENT_BYTES_MAX
+            && self.read_access_for(context, name, to).await? == Access::Granted
+        {
             self.send_last_item(context, name, to).await?;
         }
         Ok(())
@@ -49,15 +52,15 @@ impl Transaction<'_> {
         }
         let unexpired = unexpired_positions(node, now);
         let item = self.last_item(context, name).await?;
-        if let Some(item) = item.filter(|item| unexpired.contains(&(item.published.0 * 1_000))) {
-            let mut message = Notification::message(self.address.clone(), MessageType::Headline, item.content);
+        if let Some(item) = item.filter(|item| unexpired.contains(&(item.published_at.0 * 1_000))) {
+            let mut message = Notification::build_message(self.address.clone(), MessageType::Headline, item.content);
             // Flagged as bulk, because a login triggers one such message for each contact and node.
             message.flags.set(Flags::BULK);
             self.notifications.push(Notification {
                 node: name.to_owned(),
                 message,
-                to: vec![to.clone()],
-                contacts: Vec::new(),
+                recipients: vec![to.clone()],
+                pep_contacts: Vec::new(),
             });
         }
         Ok(())
@@ -65,16 +68,16 @@ impl Transaction<'_> {
 
     /// The node's newest committed item, which may have expired since it was cached.
     async fn last_item(&mut self, context: &Context<'_>, name: &str) -> Result<Option<LastItem>, Refusal> {
-        let (node, module) = (self.node(name)?, if self.profile.is_personal { "pep" } else { "pubsub" });
+        let (node, module) = (self.node(name)?, if self.profile.is_pep { "pep" } else { "pubsub" });
         if let Some(cached) = &node.last_item {
-            context.count(module, "last_item_hit", 1);
+            context.count_event(module, "last_item_hit", 1);
             return Ok(cached.clone());
         }
-        context.count(module, "last_item_miss", 1);
-        let item = self.newest_items(context, name, 1).await?.pop().map(|item| serialize(item, name, node));
+        context.count_event(module, "last_item_miss", 1);
+        let item = self.newest_items(context, name, 1).await?.pop().map(|item| serialize_last_item(item, name, node));
         let bytes = item.as_ref().map_or(0, |item| item.content.len());
         let cached_bytes: usize = self.state.nodes.values().map(Node::last_item_bytes).sum();
-        if bytes <= CACHED_BYTES_MAX / 2 && cached_bytes + bytes <= CACHED_BYTES_MAX {
+        if bytes <= LAST_ITEMS_CACHE_BYTES_MAX / 2 && cached_bytes + bytes <= LAST_ITEMS_CACHE_BYTES_MAX {
             self.node_mut(name)?.last_item = Some(item.clone());
         }
         Ok(item)
@@ -90,15 +93,15 @@ impl Transaction<'_> {
     }
 }
 
-fn serialize(item: Item, name: &str, node: &Node) -> LastItem {
-    let (published, mut content) = (item.published, Vec::new());
+fn serialize_last_item(item: Item, name: &str, node: &Node) -> LastItem {
+    let (published_at, mut content) = (item.published_at, Vec::new());
     let items = Element::new(ns::PUBSUB_EVENT, "items")
         .with("node", name)
         .with_child(item.into_element(ns::PUBSUB_EVENT, node));
     Element::new(ns::PUBSUB_EVENT, "event").with_child(items).write(&mut content, ns::CLIENT);
-    Delay { from: None, stamp: DateTime::from_unix_ms(published.0), reason: None }
+    Delay { from: None, stamp: DateTime::from_unix_ms(published_at.0), reason: None }
         .to_element()
         .write(&mut content, ns::CLIENT);
     // Copied, so that the cache holds no spare capacity.
-    LastItem { published, content: Bytes::copy_from_slice(&content) }
+    LastItem { published_at, content: Bytes::copy_from_slice(&content) }
 }

@@ -9,7 +9,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, ns};
 
 use super::access::Affiliation;
-use super::errors::{bad_request, error, unsupported};
+use super::errors::{bad_request, pubsub_error, unsupported};
 use super::node::{Node, creator_key};
 use super::options::Options;
 use super::transaction::{Request, Transaction, submitted_form, wrap_in_pubsub};
@@ -20,13 +20,17 @@ use crate::refusal::Refusal;
 pub(super) const INSTANT_NODE_ATTRIBUTE: &str = "instant";
 
 pub(super) fn too_many_nodes(limit: u64, quota_subject: &str) -> Refusal {
-    error(Condition::NotAllowed, "max-nodes-exceeded")
+    pubsub_error(Condition::NotAllowed, "max-nodes-exceeded")
         .with_text(format!("{quota_subject} can have at most {limit} nodes."))
 }
 
 impl Transaction<'_> {
-    pub(super) fn create(&mut self, context: &Context<'_>, request: &Request<'_>) -> Result<Option<Element>, Refusal> {
-        let is_named = request.verb.attribute("node").is_some_and(|name| !name.is_empty());
+    pub(super) fn create_node(
+        &mut self,
+        context: &Context<'_>,
+        request: &Request<'_>,
+    ) -> Result<Option<Element>, Refusal> {
+        let is_named = request.action_element.attribute("node").is_some_and(|name| !name.is_empty());
         let name = if is_named { request.node()?.to_owned() } else { hash_name(&context.stanza_key()) };
         let configuration = submitted_form(request.pubsub.child(ns::PUBSUB, "configure"))?;
         if configuration.as_ref().is_some_and(|form| form.value("pubsub#node_type") == Some("collection")) {
@@ -34,7 +38,7 @@ impl Transaction<'_> {
         }
         match self.state.nodes.get(&name) {
             Some(node) if request.is_retransmitted && node.creator.as_str() == request.from.bare_str() => {}
-            Some(_) if !self.profile.is_personal || self.owns_all_nodes(request.from) => {
+            Some(_) if !self.profile.is_pep || self.owns_all_nodes(request.from) => {
                 return Err(Condition::Conflict.into());
             }
             _ => {
@@ -42,12 +46,12 @@ impl Transaction<'_> {
                 self.add_node(context, &name, request.from, options)?;
             }
         }
-        let is_instant = !is_named || request.verb.attribute(INSTANT_NODE_ATTRIBUTE).is_some();
+        let is_instant = !is_named || request.action_element.attribute(INSTANT_NODE_ATTRIBUTE).is_some();
         Ok(wrap_in_pubsub(Element::new(ns::PUBSUB, "create").with("node", name)).filter(|_| is_instant))
     }
 
     pub(super) fn initial_options(&self, name: &str, form: Option<&Form>) -> Result<Options, Refusal> {
-        let defaults = self.profile.defaults(name);
+        let defaults = self.profile.default_options(name);
         form.map_or(Ok(defaults.clone()), |form| defaults.with_form_applied(form)?.check_limits(&self.profile.limits))
     }
 
@@ -60,18 +64,18 @@ impl Transaction<'_> {
         options: Options,
     ) -> Result<(), Refusal> {
         let limit = self.profile.limits.nodes_per_account;
-        if self.profile.is_personal && !self.owns_all_nodes(creator) {
+        if self.profile.is_pep && !self.owns_all_nodes(creator) {
             return Err(Condition::Forbidden.into());
         }
-        if self.profile.is_personal && self.state.nodes.len() as u64 >= limit {
+        if self.profile.is_pep && self.state.nodes.len() as u64 >= limit {
             return Err(too_many_nodes(limit, "An account"));
         }
         let node = Node {
             options,
             creator: creator.to_bare(),
-            created: context.now(),
+            created_at: context.now(),
             members: BTreeMap::new(),
-            index: Some(Vec::new()),
+            item_index: Some(Vec::new()),
             last_item: None,
         };
         self.state.nodes.insert(name.to_owned(), node);
@@ -86,11 +90,11 @@ impl Transaction<'_> {
     pub(super) fn default_configuration(&self) -> Option<Element> {
         wrap_in_pubsub(
             Element::new(ns::PUBSUB_OWNER, "default")
-                .with_child(self.profile.defaults("").to_form(FormKind::Form).to_element()),
+                .with_child(self.profile.default_options("").to_form(FormKind::Form).to_element()),
         )
     }
 
-    pub(super) async fn configure(
+    pub(super) async fn configure_node(
         &mut self,
         context: &mut Context<'_>,
         request: &Request<'_>,
@@ -101,10 +105,10 @@ impl Transaction<'_> {
             let form = node.options.to_form(FormKind::Form).to_element();
             return Ok(wrap_in_pubsub(Element::new(ns::PUBSUB_OWNER, "configure").with("node", name).with_child(form)));
         }
-        if request.verb.child(ns::DATA_FORMS, "x").is_none() {
+        if request.action_element.child(ns::DATA_FORMS, "x").is_none() {
             return Err(bad_request("The request has no form."));
         }
-        let Some(form) = submitted_form(Some(request.verb))? else { return Ok(None) };
+        let Some(form) = submitted_form(Some(request.action_element))? else { return Ok(None) };
         let options = node.options.with_form_applied(&form)?.check_limits(&self.profile.limits)?;
         let max_items = if options.is_enabled("persist_items") {
             options.capped_number("max_items", self.profile.limits.items_max)
@@ -124,7 +128,7 @@ impl Transaction<'_> {
         Ok(None)
     }
 
-    pub(super) async fn delete(
+    pub(super) async fn delete_node(
         &mut self,
         context: &mut Context<'_>,
         request: &Request<'_>,
@@ -133,7 +137,8 @@ impl Transaction<'_> {
             return Ok(None);
         }
         let (name, _) = self.owned_node(request)?;
-        let uri = request.verb.child(ns::PUBSUB_OWNER, "redirect").and_then(|redirect| redirect.attribute("uri"));
+        let uri =
+            request.action_element.child(ns::PUBSUB_OWNER, "redirect").and_then(|redirect| redirect.attribute("uri"));
         self.remove_node(context, name, uri).await.map(|()| None)
     }
 
@@ -152,7 +157,7 @@ impl Transaction<'_> {
             )
             .await?;
         }
-        self.clear(name)?;
+        self.clear_items(name)?;
         self.changed_members
             .extend(self.state.nodes.remove(name).into_iter().flat_map(|node| node.members.into_keys()));
         self.has_node_changes = true;

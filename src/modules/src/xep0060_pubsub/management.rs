@@ -42,12 +42,12 @@ impl Transaction<'_> {
         .with(field("pubsub#subscriber_jid", FieldKind::JidSingle, "Subscriber", subscriber.as_str()))
         .with(field("pubsub#allow", FieldKind::Boolean, "Allow this subscription?", "false"));
         let owners = self.owners(name)?;
-        self.notify(name, MessageType::Normal, &[form.to_element()], owners);
+        self.queue_notification(name, MessageType::Normal, &[form.to_element()], owners);
         Ok(())
     }
 
     /// §8.6: handles an owner's approval or denial of a subscription request.
-    pub(crate) async fn authorize(
+    pub(crate) async fn apply_authorization_form(
         &mut self,
         context: &mut Context<'_>,
         from: &Jid,
@@ -86,7 +86,7 @@ impl Transaction<'_> {
         if is_subscribed {
             let subscription = before.unwrap_or_else(|| Subscription::new(jid.clone(), false));
             self.save_subscription(context, name, Subscription { is_pending: false, ..subscription })?;
-            match self.access(context, name, jid).await? {
+            match self.read_access_for(context, name, jid).await? {
                 Access::Granted => {}
                 Access::Forbidden => {
                     return Err(Refusal::from(Condition::NotAcceptable)
@@ -118,10 +118,10 @@ impl Transaction<'_> {
             let list = Element::new(ns::PUBSUB_OWNER, "subscriptions").with("node", name);
             return Ok(wrap_in_pubsub(list.with_children(all.map(|it| it.to_element(ns::PUBSUB_OWNER, None)))));
         }
-        for change in request.verb.children() {
+        for change in request.action_element.children() {
             match (jid_attribute(change, "jid")?, change.attribute("subscription")) {
                 (jid, Some(state @ ("subscribed" | "none"))) => {
-                    crate::xep0175_anonymous::check_recipient(context, request.from, &jid)?;
+                    crate::xep0175_anonymous::check_guest_may_send_to(context, request.from, &jid)?;
                     self.set_subscription(context, name, &jid, state == "subscribed").await?
                 }
                 (_, None) => {}
@@ -146,7 +146,7 @@ impl Transaction<'_> {
                 .members
                 .keys()
                 .filter(|jid| **jid != self.address)
-                .chain(self.profile.is_personal.then_some(&self.address));
+                .chain(self.profile.is_pep.then_some(&self.address));
             let members =
                 members.map(|jid| (jid, self.affiliation(node, jid))).filter(|(_, it)| *it != Affiliation::None);
             let entry = |(jid, it): (&BareJid, Affiliation)| {
@@ -157,13 +157,13 @@ impl Transaction<'_> {
             ));
         }
         let refuse = |text| Err(Refusal::from(Condition::NotAcceptable).with_text(text));
-        for change in request.verb.children() {
+        for change in request.action_element.children() {
             let (jid, Some(affiliation_name)) = (jid_attribute(change, "jid")?, change.attribute("affiliation")) else {
                 continue;
             };
             let affiliation =
                 Affiliation::from_name(affiliation_name).ok_or_else(|| bad_request("There is no such affiliation."))?;
-            match (self.profile.is_personal, self.owns_all_nodes(&jid), affiliation == Affiliation::Owner) {
+            match (self.profile.is_pep, self.owns_all_nodes(&jid), affiliation == Affiliation::Owner) {
                 (true, true, true) => continue,
                 (true, true, false) | (true, false, true) => {
                     return refuse("A personal node's only owner is its account.");

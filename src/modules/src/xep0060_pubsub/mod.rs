@@ -56,7 +56,7 @@ pub(crate) use node::item_collection;
 pub(crate) use notifications::Notification;
 pub(crate) use options::Preset;
 pub use settings::{Config, Creation, Limits};
-pub(crate) use transaction::{Profile, Transaction, verb};
+pub(crate) use transaction::{ServiceProfile, Transaction, action_element};
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
@@ -71,7 +71,7 @@ pub const SPEC: Spec = Spec {
 /// The publish-subscribe service module.
 pub struct Pubsub {
     config: Config,
-    profile: Profile,
+    profile: ServiceProfile,
 }
 
 impl Pubsub {
@@ -80,14 +80,14 @@ impl Pubsub {
         let administrators = config.administrators.iter().map(|it| it.0.clone()).collect();
         Self {
             config: config.clone(),
-            profile: Profile { limits: config.limits, is_personal: false, administrators, presets: Vec::new() },
+            profile: ServiceProfile { limits: config.limits, is_pep: false, administrators, presets: Vec::new() },
         }
     }
 }
 
 /// Registers outcast records as bans, so that they survive the removal of the banned account.
-pub(crate) fn register_bans(hooks: &mut Hooks) {
-    hooks.bans(node::MEMBER_KEY_PREFIX, node::is_ban);
+pub(crate) fn register_outcasts_as_bans(hooks: &mut Hooks) {
+    hooks.add_ban_predicate(node::MEMBER_KEY_PREFIX, node::is_ban);
 }
 
 /// The entity that holds a service's node, for administrators' requests.
@@ -105,7 +105,7 @@ impl Module for Pubsub {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        let Some(address) = entity::address(None, &self.config.subdomain, &hooks.host().domain) else {
+        let Some(address) = entity::service_address(None, &self.config.subdomain, &hooks.host().domain) else {
             return tracing::error!(
                 "the pubsub service is disabled because modules.pubsub.subdomain does not form a valid domain; correct it"
             );
@@ -115,13 +115,16 @@ impl Module for Pubsub {
             node: None,
             name: Some("Publish-subscribe".into()),
         });
-        register_bans(hooks);
-        self.profile.administrators.iter().for_each(|account| hooks.privilege(account.clone(), Privilege::Operator));
+        register_outcasts_as_bans(hooks);
+        self.profile
+            .administrators
+            .iter()
+            .for_each(|account| hooks.grant_privilege(account.clone(), Privilege::Operator));
         hooks.service(address.domain().to_owned(), self);
     }
 }
 
-pub(crate) fn declare(declarations: &mut vesta_management::Declarations) {
-    commands::declare(declarations);
+pub(crate) fn declare_commands(declarations: &mut vesta_management::Declarations) {
+    commands::declare_commands(declarations);
     declarations.personal_data.push(Box::new(personal_data::PubsubPersonalData));
 }

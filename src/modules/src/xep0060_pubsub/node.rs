@@ -46,10 +46,10 @@ pub(crate) fn item_collection(node: &str) -> String {
 pub(super) struct Node {
     pub(super) options: Options,
     pub(super) creator: BareJid,
-    pub(super) created: Timestamp,
+    pub(super) created_at: Timestamp,
     pub(super) members: BTreeMap<BareJid, Member>,
     /// The stored items, oldest first. `None` until they are needed.
-    pub(super) index: Option<Vec<ItemEntry>>,
+    pub(super) item_index: Option<Vec<ItemEntry>>,
     /// The cached notification of the newest item. `Some(None)` means that the node has no item.
     pub(super) last_item: Option<Option<LastItem>>,
 }
@@ -57,7 +57,7 @@ pub(super) struct Node {
 /// A node's newest item, ready to be sent.
 #[derive(Clone, Debug)]
 pub(super) struct LastItem {
-    pub(super) published: Timestamp,
+    pub(super) published_at: Timestamp,
     /// The children of the notification.
     pub(super) content: bytes::Bytes,
 }
@@ -76,16 +76,16 @@ pub(super) struct Subscription {
     /// The option `pubsub#deliver`.
     pub(super) delivery_enabled: bool,
     /// The option `pubsub#expire`.
-    pub(super) expires: Option<DateTime>,
+    pub(super) expires_at: Option<DateTime>,
 }
 
 impl Subscription {
     pub(super) fn new(jid: Jid, is_pending: bool) -> Self {
-        Self { jid, is_pending, delivery_enabled: true, expires: None }
+        Self { jid, is_pending, delivery_enabled: true, expires_at: None }
     }
 
     pub(super) fn has_expired(&self, now: Timestamp) -> bool {
-        self.expires.is_some_and(|expires| expires <= DateTime::from_unix_ms(now.0))
+        self.expires_at.is_some_and(|expires| expires <= DateTime::from_unix_ms(now.0))
     }
 
     pub(super) fn is_active(&self, now: Timestamp) -> bool {
@@ -96,7 +96,7 @@ impl Subscription {
         let state = if self.is_pending { "pending" } else { "subscribed" };
         let element =
             Element::new(namespace, "subscription").with_optional("node", node).with("jid", self.jid.as_str());
-        element.with("subscription", state).with_optional("expiry", self.expires.map(|it| it.to_string()))
+        element.with("subscription", state).with_optional("expiry", self.expires_at.map(|it| it.to_string()))
     }
 }
 
@@ -116,7 +116,7 @@ impl Member {
                 Subscription::new(Jid::parse(it.attribute("jid")?).ok()?, it.attribute("subscription")? == "pending");
             Some(Subscription {
                 delivery_enabled: it.attribute("muted").is_none(),
-                expires: it.attribute("expiry").and_then(DateTime::parse),
+                expires_at: it.attribute("expiry").and_then(DateTime::parse),
                 ..subscription
             })
         };
@@ -140,9 +140,9 @@ impl Node {
     pub(super) fn memory_bytes(&self) -> usize {
         const NODE_OVERHEAD_BYTES: usize = 1024;
         const MEMBER_OVERHEAD_BYTES: usize = 384;
-        let index: usize = self.index.iter().flatten().map(|entry| size_of::<ItemEntry>() + entry.key.len()).sum();
+        let index: usize = self.item_index.iter().flatten().map(|entry| size_of::<ItemEntry>() + entry.key.len()).sum();
         NODE_OVERHEAD_BYTES
-            + self.options.bytes()
+            + self.options.stored_bytes()
             + self.members.len() * MEMBER_OVERHEAD_BYTES
             + index
             + self.last_item_bytes()
@@ -165,7 +165,7 @@ impl Node {
         let element = Element::new("", "node")
             .with("name", name)
             .with("creator", self.creator.as_str())
-            .with("created", self.created.0.to_string());
+            .with("created", self.created_at.0.to_string());
         element
             .with_optional("members", (!self.members.is_empty()).then_some("true"))
             .with_child(self.options.to_non_default_form().to_element())
@@ -176,13 +176,13 @@ impl Node {
         let node = || {
             let options =
                 Options::default().with_form_applied(&Form::parse(element.child(ns::DATA_FORMS, "x")?).ok()?).ok()?;
-            let (creator, created) = (
+            let (creator, created_at) = (
                 BareJid::parse(element.attribute("creator")?).ok()?,
                 Timestamp(element.attribute("created")?.parse().ok()?),
             );
             Some((
                 element.attribute("name")?.to_owned(),
-                Self { options, creator, created, members: BTreeMap::new(), index: None, last_item: None },
+                Self { options, creator, created_at, members: BTreeMap::new(), item_index: None, last_item: None },
             ))
         };
         node().ok_or_else(|| StoreError::Broken("a stored pubsub node is invalid".into()))

@@ -16,14 +16,14 @@ pub(crate) struct Notification {
     pub(crate) node: String,
     pub(crate) message: Envelope,
     /// Explicit recipients.
-    pub(super) to: Vec<Jid>,
+    pub(super) recipients: Vec<Jid>,
     /// For PEP: the accounts whose sessions get the notification if their capabilities ask for the node. May include the owner.
-    pub(crate) contacts: Vec<Jid>,
+    pub(crate) pep_contacts: Vec<Jid>,
 }
 
 impl Notification {
     /// Builds the `<message/>` that carries a notification's content.
-    pub(crate) fn message(from: BareJid, kind: MessageType, content: Bytes) -> Envelope {
+    pub(crate) fn build_message(from: BareJid, kind: MessageType, content: Bytes) -> Envelope {
         let payload = Some(Name::new(ns::PUBSUB_EVENT, "event"));
         Envelope { content, payload, flags: Flags::OTHER, ..Envelope::new(StanzaType::Message(kind)) }.with_from(from)
     }
@@ -33,15 +33,15 @@ impl Notification {
         let mut message = self.message.clone();
         message.id = Some(context.random_id().into());
         if message.kind == StanzaType::Message(MessageType::Headline) {
-            return context.fan_out(message, &self.to);
+            return context.fan_out(message, &self.recipients);
         }
         // A message of type `normal` is stored for offline recipients.
-        let to: Vec<_> = self.to.iter().filter(|to| context.may_send(&message, to)).cloned().collect();
+        let to: Vec<_> = self.recipients.iter().filter(|to| context.may_send(&message, to)).cloned().collect();
         context.send(DeliveryClass::Durable, message, &to);
     }
 
     pub(super) fn recipient_count(&self) -> usize {
-        self.to.len()
+        self.recipients.len()
     }
 }
 
@@ -55,18 +55,18 @@ fn message_type(node: &Node) -> MessageType {
 }
 
 impl Transaction<'_> {
-    pub(super) fn notify(
+    pub(super) fn queue_notification(
         &mut self,
         name: &str,
         kind: MessageType,
         children: &[Element],
-        to: Vec<Jid>,
+        recipients: Vec<Jid>,
     ) -> &mut Notification {
         let mut content = Vec::new();
         children.iter().for_each(|child| child.write(&mut content, ns::CLIENT));
-        let mut message = Notification::message(self.address.clone(), kind, content.into());
+        let mut message = Notification::build_message(self.address.clone(), kind, content.into());
         message.payload = children.first().map(|child| Name::new(child.namespace(), child.name()));
-        self.notifications.push(Notification { node: name.to_owned(), message, to, contacts: Vec::new() });
+        self.notifications.push(Notification { node: name.to_owned(), message, recipients, pep_contacts: Vec::new() });
         self.notifications.last_mut().expect("it was just pushed")
     }
 
@@ -89,20 +89,20 @@ impl Transaction<'_> {
         let subscribers =
             if skips_access_check { subscribers } else { self.filter_by_access(context, node, subscribers).await? };
         let mut contacts = Vec::new();
-        if self.profile.is_personal {
+        if self.profile.is_pep {
             contacts = context.contacts().await?.subscribers();
             contacts.push(self.address.clone().into());
             contacts.retain(|contact| node.subscription(contact, now).is_none());
             contacts = self.filter_by_access(context, node, contacts).await?;
         }
         let (kind, event) = (message_type(node), Element::new(ns::PUBSUB_EVENT, "event").with_child(change));
-        self.notify(name, kind, &[event], subscribers).contacts = contacts;
+        self.queue_notification(name, kind, &[event], subscribers).pep_contacts = contacts;
         Ok(())
     }
 
     /// The node's owners. For a personal node, they include its account.
     pub(super) fn owners(&self, name: &str) -> Result<Vec<Jid>, Refusal> {
-        let owners = self.node(name)?.owners().chain(self.profile.is_personal.then_some(&self.address));
+        let owners = self.node(name)?.owners().chain(self.profile.is_pep.then_some(&self.address));
         Ok(owners.cloned().map(Jid::from).collect())
     }
 
@@ -120,7 +120,7 @@ impl Transaction<'_> {
         if !to.is_empty() {
             let change = Element::new(ns::PUBSUB_EVENT, "subscription").with("node", name).with("jid", jid.as_str());
             let event = Element::new(ns::PUBSUB_EVENT, "event").with_child(change.with("subscription", state));
-            self.notify(name, MessageType::Headline, &[event], to);
+            self.queue_notification(name, MessageType::Headline, &[event], to);
         }
         Ok(())
     }
@@ -131,7 +131,7 @@ impl Transaction<'_> {
         node: &Node,
         jids: Vec<Jid>,
     ) -> Result<Vec<Jid>, Refusal> {
-        let accesses = self.access_of_each(context, node, &jids).await?;
+        let accesses = self.read_access_for_each(context, node, &jids).await?;
         Ok(jids
             .into_iter()
             .zip(accesses)

@@ -7,7 +7,7 @@ use vesta_xmpp::stanza_error::Condition;
 
 use super::Limits;
 use super::access::AccessModel;
-use super::errors::error;
+use super::errors::pubsub_error;
 use crate::entity::parse_boolean;
 use crate::refusal::Refusal;
 
@@ -17,7 +17,7 @@ const TEXT_BYTES_MAX: usize = 1_024;
 const ROSTER_GROUPS_MAX: usize = 64;
 
 #[derive(Clone, Copy)]
-enum Kind {
+enum OptionKind {
     Text,
     Texts,
     Jids,
@@ -30,52 +30,52 @@ enum Kind {
 }
 
 #[rustfmt::skip]
-const FIELDS: &[(&str, Kind, &str, &str)] = &[
+const OPTION_FIELDS: &[(&str, OptionKind, &str, &str)] = &[
     // name                      kind         default  label
-    ("title",                    Kind::Text,  "",      "Title"),
-    ("description",              Kind::Text,  "",      "Description"),
-    ("type",                     Kind::Text,  "",      "Type of the payloads, such as their namespace"),
-    ("language",                 Kind::Text,  "",      "Language"),
-    ("contact",                  Kind::Jids,  "",      "Contact addresses"),
-    ("body_xslt",                Kind::Text,  "",      "URL of an XSLT that converts payloads to message bodies"),
-    ("dataform_xslt",            Kind::Text,  "",      "URL of an XSLT that converts payloads to data forms"),
-    ("access_model",             Kind::Choice(&["open", "presence", "roster", "authorize", "whitelist"]), "open", "Who may subscribe and retrieve items"),
-    ("roster_groups_allowed",    Kind::Texts, "",      "Roster groups with access"),
-    ("publish_model",            Kind::Choice(&["publishers", "subscribers", "open"]), "publishers", "Who may publish"),
-    ("subscribe",                Kind::Flag,  "1",     "Allow subscriptions"),
-    ("persist_items",            Kind::Flag,  "1",     "Store items"),
-    ("max_items",                Kind::Count, "100",   "Maximum number of items to store"),
-    ("publish_node_full",        Kind::Choice(&["discard-oldest", "retract-oldest", "reject"]), "discard-oldest", "Action when the node is full"),
-    ("item_expire",              Kind::Count, "max",   "Seconds after which an item expires"),
-    ("max_payload_size",         Kind::Count, "max",   "Maximum payload size in bytes"),
-    ("deliver_notifications",    Kind::Flag,  "1",     "Send notifications"),
-    ("deliver_payloads",         Kind::Flag,  "1",     "Include payloads in notifications"),
-    ("notify_config",            Kind::Flag,  "0",     "Notify of configuration changes"),
-    ("notify_delete",            Kind::Flag,  "1",     "Notify of the node's deletion"),
-    ("notify_retract",           Kind::Flag,  "1",     "Notify of removed items"),
-    ("notify_sub",               Kind::Flag,  "0",     "Notify owners of new and ended subscriptions"),
-    ("presence_based_delivery",  Kind::Flag,  "0",     "Notify only subscribers who are online"),
-    ("purge_offline",            Kind::Unsupported,   "0",     ""),
-    ("tempsub",                  Kind::Unsupported,   "0",     ""),
-    ("collection",               Kind::Unsupported,   "0",     ""),
-    ("children",                 Kind::Unsupported,   "0",     ""),
-    ("notification_type",        Kind::Choice(&["headline", "normal"]), "headline", "Message type of notifications"),
-    ("send_last_published_item", Kind::Choice(&["never", "on_sub", "on_sub_and_presence"]), "on_sub", "When to send the last item"),
-    ("itemreply",                Kind::Choice(&["owner", "publisher"]), "owner", "Who receives replies (choosing publisher shows who published each item)"),
-    ("node_type",                Kind::Choice(&["leaf"]), "leaf", "Node type"),
+    ("title",                    OptionKind::Text,  "",      "Title"),
+    ("description",              OptionKind::Text,  "",      "Description"),
+    ("type",                     OptionKind::Text,  "",      "Type of the payloads, such as their namespace"),
+    ("language",                 OptionKind::Text,  "",      "Language"),
+    ("contact",                  OptionKind::Jids,  "",      "Contact addresses"),
+    ("body_xslt",                OptionKind::Text,  "",      "URL of an XSLT that converts payloads to message bodies"),
+    ("dataform_xslt",            OptionKind::Text,  "",      "URL of an XSLT that converts payloads to data forms"),
+    ("access_model",             OptionKind::Choice(&["open", "presence", "roster", "authorize", "whitelist"]), "open", "Who may subscribe and retrieve items"),
+    ("roster_groups_allowed",    OptionKind::Texts, "",      "Roster groups with access"),
+    ("publish_model",            OptionKind::Choice(&["publishers", "subscribers", "open"]), "publishers", "Who may publish"),
+    ("subscribe",                OptionKind::Flag,  "1",     "Allow subscriptions"),
+    ("persist_items",            OptionKind::Flag,  "1",     "Store items"),
+    ("max_items",                OptionKind::Count, "100",   "Maximum number of items to store"),
+    ("publish_node_full",        OptionKind::Choice(&["discard-oldest", "retract-oldest", "reject"]), "discard-oldest", "Action when the node is full"),
+    ("item_expire",              OptionKind::Count, "max",   "Seconds after which an item expires"),
+    ("max_payload_size",         OptionKind::Count, "max",   "Maximum payload size in bytes"),
+    ("deliver_notifications",    OptionKind::Flag,  "1",     "Send notifications"),
+    ("deliver_payloads",         OptionKind::Flag,  "1",     "Include payloads in notifications"),
+    ("notify_config",            OptionKind::Flag,  "0",     "Notify of configuration changes"),
+    ("notify_delete",            OptionKind::Flag,  "1",     "Notify of the node's deletion"),
+    ("notify_retract",           OptionKind::Flag,  "1",     "Notify of removed items"),
+    ("notify_sub",               OptionKind::Flag,  "0",     "Notify owners of new and ended subscriptions"),
+    ("presence_based_delivery",  OptionKind::Flag,  "0",     "Notify only subscribers who are online"),
+    ("purge_offline",            OptionKind::Unsupported,   "0",     ""),
+    ("tempsub",                  OptionKind::Unsupported,   "0",     ""),
+    ("collection",               OptionKind::Unsupported,   "0",     ""),
+    ("children",                 OptionKind::Unsupported,   "0",     ""),
+    ("notification_type",        OptionKind::Choice(&["headline", "normal"]), "headline", "Message type of notifications"),
+    ("send_last_published_item", OptionKind::Choice(&["never", "on_sub", "on_sub_and_presence"]), "on_sub", "When to send the last item"),
+    ("itemreply",                OptionKind::Choice(&["owner", "publisher"]), "owner", "Who receives replies (choosing publisher shows who published each item)"),
+    ("node_type",                OptionKind::Choice(&["leaf"]), "leaf", "Node type"),
 ];
 
 /// Predefined option values, as (name, value) pairs. The names omit the prefix `pubsub#`.
 pub(crate) type Preset = &'static [(&'static str, &'static str)];
 
-/// A node's options, holding only the values that differ from the defaults in `FIELDS`. Stored nodes rely on those defaults, so they must
+/// A node's options, holding only the values that differ from the defaults in `OPTION_FIELDS`. Stored nodes rely on those defaults, so they must
 /// not change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Options(BTreeMap<&'static str, Vec<String>>);
 
 impl Options {
     /// The size of the names and values that are stored.
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn stored_bytes(&self) -> usize {
         self.0.iter().map(|(name, values)| name.len() + values.iter().map(String::len).sum::<usize>()).sum()
     }
 
@@ -85,7 +85,7 @@ impl Options {
     }
 
     pub(crate) fn get(&self, name: &str) -> &str {
-        let default = || FIELDS.iter().find(|field| field.0 == name).map_or("", |field| field.2);
+        let default = || OPTION_FIELDS.iter().find(|field| field.0 == name).map_or("", |field| field.2);
         self.0.get(name).and_then(|values| values.first()).map_or_else(default, String::as_str)
     }
 
@@ -98,7 +98,7 @@ impl Options {
         self.get(name).parse().map_or(limit, |count: u64| count.min(limit))
     }
 
-    pub(super) fn groups(&self) -> &[String] {
+    pub(super) fn allowed_roster_groups(&self) -> &[String] {
         self.values_of("roster_groups_allowed")
     }
 
@@ -121,7 +121,7 @@ impl Options {
         let mut changed = self.clone();
         for field in &form.fields {
             let Some((name, kind, default, _)) = field_definition(field) else { continue };
-            let reason = if matches!(kind, Kind::Unsupported) {
+            let reason = if matches!(kind, OptionKind::Unsupported) {
                 "cannot be enabled on this server"
             } else {
                 "has an invalid value"
@@ -155,7 +155,7 @@ impl Options {
                 ("max_items", _) => {
                     self.capped_number(name, limits.items_max) == wanted.capped_number(name, limits.items_max)
                 }
-                (_, Kind::Texts | Kind::Jids) => self.values_of(name) == wanted.values_of(name),
+                (_, OptionKind::Texts | OptionKind::Jids) => self.values_of(name) == wanted.values_of(name),
                 _ => self.get(name) == wanted.get(name),
             });
             if !is_met {
@@ -163,7 +163,7 @@ impl Options {
                     "The node's configuration does not match the publish option {}.",
                     field.name.as_deref().unwrap_or_default()
                 );
-                return Err(error(Condition::Conflict, "precondition-not-met").with_text(text));
+                return Err(pubsub_error(Condition::Conflict, "precondition-not-met").with_text(text));
             }
         }
         Ok(())
@@ -171,22 +171,24 @@ impl Options {
 
     /// Builds the configuration form to fill in, or a form with only the current values for `FormKind::Result`.
     pub(super) fn to_form(&self, kind: FormKind) -> Form {
-        let field = |(name, option_kind, _, label): &(&str, Kind, &str, &str)| {
+        let field = |(name, option_kind, _, label): &(&str, OptionKind, &str, &str)| {
             let (field_kind, choices) = match option_kind {
-                Kind::Text | Kind::Count => (FieldKind::TextSingle, Vec::new()),
-                Kind::Texts => (FieldKind::ListMulti, self.groups().iter().map(String::as_str).collect()),
-                Kind::Jids => (FieldKind::JidMulti, Vec::new()),
-                Kind::Flag | Kind::Unsupported => (FieldKind::Boolean, Vec::new()),
-                Kind::Choice(choices) => (FieldKind::ListSingle, choices.to_vec()),
+                OptionKind::Text | OptionKind::Count => (FieldKind::TextSingle, Vec::new()),
+                OptionKind::Texts => {
+                    (FieldKind::ListMulti, self.allowed_roster_groups().iter().map(String::as_str).collect())
+                }
+                OptionKind::Jids => (FieldKind::JidMulti, Vec::new()),
+                OptionKind::Flag | OptionKind::Unsupported => (FieldKind::Boolean, Vec::new()),
+                OptionKind::Choice(choices) => (FieldKind::ListSingle, choices.to_vec()),
             };
             let values = match option_kind {
-                Kind::Texts | Kind::Jids => self.values_of(name).to_vec(),
+                OptionKind::Texts | OptionKind::Jids => self.values_of(name).to_vec(),
                 _ => Some(self.get(name).to_owned()).filter(|value| !value.is_empty()).into_iter().collect(),
             };
             let options = choices
                 .into_iter()
                 .filter(|_| kind == FormKind::Form)
-                .map(|it| FieldOption { label: None, value: it.into() });
+                .map(|it| FieldOption { label: choice_label(it).map(String::from), value: it.into() });
             Field {
                 kind: Some(field_kind),
                 label: Some((*label).into()),
@@ -194,9 +196,9 @@ impl Options {
                 ..Field::new(&format!("{FIELD_PREFIX}{name}"), values)
             }
         };
-        FIELDS
+        OPTION_FIELDS
             .iter()
-            .filter(|row| !matches!(row.1, Kind::Unsupported))
+            .filter(|row| !matches!(row.1, OptionKind::Unsupported))
             .map(field)
             .fold(Form::of_type(kind, FORM_TYPE), Form::with)
     }
@@ -208,29 +210,44 @@ impl Options {
     }
 }
 
-fn field_definition(field: &Field) -> Option<&'static (&'static str, Kind, &'static str, &'static str)> {
+fn field_definition(field: &Field) -> Option<&'static (&'static str, OptionKind, &'static str, &'static str)> {
     let name = field.name.as_deref()?.strip_prefix(FIELD_PREFIX)?;
-    FIELDS.iter().find(|row| row.0 == name)
+    OPTION_FIELDS.iter().find(|row| row.0 == name)
 }
 
 /// Validates and normalizes a field's values. Returns `None` if they are invalid, and an empty list for the default.
-fn normalize(kind: Kind, values: &[String]) -> Option<Vec<String>> {
+fn normalize(kind: OptionKind, values: &[String]) -> Option<Vec<String>> {
     let values: Vec<&str> = values.iter().map(String::as_str).filter(|value| !value.is_empty()).collect();
     if values.iter().any(|value| value.len() > TEXT_BYTES_MAX) {
         return None;
     }
     let value = match (kind, &values[..]) {
-        (Kind::Jids, all) if all.iter().any(|it| vesta_xmpp::Jid::parse(it).is_err()) => return None,
-        (Kind::Texts | Kind::Jids, all) => {
+        (OptionKind::Jids, all) if all.iter().any(|it| vesta_xmpp::Jid::parse(it).is_err()) => return None,
+        (OptionKind::Texts | OptionKind::Jids, all) => {
             return (all.len() <= ROSTER_GROUPS_MAX).then(|| all.iter().map(|it| (*it).to_owned()).collect());
         }
         (_, []) => return Some(Vec::new()),
-        (Kind::Text, [value]) | (Kind::Count, [value @ "max"]) => (*value).to_owned(),
-        (Kind::Flag, [value]) => u8::from(parse_boolean(value)?).to_string(),
-        (Kind::Unsupported, [value]) if parse_boolean(value) == Some(false) => "0".into(),
-        (Kind::Choice(choices), [value]) if choices.contains(value) => (*value).to_owned(),
-        (Kind::Count, [value]) => value.trim().parse::<std::num::NonZeroU64>().ok()?.to_string(),
+        (OptionKind::Text, [value]) | (OptionKind::Count, [value @ "max"]) => (*value).to_owned(),
+        (OptionKind::Flag, [value]) => u8::from(parse_boolean(value)?).to_string(),
+        (OptionKind::Unsupported, [value]) if parse_boolean(value) == Some(false) => "0".into(),
+        (OptionKind::Choice(choices), [value]) if choices.contains(value) => (*value).to_owned(),
+        (OptionKind::Count, [value]) => value.trim().parse::<std::num::NonZeroU64>().ok()?.to_string(),
         _ => return None,
     };
     Some(vec![value])
+}
+
+/// The label of a choice whose value does not explain itself.
+fn choice_label(value: &str) -> Option<&'static str> {
+    Some(match value {
+        "presence" => "Contacts who see the owner's presence",
+        "roster" => "Contacts in the allowed roster groups",
+        "authorize" => "Users whom an owner approves",
+        "whitelist" => "Members only",
+        "discard-oldest" => "Delete the oldest item",
+        "retract-oldest" => "Delete the oldest item and notify subscribers",
+        "on_sub" => "On subscription",
+        "on_sub_and_presence" => "On subscription and when coming online",
+        _ => return None,
+    })
 }

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use vesta_engine::{DomainKind, Timestamp};
 use vesta_management::personal_data::{Erasure, Export, PersonalData};
-use vesta_management::{Call, Database, Result, database};
+use vesta_management::{CommandContext, Database, Result, database};
 use vesta_xmpp::{BareJid, Element, ns};
 
 use super::Item;
@@ -22,19 +22,21 @@ impl PersonalData for PubsubPersonalData {
         export.add_memberships(database, "pubsub", &key, &key).await
     }
 
-    async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         erase_from_values(call, erasure, DomainKind::Service, NODES_KEY, erase_request).await?;
         if erasure.keep_conversations { Ok(()) } else { retract_items(call, erasure).await }
     }
 }
 
 /// Retracts the account's items from all nodes, and others' read markers (XEP-0490) for their conversations with it.
-async fn retract_items(call: &Call, erasure: &mut Erasure) -> Result<()> {
+async fn retract_items(call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
     let (head, mut after) = (stored_item_prefix(&erasure.account), database::Item::default());
     loop {
         let mut items = call.database().items_after(&after, head.len()).await?;
         for item in &items {
-            let (Some(node), Ok(owner)) = (node_of(&item.collection), BareJid::parse(&item.owner)) else { continue };
+            let (Some(node), Ok(owner)) = (node_of_collection(&item.collection), BareJid::parse(&item.owner)) else {
+                continue;
+            };
             if item.value_prefix != head
                 && (node, item.key.as_str()) != (xep0490_displayed::NODE, erasure.account.as_str())
             {
@@ -62,13 +64,13 @@ fn erase_request(nodes: &Element, account: &BareJid) -> Option<Element> {
 
 /// The prefix of every stored item from this publisher: the start tag, up to the end of its `publisher` attribute.
 fn stored_item_prefix(publisher: &BareJid) -> Vec<u8> {
-    let item = Item { id: String::new(), payload: None, publisher: publisher.to_string(), published: Timestamp(0) };
+    let item = Item { id: String::new(), payload: None, publisher: publisher.to_string(), published_at: Timestamp(0) };
     let bytes = item.to_bytes();
     bytes.strip_suffix(b"/>").unwrap_or(&bytes).to_vec()
 }
 
 /// The name of the node whose items are stored in this collection.
-fn node_of(name: &str) -> Option<&str> {
+fn node_of_collection(name: &str) -> Option<&str> {
     name.strip_prefix(&item_collection(""))
 }
 

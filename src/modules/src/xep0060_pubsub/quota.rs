@@ -18,17 +18,17 @@ pub(super) fn item_bytes(node: &str, entry: &ItemEntry) -> u64 {
 
 /// The size in bytes of the stored nodes and members, excluding items.
 #[derive(Clone, Copy)]
-pub(super) struct Overhead {
-    nodes: u64,
-    members: u64,
+pub(super) struct MetadataSize {
+    node_bytes: u64,
+    member_bytes: u64,
 }
 
 impl Transaction<'_> {
     fn node_bytes(&self) -> u64 {
-        self.state.nodes.iter().map(|(name, node)| (name.len() + node.options.bytes()) as u64).sum()
+        self.state.nodes.iter().map(|(name, node)| (name.len() + node.options.stored_bytes()) as u64).sum()
     }
 
-    pub(super) fn overhead(&self) -> Overhead {
+    pub(super) fn metadata_size(&self) -> MetadataSize {
         let subscriptions =
             |member: &Member| member.subscriptions.iter().map(|it| it.jid.as_str().len()).sum::<usize>();
         let members = |(name, node): (&String, &Node)| {
@@ -37,14 +37,17 @@ impl Transaction<'_> {
                 .map(|(jid, member)| name.len() + jid.as_str().len() + subscriptions(member))
                 .sum::<usize>()
         };
-        Overhead { nodes: self.node_bytes(), members: self.state.nodes.iter().map(members).sum::<usize>() as u64 }
+        MetadataSize {
+            node_bytes: self.node_bytes(),
+            member_bytes: self.state.nodes.iter().map(members).sum::<usize>() as u64,
+        }
     }
 
     /// Returns the total size of all items in bytes, and loads it from the store if it is not cached.
     pub(super) async fn load_total_item_bytes(&mut self, context: &Context<'_>) -> Result<u64, Refusal> {
-        match self.state.bytes {
+        match self.state.total_item_bytes {
             Some(bytes) => Ok(bytes),
-            None => Ok(*self.state.bytes.insert(context.store().item_bytes(&context.account.jid).await?)),
+            None => Ok(*self.state.total_item_bytes.insert(context.store().item_bytes(&context.account.jid).await?)),
         }
     }
 
@@ -60,12 +63,16 @@ impl Transaction<'_> {
     }
 
     /// Refuses a request that has grown the nodes or the members past the quota. Shrinking is allowed even while over the quota.
-    pub(super) async fn check_growth(&mut self, context: &Context<'_>, before: Overhead) -> Result<(), Refusal> {
-        let (after, limit) = (self.overhead(), self.profile.limits.bytes_max);
-        if after.members > before.members.max(limit) {
+    pub(super) async fn check_metadata_growth(
+        &mut self,
+        context: &Context<'_>,
+        before: MetadataSize,
+    ) -> Result<(), Refusal> {
+        let (after, limit) = (self.metadata_size(), self.profile.limits.bytes_max);
+        if after.member_bytes > before.member_bytes.max(limit) {
             return Err(quota_exceeded(format!("The subscriptions and affiliations would exceed {limit} bytes.")));
         }
-        if after.nodes > before.nodes {
+        if after.node_bytes > before.node_bytes {
             let bytes = self.load_total_item_bytes(context).await?;
             self.check_item_quota(bytes)?;
         }

@@ -13,12 +13,12 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, PresenceType, S
 
 use super::access::{self, Access};
 use super::discovery::{FEATURES, title};
-use super::errors::error;
+use super::errors::pubsub_error;
 use super::lifecycle::{INSTANT_NODE_ATTRIBUTE, too_many_nodes};
 use super::management::authorization_form;
 use super::node::{Member, NODES_KEY, Node, creator_key, member_key};
 use super::subscriptions::memberships_result;
-use super::transaction::{Transaction, verb};
+use super::transaction::{Transaction, action_element};
 use super::{Creation, Notification, Pubsub, node_address};
 use crate::entity::{hash_name, jid_attribute, parse_stored_xml, values_by_account};
 use crate::paging;
@@ -28,13 +28,13 @@ use crate::refusal::{Refusal, respond};
 pub(super) const INTERNAL_NAMESPACE: &str = "urn:vesta:pubsub";
 
 /// The node that a stanza is about.
-fn node_of(stanza: &Envelope) -> Option<String> {
+fn target_node_name(stanza: &Envelope) -> Option<String> {
     if let StanzaType::Message(_) = stanza.kind {
         return authorization_form(stanza)?.value("pubsub#node").map(str::to_owned);
     }
     let payload = stanza.payload_element().ok()??;
     let named = match payload.namespace() {
-        ns::PUBSUB | ns::PUBSUB_OWNER => verb(&payload)?,
+        ns::PUBSUB | ns::PUBSUB_OWNER => action_element(&payload)?,
         ns::DISCO_INFO | ns::DISCO_ITEMS | INTERNAL_NAMESPACE => &payload,
         _ => return None,
     };
@@ -44,7 +44,7 @@ fn node_of(stanza: &Envelope) -> Option<String> {
 #[async_trait]
 impl Service for Pubsub {
     fn locate(&self, stanza: &Envelope) -> Option<String> {
-        node_of(stanza).map(|node| hash_name(&node))
+        target_node_name(stanza).map(|node| hash_name(&node))
     }
 
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
@@ -84,7 +84,7 @@ impl Service for Pubsub {
             Ok(None)
         } else if is_service_itself(&context.account.jid) {
             self.handle_service_request(context, &from, request).await
-        } else if node_of(request).and_then(|node| node_address(&context.account.jid, &node)).as_ref()
+        } else if target_node_name(request).and_then(|node| node_address(&context.account.jid, &node)).as_ref()
             == Some(&context.account.jid)
         {
             self.handle_node_request(context, &from, request, &mut notifications).await
@@ -100,7 +100,7 @@ impl Service for Pubsub {
         for key in [member_key(account), creator_key(account)] {
             for (entity, _) in values_by_account(context, domain, &key).await? {
                 context
-                    .administer(&entity, Element::new(INTERNAL_NAMESPACE, "forget").with("jid", account.as_str()))
+                    .send_admin_iq(&entity, Element::new(INTERNAL_NAMESPACE, "forget").with("jid", account.as_str()))
                     .await?;
             }
         }
@@ -110,7 +110,7 @@ impl Service for Pubsub {
 
 fn send_notifications(context: &Context<'_>, notifications: &[Notification]) {
     for notification in notifications {
-        context.count("pubsub", "notified", notification.recipient_count());
+        context.count_event("pubsub", "notified", notification.recipient_count());
         notification.send(context);
     }
 }
@@ -128,7 +128,7 @@ impl Pubsub {
         else {
             return false;
         };
-        if !pubsub.is(ns::PUBSUB, "pubsub") || verb(&pubsub).is_none_or(|verb| verb.name() != "create") {
+        if !pubsub.is(ns::PUBSUB, "pubsub") || action_element(&pubsub).is_none_or(|verb| verb.name() != "create") {
             return false;
         }
         let create = Element::new(ns::PUBSUB, "create")
@@ -155,14 +155,14 @@ impl Pubsub {
             stanza.payload.as_ref().is_some_and(|it| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*it.namespace));
         let mut outcome =
             match (authorization_form(stanza), is_disco.then(|| stanza.payload_element().ok().flatten()).flatten()) {
-                (Some(form), _) => nodes.authorize(context, from, &form).await.map(|()| None),
+                (Some(form), _) => nodes.apply_authorization_form(context, from, &form).await.map(|()| None),
                 (_, Some(query)) if stanza.kind == StanzaType::Iq(IqType::Get) => {
-                    nodes.discover(context, from, &query).await.map(Some)
+                    nodes.answer_disco_query(context, from, &query).await.map(Some)
                 }
-                _ => nodes.handle(context, from, stanza).await,
+                _ => nodes.handle_request(context, from, stanza).await,
             };
         if outcome.is_ok() && was_new && !nodes.state.nodes.is_empty() {
-            outcome = self.check_creation(context, from).await.and(outcome);
+            outcome = self.check_may_create_node(context, from).await.and(outcome);
         } else if outcome.is_ok() && !was_member && nodes.has_member(from) {
             outcome = self.check_subscription_quota(context, from).await.and(outcome);
         }
@@ -174,7 +174,7 @@ impl Pubsub {
     }
 
     /// Checks that `from` may create a node. Requests to other nodes run concurrently, so requests in progress can exceed the quotas.
-    async fn check_creation(&self, context: &Context<'_>, from: &Jid) -> Result<(), Refusal> {
+    async fn check_may_create_node(&self, context: &Context<'_>, from: &Jid) -> Result<(), Refusal> {
         let (store, domain) = (context.store(), context.account.jid.domain());
         if self.is_administrator(context, from) {
             return Ok(());
@@ -202,7 +202,7 @@ impl Pubsub {
         if context.store().data_count(context.account.jid.domain(), &member_key(from)).await? < limit {
             return Ok(());
         }
-        Err(error(Condition::PolicyViolation, "too-many-subscriptions")
+        Err(pubsub_error(Condition::PolicyViolation, "too-many-subscriptions")
             .with_text(format!("An account can subscribe to at most {limit} nodes.")))
     }
 
@@ -213,7 +213,8 @@ impl Pubsub {
         stanza: &Envelope,
     ) -> Result<Option<Element>, Refusal> {
         let payload = stanza.payload_element().ok().flatten().ok_or(Condition::ServiceUnavailable)?;
-        let membership_query = verb(&payload).filter(|verb| matches!(verb.name(), "subscriptions" | "affiliations"));
+        let membership_query =
+            action_element(&payload).filter(|verb| matches!(verb.name(), "subscriptions" | "affiliations"));
         match (payload.namespace(), stanza.kind, membership_query) {
             (ns::DISCO_INFO, StanzaType::Iq(IqType::Get), _) => {
                 let features = FEATURES
@@ -232,7 +233,7 @@ impl Pubsub {
             }
             // The service itself has no nodes, so its empty transaction correctly answers all other requests that name no node.
             (ns::PUBSUB | ns::PUBSUB_OWNER, StanzaType::Iq(_), _) => {
-                Transaction::open(context, &self.profile).await?.handle(context, from, stanza).await
+                Transaction::open(context, &self.profile).await?.handle_request(context, from, stanza).await
             }
             _ => Err(Condition::ServiceUnavailable.into()),
         }
@@ -276,7 +277,7 @@ impl Pubsub {
         stanza: &Envelope,
         notifications: &mut Vec<Notification>,
     ) -> Result<(), Refusal> {
-        if let Some(name) = node_of(stanza) {
+        if let Some(name) = target_node_name(stanza) {
             let mut nodes = Transaction::open(context, &self.profile).await?;
             if nodes.node(&name).is_ok_and(|node| node.is_subscribed(from, context.now())) {
                 nodes.send_last_item_on_presence(context, &name, from).await?;

@@ -9,18 +9,18 @@ use vesta_xmpp::{BareJid, Element, Jid};
 
 use super::access::Affiliation;
 use super::node::{MEMBER_KEY_PREFIX, Member, NODES_KEY, Node, Subscription, creator_key, item_collection, member_key};
-use super::{Item, Profile};
+use super::{Item, ServiceProfile};
 use crate::entity::parse_stored_xml;
 
 /// A node with its members and items, as it is imported or exported.
 #[derive(Clone, Debug)]
-pub struct WholeNode {
+pub struct NodeSnapshot {
     /// The node's name.
     pub name: String,
     /// The node's creator.
     pub creator: BareJid,
     /// The creation time.
-    pub created: Timestamp,
+    pub created_at: Timestamp,
     /// The node's options. Missing and unknown fields get their defaults.
     pub options: Form,
     /// Affiliations, by their names in XEP-0060.
@@ -31,12 +31,12 @@ pub struct WholeNode {
     pub items: Vec<Item>,
 }
 
-impl WholeNode {
+impl NodeSnapshot {
     /// A node with default options and nothing in it.
-    pub fn new(name: &str, creator: BareJid, created: Timestamp) -> Self {
+    pub fn new(name: &str, creator: BareJid, created_at: Timestamp) -> Self {
         let (options, affiliations, subscriptions, items) =
             (Form::new(FormKind::Submit), Vec::new(), Vec::new(), Vec::new());
-        Self { name: name.into(), creator, created, options, affiliations, subscriptions, items }
+        Self { name: name.into(), creator, created_at, options, affiliations, subscriptions, items }
     }
 
     fn members(&self) -> BTreeMap<BareJid, Member> {
@@ -56,11 +56,15 @@ impl WholeNode {
 }
 
 /// Returns the store changes that write all nodes of an account or entity, and the names of the nodes that had an invalid option.
-pub(crate) fn changes(profile: &Profile, owner: &BareJid, nodes: Vec<WholeNode>) -> (Vec<Change>, Vec<String>) {
+pub(crate) fn store_changes_for_nodes(
+    profile: &ServiceProfile,
+    owner: &BareJid,
+    nodes: Vec<NodeSnapshot>,
+) -> (Vec<Change>, Vec<String>) {
     let (mut list, mut records, mut changes, mut invalid) =
         (Element::new("", "nodes"), BTreeMap::new(), Vec::new(), Vec::new());
     for whole in nodes {
-        let mut options = profile.defaults(&whole.name);
+        let mut options = profile.default_options(&whole.name);
         for field in &whole.options.fields {
             match options.with_form_applied(&Form::new(FormKind::Submit).with(field.clone())) {
                 Ok(changed) => options = changed,
@@ -75,16 +79,23 @@ pub(crate) fn changes(profile: &Profile, owner: &BareJid, nodes: Vec<WholeNode>)
                 .or_insert_with(|| Element::new("", "member"))
                 .push(member.to_element(&whole.name));
         }
-        if !profile.is_personal {
+        if !profile.is_pep {
             changes.push(Change::DataPut { key: creator_key(&whole.creator), value: Default::default() });
         }
         list.push(
-            Node { options, creator: whole.creator, created: whole.created, members, index: None, last_item: None }
-                .to_element(&whole.name),
+            Node {
+                options,
+                creator: whole.creator,
+                created_at: whole.created_at,
+                members,
+                item_index: None,
+                last_item: None,
+            }
+            .to_element(&whole.name),
         );
         let mut next = 0;
         for item in whole.items {
-            let (position, value) = (next.max(item.published.0.saturating_mul(1_000)), item.to_bytes());
+            let (position, value) = (next.max(item.published_at.0.saturating_mul(1_000)), item.to_bytes());
             changes.push(Change::ItemPut { collection: item_collection(&whole.name), key: item.id, position, value });
             next = position + 1;
         }
@@ -101,7 +112,7 @@ pub(crate) fn changes(profile: &Profile, owner: &BareJid, nodes: Vec<WholeNode>)
 ///
 /// # Errors
 /// Fails if the store fails or a stored value is malformed.
-pub async fn read_nodes(store: &dyn Store, owner: &BareJid) -> Result<Vec<WholeNode>, StoreError> {
+pub async fn read_nodes(store: &dyn Store, owner: &BareJid) -> Result<Vec<NodeSnapshot>, StoreError> {
     let Some(list) = store.data(owner, NODES_KEY).await? else { return Ok(Vec::new()) };
     let mut nodes = BTreeMap::new();
     for element in parse_stored_xml(&list)?.children() {
@@ -111,7 +122,10 @@ pub async fn read_nodes(store: &dyn Store, owner: &BareJid) -> Result<Vec<WholeN
         let mut options = node.options.to_form(FormKind::Submit);
         options.fields.retain(|field| !field.values.is_empty());
         options.fields.iter_mut().for_each(|field| field.label = None);
-        nodes.insert(name.clone(), WholeNode { options, items, ..WholeNode::new(&name, node.creator, node.created) });
+        nodes.insert(
+            name.clone(),
+            NodeSnapshot { options, items, ..NodeSnapshot::new(&name, node.creator, node.created_at) },
+        );
     }
     for (key, value) in store.data_with_prefix(owner, MEMBER_KEY_PREFIX).await? {
         let jid = BareJid::parse(&key[MEMBER_KEY_PREFIX.len()..])

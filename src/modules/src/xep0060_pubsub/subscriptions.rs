@@ -8,7 +8,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, ns};
 
 use super::access::{Access, Affiliation};
-use super::errors::{cancel_error, error, unsupported};
+use super::errors::{cancel_error, pubsub_error, unsupported};
 use super::node::{Member, Subscription};
 use super::transaction::{Request, Transaction, submitted_form, wrap_in_pubsub};
 use crate::entity::parse_boolean;
@@ -24,7 +24,7 @@ fn options_form(subscription: Option<&Subscription>) -> Element {
         ..Field::new(name, value)
     };
     let delivers = u8::from(subscription.is_none_or(|it| it.delivery_enabled)).to_string();
-    let expires = subscription.and_then(|it| it.expires).map(|it| it.to_string());
+    let expires = subscription.and_then(|it| it.expires_at).map(|it| it.to_string());
     Form::of_type(FormKind::Form, "http://jabber.org/protocol/pubsub#subscribe_options")
         .with(field("pubsub#deliver", FieldKind::Boolean, "Receive notifications", Some(delivers)))
         .with(field("pubsub#expire", FieldKind::TextSingle, "Date and time at which the subscription ends", expires))
@@ -37,13 +37,13 @@ pub(super) fn default_options() -> Option<Element> {
 
 fn with_options(mut subscription: Subscription, options: Option<&Element>) -> Result<Subscription, Refusal> {
     let Some(form) = submitted_form(options)? else { return Ok(subscription) };
-    let invalid = || error(Condition::BadRequest, "invalid-options");
+    let invalid = || pubsub_error(Condition::BadRequest, "invalid-options");
     if let Some(value) = form.value("pubsub#deliver") {
         subscription.delivery_enabled = parse_boolean(value).ok_or_else(invalid)?;
     }
     if form.field("pubsub#expire").is_some() {
         let value = form.value("pubsub#expire").filter(|value| !value.is_empty());
-        subscription.expires = value.map(|value| DateTime::parse(value).ok_or_else(invalid)).transpose()?;
+        subscription.expires_at = value.map(|value| DateTime::parse(value).ok_or_else(invalid)).transpose()?;
     }
     Ok(subscription)
 }
@@ -78,12 +78,12 @@ impl Transaction<'_> {
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
         let jid = request
-            .verb
+            .action_element
             .attribute("jid")
             .and_then(|jid| Jid::parse(jid).ok())
             .filter(|jid| jid.bare_str() == request.from.bare_str());
-        let (name, jid) = (request.node()?, jid.ok_or_else(|| error(Condition::BadRequest, "invalid-jid"))?);
-        let is_pending = self.access(context, name, &jid).await? == Access::NeedsApproval;
+        let (name, jid) = (request.node()?, jid.ok_or_else(|| pubsub_error(Condition::BadRequest, "invalid-jid"))?);
+        let is_pending = self.read_access_for(context, name, &jid).await? == Access::NeedsApproval;
         if !is_pending {
             self.check_access(context, name, &jid).await?;
         }
@@ -93,7 +93,7 @@ impl Transaction<'_> {
             return Err(unsupported("subscribe"));
         }
         if is_pending && before.is_some() && !request.is_retransmitted {
-            return Err(error(Condition::NotAuthorized, "pending-subscription"));
+            return Err(pubsub_error(Condition::NotAuthorized, "pending-subscription"));
         }
         let is_new = !is_pending && before.is_none_or(|it| it.is_pending);
         let subscription =
@@ -129,18 +129,21 @@ impl Transaction<'_> {
     }
 
     /// Returns the requester's subscription for the `jid` and `node` attributes of the request.
-    fn named_subscription(&self, context: &Context<'_>, request: &Request<'_>) -> Result<Subscription, Refusal> {
-        let jid = request.verb.attribute("jid").ok_or_else(|| error(Condition::BadRequest, "jid-required"))?;
-        let jid = Jid::parse(jid).map_err(|_| error(Condition::BadRequest, "invalid-jid"))?;
+    fn subscription_for_request(&self, context: &Context<'_>, request: &Request<'_>) -> Result<Subscription, Refusal> {
+        let jid = request
+            .action_element
+            .attribute("jid")
+            .ok_or_else(|| pubsub_error(Condition::BadRequest, "jid-required"))?;
+        let jid = Jid::parse(jid).map_err(|_| pubsub_error(Condition::BadRequest, "invalid-jid"))?;
         if jid.bare_str() != request.from.bare_str() {
             return Err(Condition::Forbidden.into());
         }
         match self.node(request.node()?)?.subscription(&jid, context.now()) {
-            Some(_) if request.verb.attribute("subid").is_some() => {
-                Err(error(Condition::NotAcceptable, "invalid-subid"))
+            Some(_) if request.action_element.attribute("subid").is_some() => {
+                Err(pubsub_error(Condition::NotAcceptable, "invalid-subid"))
             }
             Some(subscription) => Ok(subscription.clone()),
-            None if request.is_retransmitted && request.verb.name() == "unsubscribe" => {
+            None if request.is_retransmitted && request.action_element.name() == "unsubscribe" => {
                 Ok(Subscription::new(jid, false))
             }
             None => Err(cancel_error(Condition::UnexpectedRequest, "not-subscribed")),
@@ -152,7 +155,7 @@ impl Transaction<'_> {
         context: &Context<'_>,
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, jid) = (request.node()?, self.named_subscription(context, request)?.jid);
+        let (name, jid) = (request.node()?, self.subscription_for_request(context, request)?.jid);
         self.change_member(name, &jid, |member| member.subscriptions.retain(|it| it.jid != jid))?;
         self.announce_subscription(name, &jid, "none", Vec::new())?;
         Ok(wrap_in_pubsub(
@@ -169,10 +172,10 @@ impl Transaction<'_> {
         request: &Request<'_>,
         is_set: bool,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, subscription) = (request.node()?, self.named_subscription(context, request)?);
+        let (name, subscription) = (request.node()?, self.subscription_for_request(context, request)?);
         if is_set {
             return self
-                .save_subscription(context, name, with_options(subscription, Some(request.verb))?)
+                .save_subscription(context, name, with_options(subscription, Some(request.action_element))?)
                 .map(|()| None);
         }
         let options = Element::new(ns::PUBSUB, "options").with("node", name).with("jid", subscription.jid.as_str());
@@ -185,6 +188,6 @@ impl Transaction<'_> {
             Member { affiliation: self.affiliation(node, request.from), ..member }
         };
         let members: Vec<_> = self.state.nodes.iter().map(|(name, node)| (name.clone(), member(node))).collect();
-        Some(memberships_result(request.verb, &members, context.now()))
+        Some(memberships_result(request.action_element, &members, context.now()))
     }
 }

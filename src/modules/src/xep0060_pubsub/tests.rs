@@ -5,10 +5,12 @@ use vesta_engine::testing::{Actor, World};
 use vesta_xmpp::ns;
 
 use super::access::{self, Access, AccessModel, Affiliation, WriteAccess};
-use crate::transcript::{assert_iq_response, assert_receives, between, form, online_users, received, send_iq, world};
+use crate::transcript::{
+    assert_iq_response, assert_receives, form_xml, online_users, send_iq, take_received_xml, text_between, world,
+};
 
 const SERVICE: &str = "pubsub.example.com";
-const OK: &str = "'result'";
+const IQ_RESULT_PATTERN: &str = "'result'";
 
 /// Wraps a request in `<pubsub/>`. The prefix `owner:` selects the `pubsub#owner` namespace.
 fn wrap_in_pubsub(request: &str) -> String {
@@ -18,17 +20,17 @@ fn wrap_in_pubsub(request: &str) -> String {
 }
 
 #[track_caller]
-fn assert_set(actor: &Actor<'_>, request: &str, pattern: &str) -> String {
+fn assert_iq_set_response(actor: &Actor<'_>, request: &str, pattern: &str) -> String {
     assert_iq_response(actor, "set", SERVICE, &wrap_in_pubsub(request), pattern)
 }
 
 #[track_caller]
-fn assert_get(actor: &Actor<'_>, request: &str, pattern: &str) -> String {
+fn assert_iq_get_response(actor: &Actor<'_>, request: &str, pattern: &str) -> String {
     assert_iq_response(actor, "get", SERVICE, &wrap_in_pubsub(request), pattern)
 }
 
 fn create_xml(node: &str, options: &str) -> String {
-    format!("<create node='{node}'/><configure>{}</configure>", form("pubsub#", options))
+    format!("<create node='{node}'/><configure>{}</configure>", form_xml("pubsub#", options))
 }
 
 fn publish_xml(id: &str) -> String {
@@ -48,13 +50,13 @@ fn affiliation_xml(name: &str, affiliation: &str) -> String {
 /// Creates the node `n`, and returns its owner Juliet and the unaffiliated user Romeo.
 fn set_up_node<'w>(world: &'w World, options: &str) -> [Actor<'w>; 2] {
     let pair = online_users(world, ["juliet", "romeo"]);
-    assert_set(&pair[0], &create_xml("n", options), OK);
+    assert_iq_set_response(&pair[0], &create_xml("n", options), IQ_RESULT_PATTERN);
     pair
 }
 
 #[test]
 fn reading_rules_match_the_specification_row_by_row() {
-    use Access::{Closed, Forbidden, Granted, NeedsApproval, NeedsGroup, NeedsPresence};
+    use Access::{Closed, Forbidden, Granted, NeedsApproval, NeedsPresenceSubscription, NeedsRosterGroup};
     let models =
         [AccessModel::Open, AccessModel::Presence, AccessModel::Roster, AccessModel::Authorize, AccessModel::Whitelist];
     for (affiliation, if_unqualified, if_qualified) in [
@@ -65,7 +67,7 @@ fn reading_rules_match_the_specification_row_by_row() {
         (Affiliation::Outcast, [Forbidden; 5], [Forbidden; 5]),
         (
             Affiliation::None,
-            [Granted, NeedsPresence, NeedsGroup, NeedsApproval, Closed],
+            [Granted, NeedsPresenceSubscription, NeedsRosterGroup, NeedsApproval, Closed],
             [Granted, Granted, Granted, Granted, Closed],
         ),
     ] {
@@ -101,11 +103,11 @@ fn writing_rules_match_the_specification_row_by_row() {
 fn subscriber_is_notified_of_every_node_event_until_deletion() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "notify_config=1");
-    assert_set(&juliet, &publish_xml("1"), "result id='1'");
+    assert_iq_set_response(&juliet, &publish_xml("1"), "result id='1'");
     send_iq(&romeo, "set", SERVICE, &wrap_in_pubsub(&subscribe_xml("romeo")));
     assert_receives(&romeo, &["'subscribed'", "headline from='pubsub.example.com' text-1 <delay"]);
     world.forget_caches();
-    let configure = format!("owner:<configure node='n'>{}</configure>", form("pubsub#", "deliver_payloads=0"));
+    let configure = format!("owner:<configure node='n'>{}</configure>", form_xml("pubsub#", "deliver_payloads=0"));
     for (request, event) in [
         (publish_xml("2"), "to='romeo@example.com' text-2 !<delay"),
         ("<retract node='n'><item id='1'/></retract>".into(), "<retract id='1'"),
@@ -114,12 +116,12 @@ fn subscriber_is_notified_of_every_node_event_until_deletion() {
         ("owner:<purge node='n'/>".into(), "<purge"),
         ("owner:<delete node='n'><redirect uri='xmpp:new'/></delete>".into(), "<delete xmpp:new"),
     ] {
-        assert_set(&juliet, &request, OK);
+        assert_iq_set_response(&juliet, &request, IQ_RESULT_PATTERN);
         assert_receives(&romeo, &[event]);
     }
-    assert_get(&romeo, "<items node='n'/>", "item-not-found");
-    assert_set(&juliet, &create_xml("n", ""), OK);
-    assert_get(&romeo, "<subscriptions/>", "result !'n'");
+    assert_iq_get_response(&romeo, "<items node='n'/>", "item-not-found");
+    assert_iq_set_response(&juliet, &create_xml("n", ""), IQ_RESULT_PATTERN);
+    assert_iq_get_response(&romeo, "<subscriptions/>", "result !'n'");
 }
 
 #[test]
@@ -135,18 +137,18 @@ fn each_access_model_admits_only_qualifying_users() {
     );
     world.forget_received();
     for (options, for_stranger, for_contact) in [
-        ("access_model=open", OK, OK),
-        ("access_model=presence", "presence-subscription-required", OK),
-        ("access_model=roster roster_groups_allowed=Home", "not-in-roster-group", OK),
+        ("access_model=open", IQ_RESULT_PATTERN, IQ_RESULT_PATTERN),
+        ("access_model=presence", "presence-subscription-required", IQ_RESULT_PATTERN),
+        ("access_model=roster roster_groups_allowed=Home", "not-in-roster-group", IQ_RESULT_PATTERN),
         ("access_model=roster roster_groups_allowed=Work", "not-in-roster-group", "not-in-roster-group"),
         ("access_model=whitelist", "closed-node", "closed-node"),
     ] {
-        assert_set(&juliet, &create_xml("n", options), OK);
+        assert_iq_set_response(&juliet, &create_xml("n", options), IQ_RESULT_PATTERN);
         for (actor, name, expected) in [(&romeo, "romeo", for_stranger), (&nurse, "nurse", for_contact)] {
-            assert_get(actor, "<items node='n'/>", expected);
-            assert_set(actor, &subscribe_xml(name), expected);
+            assert_iq_get_response(actor, "<items node='n'/>", expected);
+            assert_iq_set_response(actor, &subscribe_xml(name), expected);
         }
-        assert_set(&juliet, "owner:<delete node='n'/>", OK);
+        assert_iq_set_response(&juliet, "owner:<delete node='n'/>", IQ_RESULT_PATTERN);
         world.forget_received();
     }
 }
@@ -155,13 +157,13 @@ fn each_access_model_admits_only_qualifying_users() {
 fn owner_approves_a_pending_subscription() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "access_model=authorize");
-    assert_set(&romeo, &subscribe_xml("romeo"), "'pending'");
+    assert_iq_set_response(&romeo, &subscribe_xml("romeo"), "'pending'");
     assert_receives(&juliet, &["subscribe_authorization romeo@example.com"]);
-    assert_set(&romeo, &subscribe_xml("romeo"), "pending-subscription");
-    assert_set(&juliet, &publish_xml("1"), OK);
-    assert_get(&romeo, "<items node='n'/>", "not-subscribed");
+    assert_iq_set_response(&romeo, &subscribe_xml("romeo"), "pending-subscription");
+    assert_iq_set_response(&juliet, &publish_xml("1"), IQ_RESULT_PATTERN);
+    assert_iq_get_response(&romeo, "<items node='n'/>", "not-subscribed");
     let fields = "FORM_TYPE=http://jabber.org/protocol/pubsub#subscribe_authorization pubsub#node=n pubsub#subscriber_jid=romeo@example.com pubsub#allow=true";
-    let approval = format!("<message to='{SERVICE}'>{}</message>", form("", fields));
+    let approval = format!("<message to='{SERVICE}'>{}</message>", form_xml("", fields));
     romeo.sends(&approval);
     assert_receives(&romeo, &["forbidden"]);
     juliet.sends(&approval);
@@ -172,28 +174,28 @@ fn owner_approves_a_pending_subscription() {
 fn subscriber_who_loses_access_is_no_longer_notified() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "access_model=whitelist");
-    assert_set(&juliet, &affiliation_xml("romeo", "member"), OK);
-    assert_set(&romeo, &subscribe_xml("romeo"), OK);
-    assert_get(&romeo, "<affiliations/>", "'n' 'member'");
-    assert_set(&juliet, &affiliation_xml("romeo", "none"), OK);
-    assert_set(&juliet, &publish_xml("1"), OK);
+    assert_iq_set_response(&juliet, &affiliation_xml("romeo", "member"), IQ_RESULT_PATTERN);
+    assert_iq_set_response(&romeo, &subscribe_xml("romeo"), IQ_RESULT_PATTERN);
+    assert_iq_get_response(&romeo, "<affiliations/>", "'n' 'member'");
+    assert_iq_set_response(&juliet, &affiliation_xml("romeo", "none"), IQ_RESULT_PATTERN);
+    assert_iq_set_response(&juliet, &publish_xml("1"), IQ_RESULT_PATTERN);
     romeo.receives_nothing();
-    assert_set(&juliet, &affiliation_xml("romeo", "outcast"), OK);
-    assert_set(&romeo, &subscribe_xml("romeo"), "forbidden");
-    assert_set(&juliet, &affiliation_xml("juliet", "none"), "not-acceptable");
-    assert_get(&juliet, "owner:<affiliations node='n'/>", "'owner' 'outcast'");
+    assert_iq_set_response(&juliet, &affiliation_xml("romeo", "outcast"), IQ_RESULT_PATTERN);
+    assert_iq_set_response(&romeo, &subscribe_xml("romeo"), "forbidden");
+    assert_iq_set_response(&juliet, &affiliation_xml("juliet", "none"), "not-acceptable");
+    assert_iq_get_response(&juliet, "owner:<affiliations node='n'/>", "'owner' 'outcast'");
 }
 
 #[test]
 fn open_publish_model_forbids_changing_other_publishers_items() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "publish_model=open");
-    assert_set(&juliet, &publish_xml("hers"), OK);
-    assert_set(&romeo, &publish_xml("his"), OK);
+    assert_iq_set_response(&juliet, &publish_xml("hers"), IQ_RESULT_PATTERN);
+    assert_iq_set_response(&romeo, &publish_xml("his"), IQ_RESULT_PATTERN);
     for request in [&publish_xml("hers"), "<retract node='n'><item id='hers'/></retract>", "owner:<purge node='n'/>"] {
-        assert_set(&romeo, request, "forbidden");
+        assert_iq_set_response(&romeo, request, "forbidden");
     }
-    assert_set(&romeo, "<retract node='n'><item id='his'/></retract>", OK);
+    assert_iq_set_response(&romeo, "<retract node='n'><item id='his'/></retract>", IQ_RESULT_PATTERN);
 }
 
 #[test]
@@ -201,35 +203,35 @@ fn newest_items_are_kept_and_paged() {
     let world = world("");
     let [juliet, _] = set_up_node(&world, "max_items=4 item_expire=60");
     for id in ["1", "2", "3", "4", "5", "2"] {
-        assert_set(&juliet, &publish_xml(id), OK);
+        assert_iq_set_response(&juliet, &publish_xml(id), IQ_RESULT_PATTERN);
     }
     world.forget_caches();
     let page = |set: &str| format!("<items node='n'/><set xmlns='{}'>{set}</set>", ns::RSM);
-    assert_get(&juliet, &page("<max>2</max>"), "text-3 text-4 !text-5 <last>4< <count>4<");
-    assert_get(&juliet, &page("<after>4</after>"), "text-5 text-2 !text-4");
-    assert_get(&juliet, &page("<max>1</max><before/>"), "text-2 !text-5");
-    assert_get(&juliet, &page("<after>1</after>"), "item-not-found");
-    assert_get(&juliet, "<items node='n' max_items='1'/>", "text-2 !text-5");
-    assert_get(&juliet, "<items node='n'><item id='3'/><item id='5'/></items>", "text-3 text-5 !text-4");
+    assert_iq_get_response(&juliet, &page("<max>2</max>"), "text-3 text-4 !text-5 <last>4< <count>4<");
+    assert_iq_get_response(&juliet, &page("<after>4</after>"), "text-5 text-2 !text-4");
+    assert_iq_get_response(&juliet, &page("<max>1</max><before/>"), "text-2 !text-5");
+    assert_iq_get_response(&juliet, &page("<after>1</after>"), "item-not-found");
+    assert_iq_get_response(&juliet, "<items node='n' max_items='1'/>", "text-2 !text-5");
+    assert_iq_get_response(&juliet, "<items node='n'><item id='3'/><item id='5'/></items>", "text-3 text-5 !text-4");
     world.advance(61_000);
-    assert_get(&juliet, "<items node='n'/>", "result !text-");
+    assert_iq_get_response(&juliet, "<items node='n'/>", "result !text-");
 }
 
 #[test]
 fn subscription_options_mute_and_expire() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "send_last_published_item=on_sub_and_presence");
-    let options = |pairs| format!("<options node='n' jid='romeo@example.com'>{}</options>", form("pubsub#", pairs));
-    assert_set(&romeo, &subscribe_xml("romeo"), OK);
-    assert_set(&romeo, &options("deliver=0"), OK);
-    assert_set(&juliet, &publish_xml("1"), OK);
-    assert_set(&romeo, &options("deliver=perhaps"), "invalid-options");
-    assert_set(&romeo, &options("deliver=1"), OK);
+    let options = |pairs| format!("<options node='n' jid='romeo@example.com'>{}</options>", form_xml("pubsub#", pairs));
+    assert_iq_set_response(&romeo, &subscribe_xml("romeo"), IQ_RESULT_PATTERN);
+    assert_iq_set_response(&romeo, &options("deliver=0"), IQ_RESULT_PATTERN);
+    assert_iq_set_response(&juliet, &publish_xml("1"), IQ_RESULT_PATTERN);
+    assert_iq_set_response(&romeo, &options("deliver=perhaps"), "invalid-options");
+    assert_iq_set_response(&romeo, &options("deliver=1"), IQ_RESULT_PATTERN);
     romeo.sends(&format!("<presence to='{SERVICE}'/>"));
     assert_receives(&romeo, &["text-1"]);
-    assert_set(&romeo, &options("expire=1970-01-01T00:00:00Z"), OK);
-    assert_set(&juliet, &publish_xml("2"), OK);
-    assert_get(&romeo, "<subscriptions/>", "result !'n'");
+    assert_iq_set_response(&romeo, &options("expire=1970-01-01T00:00:00Z"), IQ_RESULT_PATTERN);
+    assert_iq_set_response(&juliet, &publish_xml("2"), IQ_RESULT_PATTERN);
+    assert_iq_get_response(&romeo, "<subscriptions/>", "result !'n'");
 }
 
 #[test]
@@ -238,7 +240,7 @@ fn malformed_requests_get_their_errors_and_change_nothing() {
     let [juliet, romeo] = set_up_node(&world, "max_payload_size=100");
     let item = |content: &str| format!("<publish node='n'><item>{content}</item></publish>");
     let with_options =
-        |pairs| format!("{}<publish-options>{}</publish-options>", publish_xml("1"), form("pubsub#", pairs));
+        |pairs| format!("{}<publish-options>{}</publish-options>", publish_xml("1"), form_xml("pubsub#", pairs));
     for (request, expected) in [
         (String::new(), "bad-request"),
         ("<publish/>".into(), "nodeid-required"),
@@ -259,12 +261,12 @@ fn malformed_requests_get_their_errors_and_change_nothing() {
         ("owner:<delete node='m'/>".into(), "item-not-found"),
         (affiliation_xml("romeo", "king"), "bad-request"),
     ] {
-        assert_set(&juliet, &request, expected);
+        assert_iq_set_response(&juliet, &request, expected);
     }
     for request in [publish_xml("1"), "owner:<delete node='n'/>".into(), affiliation_xml("romeo", "owner")] {
-        assert_set(&romeo, &request, "forbidden");
+        assert_iq_set_response(&romeo, &request, "forbidden");
     }
-    assert_get(&juliet, "<items node='n'/>", "result !id='1'");
+    assert_iq_get_response(&juliet, "<items node='n'/>", "result !id='1'");
     assert_iq_response(&juliet, "get", SERVICE, &format!("<query xmlns='{}'/>", ns::DISCO_ITEMS), "node='n' !node='m'");
 }
 
@@ -274,34 +276,34 @@ fn quota_errors_state_the_exceeded_limit() {
         "[pubsub]\nnodes_max = 3\nsubscriptions_per_account = 1\nlimits = { nodes_per_account = 2, bytes_max = 150, subscribers_max = 2 }",
     );
     let [juliet, romeo] = set_up_node(&world, "");
-    assert_set(&juliet, &create_xml("o", ""), OK);
-    assert_set(&juliet, &create_xml("p", ""), "max-nodes-exceeded account");
-    assert_set(&juliet, &publish_xml("1"), OK);
-    assert_set(&juliet, &publish_xml("2"), "policy-violation 150");
-    assert_set(&juliet, &publish_xml("1"), OK);
+    assert_iq_set_response(&juliet, &create_xml("o", ""), IQ_RESULT_PATTERN);
+    assert_iq_set_response(&juliet, &create_xml("p", ""), "max-nodes-exceeded account");
+    assert_iq_set_response(&juliet, &publish_xml("1"), IQ_RESULT_PATTERN);
+    assert_iq_set_response(&juliet, &publish_xml("2"), "policy-violation 150");
+    assert_iq_set_response(&juliet, &publish_xml("1"), IQ_RESULT_PATTERN);
     send_iq(&romeo, "set", SERVICE, &wrap_in_pubsub(&subscribe_xml("romeo")));
-    assert_eq!(received(&romeo).len(), 2);
-    assert_set(&romeo, "<subscribe node='o' jid='romeo@example.com'/>", "too-many-subscriptions");
-    assert_set(&romeo, &create_xml("q", ""), OK);
+    assert_eq!(take_received_xml(&romeo).len(), 2);
+    assert_iq_set_response(&romeo, "<subscribe node='o' jid='romeo@example.com'/>", "too-many-subscriptions");
+    assert_iq_set_response(&romeo, &create_xml("q", ""), IQ_RESULT_PATTERN);
     let [nurse] = online_users(&world, ["nurse"]);
-    assert_set(&nurse, &subscribe_xml("nurse"), "too-many-subscriptions");
-    assert_set(&nurse, &create_xml("r", ""), "max-nodes-exceeded service");
+    assert_iq_set_response(&nurse, &subscribe_xml("nurse"), "too-many-subscriptions");
+    assert_iq_set_response(&nurse, &create_xml("r", ""), "max-nodes-exceeded service");
 }
 
 #[test]
 fn discovery_shows_public_nodes_and_their_items() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "title=News");
-    assert_set(&juliet, &create_xml("secret", "access_model=whitelist"), OK);
-    assert_set(&juliet, &publish_xml("1"), OK);
-    let instant = assert_set(&juliet, "<create/>", "<create node=");
+    assert_iq_set_response(&juliet, &create_xml("secret", "access_model=whitelist"), IQ_RESULT_PATTERN);
+    assert_iq_set_response(&juliet, &publish_xml("1"), IQ_RESULT_PATTERN);
+    let instant = assert_iq_set_response(&juliet, "<create/>", "<create node=");
     let query = |namespace, node: &str| format!("<query xmlns='{namespace}' node='{node}'/>");
     assert_iq_response(
         &romeo,
         "get",
         SERVICE,
         &query(ns::DISCO_ITEMS, ""),
-        &format!("'News' !secret {}", between(&instant, "node='", '\'')),
+        &format!("'News' !secret {}", text_between(&instant, "node='", '\'')),
     );
     assert_iq_response(&romeo, "get", SERVICE, &query(ns::DISCO_INFO, "n"), "'leaf' meta-data juliet@example.com");
     assert_iq_response(&romeo, "get", SERVICE, &query(ns::DISCO_ITEMS, "n"), "name='1'");
@@ -315,21 +317,21 @@ fn repeated_publish_stores_one_item() {
     let request = format!("<iq type='set' id='p' to='{SERVICE}'>{}</iq>", wrap_in_pubsub(&publish_xml("1")));
     juliet.sends(&request);
     juliet.sends_again(&request);
-    assert_receives(&juliet, &[OK, OK]);
-    assert_eq!(assert_get(&juliet, "<items node='n'/>", OK).matches("<entry").count(), 1);
+    assert_receives(&juliet, &[IQ_RESULT_PATTERN, IQ_RESULT_PATTERN]);
+    assert_eq!(assert_iq_get_response(&juliet, "<items node='n'/>", IQ_RESULT_PATTERN).matches("<entry").count(), 1);
 }
 
 #[test]
 fn reregistered_account_does_not_inherit_node_rights() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "");
-    assert_set(&romeo, &create_xml("his", "access_model=whitelist"), OK);
-    assert_set(&romeo, &affiliation_xml("juliet", "owner").replace("'n'", "'his'"), OK);
+    assert_iq_set_response(&romeo, &create_xml("his", "access_model=whitelist"), IQ_RESULT_PATTERN);
+    assert_iq_set_response(&romeo, &affiliation_xml("juliet", "owner").replace("'n'", "'his'"), IQ_RESULT_PATTERN);
     juliet.disconnects();
     world.administer("juliet@example.com", AdminCommand::Remove).unwrap();
     let [successor] = online_users(&world, ["juliet"]);
-    assert_get(&successor, "<items node='n'/>", "item-not-found");
-    assert_get(&successor, "<items node='his'/>", "closed-node");
+    assert_iq_get_response(&successor, "<items node='n'/>", "item-not-found");
+    assert_iq_get_response(&successor, "<items node='his'/>", "closed-node");
 }
 
 #[test]
@@ -338,35 +340,35 @@ fn every_registered_option_is_a_valid_precondition() {
     let options = "notify_sub=1 presence_based_delivery=1 purge_offline=0 tempsub=false contact=a@b body_xslt=x dataform_xslt=y \
                    publish_node_full=reject collection=";
     let [juliet, _] = set_up_node(&world, options);
-    assert_set(
+    assert_iq_set_response(
         &juliet,
-        &format!("{}<publish-options>{}</publish-options>", publish_xml("1"), form("pubsub#", options)),
-        OK,
+        &format!("{}<publish-options>{}</publish-options>", publish_xml("1"), form_xml("pubsub#", options)),
+        IQ_RESULT_PATTERN,
     );
-    assert_set(&juliet, &create_xml("m", "purge_offline=1"), "not-acceptable");
+    assert_iq_set_response(&juliet, &create_xml("m", "purge_offline=1"), "not-acceptable");
 }
 
 #[test]
 fn owners_are_notified_of_subscriptions_with_notify_sub() {
     let world = world("");
     let [juliet, romeo] = set_up_node(&world, "notify_sub=1");
-    assert_set(&romeo, &subscribe_xml("romeo"), OK);
-    assert_set(&romeo, &subscribe_xml("romeo"), OK);
-    assert_set(&romeo, "<unsubscribe node='n' jid='romeo@example.com'/>", OK);
+    assert_iq_set_response(&romeo, &subscribe_xml("romeo"), IQ_RESULT_PATTERN);
+    assert_iq_set_response(&romeo, &subscribe_xml("romeo"), IQ_RESULT_PATTERN);
+    assert_iq_set_response(&romeo, "<unsubscribe node='n' jid='romeo@example.com'/>", IQ_RESULT_PATTERN);
     assert_receives(&juliet, &["jid='romeo@example.com' subscription='subscribed'", "subscription='none'"]);
 }
 
 #[test]
 fn a_full_node_rejects_or_retracts_as_configured() {
     for (action, answer, notifications) in
-        [("reject", "node-full", &[][..]), ("retract-oldest", OK, &["<retract id='1'", "text-2"])]
+        [("reject", "node-full", &[][..]), ("retract-oldest", IQ_RESULT_PATTERN, &["<retract id='1'", "text-2"])]
     {
         let world = world("");
         let [juliet, romeo] = set_up_node(&world, &format!("max_items=1 publish_node_full={action}"));
-        assert_set(&romeo, &subscribe_xml("romeo"), OK);
-        assert_set(&juliet, &publish_xml("1"), OK);
+        assert_iq_set_response(&romeo, &subscribe_xml("romeo"), IQ_RESULT_PATTERN);
+        assert_iq_set_response(&juliet, &publish_xml("1"), IQ_RESULT_PATTERN);
         world.forget_received();
-        assert_set(&juliet, &publish_xml("2"), answer);
+        assert_iq_set_response(&juliet, &publish_xml("2"), answer);
         assert_receives(&romeo, notifications);
     }
 }

@@ -12,7 +12,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, StanzaType, ns}
 
 use super::Limits;
 use super::access::{self, Access, AccessModel, Affiliation};
-use super::errors::{bad_request, error, presence_subscription_required, unsupported};
+use super::errors::{bad_request, presence_subscription_required, pubsub_error, unsupported};
 use super::node::{MEMBER_KEY_PREFIX, Member, NODES_KEY, Node, member_key};
 use super::notifications::Notification;
 use super::options::{Options, Preset};
@@ -22,26 +22,26 @@ use crate::refusal::Refusal;
 /// The maximum size of a node name or an item id in bytes.
 pub(super) const NAME_BYTES_MAX: usize = 1_023;
 /// An account's cache keeps a node's index only up to this length, so that an idle session stays small.
-const CACHED_ENTRIES_MAX: usize = 4;
+const CACHED_INDEX_ENTRIES_MAX: usize = 4;
 /// The maximum number of owners whose rosters are consulted for the access models `presence` and `roster`.
-const CONSULTED_OWNERS_MAX: usize = 8;
+const OWNER_ROSTERS_CHECKED_MAX: usize = 8;
 /// The default options of a PEP node (XEP-0163 §5).
 const PEP_DEFAULTS: Preset =
     &[("access_model", "presence"), ("max_items", "1"), ("send_last_published_item", "on_sub_and_presence")];
 
 /// The settings in which the pubsub service and PEP differ.
-pub(crate) struct Profile {
+pub(crate) struct ServiceProfile {
     pub(crate) limits: Limits,
-    pub(crate) is_personal: bool,
+    pub(crate) is_pep: bool,
     /// The accounts that own every node.
     pub(crate) administrators: Vec<BareJid>,
     /// The defaults of well-known nodes.
     pub(crate) presets: Vec<(&'static str, Preset)>,
 }
 
-impl Profile {
-    pub(super) fn defaults(&self, node: &str) -> Options {
-        let options = Options::default().with_preset(if self.is_personal { PEP_DEFAULTS } else { &[] });
+impl ServiceProfile {
+    pub(super) fn default_options(&self, node: &str) -> Options {
+        let options = Options::default().with_preset(if self.is_pep { PEP_DEFAULTS } else { &[] });
         self.presets
             .iter()
             .filter(|(name, _)| *name == node)
@@ -54,7 +54,7 @@ impl Profile {
 pub(super) struct State {
     pub(super) nodes: BTreeMap<String, Node>,
     /// The size of all items. `None` until it is needed.
-    pub(super) bytes: Option<u64>,
+    pub(super) total_item_bytes: Option<u64>,
     /// Whether [`NODES_KEY`] is in the store.
     is_stored: bool,
 }
@@ -64,15 +64,15 @@ pub(super) struct Request<'a> {
     pub(super) from: &'a Jid,
     pub(super) pubsub: &'a Element,
     /// The child of `<pubsub/>` that names the operation, such as `<publish/>`.
-    pub(super) verb: &'a Element,
+    pub(super) action_element: &'a Element,
     /// Whether the request is a retransmission, which an earlier leader may have executed already.
     pub(super) is_retransmitted: bool,
 }
 
 impl<'a> Request<'a> {
     pub(super) fn node(&self) -> Result<&'a str, Refusal> {
-        match self.verb.attribute("node") {
-            None | Some("") => Err(error(Condition::BadRequest, "nodeid-required")),
+        match self.action_element.attribute("node") {
+            None | Some("") => Err(pubsub_error(Condition::BadRequest, "nodeid-required")),
             Some(node) if node.len() > NAME_BYTES_MAX => Err(bad_request("The node's name is longer than 1023 bytes.")),
             Some(node) => Ok(node),
         }
@@ -80,7 +80,7 @@ impl<'a> Request<'a> {
 }
 
 /// The child of `<pubsub/>` that names the operation, such as `<publish/>`.
-pub(crate) fn verb(pubsub: &Element) -> Option<&Element> {
+pub(crate) fn action_element(pubsub: &Element) -> Option<&Element> {
     let mut same_namespace_children = pubsub.children().filter(|child| child.namespace() == pubsub.namespace());
     let is_modifier = |child: &Element| matches!(child.name(), "configure" | "options" | "publish-options");
     let first = same_namespace_children.next()?;
@@ -100,7 +100,7 @@ pub(super) fn wrap_in_pubsub(child: Element) -> Option<Element> {
 /// A set of changes to an account's or entity's nodes. They apply to the state at once, and to the store with [`Transaction::commit`]. If
 /// the transaction is dropped instead, the next one reloads the state.
 pub(crate) struct Transaction<'p> {
-    pub(super) profile: &'p Profile,
+    pub(super) profile: &'p ServiceProfile,
     /// The address that hosts the nodes: the account's JID for PEP, or the service's domain.
     pub(super) address: BareJid,
     pub(super) state: State,
@@ -113,12 +113,12 @@ pub(crate) struct Transaction<'p> {
 }
 
 impl<'p> Transaction<'p> {
-    pub(crate) async fn open(context: &mut Context<'_>, profile: &'p Profile) -> Result<Self, StoreError> {
+    pub(crate) async fn open(context: &mut Context<'_>, profile: &'p ServiceProfile) -> Result<Self, StoreError> {
         let state = match context.account.take_cached::<State>() {
             Some(state) => state,
             None => load_state(context, profile).await?,
         };
-        let address = if profile.is_personal { context.account.jid.clone() } else { context.account.jid.to_domain() };
+        let address = if profile.is_pep { context.account.jid.clone() } else { context.account.jid.to_domain() };
         let (changes, has_node_changes, changed_members, changed_item_nodes, notifications) = Default::default();
         Ok(Self {
             profile,
@@ -138,7 +138,7 @@ impl<'p> Transaction<'p> {
     }
 
     /// Stores the list of nodes even if it is empty, so that the account is no longer new.
-    pub(crate) fn initialize(&mut self) {
+    pub(crate) fn mark_initialized(&mut self) {
         self.has_node_changes = true;
     }
 
@@ -147,7 +147,7 @@ impl<'p> Transaction<'p> {
     }
 
     /// Processes an IQ request.
-    pub(crate) async fn handle(
+    pub(crate) async fn handle_request(
         &mut self,
         context: &mut Context<'_>,
         from: &Jid,
@@ -155,25 +155,29 @@ impl<'p> Transaction<'p> {
     ) -> Result<Option<Element>, Refusal> {
         let pubsub =
             stanza.payload_element().ok().flatten().filter(|it| it.name() == "pubsub").ok_or(Condition::BadRequest)?;
-        let verb = verb(&pubsub).ok_or_else(|| bad_request("The request is empty."))?;
-        let request =
-            &Request { from, pubsub: &pubsub, verb, is_retransmitted: stanza.flags.has(Flags::MAYBE_APPLIED) };
+        let verb = action_element(&pubsub).ok_or_else(|| bad_request("The request is empty."))?;
+        let request = &Request {
+            from,
+            pubsub: &pubsub,
+            action_element: verb,
+            is_retransmitted: stanza.flags.has(Flags::MAYBE_APPLIED),
+        };
         let (is_owner_request, is_set) =
             (pubsub.namespace() == ns::PUBSUB_OWNER, stanza.kind == StanzaType::Iq(IqType::Set));
-        let before = is_set.then(|| self.overhead());
+        let before = is_set.then(|| self.metadata_size());
         let answer = match (is_owner_request, verb.name(), is_set) {
-            (false, "create", true) => self.create(context, request),
+            (false, "create", true) => self.create_node(context, request),
             (false, "publish", true) => self.publish(context, request).await,
             (false, "retract", true) => self.retract(context, request).await,
-            (false, "items", false) => self.retrieve(context, request).await,
+            (false, "items", false) => self.retrieve_items(context, request).await,
             (false, "subscribe", true) => self.subscribe(context, request).await,
             (false, "unsubscribe", true) => self.unsubscribe(context, request),
             (false, "options", _) => self.subscription_options(context, request, is_set),
             (false, "default", false) => Ok(super::subscriptions::default_options()),
             (false, "subscriptions" | "affiliations", false) => Ok(self.own_memberships(context, request)),
             (true, "default", false) => Ok(self.default_configuration()),
-            (true, "configure", _) => self.configure(context, request, is_set).await,
-            (true, "delete", true) => self.delete(context, request).await,
+            (true, "configure", _) => self.configure_node(context, request, is_set).await,
+            (true, "delete", true) => self.delete_node(context, request).await,
             (true, "purge", true) => self.purge(context, request).await,
             (true, "subscriptions", _) => self.manage_subscriptions(context, request, is_set).await,
             (true, "affiliations", _) => self.manage_affiliations(request, is_set),
@@ -181,14 +185,14 @@ impl<'p> Transaction<'p> {
             _ => Err(bad_request("Unknown publish-subscribe request.")),
         }?;
         if let Some(before) = before.filter(|_| self.has_node_changes || !self.changed_members.is_empty()) {
-            self.check_growth(context, before).await?;
+            self.check_metadata_growth(context, before).await?;
         }
         Ok(answer)
     }
 
     /// Writes the changes, and returns the notifications to send.
     pub(crate) async fn commit(mut self, context: &mut Context<'_>) -> Result<Vec<Notification>, StoreError> {
-        if !self.profile.is_personal && self.has_node_changes && self.state.nodes.is_empty() {
+        if !self.profile.is_pep && self.has_node_changes && self.state.nodes.is_empty() {
             context.remove_entity().await?;
             return Ok(self.notifications);
         }
@@ -208,7 +212,7 @@ impl<'p> Transaction<'p> {
                 key: NODES_KEY.into(),
                 value: Element::new("", "nodes").with_children(nodes).to_bytes(""),
             });
-            if !std::mem::replace(&mut self.state.is_stored, true) && !self.profile.is_personal {
+            if !std::mem::replace(&mut self.state.is_stored, true) && !self.profile.is_pep {
                 context.create_entity().await?;
             }
         }
@@ -216,30 +220,30 @@ impl<'p> Transaction<'p> {
             context.write(std::mem::take(&mut self.changes)).await?;
         }
         let notifications = std::mem::take(&mut self.notifications);
-        self.cache(context);
+        self.save_to_cache(context);
         Ok(notifications)
     }
 
     /// Ends the transaction without writing. The cache is kept if nothing was changed.
     pub(crate) fn close(self, context: &mut Context<'_>) {
         if self.changes.is_empty() && !self.has_node_changes && self.changed_members.is_empty() {
-            self.cache(context);
+            self.save_to_cache(context);
         }
     }
 
-    fn cache(mut self, context: &mut Context<'_>) {
+    fn save_to_cache(mut self, context: &mut Context<'_>) {
         if !self.state.is_stored {
             return;
         }
         self.invalidate_last_items();
-        if !self.profile.is_personal {
+        if !self.profile.is_pep {
             // A service's node may have more subscribers than a shard's share of the cache can hold.
             context.account.keep_cached();
             return context.account.cache(self.state);
         }
         let mut bytes = 0;
         for (name, node) in &mut self.state.nodes {
-            node.index.take_if(|index| index.len() > CACHED_ENTRIES_MAX);
+            node.item_index.take_if(|index| index.len() > CACHED_INDEX_ENTRIES_MAX);
             bytes += name.len() + node.memory_bytes();
         }
         context.account.cache_sized(self.state, bytes);
@@ -278,7 +282,7 @@ impl<'p> Transaction<'p> {
     }
 
     /// Returns the read access that each of these JIDs has to a node.
-    pub(super) async fn access_of_each(
+    pub(super) async fn read_access_for_each(
         &self,
         context: &mut Context<'_>,
         node: &Node,
@@ -286,14 +290,14 @@ impl<'p> Transaction<'p> {
     ) -> Result<Vec<Access>, StoreError> {
         let (model, now) = (node.options.access_model(), context.now());
         let is_contact = |roster: &Contacts<'_>, jid: &Jid| match model {
-            AccessModel::Roster => roster.is_in_any_group(jid, node.options.groups()),
-            _ => roster.sees_presence(jid),
+            AccessModel::Roster => roster.is_in_any_group(jid, node.options.allowed_roster_groups()),
+            _ => roster.is_presence_subscriber(jid),
         };
         let mut rosters = Vec::new();
         if matches!(model, AccessModel::Presence | AccessModel::Roster)
             && jids.iter().any(|jid| self.affiliation(node, jid) == Affiliation::None)
         {
-            if self.profile.is_personal {
+            if self.profile.is_pep {
                 let personal = context.personal_contacts().await?;
                 let needs_groups = !jids.iter().all(|jid| is_contact(&personal, jid));
                 rosters.push(if needs_groups {
@@ -302,7 +306,7 @@ impl<'p> Transaction<'p> {
                     context.personal_contacts().await?
                 });
             } else {
-                for owner in node.owners().take(CONSULTED_OWNERS_MAX) {
+                for owner in node.owners().take(OWNER_ROSTERS_CHECKED_MAX) {
                     rosters.push(context.contacts_of(owner).await?);
                 }
             }
@@ -315,24 +319,29 @@ impl<'p> Transaction<'p> {
         Ok(jids.iter().map(|jid| access::read_access(self.affiliation(node, jid), model, qualifies(jid))).collect())
     }
 
-    pub(super) async fn access(&self, context: &mut Context<'_>, name: &str, jid: &Jid) -> Result<Access, Refusal> {
-        let accesses = self.access_of_each(context, self.node(name)?, std::slice::from_ref(jid)).await?;
+    pub(super) async fn read_access_for(
+        &self,
+        context: &mut Context<'_>,
+        name: &str,
+        jid: &Jid,
+    ) -> Result<Access, Refusal> {
+        let accesses = self.read_access_for_each(context, self.node(name)?, std::slice::from_ref(jid)).await?;
         Ok(accesses.first().copied().unwrap_or(Access::Forbidden))
     }
 
     /// Whether a node exists and `jid` may retrieve its items.
     pub(crate) async fn may_read(&self, context: &mut Context<'_>, name: &str, jid: &Jid) -> Result<bool, Refusal> {
-        Ok(self.node(name).is_ok() && self.access(context, name, jid).await? == Access::Granted)
+        Ok(self.node(name).is_ok() && self.read_access_for(context, name, jid).await? == Access::Granted)
     }
 
     /// Checks that `jid` may retrieve the node's items.
     pub(super) async fn check_access(&self, context: &mut Context<'_>, name: &str, jid: &Jid) -> Result<(), Refusal> {
-        match self.access(context, name, jid).await? {
+        match self.read_access_for(context, name, jid).await? {
             Access::Granted => Ok(()),
-            Access::NeedsApproval => Err(error(Condition::NotAuthorized, "not-subscribed")),
-            Access::NeedsPresence => Err(presence_subscription_required()),
-            Access::NeedsGroup => Err(error(Condition::NotAuthorized, "not-in-roster-group")),
-            Access::Closed => Err(error(Condition::NotAllowed, "closed-node")),
+            Access::NeedsApproval => Err(pubsub_error(Condition::NotAuthorized, "not-subscribed")),
+            Access::NeedsPresenceSubscription => Err(presence_subscription_required()),
+            Access::NeedsRosterGroup => Err(pubsub_error(Condition::NotAuthorized, "not-in-roster-group")),
+            Access::Closed => Err(pubsub_error(Condition::NotAllowed, "closed-node")),
             Access::Forbidden => Err(Condition::Forbidden.into()),
         }
     }
@@ -361,7 +370,7 @@ impl<'p> Transaction<'p> {
         if member == Member::default() {
             node.members.remove(&bare);
         } else if before.is_none() && is_full {
-            return Err(error(Condition::PolicyViolation, "too-many-subscriptions")
+            return Err(pubsub_error(Condition::PolicyViolation, "too-many-subscriptions")
                 .with_text(format!("The limit is {limit} subscribers and affiliates.")));
         } else {
             node.members.insert(bare.clone(), member);
@@ -372,9 +381,9 @@ impl<'p> Transaction<'p> {
     }
 }
 
-async fn load_state(context: &mut Context<'_>, profile: &Profile) -> Result<State, StoreError> {
-    let value = if profile.is_personal {
-        context.data(NODES_KEY).await?
+async fn load_state(context: &mut Context<'_>, profile: &ServiceProfile) -> Result<State, StoreError> {
+    let value = if profile.is_pep {
+        context.read_value(NODES_KEY).await?
     } else {
         context.wait_for_fence().await?;
         context.store().data(&context.account.jid, NODES_KEY).await?
@@ -392,5 +401,5 @@ async fn load_state(context: &mut Context<'_>, profile: &Profile) -> Result<Stat
             }
         }
     }
-    Ok(State { nodes, bytes: None, is_stored: true })
+    Ok(State { nodes, total_item_bytes: None, is_stored: true })
 }

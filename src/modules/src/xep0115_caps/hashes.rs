@@ -16,7 +16,7 @@ pub(super) struct AdvertisedCaps {
     pub(super) node: String,
     is_version_2: bool,
     /// `None` if the hash function is not supported.
-    function: Option<Hash>,
+    hash_function: Option<Hash>,
     hash: String,
 }
 
@@ -35,7 +35,7 @@ impl AdvertisedCaps {
             Some(Self {
                 node: format!("{CAPS2_NAMESPACE}#{name}.{hash}"),
                 is_version_2: true,
-                function: hash_function(name),
+                hash_function: hash_function(name),
                 hash,
             })
         };
@@ -44,30 +44,30 @@ impl AdvertisedCaps {
             Some(Self {
                 node: format!("{node}#{hash}"),
                 is_version_2: false,
-                function: c.attribute("hash").and_then(hash_function),
+                hash_function: c.attribute("hash").and_then(hash_function),
                 hash,
             })
         });
         let hashes = parent.child(CAPS2_NAMESPACE, "c").into_iter().flat_map(Element::children).filter_map(version_2);
-        hashes.chain(version_1).min_by_key(|it| it.function.is_none())
+        hashes.chain(version_1).min_by_key(|it| it.hash_function.is_none())
     }
 
     /// Identifies the feature set independently of the client. `None` if the hash function is not supported.
     pub(super) fn cache_key(&self) -> Option<String> {
-        Some(format!("{}:{:?}:{}", u8::from(self.is_version_2) + 1, self.function?, self.hash))
+        Some(format!("{}:{:?}:{}", u8::from(self.is_version_2) + 1, self.hash_function?, self.hash))
     }
 
     pub(super) fn is_verified_by(&self, info: &Info) -> bool {
         let input = if self.is_version_2 { hash_input_v2(info) } else { hash_input_v1(info) };
         input
-            .zip(self.function)
-            .is_some_and(|(input, function)| encode_base64(&function.of(input.as_bytes())) == self.hash)
+            .zip(self.hash_function)
+            .is_some_and(|(input, function)| encode_base64(&function.compute_digest(input.as_bytes())) == self.hash)
     }
 }
 
 /// The `<c/>` elements that advertise `info`, with the disco nodes that they name.
-pub(super) fn advertise(software: &str, info: &Info) -> Vec<(Element, String)> {
-    let digest = |function: Hash, input: String| encode_base64(&function.of(input.as_bytes()));
+pub(super) fn build_caps_elements(software: &str, info: &Info) -> Vec<(Element, String)> {
+    let digest = |function: Hash, input: String| encode_base64(&function.compute_digest(input.as_bytes()));
     let version_1 = hash_input_v1(info).map(|input| digest(Hash::Sha1, input)).map(|hash| {
         (
             Element::new(ns::CAPS, "c").with("hash", "sha-1").with("node", software).with("ver", &hash),
@@ -85,7 +85,7 @@ pub(super) fn advertise(software: &str, info: &Info) -> Vec<(Element, String)> {
 }
 
 /// The PEP nodes for which `info` has a `+notify` feature.
-pub(super) fn interests(info: &Info) -> impl Iterator<Item = &str> {
+pub(super) fn notify_nodes(info: &Info) -> impl Iterator<Item = &str> {
     info.features.iter().filter_map(|feature| feature.strip_suffix(NOTIFY_SUFFIX))
 }
 
@@ -181,19 +181,23 @@ mod tests {
     fn hashes_match_the_examples_of_both_specifications() {
         let exodus =
             info(Identity::new("client", "pc").with_name("Exodus 0.9.1"), "~muc ~caps ~disco#info ~disco#items");
-        assert_eq!(advertise("n", &exodus)[0].1, "n#QgayPKawpkPSDYmwT/WM94uAlu0=");
+        assert_eq!(build_caps_elements("n", &exodus)[0].1, "n#QgayPKawpkPSDYmwT/WM94uAlu0=");
         let features = "~si ~bytestreams ~chatstates ~disco#info ~disco#items urn:xmpp:ping jabber:iq:time jabber:iq:privacy jabber:iq:version \
                         ~rosterx urn:xmpp:time jabber:x:oob ~ibb ~si/profile/file-transfer urn:xmpp:receipts jabber:iq:roster jabber:iq:last";
         let bombus = info(Identity::new("client", "mobile").with_name("BombusMod"), features);
-        assert_eq!(advertise("n", &bombus)[1].1, "urn:xmpp:caps#sha-256.kzBZbkqJ3ADrj7v08reD1qcWUwNGHaidNUgD7nHpiw8=");
+        assert_eq!(
+            build_caps_elements("n", &bombus)[1].1,
+            "urn:xmpp:caps#sha-256.kzBZbkqJ3ADrj7v08reD1qcWUwNGHaidNUgD7nHpiw8="
+        );
     }
 
     #[test]
     fn answer_that_hides_a_feature_in_a_form_is_not_verified() {
         let honest = info(Identity::new("client", "pc"), "a z+notify");
-        let advertised =
-            AdvertisedCaps::parse(&Element::new("", "presence").with_child(advertise("n", &honest).remove(0).0))
-                .expect("caps");
+        let advertised = AdvertisedCaps::parse(
+            &Element::new("", "presence").with_child(build_caps_elements("n", &honest).remove(0).0),
+        )
+        .expect("caps");
         let form = Form::new(FormKind::Result)
             .with(Field { kind: Some(FieldKind::Hidden), ..Field::new("FORM_TYPE", ["z+notify"]) });
         let forged = Info { forms: vec![form], ..info(Identity::new("client", "pc"), "a") };

@@ -76,7 +76,7 @@ pub struct Capabilities {
 struct SessionCapsList(Vec<SessionCaps>);
 
 struct SessionCaps {
-    session: u64,
+    session_id: u64,
     /// The disco node that the session advertises ([`AdvertisedCaps::node`]).
     node: String,
     /// While a disco#info query to the client is pending, these are the session's previous interests.
@@ -95,8 +95,8 @@ impl Module for Capabilities {
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         hooks.server.feature(ns::CAPS).feature(hashes::CAPS2_NAMESPACE);
         // This module is the last in the list, so the server's features are complete.
-        let Ok(info) = Info::parse(&xep0030_disco::info(&hooks.server)) else { return };
-        let (features, nodes): (Vec<_>, _) = hashes::advertise(SERVER_CAPS_NODE, &info).into_iter().unzip();
+        let Ok(info) = Info::parse(&xep0030_disco::info_element(&hooks.server)) else { return };
+        let (features, nodes): (Vec<_>, _) = hashes::build_caps_elements(SERVER_CAPS_NODE, &info).into_iter().unzip();
         features.into_iter().for_each(|feature| hooks.stream_feature(feature));
         hooks.nodes.push(Arc::new(ServerCapsNodes(nodes)));
     }
@@ -114,7 +114,7 @@ impl DiscoNodes for ServerCapsNodes {
         Ok(query
             .attribute("node")
             .filter(is_own)
-            .map(|node| xep0030_disco::info(&context.hooks.server).with("node", node)))
+            .map(|node| xep0030_disco::info_element(&context.hooks.server).with("node", node)))
     }
 }
 
@@ -125,7 +125,7 @@ fn advertised_caps(session: &Session) -> Option<AdvertisedCaps> {
 }
 
 fn session_caps<'a>(context: &'a Context<'_>, session: u64) -> Option<&'a SessionCaps> {
-    context.account.cached::<SessionCapsList>()?.0.iter().find(|cached_caps| cached_caps.session == session)
+    context.account.cached::<SessionCapsList>()?.0.iter().find(|cached_caps| cached_caps.session_id == session)
 }
 
 /// Replaces a session's cached capabilities, and removes those of sessions that have ended.
@@ -138,7 +138,7 @@ fn set_session_caps(context: &mut Context<'_>, session: u64, cached_caps: Option
         return;
     };
     let bound = context.sessions();
-    sessions.0.retain(|it| it.session != session && bound.iter().any(|bound| bound.key.number == it.session));
+    sessions.0.retain(|it| it.session_id != session && bound.iter().any(|bound| bound.key.number == it.session_id));
     sessions.0.extend(cached_caps);
     sessions.0.shrink_to_fit();
     context.account.cache(sessions);
@@ -158,7 +158,7 @@ impl Capabilities {
     }
 
     /// Whether an available session wants a node's notifications. If its client must be queried, `listener` gets the result later.
-    pub(crate) async fn wants_node(
+    pub(crate) async fn wants_notifications_for(
         self: &Arc<Self>,
         context: &mut Context<'_>,
         session: &Session,
@@ -172,7 +172,7 @@ impl Capabilities {
     }
 
     /// Handles a session's presence. `listener` gets the newly requested nodes, immediately or when the client has answered.
-    pub(crate) async fn update(
+    pub(crate) async fn handle_session_presence(
         self: &Arc<Self>,
         context: &mut Context<'_>,
         session: &Session,
@@ -205,12 +205,16 @@ impl Capabilities {
             return None;
         };
         let found = self.find_interests(context, &advertised).await;
-        let cached_caps =
-            SessionCaps { session: number, node: advertised.node.clone(), interests: found.clone().unwrap_or(before) };
+        let cached_caps = SessionCaps {
+            session_id: number,
+            node: advertised.node.clone(),
+            interests: found.clone().unwrap_or(before),
+        };
         let is_found_or_requested = found.is_some() || {
             let query = Element::new(ns::DISCO_INFO, "query").with("node", &advertised.node);
-            let handler = Arc::new(CapsQuery { caps: self.clone(), session: number, advertised, listener });
-            context.count("caps", "queried", 1);
+            let handler =
+                Arc::new(CapsQuery { caps: self.clone(), session_id: number, advertised_caps: advertised, listener });
+            context.count_event("caps", "queried", 1);
             context.request(IqType::Get, session.jid.clone().into(), &query, DISCO_TIMEOUT, handler).is_ok()
         };
         set_session_caps(context, number, is_found_or_requested.then_some(cached_caps));
@@ -234,7 +238,12 @@ impl Capabilities {
     }
 
     /// Stores verified capabilities with the account that has supplied them.
-    async fn store(&self, context: &Context<'_>, key: String, interests: &Interests) -> Result<(), StoreError> {
+    async fn store_interests(
+        &self,
+        context: &Context<'_>,
+        key: String,
+        interests: &Interests,
+    ) -> Result<(), StoreError> {
         self.add_to_cache(key.clone(), interests.clone());
         if context.store().is_away() {
             return Ok(());
@@ -250,52 +259,53 @@ impl Capabilities {
     }
 }
 
-fn interests_in(info: &Info) -> Interests {
+fn interests_from_disco_info(info: &Info) -> Interests {
     let nodes =
-        hashes::interests(info).filter(|node| node.len() <= NODE_NAME_BYTES_MAX && !node.contains(['\n', '\r']));
+        hashes::notify_nodes(info).filter(|node| node.len() <= NODE_NAME_BYTES_MAX && !node.contains(['\n', '\r']));
     Interests::new(nodes.take(NOTIFY_NODES_MAX).map(str::to_owned).collect())
 }
 
 /// A pending disco#info query to a session.
 struct CapsQuery {
     caps: Arc<Capabilities>,
-    session: u64,
-    advertised: AdvertisedCaps,
+    session_id: u64,
+    advertised_caps: AdvertisedCaps,
     listener: Arc<dyn InterestListener>,
 }
 
 #[async_trait]
 impl Hook<IqResponse> for CapsQuery {
     async fn on(&self, context: &mut Context<'_>, response: &mut IqResponse) -> Flow {
-        let session = context.sessions().into_iter().find(|session| session.key.number == self.session);
-        let before = session_caps(context, self.session)
-            .filter(|cached_caps| cached_caps.node == self.advertised.node)
+        let session = context.sessions().into_iter().find(|session| session.key.number == self.session_id);
+        let before = session_caps(context, self.session_id)
+            .filter(|cached_caps| cached_caps.node == self.advertised_caps.node)
             .map(|cached_caps| cached_caps.interests.clone());
         let (Some(session), Some(before)) = (session, before) else { return Flow::Continue };
         let result = response.stanza.as_ref().filter(|stanza| stanza.kind == StanzaType::Iq(IqType::Result));
         let Some(info) = result.and_then(|stanza| Info::parse(&stanza.payload_element().ok()??).ok()) else {
             // A detached client could not answer, so it is queried again at the next notification.
             if context.activity(&session) == Activity::Detached {
-                set_session_caps(context, self.session, None);
+                set_session_caps(context, self.session_id, None);
             }
             return Flow::Continue;
         };
-        let interests = interests_in(&info);
-        match self.advertised.cache_key().filter(|_| self.advertised.is_verified_by(&info)) {
+        let interests = interests_from_disco_info(&info);
+        match self.advertised_caps.cache_key().filter(|_| self.advertised_caps.is_verified_by(&info)) {
             Some(key) => {
-                if let Err(error) = self.caps.store(context, [KEY_PREFIX, &hash_name(&key)].concat(), &interests).await
+                if let Err(error) =
+                    self.caps.store_interests(context, [KEY_PREFIX, &hash_name(&key)].concat(), &interests).await
                 {
                     tracing::debug!(%error, "cannot store capabilities; other routers will ask the client");
                 }
             }
-            None => context.count("caps", "unverified", 1),
+            None => context.count_event("caps", "unverified", 1),
         }
         set_session_caps(
             context,
-            self.session,
+            self.session_id,
             Some(SessionCaps {
-                session: self.session,
-                node: self.advertised.node.clone(),
+                session_id: self.session_id,
+                node: self.advertised_caps.node.clone(),
                 interests: interests.clone(),
             }),
         );

@@ -9,7 +9,7 @@ use vesta_xmpp::payload::disco::Info;
 use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, PresenceType, StanzaType, ns};
 
 use super::hashes::AdvertisedCaps;
-use super::{Capabilities, DISCO_TIMEOUT, InterestListener, Interests, KEY_PREFIX, interests_in};
+use super::{Capabilities, DISCO_TIMEOUT, InterestListener, Interests, KEY_PREFIX, interests_from_disco_info};
 use crate::entity::hash_name;
 
 /// Maximum number of remote resources tracked per account. Further ones are treated as unknown.
@@ -21,7 +21,7 @@ struct RemoteResources(HashMap<Jid, (String, Option<Interests>)>);
 
 /// The addresses that get a node's notification for a remote contact: the resources that want it, or the bare JID if no resource is known
 /// (XEP-0163 §4.3.2).
-pub(crate) fn recipients(context: &Context<'_>, contact: &Jid, node: &str) -> Vec<Jid> {
+pub(crate) fn notification_recipients(context: &Context<'_>, contact: &Jid, node: &str) -> Vec<Jid> {
     let all = context.account.cached::<RemoteResources>().into_iter().flat_map(|resources| &resources.0);
     let mut contact_resources = all.filter(|(resource, _)| resource.bare_str() == contact.as_str()).peekable();
     if contact_resources.peek().is_none() {
@@ -50,24 +50,24 @@ fn update_resources<T>(
 pub(crate) struct RemoteCapsTracker(pub(crate) Arc<Capabilities>, pub(crate) Arc<dyn InterestListener>);
 
 impl RemoteCapsTracker {
-    async fn handle_available(&self, context: &mut Context<'_>, resource: &Jid, advertised: AdvertisedCaps) {
+    async fn handle_available(&self, context: &mut Context<'_>, resource: &Jid, advertised_caps: AdvertisedCaps) {
         let is_new = update_resources(context, |resources| {
             let is_new = resources
                 .get(resource)
-                .map_or(resources.len() < TRACKED_RESOURCES_MAX, |(node, _)| *node != advertised.node);
+                .map_or(resources.len() < TRACKED_RESOURCES_MAX, |(node, _)| *node != advertised_caps.node);
             if is_new {
-                resources.insert(resource.clone(), (advertised.node.clone(), None));
+                resources.insert(resource.clone(), (advertised_caps.node.clone(), None));
             }
             is_new
         });
         if !is_new {
             return;
         }
-        if let Some(interests) = self.0.find_interests(context, &advertised).await {
-            return self.record_interests(context, resource, &advertised, interests).await;
+        if let Some(interests) = self.0.find_interests(context, &advertised_caps).await {
+            return self.record_interests(context, resource, &advertised_caps, interests).await;
         }
-        let query = Element::new(ns::DISCO_INFO, "query").with("node", &advertised.node);
-        let handler = Arc::new(CapsQuery { tracker: self.clone(), resource: resource.clone(), advertised });
+        let query = Element::new(ns::DISCO_INFO, "query").with("node", &advertised_caps.node);
+        let handler = Arc::new(CapsQuery { tracker: self.clone(), resource: resource.clone(), advertised_caps });
         if context.request(IqType::Get, resource.clone(), &query, DISCO_TIMEOUT, handler).is_err() {
             update_resources(context, |resources| resources.remove(resource));
         }
@@ -117,7 +117,7 @@ impl Interceptor for RemoteCapsTracker {
 struct CapsQuery {
     tracker: RemoteCapsTracker,
     resource: Jid,
-    advertised: AdvertisedCaps,
+    advertised_caps: AdvertisedCaps,
 }
 
 #[async_trait]
@@ -128,11 +128,11 @@ impl Hook<IqResponse> for CapsQuery {
             update_resources(context, |resources| resources.remove(&self.resource));
             return Flow::Continue;
         };
-        let interests = interests_in(&info);
-        if let Some(key) = self.advertised.cache_key().filter(|_| self.advertised.is_verified_by(&info)) {
+        let interests = interests_from_disco_info(&info);
+        if let Some(key) = self.advertised_caps.cache_key().filter(|_| self.advertised_caps.is_verified_by(&info)) {
             self.tracker.0.add_to_cache([KEY_PREFIX, &hash_name(&key)].concat(), interests.clone());
         }
-        self.tracker.record_interests(context, &self.resource, &self.advertised, interests).await;
+        self.tracker.record_interests(context, &self.resource, &self.advertised_caps, interests).await;
         Flow::Continue
     }
 }

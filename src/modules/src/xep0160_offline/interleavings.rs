@@ -21,13 +21,13 @@ use crate::xep0313_archive::{self, Archive};
 #[derive(Clone, Copy, Debug)]
 enum Step {
     /// Romeo sends a message to Juliet's bare or full JID.
-    Send { kind: Kind, to_resource: bool },
+    Send { kind: MessageKind, to_resource: bool },
     /// Juliet binds her resource. She is not yet available for messages.
     Bind,
     /// Juliet sends initial presence.
     SendPresence,
     /// Juliet loses her connection after receiving `after` more stanzas.
-    LoseConnection { after: usize },
+    LoseConnection { after_stanzas: usize },
     /// The store commits its oldest pending write, but does not report that yet.
     Commit,
     /// The store reports the commit.
@@ -35,22 +35,22 @@ enum Step {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Kind {
+enum MessageKind {
     /// The message is archived.
     Archived,
     /// The message is not archived, but is stored as an offline message if no session receives it.
     OfflineOnly,
 }
 
-fn steps(
-    kind: impl Strategy<Value = Kind>,
+fn steps_strategy(
+    kind: impl Strategy<Value = MessageKind>,
     to_resource: impl Strategy<Value = bool>,
 ) -> impl Strategy<Value = Vec<Step>> {
     let step = prop_oneof![
         6 => (kind, to_resource).prop_map(|(kind, to_resource)| Step::Send { kind, to_resource }),
         2 => Just(Step::Bind),
         2 => Just(Step::SendPresence),
-        2 => (0..4_usize).prop_map(|after| Step::LoseConnection { after }),
+        2 => (0..4_usize).prop_map(|after| Step::LoseConnection { after_stanzas: after }),
         4 => Just(Step::Commit),
         8 => Just(Step::ReportCommit),
     ];
@@ -60,20 +60,22 @@ fn steps(
 /// The messages that Romeo has sent and those that Juliet has received, by number.
 struct Conversation {
     /// Each message's kind, and whether it went to the full JID.
-    sent_messages: Vec<(Kind, bool)>,
+    sent_messages: Vec<(MessageKind, bool)>,
     /// The kind of message whose order is checked.
-    ordered_kind: Kind,
-    seen: BTreeSet<usize>,
-    seen_in_session: BTreeSet<usize>,
+    ordered_kind: MessageKind,
+    delivered_numbers: BTreeSet<usize>,
+    delivered_in_session: BTreeSet<usize>,
 }
 
 impl Conversation {
     /// Records a delivery. Checks that first deliveries are in order, and that no session receives a message twice.
     fn record_delivery(&mut self, number: usize) -> TestCaseResult {
-        prop_assert!(self.seen_in_session.insert(number), "message {} was delivered twice in one session", number);
-        if self.seen.insert(number) && self.sent_messages[number].0 == self.ordered_kind {
-            let later =
-                self.seen.range(number + 1..).find(|other| self.sent_messages[**other] == self.sent_messages[number]);
+        prop_assert!(self.delivered_in_session.insert(number), "message {} was delivered twice in one session", number);
+        if self.delivered_numbers.insert(number) && self.sent_messages[number].0 == self.ordered_kind {
+            let later = self
+                .delivered_numbers
+                .range(number + 1..)
+                .find(|other| self.sent_messages[**other] == self.sent_messages[number]);
             prop_assert_eq!(later, None, "a later message was delivered before message {}", number);
         }
         Ok(())
@@ -86,29 +88,29 @@ fn message_number(stanza: &Envelope) -> Option<usize> {
 }
 
 fn read_stanzas(juliet: Actor<'_>, conversation: &mut Conversation, stanzas: usize) -> TestCaseResult {
-    for stanza in std::iter::from_fn(|| juliet.takes()).take(stanzas) {
+    for stanza in std::iter::from_fn(|| juliet.take_received()).take(stanzas) {
         message_number(&stanza).map_or(Ok(()), |number| conversation.record_delivery(number))?;
     }
     Ok(())
 }
 
-fn run_scenario(steps: &[Step], ordered_kind: Kind, is_slow: bool) -> TestCaseResult {
+fn run_scenario(steps: &[Step], ordered_kind: MessageKind, is_slow: bool) -> TestCaseResult {
     let world = World::new(vec![
         Arc::new(Archive::new(&xep0313_archive::Config::default())),
         Arc::new(OfflineMessages::new(&Config::default())),
         Arc::new(Carbons),
     ]);
-    let romeo = world.online("romeo@example.net/orchard");
-    world.account("juliet@example.com");
-    world.hold_store();
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    world.ensure_account("juliet@example.com");
+    world.pause_store_writes();
     if is_slow {
-        world.set_slow();
+        world.simulate_slow_clients();
     }
     let mut conversation = Conversation {
         sent_messages: Vec::new(),
         ordered_kind,
-        seen: BTreeSet::new(),
-        seen_in_session: BTreeSet::new(),
+        delivered_numbers: BTreeSet::new(),
+        delivered_in_session: BTreeSet::new(),
     };
     let mut juliet: Option<Actor<'_>> = None;
     for step in steps {
@@ -118,39 +120,39 @@ fn run_scenario(steps: &[Step], ordered_kind: Kind, is_slow: bool) -> TestCaseRe
                 conversation.sent_messages.push((kind, to_resource));
                 let to = if to_resource { "juliet@example.com/balcony" } else { "juliet@example.com" };
                 let hint = match kind {
-                    Kind::Archived => "",
-                    Kind::OfflineOnly => "<no-permanent-store xmlns='urn:xmpp:hints'/>",
+                    MessageKind::Archived => "",
+                    MessageKind::OfflineOnly => "<no-permanent-store xmlns='urn:xmpp:hints'/>",
                 };
                 let id = format!("<origin-id xmlns='urn:xmpp:sid:0' id='{number}'/>");
                 romeo.sends(&format!("<message type='chat' to='{to}'><body>{number}</body>{hint}{id}</message>"));
             }
             (Step::Bind, None) => juliet = Some(world.connect("juliet@example.com/balcony")),
             (Step::SendPresence, Some(juliet)) => juliet.sends("<presence/>"),
-            (Step::LoseConnection { after }, Some(actor)) => {
-                read_stanzas(actor, &mut conversation, after)?;
+            (Step::LoseConnection { after_stanzas }, Some(actor)) => {
+                read_stanzas(actor, &mut conversation, after_stanzas)?;
                 actor.loses_connection();
-                conversation.seen_in_session.clear();
+                conversation.delivered_in_session.clear();
                 juliet = None;
             }
             (Step::Commit, _) => drop(world.store().commit_next()),
-            (Step::ReportCommit, _) => drop(world.release_next()),
+            (Step::ReportCommit, _) => drop(world.complete_next_write()),
             (Step::Bind | Step::SendPresence | Step::LoseConnection { .. }, _) => {}
         }
     }
-    while world.release_next() {}
+    while world.complete_next_write() {}
     let juliet = juliet.unwrap_or_else(|| world.connect("juliet@example.com/balcony"));
     juliet.sends("<presence/>");
-    while world.release_next() {}
+    while world.complete_next_write() {}
     loop {
-        let seen = conversation.seen.len();
+        let seen = conversation.delivered_numbers.len();
         read_stanzas(juliet, &mut conversation, usize::MAX)?;
-        while world.release_next() {}
-        if conversation.seen.len() == seen {
+        while world.complete_next_write() {}
+        if conversation.delivered_numbers.len() == seen {
             break;
         }
     }
     prop_assert_eq!(
-        conversation.seen,
+        conversation.delivered_numbers,
         (0..conversation.sent_messages.len()).collect::<BTreeSet<_>>(),
         "a message was never delivered"
     );
@@ -162,10 +164,10 @@ fn run_scenario(steps: &[Step], ordered_kind: Kind, is_slow: bool) -> TestCaseRe
 fn unarchived_message_does_not_flush_later_messages_before_an_undelivered_one() -> TestCaseResult {
     let send = |kind, to_resource| Step::Send { kind, to_resource };
     let (to_bare, to_full, unarchived) =
-        (send(Kind::Archived, false), send(Kind::Archived, true), send(Kind::OfflineOnly, true));
+        (send(MessageKind::Archived, false), send(MessageKind::Archived, true), send(MessageKind::OfflineOnly, true));
     run_scenario(
-        &[Step::Bind, to_bare, unarchived, to_full, Step::LoseConnection { after: 0 }, to_full, Step::Bind],
-        Kind::Archived,
+        &[Step::Bind, to_bare, unarchived, to_full, Step::LoseConnection { after_stanzas: 0 }, to_full, Step::Bind],
+        MessageKind::Archived,
         false,
     )
 }
@@ -175,17 +177,17 @@ proptest! {
 
     #[test]
     fn messages_are_never_reordered_lost_or_duplicated(
-        steps in steps(prop_oneof![3 => Just(Kind::Archived), 1 => Just(Kind::OfflineOnly)], any::<bool>()),
+        steps in steps_strategy(prop_oneof![3 => Just(MessageKind::Archived), 1 => Just(MessageKind::OfflineOnly)], any::<bool>()),
         is_slow: bool,
     ) {
-        run_scenario(&steps, Kind::Archived, is_slow)?;
+        run_scenario(&steps, MessageKind::Archived, is_slow)?;
     }
 
     #[test]
     fn messages_are_never_reordered_lost_or_duplicated_without_an_archive(
-        steps in any::<bool>().prop_flat_map(|to_resource| steps(Just(Kind::OfflineOnly), Just(to_resource))),
+        steps in any::<bool>().prop_flat_map(|to_resource| steps_strategy(Just(MessageKind::OfflineOnly), Just(to_resource))),
         is_slow: bool,
     ) {
-        run_scenario(&steps, Kind::OfflineOnly, is_slow)?;
+        run_scenario(&steps, MessageKind::OfflineOnly, is_slow)?;
     }
 }

@@ -102,7 +102,7 @@ impl OfflineMessages {
 
     /// Whether the account's quota allows another offline message from this sender.
     async fn has_capacity(&self, context: &mut Context<'_>, sender: Option<BareJid>) -> Result<bool, StoreError> {
-        let offline_count = context.offline_messages().await?;
+        let offline_count = context.offline_message_count().await?;
         let cached = context.account.take_cached::<SenderCounts>().filter(|it| it.offline_count <= offline_count);
         if offline_count < self.messages_max {
             return Ok(true);
@@ -115,7 +115,7 @@ impl OfflineMessages {
         if let Some(sender) = sender.filter(|_| per_sender_quota > 0 && offline_count - self.messages_max < reserve) {
             let count = match counts.get(&sender) {
                 Some(count) => *count,
-                None => context.offline_messages_from(&sender).await?,
+                None => context.offline_message_count_from(&sender).await?,
             };
             has_capacity = count < per_sender_quota;
             counts.insert(sender, count + u64::from(has_capacity));
@@ -155,7 +155,7 @@ impl Hook<UndeliverableMessage> for OfflineMessages {
             Disposition::Drop => Flow::Handled,
             // A nonexistent account must appear to store the message, so that senders cannot probe for accounts (T14).
             Disposition::Store if !event.account_exists => Flow::Handled,
-            Disposition::Store => match self.has_capacity(context, event.stanza.from_bare()).await {
+            Disposition::Store => match self.has_capacity(context, event.stanza.sender_bare_jid()).await {
                 Ok(false) => Flow::Reject(Condition::ServiceUnavailable.into()),
                 Ok(true) => {
                     event.waits = true;

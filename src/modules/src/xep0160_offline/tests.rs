@@ -1,7 +1,7 @@
 //! Tests of offline messages: which are stored, for how long, and how they are delivered.
 
 use vesta_engine::testing::{Actor, World};
-use vesta_engine::writes::FLUSH_PAGE_MAX;
+use vesta_engine::writes::OFFLINE_FLUSH_MESSAGES_MAX;
 use vesta_xmpp::Envelope;
 
 use super::*;
@@ -9,7 +9,7 @@ use crate::xep0313_archive::{self, Archive};
 
 fn world(messages_max: u64) -> World {
     let world = World::new(vec![Arc::new(OfflineMessages::new(&Config { messages_max, ..Config::default() }))]);
-    world.account("juliet@example.com");
+    world.ensure_account("juliet@example.com");
     world
 }
 
@@ -43,7 +43,7 @@ fn log_in<'w>(world: &'w World, jid: &str, presence: &str) -> Actor<'w> {
 #[test]
 fn offline_messages_are_delivered_in_order_after_initial_presence() {
     let world = world(500);
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     world.advance(1_031_699_305_000);
     romeo.sends(&message("juliet@example.com", "<body>O blessed, blessed night!</body>"));
     world.advance(1_000);
@@ -72,7 +72,7 @@ fn offline_messages_are_delivered_in_order_after_initial_presence() {
 #[test]
 fn negative_priority_resource_gets_no_offline_messages() {
     let world = world(500);
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     let body = "<body>Good night</body>";
     romeo.sends(&message("juliet@example.com", body));
     let juliet = log_in(&world, "juliet@example.com/bot", "<presence><priority>-1</priority></presence>");
@@ -89,7 +89,7 @@ fn negative_priority_resource_gets_no_offline_messages() {
 #[test]
 fn standalone_chat_states_are_dropped_and_no_store_messages_bounce() {
     let world = world(500);
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     let composing = "<composing xmlns='http://jabber.org/protocol/chatstates'/>";
     let no_store = "<body>Secret</body><no-store xmlns='urn:xmpp:hints'/>";
     for to in ["juliet@example.com", "nobody@example.com"] {
@@ -118,7 +118,7 @@ fn standalone_chat_states_are_dropped_and_no_store_messages_bounce() {
 #[test]
 fn message_to_nonexistent_account_is_dropped_without_error() {
     let world = world(500);
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     for to in ["juliet@example.com", "nobody@example.com"] {
         romeo.sends(&message(to, "<body>Who is there?</body>"));
         romeo.receives_nothing();
@@ -129,7 +129,7 @@ fn message_to_nonexistent_account_is_dropped_without_error() {
 #[test]
 fn messages_over_the_offline_limit_are_bounced() {
     let world = world(2);
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     for body in ["<body>1</body>", "<body>2</body>"] {
         romeo.sends(&message("juliet@example.com", body));
         romeo.receives_nothing();
@@ -142,7 +142,7 @@ fn messages_over_the_offline_limit_are_bounced() {
 #[test]
 fn unacked_messages_are_stored_again_with_original_timestamps() {
     let world = world(500);
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     for body in ["<body>1</body>", "<body>2</body>"] {
         romeo.sends(&message("juliet@example.com", body));
     }
@@ -165,7 +165,7 @@ fn unacked_messages_are_stored_again_with_original_timestamps() {
 fn offline_messages_spanning_several_pages_arrive_in_order() {
     let count = 64 + 3;
     let world = world(500);
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     for number in 0..count {
         romeo.sends(&message("juliet@example.com", &format!("<body>{number}</body>")));
     }
@@ -180,8 +180,8 @@ fn offline_messages_spanning_several_pages_arrive_in_order() {
 #[test]
 fn flush_marks_each_page_delivered_before_reading_the_next() {
     let world = world(500);
-    let romeo = world.online("romeo@example.net/orchard");
-    for number in 1..3 * FLUSH_PAGE_MAX {
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    for number in 1..3 * OFFLINE_FLUSH_MESSAGES_MAX {
         romeo.sends(&message("juliet@example.com", &format!("<body>{number}</body>")));
     }
     world.store().take_calls();
@@ -193,7 +193,7 @@ fn flush_marks_each_page_delivered_before_reading_the_next() {
 #[test]
 fn sender_gets_wait_error_while_store_is_unavailable() {
     let world = world(500);
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     world.store().set_unavailable(true);
     romeo.sends(&message("juliet@example.com", "<body>Hello</body>"));
     romeo.receives(
@@ -207,7 +207,7 @@ fn world_with_archive() -> World {
         Arc::new(Archive::new(&xep0313_archive::Config::default())),
         Arc::new(OfflineMessages::new(&Config::default())),
     ]);
-    world.account("juliet@example.com");
+    world.ensure_account("juliet@example.com");
     world.advance(1_031_699_305_000);
     world
 }
@@ -218,14 +218,14 @@ fn received_bodies(actor: &Actor<'_>) -> Vec<String> {
         let element = stanza.to_element().expect("XML");
         element.child(ns::CLIENT, "body").map(|body| body.text())
     };
-    std::iter::from_fn(|| actor.takes()).filter_map(body).collect()
+    std::iter::from_fn(|| actor.take_received()).filter_map(body).collect()
 }
 
 /// XEP-0313: the flush skips only the messages that the client has found in the archive.
 #[test]
 fn messages_arriving_after_a_mam_query_are_flushed() {
     let world = world_with_archive();
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     romeo.sends(&message("juliet@example.com", "<body>found</body>"));
     let juliet = world.connect("juliet@example.com/balcony");
     juliet.sends("<iq type='set' id='1'><query xmlns='urn:xmpp:mam:2'/></iq>");
@@ -238,7 +238,7 @@ fn messages_arriving_after_a_mam_query_are_flushed() {
 #[test]
 fn messages_older_than_the_queried_mam_range_are_flushed() {
     let world = world_with_archive();
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     romeo.sends(&message("juliet@example.com", "<body>old</body>"));
     world.advance(3_600_000);
     romeo.sends(&message("juliet@example.com", "<body>new</body>"));
@@ -265,7 +265,7 @@ fn messages_older_than_the_queried_mam_range_are_flushed() {
 #[test]
 fn negative_priority_resource_gets_only_messages_to_its_full_jid() {
     let world = world(500);
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     let bot = log_in(&world, "juliet@example.com/bot", "<presence><priority>-1</priority></presence>");
     romeo.sends(&message("juliet@example.com", "<body>for whoever takes it</body>"));
     romeo.sends(&message("juliet@example.com/bot", "<body>for the bot</body>"));
@@ -276,7 +276,7 @@ fn negative_priority_resource_gets_only_messages_to_its_full_jid() {
 #[test]
 fn mam_query_for_a_future_time_does_not_suppress_later_messages() {
     let world = world_with_archive();
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     let juliet = world.connect("juliet@example.com/balcony");
     juliet.sends(
         "<iq type='set' id='1'><query xmlns='urn:xmpp:mam:2'><x xmlns='jabber:x:data' type='submit'>\
@@ -293,24 +293,24 @@ fn mam_query_for_a_future_time_does_not_suppress_later_messages() {
 #[test]
 fn mam_query_includes_the_message_sent_just_before_it() {
     let world = world_with_archive();
-    let juliet = world.online("juliet@example.com/balcony");
-    world.account("romeo@example.net");
-    world.hold_store();
+    let juliet = world.connect_available("juliet@example.com/balcony");
+    world.ensure_account("romeo@example.net");
+    world.pause_store_writes();
     juliet.sends(&message("romeo@example.net", "<body>sent</body>"));
     juliet.sends("<iq type='set' id='1'><query xmlns='urn:xmpp:mam:2'/></iq>");
     juliet.receives_nothing();
-    world.release_store();
-    let result = juliet.takes().expect("the sent message as a query result").to_element().expect("XML");
+    world.resume_store_writes();
+    let result = juliet.take_received().expect("the sent message as a query result").to_element().expect("XML");
     assert!(result.to_bytes("").windows(4).any(|bytes| bytes == *b"sent"), "{result:?}");
-    assert!(juliet.takes().is_some_and(|answer| !answer.kind.is_error()));
+    assert!(juliet.take_received().is_some_and(|answer| !answer.kind.is_error()));
 }
 
 /// A message that cannot be stored offline is not bounced while its sender's other messages are still being flushed to a slow recipient.
 #[test]
 fn unstorable_message_is_delivered_immediately_during_a_flush() {
     let world = world(500);
-    let romeo = world.online("romeo@example.net/orchard");
-    world.set_slow();
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    world.simulate_slow_clients();
     romeo.sends(&message("juliet@example.com", "<body>1</body>"));
     let juliet = world.connect("juliet@example.com/balcony");
     juliet.sends("<presence/>");
@@ -324,15 +324,15 @@ fn unstorable_message_is_delivered_immediately_during_a_flush() {
 #[test]
 fn mam_query_by_one_session_does_not_suppress_flush_to_another() {
     let world = world_with_archive();
-    let romeo = world.online("romeo@example.net/orchard");
-    world.set_slow();
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    world.simulate_slow_clients();
     romeo.sends(&message("juliet@example.com", "<body>1</body>"));
     let phone = world.connect("juliet@example.com/phone");
     phone.sends("<presence/>");
     let desktop = world.connect("juliet@example.com/desktop");
     desktop.sends("<iq type='set' id='1'><query xmlns='urn:xmpp:mam:2'/></iq>");
     desktop.sends("<presence/>");
-    while desktop.takes().is_some() {}
+    while desktop.take_received().is_some() {}
     assert_eq!(received_bodies(&phone), ["1"]);
     assert_eq!(received_bodies(&desktop), [""; 0]);
 }
@@ -341,7 +341,7 @@ fn mam_query_by_one_session_does_not_suppress_flush_to_another() {
 #[test]
 fn messages_read_by_paged_mam_queries_are_not_flushed() {
     let world = world_with_archive();
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     for body in ["1", "2", "3", "4"] {
         romeo.sends(&message("juliet@example.com", &format!("<body>{body}</body>")));
     }
@@ -351,7 +351,7 @@ fn messages_read_by_paged_mam_queries_are_not_flushed() {
         juliet.sends(&format!(
             "<iq type='set' id='1'><query xmlns='urn:xmpp:mam:2'><set xmlns='http://jabber.org/protocol/rsm'><max>2</max>{after}</set></query></iq>"
         ));
-        let end = std::iter::from_fn(|| juliet.takes()).last().expect("an answer").to_element().expect("XML");
+        let end = std::iter::from_fn(|| juliet.take_received()).last().expect("an answer").to_element().expect("XML");
         let end = String::from_utf8(end.to_bytes("").to_vec()).expect("UTF-8");
         let last = end.split("<last>").nth(1).and_then(|rest| rest.split("</last>").next()).expect("the last id");
         after = format!("<after>{last}</after>");
@@ -365,7 +365,7 @@ fn messages_read_by_paged_mam_queries_are_not_flushed() {
 #[test]
 fn unstored_message_is_delivered_while_offline_messages_are_unreadable() {
     let world = world(500);
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     romeo.sends(&message("juliet@example.com", "<body>1</body>"));
     let juliet = world.connect("juliet@example.com/balcony");
     juliet.sends("<presence><priority>-1</priority></presence>");
@@ -381,12 +381,12 @@ fn unstored_message_is_delivered_while_offline_messages_are_unreadable() {
 #[test]
 fn offline_messages_are_flushed_when_the_store_recovers() {
     let world = world(500);
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     romeo.sends(&message("juliet@example.com", "<body>1</body>"));
     world.forget_caches();
     let juliet = world.connect("juliet@example.com/balcony");
     juliet.sends("<presence><priority>-1</priority></presence>");
-    world.set_slow();
+    world.simulate_slow_clients();
     world.store().set_unavailable(true);
     juliet.sends("<presence/>");
     world.store().set_unavailable(false);
@@ -398,11 +398,11 @@ fn offline_messages_are_flushed_when_the_store_recovers() {
 #[test]
 fn new_leader_delivers_unstored_messages_while_store_is_unavailable() {
     let world = world(500);
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     world.forget_caches();
     let juliet = world.connect("juliet@example.com/balcony");
     juliet.sends("<presence><priority>-1</priority></presence>");
-    world.set_slow();
+    world.simulate_slow_clients();
     world.store().set_unavailable(true);
     world.store().take_calls();
     juliet.sends("<presence/>");
@@ -416,8 +416,8 @@ fn new_leader_delivers_unstored_messages_while_store_is_unavailable() {
 #[test]
 fn leader_change_during_flush_neither_reorders_nor_duplicates_messages() {
     let world = world(500);
-    let romeo = world.online("romeo@example.net/orchard");
-    world.set_slow();
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    world.simulate_slow_clients();
     romeo.sends(&message("juliet@example.com", "<body>1</body>"));
     let juliet = world.connect("juliet@example.com/balcony");
     juliet.sends("<presence/>");
@@ -437,12 +437,12 @@ fn leader_change_during_flush_neither_reorders_nor_duplicates_messages() {
 #[test]
 fn resource_without_presence_gets_messages_to_its_full_jid() {
     for world in [world(500), world_with_archive()] {
-        let romeo = world.online("romeo@example.net/orchard");
+        let romeo = world.connect_available("romeo@example.net/orchard");
         let send = |to: &str, body: &str| {
             romeo.sends(&message(&format!("juliet@example.com{to}"), &format!("<body>{body}</body>")))
         };
         // More than a page, with the two addresses mixed.
-        let numbers = || (0..FLUSH_PAGE_MAX + 3).map(|number| number.to_string());
+        let numbers = || (0..OFFLINE_FLUSH_MESSAGES_MAX + 3).map(|number| number.to_string());
         for number in numbers() {
             send("", &number);
             send("/bot", &format!("early {number}"));
@@ -466,7 +466,10 @@ fn resource_without_presence_gets_messages_to_its_full_jid() {
 #[test]
 fn unacked_messages_of_a_removed_account_are_not_stored() {
     for world in [world(500), world_with_archive()] {
-        let (romeo, juliet) = (world.online("romeo@example.net/orchard"), world.online("juliet@example.com/balcony"));
+        let (romeo, juliet) = (
+            world.connect_available("romeo@example.net/orchard"),
+            world.connect_available("juliet@example.com/balcony"),
+        );
         (0..10).for_each(|_| romeo.sends(&message("juliet@example.com/balcony", "<body>Hi</body>")));
         world.administer("juliet@example.com", vesta_engine::engine::AdminCommand::Remove).expect("removed");
         world.store().take_calls();
@@ -486,7 +489,8 @@ fn a_stored_message_that_is_too_large_becomes_a_notice() {
     let juliet = world.connect("juliet@example.com/balcony");
     for request in ["<presence/>", "<iq type='set' id='q'><query xmlns='urn:xmpp:mam:2'/></iq>"] {
         juliet.sends(request);
-        let received = String::from_iter(std::iter::from_fn(|| juliet.takes()).map(|it| crate::transcript::xml(&it)));
+        let received =
+            String::from_iter(std::iter::from_fn(|| juliet.take_received()).map(|it| crate::transcript::to_xml(&it)));
         assert!(received.contains("too large to deliver") && received.len() < 2_000, "{request}");
     }
 }

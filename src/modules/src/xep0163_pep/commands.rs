@@ -3,10 +3,10 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::{UserManager, Viewer};
-use vesta_management::error::{ErrorKind, Result, invalid, missing};
+use vesta_management::error::{ErrorKind, Result, invalid_input, not_found_error};
 use vesta_management::list::Page;
-use vesta_management::types::{Account, Done, OneAccount, done};
-use vesta_management::{Call, Declarations};
+use vesta_management::types::{Account, Done, OneAccount, done_response};
+use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{Element, ns};
 
 use crate::entity::attribute_or_empty;
@@ -15,16 +15,16 @@ use crate::xep0060_pubsub::item_collection;
 /// The nodes with OMEMO's device lists.
 const DEVICE_LIST_NODES: [&str; 2] = ["eu.siacs.conversations.axolotl.devicelist", "urn:xmpp:omemo:2:devices"];
 
-pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.command(
+pub(crate) fn declare_commands(declarations: &mut Declarations) {
+    declarations.add_command(
         "user.devices",
         "GET /users/{account}/devices",
         Viewer,
         "Devices. Lists the account's OMEMO devices and push registrations.",
-        devices,
+        list_omemo_devices,
     );
-    declarations.command("user.nodes", "GET /users/{account}/nodes", UserManager, "Personal nodes", nodes);
-    declarations.command(
+    declarations.add_command("user.nodes", "GET /users/{account}/nodes", UserManager, "Personal nodes", list_nodes);
+    declarations.add_command(
         "user.remove-node",
         "DELETE /users/{account}/nodes/{node}",
         UserManager,
@@ -47,10 +47,10 @@ fn collect_descendants<'a>(element: &'a Element, found: &mut Vec<&'a Element>) {
     element.children().for_each(|child| collect_descendants(child, found));
 }
 
-async fn devices(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Device>> {
-    call.check_account(&account).await?;
+async fn list_omemo_devices(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Page<Device>> {
+    call.check_account_exists(&account).await?;
     let mut values = Vec::from_iter(
-        call.database().data(&account, crate::xep0357_push::KEY).await?.map(|value| ("push", "jid", value)),
+        call.database().data(&account, crate::xep0357_push::STORAGE_KEY).await?.map(|value| ("push", "jid", value)),
     );
     for list in DEVICE_LIST_NODES {
         values.extend(
@@ -63,7 +63,8 @@ async fn devices(call: Call, OneAccount { account }: OneAccount) -> Result<Page<
     }
     let mut devices = Vec::new();
     for (kind, name, value) in values {
-        let (root, mut elements) = (Element::parse(&value).map_err(|error| invalid(error.to_string()))?, Vec::new());
+        let (root, mut elements) =
+            (Element::parse(&value).map_err(|error| invalid_input(error.to_string()))?, Vec::new());
         collect_descendants(&root, &mut elements);
         elements.retain(|element| element.attribute(name).is_some() && (kind == "push" || element.name() == "device"));
         devices.extend(elements.iter().map(|it| Device {
@@ -83,13 +84,13 @@ struct Node {
     size: u64,
 }
 
-async fn node_names(call: &Call, account: &Account) -> Result<Vec<String>> {
-    call.check_account(account).await?;
+async fn node_names(call: &CommandContext, account: &Account) -> Result<Vec<String>> {
+    call.check_account_exists(account).await?;
     let items = call.send_iq_as_owner(account, false, Element::new(ns::DISCO_ITEMS, "query")).await?;
     Ok(items.children().filter_map(|item| item.attribute("node")).map(str::to_owned).collect())
 }
 
-async fn nodes(call: Call, OneAccount { account }: OneAccount) -> Result<Page<Node>> {
+async fn list_nodes(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Page<Node>> {
     let mut nodes = Vec::new();
     for node in node_names(&call, &account).await? {
         let index = call.database().item_index(&account, &item_collection(&node)).await?;
@@ -106,15 +107,15 @@ struct OneNode {
     node: String,
 }
 
-async fn remove_node(call: Call, OneNode { account, node }: OneNode) -> Result<Done> {
+async fn remove_node(call: CommandContext, OneNode { account, node }: OneNode) -> Result<Done> {
     if !node_names(&call, &account).await?.contains(&node) {
-        return Err(missing(format!("node {node:?}")));
+        return Err(not_found_error(format!("node {node:?}")));
     }
     let delete = Element::new(ns::PUBSUB_OWNER, "delete").with("node", &node);
     call.send_iq_as_owner(&account, true, Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(delete)).await?;
     // That request returns no result, so list the nodes again to check that it succeeded.
     match node_names(&call, &account).await?.contains(&node) {
         true => Err(ErrorKind::Unavailable.with_detail("the node could not be removed; try again")),
-        false => done(format!("Removed the node {node:?}.")),
+        false => done_response(format!("Removed the node {node:?}.")),
     }
 }

@@ -14,8 +14,8 @@ use crate::xep0060_pubsub::{Item, Notification, Preset, Transaction};
 pub(crate) struct Conversions {
     /// The default options, by node name.
     pub(crate) presets: Vec<(&'static str, Preset)>,
-    pub(crate) imports: Vec<Import>,
-    pub(crate) mirrors: Vec<Mirror>,
+    pub(crate) imports: Vec<LegacyImport>,
+    pub(crate) mirrors: Vec<NodeMirror>,
 }
 
 /// An item that the server publishes for the user.
@@ -29,8 +29,8 @@ pub(crate) struct Publication {
 
 /// A one-time conversion of an account's legacy stored value into PEP items, run when its nodes are first used. The value stays in the
 /// store.
-pub(crate) struct Import {
-    pub(crate) key: &'static str,
+pub(crate) struct LegacyImport {
+    pub(crate) storage_key: &'static str,
     pub(crate) convert: fn(&Element) -> Vec<Publication>,
 }
 
@@ -38,20 +38,20 @@ pub(crate) struct Import {
 pub(crate) type NodeContents = Vec<(String, Element)>;
 
 /// A rule that updates the node `to` whenever the items of the node `from` change.
-pub(crate) struct Mirror {
-    pub(crate) from: &'static str,
-    pub(crate) to: &'static str,
+pub(crate) struct NodeMirror {
+    pub(crate) source_node: &'static str,
+    pub(crate) target_node: &'static str,
     /// Computes the new contents of `to` from the items of `from` and `to`. `None` leaves `to` unchanged.
     pub(crate) convert: fn(&[Item], &[Item]) -> Option<NodeContents>,
 }
 
 impl Pep {
     /// Opens a transaction on the account's nodes. On first use, imports the account's legacy data.
-    pub(crate) async fn open(&self, context: &mut Context<'_>) -> Result<Transaction<'_>, Refusal> {
+    pub(crate) async fn open_transaction(&self, context: &mut Context<'_>) -> Result<Transaction<'_>, Refusal> {
         let nodes = Transaction::open(context, &self.profile).await?;
         let mut values = Vec::new();
         for import in self.imports.iter().filter(|_| nodes.is_new()) {
-            values.extend(context.data(import.key).await?.map(|value| (import, value)));
+            values.extend(context.read_value(import.storage_key).await?.map(|value| (import, value)));
         }
         if values.is_empty() {
             return Ok(nodes);
@@ -61,11 +61,11 @@ impl Pep {
             .iter()
             .flat_map(|(import, value)| parse_stored_xml(value).map(|it| (import.convert)(&it)).unwrap_or_default())
             .collect();
-        Box::pin(self.import(context, nodes, publications)).await?;
+        Box::pin(self.import_legacy_items(context, nodes, publications)).await?;
         Ok(Transaction::open(context, &self.profile).await?)
     }
 
-    async fn import(
+    async fn import_legacy_items(
         &self,
         context: &mut Context<'_>,
         mut nodes: Transaction<'_>,
@@ -77,7 +77,7 @@ impl Pep {
                 tracing::warn!(account = %context.account.jid, ?error, "cannot import bookmarks or an avatar into PEP; raise modules.pep.limits");
                 return Err(error.into());
             }
-            Ok(()) => nodes.initialize(),
+            Ok(()) => nodes.mark_initialized(),
         }
         // The imported data is not new, so no notifications are sent.
         Ok(nodes.commit(context).await.map(drop)?)
@@ -102,7 +102,7 @@ impl Pep {
         notifications: &mut Vec<Notification>,
     ) -> Result<(), Refusal> {
         let mirrors: Vec<_> =
-            self.mirrors.iter().filter(|mirror| nodes.changed_item_nodes.contains(mirror.from)).collect();
+            self.mirrors.iter().filter(|mirror| nodes.changed_item_nodes.contains(mirror.source_node)).collect();
         notifications.extend(nodes.commit(context).await?);
         for mirror in mirrors {
             let mut nodes = Transaction::open(context, &self.profile).await?;
@@ -126,20 +126,27 @@ async fn publish(
     Ok(())
 }
 
-async fn update_mirror(context: &mut Context<'_>, nodes: &mut Transaction<'_>, mirror: &Mirror) -> Result<(), Refusal> {
+async fn update_mirror(
+    context: &mut Context<'_>,
+    nodes: &mut Transaction<'_>,
+    mirror: &NodeMirror,
+) -> Result<(), Refusal> {
     let (source, target) = (
-        nodes.newest_items(context, mirror.from, u32::MAX).await?,
-        nodes.newest_items(context, mirror.to, u32::MAX).await?,
+        nodes.newest_items(context, mirror.source_node, u32::MAX).await?,
+        nodes.newest_items(context, mirror.target_node, u32::MAX).await?,
     );
     let Some(mut wanted) = (mirror.convert)(&source, &target) else { return Ok(()) };
     for item in target.iter().filter(|item| !wanted.iter().any(|(id, _)| *id == item.id)) {
-        nodes.remove(context, mirror.to, &item.id, true).await?;
+        nodes.remove_item(context, mirror.target_node, &item.id, true).await?;
     }
     wanted.retain(|(id, payload)| !target.iter().any(|item| item.id == *id && item.payload.as_ref() == Some(payload)));
     publish(
         context,
         nodes,
-        wanted.into_iter().map(|(id, payload)| Publication { node: mirror.to, options: &[], id, payload }).collect(),
+        wanted
+            .into_iter()
+            .map(|(id, payload)| Publication { node: mirror.target_node, options: &[], id, payload })
+            .collect(),
     )
     .await
 }

@@ -35,11 +35,11 @@ use vesta_xmpp::{BareJid, Element, Jid, MessageType, PresenceType, StanzaError, 
 use crate::entity::parse_stored_xml;
 use crate::refusal::{Refusal, respond};
 use crate::xep0060_pubsub::{
-    FEATURES, Limits, Notification, Profile, Transaction, authorization_form, presence_subscription_required,
+    FEATURES, Limits, Notification, ServiceProfile, Transaction, authorization_form, presence_subscription_required,
 };
 use crate::xep0115_caps::{Capabilities, InterestListener, Interests, remote};
 
-pub(crate) use conversion::{Conversions, Import, Mirror, Publication};
+pub(crate) use conversion::{Conversions, LegacyImport, NodeMirror, Publication};
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
@@ -104,10 +104,10 @@ impl Default for Config {
 
 /// The personal eventing (PEP) module.
 pub struct Pep {
-    this: Weak<Self>,
-    profile: Profile,
-    imports: Vec<Import>,
-    mirrors: Vec<Mirror>,
+    weak_self: Weak<Self>,
+    profile: ServiceProfile,
+    imports: Vec<LegacyImport>,
+    mirrors: Vec<NodeMirror>,
     caps: Option<Arc<Capabilities>>,
 }
 
@@ -121,7 +121,7 @@ impl Module for Pep {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        const PERSONAL: [&str; 4] = [
+        const PEP_FEATURES: [&str; 4] = [
             "http://jabber.org/protocol/pubsub#auto-subscribe",
             "http://jabber.org/protocol/pubsub#filtered-notifications",
             "http://jabber.org/protocol/pubsub#presence-notifications",
@@ -131,12 +131,12 @@ impl Module for Pep {
         for disco in [&mut hooks.account, &mut hooks.server] {
             FEATURES
                 .iter()
-                .chain(&PERSONAL)
+                .chain(&PEP_FEATURES)
                 .fold(disco.identity("pubsub", "pep", None), |disco, feature| disco.feature(feature));
         }
         hooks.iq_namespace(ns::PUBSUB, self.clone());
         hooks.iq_namespace(ns::PUBSUB_OWNER, self.clone());
-        crate::xep0060_pubsub::register_bans(hooks);
+        crate::xep0060_pubsub::register_outcasts_as_bans(hooks);
         hooks.grantee_removed(Order::Changes, self.clone());
         hooks.signal(EVENT_SIGNAL, self.clone());
         hooks.signal(INTEREST_SIGNAL, self.clone());
@@ -156,8 +156,8 @@ impl Pep {
         caps: Option<Arc<Capabilities>>,
         Conversions { presets, imports, mirrors }: Conversions,
     ) -> Arc<Self> {
-        let profile = Profile { limits: config.limits, is_personal: true, administrators: Vec::new(), presets };
-        Arc::new_cyclic(|this| Self { this: this.clone(), profile, imports, mirrors, caps })
+        let profile = ServiceProfile { limits: config.limits, is_pep: true, administrators: Vec::new(), presets };
+        Arc::new_cyclic(|this| Self { weak_self: this.clone(), profile, imports, mirrors, caps })
     }
 
     /// Commits a transaction and sends its notifications.
@@ -175,47 +175,49 @@ impl Pep {
     async fn send_notifications(&self, context: &mut Context<'_>, notifications: Vec<Notification>) {
         for mut notification in notifications {
             notification.send(context);
-            if notification.contacts.is_empty() {
+            if notification.pep_contacts.is_empty() {
                 continue;
             }
             let (account, content) = (context.account.jid.clone(), notification.message.content.clone());
-            if let Some(at) = notification.contacts.iter().position(|contact| contact.as_str() == account.as_str()) {
-                notification.contacts.swap_remove(at);
+            if let Some(at) = notification.pep_contacts.iter().position(|contact| contact.as_str() == account.as_str())
+            {
+                notification.pep_contacts.swap_remove(at);
                 self.deliver_event(context, account, &notification.node, content.clone()).await;
             }
             let is_remote = |contact: &&Jid| context.domain_kind(contact.domain()).is_some_and(|kind| !kind.is_local());
-            let remote = notification.contacts.iter().filter(is_remote);
-            let remote: Vec<_> =
-                remote.flat_map(|contact| remote::recipients(context, contact, &notification.node)).collect();
+            let remote = notification.pep_contacts.iter().filter(is_remote);
+            let remote: Vec<_> = remote
+                .flat_map(|contact| remote::notification_recipients(context, contact, &notification.node))
+                .collect();
             if !remote.is_empty() {
                 let message =
-                    Notification::message(context.account.jid.clone(), MessageType::Headline, content.clone());
+                    Notification::build_message(context.account.jid.clone(), MessageType::Headline, content.clone());
                 context.fan_out(vesta_xmpp::Envelope { id: Some(context.random_id().into()), ..message }, &remote);
             }
-            context.signal_online(EVENT_SIGNAL, &notification.node, content, &notification.contacts);
+            context.signal_online(EVENT_SIGNAL, &notification.node, content, &notification.pep_contacts);
         }
     }
 
     /// Delivers a notification to the sessions that want its node.
     async fn deliver_event(&self, context: &mut Context<'_>, from: BareJid, node: &str, content: Bytes) {
-        let (Some(caps), Some(this)) = (&self.caps, self.this.upgrade()) else { return };
+        let (Some(caps), Some(this)) = (&self.caps, self.weak_self.upgrade()) else { return };
         let mut targets = Vec::new();
         for session in context.sessions().iter().filter(|session| session.available.is_some()) {
-            if caps.wants_node(context, session, node, this.clone()).await {
+            if caps.wants_notifications_for(context, session, node, this.clone()).await {
                 targets.push(session.key);
             }
         }
         if !targets.is_empty() {
-            let mut message = Notification::message(from, MessageType::Headline, content);
+            let mut message = Notification::build_message(from, MessageType::Headline, content);
             message.id = Some(context.random_id().into());
-            context.count("pep", "notified", targets.len());
+            context.count_event("pep", "notified", targets.len());
             context.deliver_to_each(&targets, message);
         }
     }
 
     /// Sends a resource the last items of these nodes.
     async fn send_last_items(&self, context: &mut Context<'_>, to: &Jid, names: Vec<&str>) -> Result<(), Refusal> {
-        let mut nodes = self.open(context).await?;
+        let mut nodes = self.open_transaction(context).await?;
         if !nodes.is_new() && context.presence_is_visible_to(to).await? {
             for name in names {
                 nodes.send_last_item_on_presence(context, name, to).await?;
@@ -225,7 +227,7 @@ impl Pep {
     }
 
     /// The error to return to `from`. Strangers get the same error for all but open nodes, so they cannot probe for nodes (T14).
-    async fn conceal_refusal(
+    async fn mask_error_for_strangers(
         &self,
         context: &mut Context<'_>,
         nodes: Transaction<'_>,
@@ -250,13 +252,15 @@ impl Pep {
         request: &IqRequest<'_>,
         notifications: &mut Vec<Notification>,
     ) -> Result<Option<Element>, Refusal> {
-        let mut nodes = self.open(context).await?;
-        match nodes.handle(context, request.from, request.stanza).await {
+        let mut nodes = self.open_transaction(context).await?;
+        match nodes.handle_request(context, request.from, request.stanza).await {
             Ok(result) => self.commit(context, nodes, notifications).await.map(|()| result),
             Err(refusal) => {
                 let payload = request.payload().ok();
-                let node = payload.as_ref().and_then(|pubsub| crate::xep0060_pubsub::verb(pubsub)?.attribute("node"));
-                Err(self.conceal_refusal(context, nodes, request.from, node, refusal).await)
+                let node = payload
+                    .as_ref()
+                    .and_then(|pubsub| crate::xep0060_pubsub::action_element(pubsub)?.attribute("node"));
+                Err(self.mask_error_for_strangers(context, nodes, request.from, node, refusal).await)
             }
         }
     }
@@ -303,8 +307,8 @@ impl Hook<Signal> for Pep {
 #[async_trait]
 impl Hook<SessionAvailable> for Pep {
     async fn on(&self, context: &mut Context<'_>, event: &mut SessionAvailable) -> Flow {
-        if let (Some(caps), Some(this)) = (&self.caps, self.this.upgrade()) {
-            caps.update(context, &event.session, event.is_initial(), this).await;
+        if let (Some(caps), Some(this)) = (&self.caps, self.weak_self.upgrade()) {
+            caps.handle_session_presence(context, &event.session, event.is_initial(), this).await;
         }
         Flow::Continue
     }
@@ -326,7 +330,7 @@ impl InterestListener for Pep {
         let outcome = async {
             let ((contacts, group_members), body) =
                 (context.contacts().await?.subscriptions(), interest_payload(nodes.iter().copied()));
-            context.signal_many(INTEREST_SIGNAL, session.jid.resource(), body.clone(), &contacts);
+            context.fan_out_signal(INTEREST_SIGNAL, session.jid.resource(), body.clone(), &contacts);
             // Only online group members are signalled. Otherwise each login would cost a database read per member.
             context.signal_online(INTEREST_SIGNAL, session.jid.resource(), body, &group_members);
             self.send_last_items(context, &session.jid, nodes.iter().map(|node| node.as_str()).collect()).await
@@ -341,7 +345,7 @@ impl InterestListener for Pep {
 impl Hook<InboundSubscription> for Pep {
     async fn on(&self, context: &mut Context<'_>, event: &mut InboundSubscription) -> Flow {
         let (StanzaType::Presence(PresenceType::Subscribed), Some(contact)) =
-            (event.stanza.kind, event.stanza.from_bare())
+            (event.stanza.kind, event.stanza.sender_bare_jid())
         else {
             return Flow::Continue;
         };
@@ -376,8 +380,8 @@ impl Hook<InboundMessage> for Pep {
             return Flow::Continue;
         };
         let outcome = async {
-            let mut nodes = self.open(context).await?;
-            nodes.authorize(context, from, &form).await?;
+            let mut nodes = self.open_transaction(context).await?;
+            nodes.apply_authorization_form(context, from, &form).await?;
             self.commit_and_notify(context, nodes).await
         };
         Box::pin(outcome).await.map_or_else(|refusal| Flow::Reject(refusal.into()), |()| Flow::Handled)
@@ -390,8 +394,8 @@ impl DiscoNodes for Pep {
         if request.scope == Scope::Server {
             return Ok(None);
         }
-        let mut nodes = self.open(context).await?;
-        let answer = nodes.discover(context, request.from, query).await;
+        let mut nodes = self.open_transaction(context).await?;
+        let answer = nodes.answer_disco_query(context, request.from, query).await;
         nodes.close(context);
         match answer {
             Ok(answer) => Ok(Some(answer)),
@@ -405,8 +409,8 @@ impl DiscoNodes for Pep {
         if request.scope == Scope::Server {
             return Ok(Vec::new());
         }
-        let nodes = self.open(context).await?;
-        let items = nodes.list(context, request.from).await?;
+        let nodes = self.open_transaction(context).await?;
+        let items = nodes.list_accessible_nodes(context, request.from).await?;
         nodes.close(context);
         Ok(items)
     }

@@ -4,10 +4,12 @@ use vesta_engine::testing::{Actor, World};
 use vesta_xmpp::ns;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 
-use crate::transcript::{assert_iq_response, assert_receives, between, form, online_users, received, send_iq, world};
+use crate::transcript::{
+    assert_iq_response, assert_receives, form_xml, online_users, send_iq, take_received_xml, text_between, world,
+};
 
 const JULIET: &str = "juliet@example.com";
-const OK: &str = "'result'";
+const IQ_RESULT_PATTERN: &str = "'result'";
 const NICK_NODE: &str = "http://jabber.org/protocol/nick";
 const BOOKMARKS_NODE: &str = "urn:xmpp:bookmarks:1";
 /// The SHA-1 of "abc".
@@ -20,15 +22,15 @@ fn wrap_in_pubsub(request: &str) -> String {
     format!("<pubsub xmlns='{}'>{request}</pubsub>", ns::PUBSUB)
 }
 
-fn publication(node: &str, id: &str, payload: &str, options: &str) -> String {
+fn publish_xml(node: &str, id: &str, payload: &str, options: &str) -> String {
     wrap_in_pubsub(&format!(
         "<publish node='{node}'><item id='{id}'>{payload}</item></publish><publish-options>{}</publish-options>",
-        form("pubsub#", options)
+        form_xml("pubsub#", options)
     ))
 }
 
 fn nick_publication(name: &str, options: &str) -> String {
-    publication(NICK_NODE, "current", &format!("<nick xmlns='{NICK_NODE}'>{name}</nick>"), options)
+    publish_xml(NICK_NODE, "current", &format!("<nick xmlns='{NICK_NODE}'>{name}</nick>"), options)
 }
 
 fn items_request(node: &str) -> String {
@@ -41,17 +43,17 @@ fn private_storage_query(content: &str) -> String {
 
 /// Sends presence whose hash says that the client wants `claimed`, and answers a query with `answered`. Returns the messages received.
 fn advertise_caps(actor: &Actor<'_>, claimed: &str, answered: &str) -> Vec<String> {
-    let hash = encode_base64(&Hash::Sha1.of(format!("client/pc//<{claimed}+notify<").as_bytes()));
+    let hash = encode_base64(&Hash::Sha1.compute_digest(format!("client/pc//<{claimed}+notify<").as_bytes()));
     actor.sends(&format!("<presence><c xmlns='{}' hash='sha-1' node='app' ver='{hash}'/></presence>", ns::CAPS));
-    let mut all = received(actor);
+    let mut all = take_received_xml(actor);
     if let Some(query) = all.iter().find(|it| it.starts_with("<iq")) {
-        let (id, to) = (between(query, " id='", '\''), between(query, " from='", '\''));
+        let (id, to) = (text_between(query, " id='", '\''), text_between(query, " from='", '\''));
         let info = format!(
             "<query xmlns='{}'><identity category='client' type='pc'/><feature var='{answered}+notify'/></query>",
             ns::DISCO_INFO
         );
         actor.sends(&format!("<iq type='result' id='{id}' to='{to}'>{info}</iq>"));
-        all.extend(received(actor));
+        all.extend(take_received_xml(actor));
     }
     all.retain(|it| it.starts_with("<message"));
     all
@@ -66,20 +68,20 @@ fn mutual_contacts(world: &World) -> [Actor<'_>; 2] {
 fn only_interested_sessions_of_contacts_get_the_last_item_and_later_ones() {
     let world = world("");
     let ([juliet, romeo], [stranger]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
-    let uninterested = world.online("romeo@example.com/other");
-    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
+    let uninterested = world.connect_available("romeo@example.com/other");
+    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), IQ_RESULT_PATTERN);
     let last = advertise_caps(&romeo, NICK_NODE, NICK_NODE);
     assert!(last.len() == 1 && last[0].contains("Jules") && last[0].contains("<delay"), "{last:?}");
     assert_eq!(
         (advertise_caps(&stranger, NICK_NODE, NICK_NODE).len(), advertise_caps(&juliet, NICK_NODE, NICK_NODE).len()),
         (0, 1)
     );
-    assert_eq!(world.count("caps queried"), 1);
+    assert_eq!(world.counter_value("caps queried"), 1);
     assert!(advertise_caps(&romeo, NICK_NODE, NICK_NODE).is_empty());
     world.forget_received();
     world.forget_caches();
     send_iq(&juliet, "set", "", &nick_publication("Julie", ""));
-    assert_receives(&juliet, &[OK, "Julie"]);
+    assert_receives(&juliet, &[IQ_RESULT_PATTERN, "Julie"]);
     assert_receives(&romeo, &["headline from='juliet@example.com' to='romeo@example.com/pc' Julie"]);
     uninterested.receives_nothing();
     stranger.receives_nothing();
@@ -89,24 +91,24 @@ fn only_interested_sessions_of_contacts_get_the_last_item_and_later_ones() {
 fn caps_answer_with_wrong_hash_is_not_cached_for_other_clients() {
     let world = world("");
     let ([juliet, romeo], [liar]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
-    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
+    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), IQ_RESULT_PATTERN);
     advertise_caps(&liar, NICK_NODE, "other");
     assert_eq!(advertise_caps(&romeo, NICK_NODE, NICK_NODE).len(), 1);
-    assert_eq!((world.count("caps queried"), world.count("caps unverified")), (2, 1));
+    assert_eq!((world.counter_value("caps queried"), world.counter_value("caps unverified")), (2, 1));
 }
 
 #[test]
 fn new_contact_gets_the_last_item_and_a_blocked_one_gets_nothing() {
     let world = world("");
     let [juliet, romeo] = online_users(&world, ["juliet", "romeo"]);
-    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
+    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), IQ_RESULT_PATTERN);
     advertise_caps(&romeo, NICK_NODE, NICK_NODE);
     romeo.sends(&format!("<presence type='subscribe' to='{JULIET}'/>"));
     juliet.sends("<presence type='subscribed' to='romeo@example.com'/>");
-    assert_eq!(received(&romeo).iter().filter(|it| it.contains("Jules")).count(), 1);
+    assert_eq!(take_received_xml(&romeo).iter().filter(|it| it.contains("Jules")).count(), 1);
     send_iq(&juliet, "set", "", "<block xmlns='urn:xmpp:blocking'><item jid='romeo@example.com'/></block>");
     world.forget_received();
-    assert_iq_response(&juliet, "set", "", &nick_publication("Julie", ""), OK);
+    assert_iq_response(&juliet, "set", "", &nick_publication("Julie", ""), IQ_RESULT_PATTERN);
     romeo.receives_nothing();
 }
 
@@ -121,7 +123,7 @@ fn whitelist_nodes_refuse_contacts_and_open_nodes_serve_strangers() {
         "set",
         "",
         &nick_publication("Secret", "access_model=whitelist persist_items=true"),
-        OK,
+        IQ_RESULT_PATTERN,
     );
     assert_iq_response(&romeo, "get", JULIET, &items_request(NICK_NODE), "closed-node");
     assert_iq_response(&juliet, "set", "", &nick_publication("Public", "access_model=open"), "precondition-not-met");
@@ -129,11 +131,11 @@ fn whitelist_nodes_refuse_contacts_and_open_nodes_serve_strangers() {
         &juliet,
         "set",
         "",
-        &publication("keys", "1", "<key xmlns='x'/>", "access_model=open max_items=max"),
-        OK,
+        &publish_xml("keys", "1", "<key xmlns='x'/>", "access_model=open max_items=max"),
+        IQ_RESULT_PATTERN,
     );
     assert_iq_response(&stranger, "get", JULIET, &items_request("keys"), "<key");
-    assert_iq_response(&stranger, "set", JULIET, &publication("keys", "1", "<forged xmlns='x'/>", ""), "forbidden");
+    assert_iq_response(&stranger, "set", JULIET, &publish_xml("keys", "1", "<forged xmlns='x'/>", ""), "forbidden");
     assert_iq_response(&romeo, "get", JULIET, &format!("<query xmlns='{}'/>", ns::DISCO_ITEMS), "'keys' !nick");
 }
 
@@ -141,13 +143,13 @@ fn whitelist_nodes_refuse_contacts_and_open_nodes_serve_strangers() {
 fn strangers_cannot_tell_whether_an_account_or_a_node_exists() {
     let world = world("");
     let [juliet, stranger] = online_users(&world, ["juliet", "tybalt"]);
-    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
+    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), IQ_RESULT_PATTERN);
     assert_iq_response(
         &juliet,
         "set",
         "",
-        &publication("private", "1", "<x xmlns='x'/>", "access_model=whitelist"),
-        OK,
+        &publish_xml("private", "1", "<x xmlns='x'/>", "access_model=whitelist"),
+        IQ_RESULT_PATTERN,
     );
     let requests = |node: &str| {
         let disco = |namespace| ("get", format!("<query xmlns='{namespace}' node='{node}'/>"));
@@ -155,7 +157,7 @@ fn strangers_cannot_tell_whether_an_account_or_a_node_exists() {
         [
             ("get", items_request(node)),
             ("set", subscribe),
-            ("set", publication(node, "1", "<x xmlns='x'/>", "")),
+            ("set", publish_xml(node, "1", "<x xmlns='x'/>", "")),
             disco(ns::DISCO_INFO),
             disco(ns::DISCO_ITEMS),
         ]
@@ -176,8 +178,14 @@ fn strangers_cannot_tell_whether_an_account_or_a_node_exists() {
 fn full_node_of_private_data_refuses_instead_of_dropping_an_item() {
     let world = world("[pep.limits]\nitems_max = 1\nnodes_per_account = 1");
     let [juliet] = online_users(&world, ["juliet"]);
-    assert_iq_response(&juliet, "set", "", &publication("n", "1", "<x xmlns='x'/>", "max_items=max"), OK);
-    assert_iq_response(&juliet, "set", "", &publication("n", "2", "<x xmlns='x'/>", ""), "node-full");
+    assert_iq_response(
+        &juliet,
+        "set",
+        "",
+        &publish_xml("n", "1", "<x xmlns='x'/>", "max_items=max"),
+        IQ_RESULT_PATTERN,
+    );
+    assert_iq_response(&juliet, "set", "", &publish_xml("n", "2", "<x xmlns='x'/>", ""), "node-full");
     assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), "max-nodes-exceeded");
     assert_iq_response(&juliet, "get", "", &items_request("n"), "id='1' !id='2'");
 }
@@ -186,7 +194,7 @@ fn full_node_of_private_data_refuses_instead_of_dropping_an_item() {
 fn avatar_is_the_same_in_vcard_pep_and_presence() {
     let world = world("");
     let [juliet, romeo] = mutual_contacts(&world);
-    assert_iq_response(&juliet, "set", "", CARD, OK);
+    assert_iq_response(&juliet, "set", "", CARD, IQ_RESULT_PATTERN);
     assert_iq_response(
         &romeo,
         "get",
@@ -200,17 +208,23 @@ fn avatar_is_the_same_in_vcard_pep_and_presence() {
         &juliet,
         "set",
         "",
-        &publication("urn:xmpp:avatar:data", &id, "<data xmlns='urn:xmpp:avatar:data'>bmV3</data>", ""),
-        OK,
+        &publish_xml("urn:xmpp:avatar:data", &id, "<data xmlns='urn:xmpp:avatar:data'>bmV3</data>", ""),
+        IQ_RESULT_PATTERN,
     );
     let metadata =
         format!("<metadata xmlns='urn:xmpp:avatar:metadata'><info id='{id}' bytes='3' type='image/png'/></metadata>");
-    assert_iq_response(&juliet, "set", "", &publication("urn:xmpp:avatar:metadata", &id, &metadata, ""), OK);
+    assert_iq_response(
+        &juliet,
+        "set",
+        "",
+        &publish_xml("urn:xmpp:avatar:metadata", &id, &metadata, ""),
+        IQ_RESULT_PATTERN,
+    );
     assert_iq_response(&romeo, "get", JULIET, "<vCard xmlns='vcard-temp'/>", "<FN>Juliet bmV3 image/png !image/jpeg");
     juliet.sends("<presence/>");
     assert_receives(&romeo, &[&format!("<photo>{id}<")]);
     world.forget_received();
-    assert_iq_response(&juliet, "set", "", "<vCard xmlns='vcard-temp'><FN>Juliet</FN></vCard>", OK);
+    assert_iq_response(&juliet, "set", "", "<vCard xmlns='vcard-temp'><FN>Juliet</FN></vCard>", IQ_RESULT_PATTERN);
     assert_iq_response(&romeo, "get", JULIET, "<vCard xmlns='vcard-temp'/>", "<FN> !PHOTO");
     juliet.sends("<presence/>");
     assert_receives(&romeo, &["<presence !<photo>"]);
@@ -223,7 +237,7 @@ fn bookmarks_are_converted_both_ways() {
     advertise_caps(&juliet, BOOKMARKS_NODE, BOOKMARKS_NODE);
     world.forget_received();
     send_iq(&juliet, "set", "", &private_storage_query(OLD_BOOKMARKS));
-    assert_receives(&juliet, &["<event id='ball@rooms.example.com' <nick>J", OK]);
+    assert_receives(&juliet, &["<event id='ball@rooms.example.com' <nick>J", IQ_RESULT_PATTERN]);
     let conference = format!(
         "<conference xmlns='{BOOKMARKS_NODE}' name='Tomb'><extensions><pin xmlns='x'/></extensions></conference>"
     );
@@ -231,7 +245,7 @@ fn bookmarks_are_converted_both_ways() {
         &juliet,
         "set",
         "",
-        &publication(
+        &publish_xml(
             BOOKMARKS_NODE,
             "tomb@rooms.example.com",
             &conference,
@@ -246,7 +260,7 @@ fn bookmarks_are_converted_both_ways() {
             "<retract node='{BOOKMARKS_NODE}' notify='1'><item id='ball@rooms.example.com'/></retract>"
         )),
     );
-    assert_receives(&juliet, &[OK, "Tomb", OK, "<retract"]);
+    assert_receives(&juliet, &[IQ_RESULT_PATTERN, "Tomb", IQ_RESULT_PATTERN, "<retract"]);
     let expected = "jid='tomb@rooms.example.com' <url !ball@";
     assert_iq_response(&juliet, "get", "", &private_storage_query("<storage xmlns='storage:bookmarks'/>"), expected);
     assert_iq_response(&juliet, "get", "", &items_request("storage:bookmarks"), expected);
@@ -258,7 +272,7 @@ fn bookmarks_are_converted_both_ways() {
             "<storage xmlns='storage:bookmarks'><conference jid='tomb@rooms.example.com' name='Vault'/></storage>",
         ),
     );
-    assert_receives(&juliet, &["Vault <pin", OK]);
+    assert_receives(&juliet, &["Vault <pin", IQ_RESULT_PATTERN]);
     assert_iq_response(&romeo, "get", JULIET, &items_request(BOOKMARKS_NODE), "closed-node");
 }
 
@@ -266,13 +280,13 @@ fn bookmarks_are_converted_both_ways() {
 fn legacy_photo_and_bookmarks_are_imported_into_pep() {
     let (old, new) = (world("pep.enabled = false"), world(""));
     let [before] = online_users(&old, ["juliet"]);
-    assert_iq_response(&before, "set", "", CARD, OK);
-    assert_iq_response(&before, "set", "", &private_storage_query(OLD_BOOKMARKS), OK);
+    assert_iq_response(&before, "set", "", CARD, IQ_RESULT_PATTERN);
+    assert_iq_response(&before, "set", "", &private_storage_query(OLD_BOOKMARKS), IQ_RESULT_PATTERN);
     new.copy_values(&old, JULIET);
     let [stranger] = online_users(&new, ["tybalt"]);
     assert_iq_response(&stranger, "get", JULIET, &items_request("urn:xmpp:avatar:metadata"), PHOTO_HASH);
     assert_iq_response(
-        &new.online("juliet@example.com/pc"),
+        &new.connect_available("juliet@example.com/pc"),
         "get",
         "",
         &items_request(BOOKMARKS_NODE),
@@ -297,11 +311,11 @@ fn displayed_marker_is_published_and_hidden_from_the_contact() {
 }
 
 #[test]
-fn vcard4_requests_are_a_view_of_its_node() {
+fn vcard4_iqs_read_and_write_the_pep_node() {
     let world = world("");
     let ([juliet, romeo], [stranger]) = (mutual_contacts(&world), online_users(&world, ["tybalt"]));
     let card = |content| format!("<vcard xmlns='urn:ietf:params:xml:ns:vcard-4.0'>{content}</vcard>");
-    assert_iq_response(&juliet, "set", "", &card("<fn><text>Capulet</text></fn>"), OK);
+    assert_iq_response(&juliet, "set", "", &card("<fn><text>Capulet</text></fn>"), IQ_RESULT_PATTERN);
     assert_iq_response(&romeo, "get", JULIET, &items_request("urn:xmpp:vcard4"), "Capulet");
     assert_iq_response(&romeo, "get", JULIET, &card(""), "Capulet");
     assert_iq_response(&stranger, "get", JULIET, &card(""), "result !Capulet");
@@ -312,7 +326,7 @@ fn server_answers_for_the_node_of_its_own_capabilities() {
     let world = world("");
     let [juliet] = online_users(&world, ["juliet"]);
     let features = String::from_utf8_lossy(&world.engine().stream_features("example.com")).replace('"', "'");
-    let hash = between(&features, "ver='", '\'');
+    let hash = text_between(&features, "ver='", '\'');
     assert_iq_response(
         &juliet,
         "get",
@@ -323,11 +337,17 @@ fn server_answers_for_the_node_of_its_own_capabilities() {
 }
 
 fn publish_avatar(actor: &Actor<'_>, image: &[u8]) -> String {
-    let id = crate::entity::hex(&Hash::Sha1.of(image));
+    let id = crate::entity::hex(&Hash::Sha1.compute_digest(image));
     let data = format!("<data xmlns='urn:xmpp:avatar:data'>{}</data>", encode_base64(image));
     let metadata = format!("<metadata xmlns='urn:xmpp:avatar:metadata'><info id='{id}' type='image/png'/></metadata>");
-    assert_iq_response(actor, "set", "", &publication("urn:xmpp:avatar:data", &id, &data, ""), OK);
-    assert_iq_response(actor, "set", "", &publication("urn:xmpp:avatar:metadata", &id, &metadata, ""), OK);
+    assert_iq_response(actor, "set", "", &publish_xml("urn:xmpp:avatar:data", &id, &data, ""), IQ_RESULT_PATTERN);
+    assert_iq_response(
+        actor,
+        "set",
+        "",
+        &publish_xml("urn:xmpp:avatar:metadata", &id, &metadata, ""),
+        IQ_RESULT_PATTERN,
+    );
     id
 }
 
@@ -337,9 +357,9 @@ fn default_avatar_is_visible_in_rooms_but_not_to_other_strangers() {
     let ([juliet, stranger], room) = (online_users(&world, ["juliet", "stranger"]), "ball@rooms.example.com");
     let (id, card) = (publish_avatar(&juliet, b"abc"), "<vCard xmlns='vcard-temp'/>");
     juliet.sends(&format!("<presence to='{room}/J'><x xmlns='{}'/></presence>", ns::MUC));
-    send_iq(&juliet, "set", room, &format!("<query xmlns='{}'>{}</query>", ns::MUC_OWNER, form("", "")));
+    send_iq(&juliet, "set", room, &format!("<query xmlns='{}'>{}</query>", ns::MUC_OWNER, form_xml("", "")));
     stranger.sends(&format!("<presence to='{room}/S'><x xmlns='{}'/></presence>", ns::MUC));
-    assert!(received(&stranger).concat().contains(&format!("<photo>{id}<")));
+    assert!(take_received_xml(&stranger).concat().contains(&format!("<photo>{id}<")));
     assert_iq_response(&stranger, "get", &format!("{room}/J"), card, "YWJj");
     assert_iq_response(&stranger, "get", JULIET, card, "!YWJj");
 }
@@ -351,7 +371,7 @@ fn vcard_with_large_avatar_can_be_saved_unchanged() {
     publish_avatar(&juliet, &[7; 100 << 10]);
     let read = assert_iq_response(&juliet, "get", "", "<vCard xmlns='vcard-temp'/>", "<PHOTO>");
     let card = read[read.find("<vCard").unwrap()..].replace("</vCard></iq>", "<FN>Juliet</FN></vCard>");
-    assert_iq_response(&juliet, "set", "", &card, OK);
+    assert_iq_response(&juliet, "set", "", &card, IQ_RESULT_PATTERN);
     assert_iq_response(&juliet, "get", "", "<vCard xmlns='vcard-temp'/>", "<FN>Juliet <BINVAL>BwcH");
     assert_iq_response(&juliet, "set", "", &card.replacen("BwcH", "AAAA", 1), "policy-violation");
 }
@@ -363,16 +383,16 @@ fn bookmark_conversion_preserves_format_specific_fields() {
     let native = |name: &str| {
         let extensions = "<extensions><pin xmlns='x'/><mute xmlns='y'/></extensions>";
         let conference = format!("<conference xmlns='{BOOKMARKS_NODE}' name='{name}'>{extensions}</conference>");
-        publication(BOOKMARKS_NODE, "tomb@rooms.example.com", &conference, "")
+        publish_xml(BOOKMARKS_NODE, "tomb@rooms.example.com", &conference, "")
     };
-    assert_iq_response(&juliet, "set", "", &native("Tomb"), OK);
+    assert_iq_response(&juliet, "set", "", &native("Tomb"), IQ_RESULT_PATTERN);
     let saved = "<conference jid='tomb@rooms.example.com' name='Tomb' minimize='1'><print_status>all</print_status><pin xmlns='x'/></conference>";
     assert_iq_response(
         &juliet,
         "set",
         "",
         &private_storage_query(&format!("<storage xmlns='storage:bookmarks'>{saved}</storage>")),
-        OK,
+        IQ_RESULT_PATTERN,
     );
     assert_iq_response(
         &juliet,
@@ -381,7 +401,7 @@ fn bookmark_conversion_preserves_format_specific_fields() {
         &items_request(BOOKMARKS_NODE),
         "<extensions><pin xmlns='x'/><mute xmlns='y'/></extensions>",
     );
-    assert_iq_response(&juliet, "set", "", &native("Vault"), OK);
+    assert_iq_response(&juliet, "set", "", &native("Vault"), IQ_RESULT_PATTERN);
     assert_iq_response(
         &juliet,
         "get",
@@ -392,17 +412,17 @@ fn bookmark_conversion_preserves_format_specific_fields() {
 }
 
 /// Logs Romeo in with another resource, and returns the last items that he gets.
-fn last_nicks(world: &World, resource: &str) -> String {
+fn last_items_on_login(world: &World, resource: &str) -> String {
     advertise_caps(&world.connect(&format!("romeo@example.com/{resource}")), NICK_NODE, NICK_NODE).concat()
 }
 
 #[test]
-fn offline_contact_is_read_only_for_the_first_login() {
+fn offline_contacts_last_item_is_cached_after_first_login() {
     let world = world("");
     let [juliet, _romeo] = mutual_contacts(&world);
-    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), OK);
+    assert_iq_response(&juliet, "set", "", &nick_publication("Jules", ""), IQ_RESULT_PATTERN);
     juliet.disconnects();
-    assert!(last_nicks(&world, "first").contains("Jules"));
+    assert!(last_items_on_login(&world, "first").contains("Jules"));
     let second = world.connect("romeo@example.com/second");
     world.store().take_calls();
     assert!(advertise_caps(&second, NICK_NODE, NICK_NODE).concat().contains("Jules"));
@@ -415,22 +435,22 @@ fn cached_last_item_follows_publications_options_retractions_and_expiry() {
     let [juliet, _romeo] = mutual_contacts(&world);
     let change = |request: &str| {
         world.forget_received();
-        assert_iq_response(&juliet, "set", "", request, OK);
+        assert_iq_response(&juliet, "set", "", request, IQ_RESULT_PATTERN);
     };
     for name in ["Jules", "Julia"] {
         change(&nick_publication(name, "item_expire=60"));
-        assert!(last_nicks(&world, name).contains(&format!(">{name}<")));
+        assert!(last_items_on_login(&world, name).contains(&format!(">{name}<")));
     }
-    let options = form("pubsub#", "deliver_payloads=0");
+    let options = form_xml("pubsub#", "deliver_payloads=0");
     change(&format!(
         "<pubsub xmlns='{}'><configure node='{NICK_NODE}'>{options}</configure></pubsub>",
         ns::PUBSUB_OWNER
     ));
-    assert!(last_nicks(&world, "a").contains("<item id='current'/>"));
+    assert!(last_items_on_login(&world, "a").contains("<item id='current'/>"));
     change(&wrap_in_pubsub(&format!("<retract node='{NICK_NODE}'><item id='current'/></retract>")));
-    assert_eq!(last_nicks(&world, "b"), "");
+    assert_eq!(last_items_on_login(&world, "b"), "");
     change(&nick_publication("J", ""));
-    assert_ne!(last_nicks(&world, "c"), "");
+    assert_ne!(last_items_on_login(&world, "c"), "");
     world.advance(60_000);
-    assert_eq!(last_nicks(&world, "d"), "");
+    assert_eq!(last_items_on_login(&world, "d"), "");
 }

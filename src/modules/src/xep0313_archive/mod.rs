@@ -131,7 +131,7 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Sets the retention of a host's archives, including those of its rooms, to `days`. 0 keeps messages forever.
 pub(crate) fn set_retention(days: u32, hooks: &mut Hooks) {
     if days > 0 {
-        hooks.archive_retention(u64::from(days) * DAY_MS);
+        hooks.set_archive_retention(u64::from(days) * DAY_MS);
     }
 }
 
@@ -215,5 +215,5 @@ impl Hook<InboundMessage> for Archive {
 }
 
 pub(crate) fn declare(declarations: &mut vesta_management::Declarations) {
-    declarations.personal_data.push(Box::new(preferences::PreferenceEntries));
+    declarations.personal_data.push(Box::new(preferences::PreferencesPersonalData));
 }

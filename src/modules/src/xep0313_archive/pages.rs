@@ -12,7 +12,7 @@ use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope}
 use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery, View};
 use vesta_engine::{Session, StoreError, Timestamp};
 use vesta_xmpp::envelope::Name;
-use vesta_xmpp::payload::archive::{ArchiveResult, Bound, Fin, Metadata, Query};
+use vesta_xmpp::payload::archive::{ArchiveResult, BoundaryMessage, Fin, Metadata, Query};
 use vesta_xmpp::payload::data_form::Form;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::delay::Delay;
@@ -36,8 +36,8 @@ const FULL_TEXT_FIELD: &str = "{urn:xmpp:fulltext:0}fulltext";
 /// Answers `<query/>`. Rooms use it too.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct QueryHandler {
-    page_default: u32,
-    page_max: u32,
+    page_size_default: u32,
+    page_size_max: u32,
     is_searchable: bool,
 }
 
@@ -55,7 +55,7 @@ pub(super) fn register(config: &Config, hooks: &mut Hooks) {
 impl IqHandler for QueryHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         if !request.is_set() {
-            let mut query = Query::form();
+            let mut query = Query::filter_form();
             let field = Element::new(ns::DATA_FORMS, "field").with("var", FULL_TEXT_FIELD).with("type", "text-single");
             let form =
                 query.take_child(ns::DATA_FORMS, "x").map(|it| it.with_children(self.is_searchable.then_some(field)));
@@ -88,8 +88,12 @@ impl IqHandler for QueryHandler {
 impl QueryHandler {
     /// Takes the page limits from `config`.
     pub(crate) fn new(config: &Config) -> Self {
-        let page_max = config.page_max.clamp(1, PAGE_MESSAGES_MAX);
-        Self { page_default: config.page_default.clamp(1, page_max), page_max, is_searchable: config.is_searchable }
+        let page_size_max = config.page_max.clamp(1, PAGE_MESSAGES_MAX);
+        Self {
+            page_size_default: config.page_default.clamp(1, page_size_max),
+            page_size_max,
+            is_searchable: config.is_searchable,
+        }
     }
 
     /// Runs a `<query/>` on the archive of the context's account, and returns the result messages and the `<fin/>`. `redact` reduces a
@@ -185,7 +189,7 @@ impl QueryHandler {
             after: after_ids.into_iter().filter_map(id).chain(query.start.and_then(last_id_before)).max(),
             before: before_ids.into_iter().filter_map(id).chain(query.end.and_then(first_id_after)).min(),
             ids: (!query.ids.is_empty()).then(|| query.ids.iter().map(Some).filter_map(id).collect()),
-            limit: paging.max.unwrap_or(self.page_default).min(self.page_max),
+            limit: paging.max.unwrap_or(self.page_size_default).min(self.page_size_max),
             backwards: matches!(paging.position, Position::Last | Position::Before(_)),
         })
     }
@@ -232,7 +236,7 @@ async fn newest_read_id(
     }
     let start = query.start.and_then(last_id_before);
     // A client's clock may be ahead.
-    if start.is_some_and(|before| before >= StoredId::first_of(context.now())) {
+    if start.is_some_and(|before| before >= StoredId::first_at_or_after(context.now())) {
         return Ok(None);
     }
     let after = match page.map(|page| &page.position) {
@@ -240,7 +244,7 @@ async fn newest_read_id(
         Some(Position::Before(_)) => return Ok(None),
         _ => None,
     };
-    let offline_count = context.offline_messages().await?;
+    let offline_count = context.offline_message_count().await?;
     if offline_count == 0 && !fin.complete {
         return Ok(None);
     }
@@ -262,23 +266,24 @@ async fn newest_read_id(
 #[async_trait]
 impl IqHandler for MetadataHandler {
     async fn answer(&self, context: &mut Context<'_>, _: &IqRequest<'_>) -> IqAnswer {
-        Ok(Some(metadata(context).await?))
+        Ok(Some(load_archive_metadata(context).await?))
     }
 }
 
 /// Builds `<metadata/>`: the first and last message in the archive of the context's account.
-pub(crate) async fn metadata(context: &Context<'_>) -> Result<Element, StanzaError> {
+pub(crate) async fn load_archive_metadata(context: &Context<'_>) -> Result<Element, StanzaError> {
     Ok(Metadata { start: archive_bound(context, false).await?, end: archive_bound(context, true).await? }.to_element())
 }
 
 /// The oldest or the newest message.
-async fn archive_bound(context: &Context<'_>, newest: bool) -> Result<Option<Bound>, StanzaError> {
+async fn archive_bound(context: &Context<'_>, newest: bool) -> Result<Option<BoundaryMessage>, StanzaError> {
     let query = StoredQuery { limit: 1, backwards: newest, ..unfiltered_query() };
     let found = context.store().log_page(&context.account.jid, &query).await?;
     let ids = context.load_archive_ids().await?;
-    Ok(found
-        .first()
-        .map(|message| Bound { id: ids.format(&context.account.jid, message.id), timestamp: archived_at(message) }))
+    Ok(found.first().map(|message| BoundaryMessage {
+        id: ids.format(&context.account.jid, message.id),
+        timestamp: archived_at(message),
+    }))
 }
 
 /// XEP-0059 §2.6: returns only the number of matching messages.
@@ -314,7 +319,7 @@ async fn read_page(context: &Context<'_>, store_query: StoredQuery) -> Result<(V
 
 fn parse_stored(context: &Context<'_>, message: &StoredMessage, ids: ArchiveIds) -> Option<Envelope> {
     let owner = &context.account.jid;
-    let stanza = message.read_size_limited(owner, ids, context.limits());
+    let stanza = message.parse_with_size_limit(owner, ids, context.limits());
     if stanza.is_none() {
         tracing::error!(account = %owner, id = %message.id, "skipping a corrupt archived message; check the database");
     }
@@ -336,7 +341,7 @@ fn result_message(
         .write(&mut content);
     let mut result = Envelope::new(StanzaType::Message(MessageType::Normal)).with_from(owner.clone());
     result.payload = Some(Name::new(ns::ARCHIVE, "result"));
-    result.flags.set(Flags::COPY);
+    result.flags.set(Flags::SESSION_COPY);
     result.content = content.into();
     result
 }
@@ -351,13 +356,13 @@ fn unfiltered_query() -> StoredQuery {
 
 /// The greatest id whose time is before `instant`, or `None` if there can be no such id.
 fn last_id_before(instant: DateTime) -> Option<StoredId> {
-    let first = StoredId::first_of(to_timestamp(instant)?);
+    let first = StoredId::first_at_or_after(to_timestamp(instant)?);
     first.0.checked_sub(1).map(StoredId)
 }
 
 /// The least id whose time is after `instant`. No id is older than 1970.
 fn first_id_after(instant: DateTime) -> Option<StoredId> {
-    Some(to_timestamp(DateTime(instant.0.saturating_add(1))).map_or(StoredId(0), StoredId::first_of))
+    Some(to_timestamp(DateTime(instant.0.saturating_add(1))).map_or(StoredId(0), StoredId::first_at_or_after))
 }
 
 /// Converts `instant`. Returns `None` if it is before 1970.

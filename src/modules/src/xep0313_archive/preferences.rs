@@ -10,14 +10,14 @@ use vesta_engine::StoreError;
 use vesta_engine::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
 use vesta_engine::store::Change;
 use vesta_engine::{DomainKind, admin_requests};
-use vesta_management::Call;
+use vesta_management::CommandContext;
 use vesta_management::personal_data::{Erasure, PersonalData};
 use vesta_xmpp::payload::archive::{Policy, Preferences};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Jid, StanzaError, ns};
 
 /// The key of an account's preferences in the store.
-pub(crate) const KEY: &str = "archive";
+pub(crate) const STORAGE_KEY: &str = "archive";
 
 /// The account's cached preferences, or `None` if it has set none.
 #[derive(Debug)]
@@ -25,12 +25,12 @@ struct CachedPreferences(Option<Preferences>);
 
 /// Answers `<prefs/>`.
 struct PreferencesHandler {
-    default: Policy,
+    default_policy: Policy,
     addresses_max: usize,
 }
 
-pub(super) fn register(default: Policy, addresses_max: usize, hooks: &mut Hooks) {
-    let handler = Arc::new(PreferencesHandler { default, addresses_max });
+pub(super) fn register(default_policy: Policy, addresses_max: usize, hooks: &mut Hooks) {
+    let handler = Arc::new(PreferencesHandler { default_policy, addresses_max });
     hooks.iq_get(ns::ARCHIVE, "prefs", Scope::OwnAccount, handler.clone());
     hooks.iq_set(ns::ARCHIVE, "prefs", Scope::OwnAccount, handler);
 }
@@ -67,12 +67,12 @@ pub(super) async fn is_archiving_allowed(
 }
 
 /// Erases an account's JID from other accounts' archiving preferences.
-pub(crate) struct PreferenceEntries;
+pub(crate) struct PreferencesPersonalData;
 
 #[async_trait::async_trait]
-impl PersonalData for PreferenceEntries {
-    async fn erase(&self, call: &Call, erasure: &mut Erasure) -> vesta_management::Result<()> {
-        crate::erasure::erase_from_values(call, erasure, DomainKind::Host, KEY, erase_request).await
+impl PersonalData for PreferencesPersonalData {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> vesta_management::Result<()> {
+        crate::erasure::erase_from_values(call, erasure, DomainKind::Host, STORAGE_KEY, erase_request).await
     }
 }
 
@@ -97,7 +97,7 @@ async fn load_into_cache(context: &mut Context<'_>) -> Result<(), StoreError> {
     if context.account.cached::<CachedPreferences>().is_some() {
         return Ok(());
     }
-    let stored = context.data(KEY).await?;
+    let stored = context.read_value(STORAGE_KEY).await?;
     let read = |bytes: &[u8]| Preferences::parse(&Element::parse(bytes).ok()?).ok();
     let preferences = match stored.as_deref().map(read) {
         Some(None) => {
@@ -124,7 +124,7 @@ impl IqHandler for PreferencesHandler {
             self.set(context, Preferences::parse(&payload)?).await?;
         }
         load_into_cache(context).await?;
-        let defaults = Preferences { default: self.default, always: Vec::new(), never: Vec::new() };
+        let defaults = Preferences { default: self.default_policy, always: Vec::new(), never: Vec::new() };
         Ok(Some(cached_preferences(context).unwrap_or(&defaults).to_element()))
     }
 }
@@ -138,7 +138,7 @@ impl PreferencesHandler {
         let value = preferences.to_element().to_bytes("");
         // The stored value is uncertain until the write succeeds, so drop the cached one first.
         context.account.forget_cached::<CachedPreferences>();
-        context.write(vec![Change::DataPut { key: KEY.into(), value }]).await?;
+        context.write(vec![Change::DataPut { key: STORAGE_KEY.into(), value }]).await?;
         context.account.cache(CachedPreferences(Some(preferences)));
         Ok(())
     }

@@ -14,7 +14,7 @@ const RULES: &[Rule] = &[
     (Flags::STORE,              true,  "XEP-0334 §4.4"),
     (Flags::BODY,               true,  "XEP-0313 §5.1.1"),
     // Encryption (XEP-0373, 0380, 0384), corrections (0308), retractions (0424), reactions (0444), invitations (0249).
-    (Flags::CONTENT,            true,  "XEP-0313 §5.1.1: elements that supplement conversations"),
+    (Flags::VISIBLE_CONTENT,            true,  "XEP-0313 §5.1.1: elements that supplement conversations"),
     (Flags::SUBJECT,            true,  "RFC 6121 §5.2.4: a message may be nothing but its subject"),
     // Transient payloads on their own. These rows only document the default, which is not to archive.
     (Flags::RECEIPT,            false, "XEP-0184 §5.5: a receipt is about another message"),

@@ -32,7 +32,7 @@ fn stanza_id(by: &str, id: &str) -> String {
 
 /// Romeo sends Juliet five messages, at 1, 2, 3, 4 and 5 seconds. All received stanzas are discarded.
 fn send_five_messages(world: &World) -> (Actor<'_>, Actor<'_>) {
-    let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
+    let (romeo, juliet) = (world.connect_available(ROMEO), world.connect_available(JULIET));
     for number in 1..=5 {
         world.advance(1_000);
         send_chat(&romeo, "juliet@example.com", &number.to_string());
@@ -108,7 +108,7 @@ fn expect_query_error(actor: &Actor<'_>, content: &str, kind: &str, condition: &
 #[test]
 fn delivered_message_carries_the_recipients_archive_id() {
     let world = world(Config::default());
-    let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
+    let (romeo, juliet) = (world.connect_available(ROMEO), world.connect_available(JULIET));
     world.advance(1_000);
     romeo.sends(
         "<message type='chat' to='juliet@example.com'><body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='o1'/></message>",
@@ -214,7 +214,7 @@ fn a_page_is_no_larger_than_the_server_allows() {
     }
     world.forget_received();
     send_query(&juliet, &rsm_set(&format!("<after>{}</after>", archive_id_at(5_000))));
-    let large = juliet.takes().map(|result| result.content.len());
+    let large = juliet.take_received().map(|result| result.content.len());
     assert!(large.is_some_and(|bytes| bytes > 300 * 1024), "a page has at least one message, however large");
     expect_fin(&juliet, false, &[6]);
 }
@@ -280,7 +280,7 @@ fn other_users_archive_is_inaccessible() {
 #[test]
 fn query_form_lists_the_supported_fields() {
     let world = world(Config::default());
-    let juliet = world.online(JULIET);
+    let juliet = world.connect_available(JULIET);
     juliet.sends("<iq type='get' id='f'><query xmlns='urn:xmpp:mam:2'/></iq>");
     juliet.receives(
         "<iq type='result' id='f'><query xmlns='urn:xmpp:mam:2'><x xmlns='jabber:x:data' type='form'>\
@@ -300,7 +300,7 @@ fn metadata_has_first_and_last_message() {
         actor.sends("<iq type='get' id='m'><metadata xmlns='urn:xmpp:mam:2'/></iq>");
         actor.receives(&format!("<iq type='result' id='m'><metadata xmlns='urn:xmpp:mam:2'>{ends}</metadata></iq>"));
     };
-    metadata(&world.online("nurse@example.com/garden"), "");
+    metadata(&world.connect_available("nurse@example.com/garden"), "");
     let (_, juliet) = send_five_messages(&world);
     metadata(
         &juliet,
@@ -316,9 +316,9 @@ fn metadata_has_first_and_last_message() {
 #[test]
 fn message_is_archived_once_per_account() {
     let world = world(Config::default());
-    let (romeo, _) = (world.online(ROMEO), world.online("romeo@example.net/field"));
-    world.online(JULIET);
-    world.online("juliet@example.com/chamber");
+    let (romeo, _) = (world.connect_available(ROMEO), world.connect_available("romeo@example.net/field"));
+    world.connect_available(JULIET);
+    world.connect_available("juliet@example.com/chamber");
     send_chat(&romeo, "juliet@example.com", "Hi");
     send_chat(&romeo, "romeo@example.net", "Do not forget the ladder");
     world.forget_received();
@@ -330,8 +330,8 @@ fn message_is_archived_once_per_account() {
 #[test]
 fn sent_message_is_stored_in_the_senders_archive() {
     let world = world(Config::default());
-    world.remote_domain("montague.example");
-    let romeo = world.online(ROMEO);
+    world.add_remote_domain("montague.example");
+    let romeo = world.connect_available(ROMEO);
     world.advance(1_000);
     send_chat(&romeo, "tybalt@montague.example", "Hold thy tongue");
     send_query(&romeo, "");
@@ -353,7 +353,7 @@ fn sent_message_is_stored_in_the_senders_archive() {
 #[test]
 fn archiving_preferences_are_stored_and_size_limited() {
     let world = world(Config { preferences_max: 2, ..Config::default() });
-    let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
+    let (romeo, juliet) = (world.connect_available(ROMEO), world.connect_available(JULIET));
     let prefs = |default: &str, always: &str, never: &str| {
         format!(
             "<prefs xmlns='urn:xmpp:mam:2' default='{default}'><always>{always}</always><never>{never}</never></prefs>"
@@ -371,7 +371,7 @@ fn archiving_preferences_are_stored_and_size_limited() {
         let account = BareJid::parse("juliet@example.com").expect("a JID");
         let before = world.store().stored_messages(&account).len();
         send_chat(from, "juliet@example.com", "Hi");
-        juliet.takes().expect("the message is delivered even if it is not archived");
+        juliet.take_received().expect("the message is delivered even if it is not archived");
         world.store().stored_messages(&account).len() - before == 1
     };
     get(&prefs("always", "", ""));
@@ -429,8 +429,8 @@ fn store_outage_bounces_archivable_messages_but_not_other_stanzas() {
 #[test]
 fn offline_messages_are_archived_once_and_flushed_only_to_non_mam_clients() {
     let world = world(Config::default());
-    let romeo = world.online(ROMEO);
-    let account = world.account("juliet@example.com");
+    let romeo = world.connect_available(ROMEO);
+    let account = world.ensure_account("juliet@example.com");
     world.advance(1_000);
     send_chat(&romeo, "juliet@example.com", "1");
     romeo.sends(
@@ -444,11 +444,11 @@ fn offline_messages_are_archived_once_and_flushed_only_to_non_mam_clients() {
     let narrow = "<x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'><value>urn:xmpp:mam:2</value></field>\
                   <field var='with'><value>nurse@example.com</value></field></x>";
     send_query(&reader, narrow);
-    reader.takes().expect("an empty result");
+    reader.take_received().expect("an empty result");
     let has_read_archive = || reader.session().is_some_and(|session| session.reads_archive.is_some());
     assert!(!has_read_archive());
     send_query(&reader, "");
-    reader.takes().expect("the archived message");
+    reader.take_received().expect("the archived message");
     expect_fin(&reader, true, &[1]);
     assert!(has_read_archive());
     reader.sends("<presence/>");
@@ -481,8 +481,8 @@ fn offline_messages_are_archived_once_and_flushed_only_to_non_mam_clients() {
 #[test]
 fn unacked_archived_message_returns_to_offline_queue_as_the_same_entry() {
     let world = world(Config::default());
-    let romeo = world.online(ROMEO);
-    let juliet = world.online(JULIET);
+    let romeo = world.connect_available(ROMEO);
+    let juliet = world.connect_available(JULIET);
     world.advance(1_000);
     send_chat(&romeo, "juliet@example.com", "1");
     juliet.loses_connection();
@@ -503,7 +503,7 @@ fn unacked_archived_message_returns_to_offline_queue_as_the_same_entry() {
 #[test]
 fn unacked_message_reaches_a_session_started_before_it_was_requeued() {
     let world = world(Config::default());
-    let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
+    let (romeo, juliet) = (world.connect_available(ROMEO), world.connect_available(JULIET));
     world.advance(1_000);
     send_chat(&romeo, "juliet@example.com", "1");
     juliet.sends("<presence type='unavailable'/>");
@@ -513,40 +513,40 @@ fn unacked_message_reaches_a_session_started_before_it_was_requeued() {
         "<message type='chat' from='{ROMEO}'><body>1</body>{}</message>",
         stanza_id("juliet@example.com", &archive_id_at(1_000))
     ));
-    let account = world.account("juliet@example.com");
+    let account = world.ensure_account("juliet@example.com");
     let offline_flags =
         || world.store().stored_messages(&account).iter().map(|entry| entry.waiting).collect::<Vec<_>>();
     assert_eq!(offline_flags(), [false, true]);
 
     // Message 2 is an offline message, and message 1 is about to become one.
-    let lost = world.online("juliet@example.com/chamber");
+    let lost = world.connect_available("juliet@example.com/chamber");
     send_chat(&romeo, "juliet@example.com/chamber", "3");
-    world.hold_store();
+    world.pause_store_writes();
     lost.loses_connection();
     let next = world.connect("juliet@example.com/attic");
     next.sends("<presence/>");
     next.receives("<presence from='juliet@example.com/attic'/>");
-    let late = next.takes().expect("the message");
+    let late = next.take_received().expect("the message");
     assert!(late.content.starts_with(b"<body>3"));
-    world.release_store();
+    world.resume_store_writes();
     next.receives_nothing();
     assert_eq!(offline_flags(), [false, false, false]);
     next.disconnects();
-    world.online(JULIET).receives_nothing();
+    world.connect_available(JULIET).receives_nothing();
 }
 
 /// P3: the session has already read the unacked message in the archive, in its correct position.
 #[test]
 fn unacked_message_is_not_redelivered_to_a_session_that_read_the_archive() {
     let world = world(Config::default());
-    let (romeo, phone) = (world.online(ROMEO), world.online("juliet@example.com/phone"));
+    let (romeo, phone) = (world.connect_available(ROMEO), world.connect_available("juliet@example.com/phone"));
     world.advance(1_000);
     send_chat(&romeo, "juliet@example.com/phone", "1");
     world.advance(1_000);
     let laptop = world.connect(JULIET);
     send_query(&laptop, "");
     laptop.sends("<presence/>");
-    while laptop.takes().is_some() {}
+    while laptop.take_received().is_some() {}
     phone.loses_connection();
     laptop.receives("<presence type='unavailable' from='juliet@example.com/phone'/>");
     laptop.receives_nothing();
@@ -556,39 +556,39 @@ fn unacked_message_is_not_redelivered_to_a_session_that_read_the_archive() {
 #[test]
 fn unacked_message_is_flushed_before_newer_offline_messages() {
     let world = world(Config::default());
-    let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
+    let (romeo, juliet) = (world.connect_available(ROMEO), world.connect_available(JULIET));
     world.advance(1_000);
     send_chat(&romeo, "juliet@example.com", "1");
     juliet.sends("<presence type='unavailable'/>");
     world.advance(1_000);
     send_chat(&romeo, "juliet@example.com", "2");
-    world.hold_store();
+    world.pause_store_writes();
     juliet.loses_connection();
     let next = world.connect("juliet@example.com/attic");
     next.sends("<presence/>");
     next.receives("<presence from='juliet@example.com/attic'/>");
     for body in ["<body>1", "<body>2"] {
-        assert!(next.takes().is_some_and(|message| message.content.starts_with(body.as_bytes())), "{body}");
+        assert!(next.take_received().is_some_and(|message| message.content.starts_with(body.as_bytes())), "{body}");
     }
-    world.release_store();
+    world.resume_store_writes();
     next.receives_nothing();
     next.disconnects();
-    world.online(JULIET).receives_nothing();
+    world.connect_available(JULIET).receives_nothing();
 }
 
 /// P1, P2: a failed leader may have stored a message without delivering it to every session. The new leader completes the delivery, once.
 #[test]
 fn new_leader_completes_delivery_of_an_already_stored_message() {
     let world = world(Config::default());
-    let (romeo, balcony) = (world.online(ROMEO), world.online(JULIET));
+    let (romeo, balcony) = (world.connect_available(ROMEO), world.connect_available(JULIET));
     let message = "<message type='chat' to='juliet@example.com'><body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='o1'/></message>";
     romeo.sends(message);
-    balcony.takes().expect("the message");
-    let chamber = world.online("juliet@example.com/chamber");
+    balcony.take_received().expect("the message");
+    let chamber = world.connect_available("juliet@example.com/chamber");
     world.forget_received();
     world.forget_caches();
     romeo.sends(message);
-    let late = chamber.takes().expect("the message");
+    let late = chamber.take_received().expect("the message");
     assert!(late.stored_id() > 0);
     romeo.sends(message);
     world.nobody_receives_anything();
@@ -602,14 +602,15 @@ fn plain_and_opaque_ids_page_through_one_archive() {
     world.use_opaque_ids();
     let opaque = ["6", "7"].map(|body| {
         send_chat(&romeo, JULIET, body);
-        let message = juliet.takes().expect("the message").to_element().expect("XML");
-        vesta_xmpp::payload::stanza_id::StanzaId::of(&message, "juliet@example.com").expect("an id").id
+        let message = juliet.take_received().expect("the message").to_element().expect("XML");
+        vesta_xmpp::payload::stanza_id::StanzaId::from_stanza(&message, "juliet@example.com").expect("an id").id
     });
     assert!(opaque.iter().all(|id| id.len() == 32) && opaque[0][..8] != opaque[1][..8], "{opaque:?}");
     world.forget_caches();
     let page = |position: &str, id: &str| {
         send_query(&juliet, &rsm_set(&format!("<max>2</max><{position}>{id}</{position}>")));
-        let results = std::iter::from_fn(|| juliet.takes()).filter_map(|it| it.payload_element().ok().flatten());
+        let results =
+            std::iter::from_fn(|| juliet.take_received()).filter_map(|it| it.payload_element().ok().flatten());
         results.filter_map(|result| result.attribute("id").map(str::to_owned)).collect::<Vec<_>>()
     };
     assert_eq!(page("after", &archive_id_at(4_000)), [archive_id_at(5_000), opaque[0].clone()]);
@@ -633,7 +634,7 @@ fn undelivered_query_results_are_not_stored() {
     let (_, juliet) = send_five_messages(&world);
     send_query(&juliet, "");
     juliet.loses_connection();
-    let juliet = world.online(JULIET);
+    let juliet = world.connect_available(JULIET);
     expect_page(&juliet, "", true, &[1, 2, 3, 4, 5]);
 }
 
@@ -642,7 +643,7 @@ fn undelivered_query_results_are_not_stored() {
 fn undelivered_query_results_are_not_rerouted() {
     let world = world(Config::default());
     let (_, juliet) = send_five_messages(&world);
-    let laptop = world.online("juliet@example.com/laptop");
+    let laptop = world.connect_available("juliet@example.com/laptop");
     send_query(&juliet, "");
     juliet.loses_connection();
     laptop.receives(&format!("<presence type='unavailable' from='{JULIET}'/>"));
@@ -653,16 +654,16 @@ fn undelivered_query_results_are_not_rerouted() {
 #[test]
 fn retransmitted_message_is_stored_and_delivered_once() {
     let world = world(Config::default());
-    let (romeo, juliet) = (world.online(ROMEO), world.online(JULIET));
+    let (romeo, juliet) = (world.connect_available(ROMEO), world.connect_available(JULIET));
     let message = "<message type='chat' to='juliet@example.com'><body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='o1'/></message>";
     let counts = || {
         ["romeo@example.net", "juliet@example.com"]
             .map(|account| world.store().stored_messages(&BareJid::parse(account).expect("a JID")).len())
     };
     romeo.sends(message);
-    juliet.takes().expect("the message");
+    juliet.take_received().expect("the message");
     romeo.sends(message);
-    let field = world.online("romeo@example.net/field");
+    let field = world.connect_available("romeo@example.net/field");
     field.sends(message);
     world.forget_caches();
     romeo.sends(message);
@@ -670,7 +671,7 @@ fn retransmitted_message_is_stored_and_delivered_once() {
     world.nobody_receives_anything();
 
     send_chat(&romeo, "juliet@example.com", "without an id");
-    juliet.takes().expect("the message");
+    juliet.take_received().expect("the message");
     romeo.sends_again("<message type='chat' to='juliet@example.com'><body>without an id</body></message>");
     world.forget_caches();
     romeo.sends_again("<message type='chat' to='juliet@example.com'><body>without an id</body></message>");
@@ -678,8 +679,8 @@ fn retransmitted_message_is_stored_and_delivered_once() {
     world.nobody_receives_anything();
 
     // The same origin id from another sender is a different message.
-    world.online("nurse@example.com/garden").sends(message);
-    juliet.takes().expect("another message");
+    world.connect_available("nurse@example.com/garden").sends(message);
+    juliet.take_received().expect("another message");
     assert_eq!(counts(), [2, 3]);
 }
 
@@ -707,7 +708,7 @@ fn a_removed_account_leaves_no_archive() {
     let world = world(Config::default());
     send_five_messages(&world);
     assert_eq!(world.administer("juliet@example.com", AdminCommand::Remove), Ok(()));
-    let juliet = world.online(JULIET);
+    let juliet = world.connect_available(JULIET);
     expect_page(&juliet, "", true, &[]);
 }
 

@@ -7,27 +7,27 @@ use vesta_management::command::Effect;
 use vesta_management::list::{Listing, Page};
 use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData};
 use vesta_management::types::{Account, Time};
-use vesta_management::{Call, Database, Declarations, Result, Role};
+use vesta_management::{CommandContext, Database, Declarations, Result, Role};
 use vesta_xmpp::BareJid;
 
 use super::SUBDOMAIN;
-use super::records::{FILE_KEY_PREFIX, Record};
-use crate::entity::{address, hash_name};
+use super::records::{FILE_KEY_PREFIX, FileRecord};
+use crate::entity::{hash_name, service_address};
 
-pub(crate) fn declare(declarations: &mut Declarations) {
+pub(crate) fn declare_commands(declarations: &mut Declarations) {
     declarations
-        .command("user.files", "GET /users/{account}/files", Role::Administrator, "Uploaded files", list)
+        .add_command("user.files", "GET /users/{account}/files", Role::Administrator, "Uploaded files", list_files)
         .effect = Effect::AuditedRead;
     declarations.personal_data.push(Box::new(UploadedFiles));
 }
 
-async fn stored_files(database: &dyn Database, account: &BareJid) -> Result<Vec<Record>> {
-    let Some(entity) = address(Some(&hash_name(account.as_str())), SUBDOMAIN, account.domain()) else {
+async fn stored_files(database: &dyn Database, account: &BareJid) -> Result<Vec<FileRecord>> {
+    let Some(entity) = service_address(Some(&hash_name(account.as_str())), SUBDOMAIN, account.domain()) else {
         return Ok(Vec::new());
     };
     let mut files = Vec::new();
     for (_, value) in database.data_with_prefix(&entity, FILE_KEY_PREFIX).await? {
-        files.extend(Some(Record::parse(&value)?).filter(|record| record.is_stored));
+        files.extend(Some(FileRecord::parse(&value)?).filter(|record| record.is_stored));
     }
     Ok(files)
 }
@@ -55,9 +55,9 @@ struct File {
     id: String,
 }
 
-async fn list(call: Call, ListFiles { account, listing }: ListFiles) -> Result<Page<File>> {
-    call.check_account(&account).await?;
-    let file = |Record { id, name, size, expires_at, .. }| File {
+async fn list_files(call: CommandContext, ListFiles { account, listing }: ListFiles) -> Result<Page<File>> {
+    call.check_account_exists(&account).await?;
+    let file = |FileRecord { id, name, size_bytes: size, expires_at, .. }| File {
         name,
         size,
         expires: expires_at.checked_mul(1_000).map(Time),
@@ -76,21 +76,22 @@ struct UploadedFiles;
 #[async_trait]
 impl PersonalData for UploadedFiles {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
-        for Record { id, name, .. } in stored_files(database, account).await? {
-            export.add(ExportPart::File { object: [account_folder(account), vec![id]].concat(), name }).await?;
+        for FileRecord { id, name, .. } in stored_files(database, account).await? {
+            export.add(ExportPart::File { object_path: [account_folder(account), vec![id]].concat(), name }).await?;
         }
         Ok(())
     }
 
     /// Counts the files now, because their records are deleted with the account.
-    async fn prepare_erasure(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
-        erasure.files_left += stored_files(call.database(), &erasure.account).await?.len();
+    async fn prepare_erasure(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
+        erasure.remaining_file_count += stored_files(call.database(), &erasure.account).await?.len();
         Ok(())
     }
 
-    async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         let deleted = call.delete_files(&account_folder(&erasure.account)).await;
-        (erasure.files, erasure.files_left) = (erasure.files + deleted, erasure.files_left.saturating_sub(deleted));
+        (erasure.deleted_file_count, erasure.remaining_file_count) =
+            (erasure.deleted_file_count + deleted, erasure.remaining_file_count.saturating_sub(deleted));
         Ok(())
     }
 }

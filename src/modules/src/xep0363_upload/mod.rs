@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::{DiscoItem, Hooks};
 use vesta_engine::module::{Module, Spec, Status};
 
-use crate::entity::address;
+use crate::entity::service_address;
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
@@ -100,7 +100,7 @@ impl Module for Upload {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        let service = address(None, SUBDOMAIN, &hooks.host().domain);
+        let service = service_address(None, SUBDOMAIN, &hooks.host().domain);
         let Some(service) = service.filter(|_| !self.config.url.is_empty()) else { return };
         hooks.server.item(DiscoItem { jid: service.clone().into(), node: None, name: Some("File upload".into()) });
         if let Some(plain_url) = self.config.plain_url.clone() {

@@ -21,7 +21,9 @@ impl Interceptor for PlainHttpSlots {
     async fn take(&self, context: &mut Context<'_>, stanza: &Envelope) -> bool {
         let is_recipient = |jid: &str| stanza.to.as_ref().is_some_and(|to| to.as_str() == jid);
         let session = context.sessions().into_iter().find(|session| is_recipient(session.jid.as_str()));
-        let Some(session) = session.filter(|session| SessionLogin::of(session).tls.is_empty()) else { return false };
+        let Some(session) = session.filter(|session| SessionLogin::from_session(session).tls.is_empty()) else {
+            return false;
+        };
         let Ok(result) = stanza.to_element() else { return false };
         let Some(slot) = result.child(ns::HTTP_UPLOAD, "slot") else { return false };
         let plain = |link: &Element| {

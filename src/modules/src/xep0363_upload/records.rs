@@ -14,10 +14,10 @@ pub(crate) const FILE_KEY_PREFIX: &str = "file:";
 const TRANSFER_SECONDS_MAX: u64 = 6 * 3600;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Record {
+pub(crate) struct FileRecord {
     pub(crate) id: String,
     pub(crate) name: String,
-    pub(crate) size: u64,
+    pub(crate) size_bytes: u64,
     pub(super) media_type: Option<String>,
     /// When the unused slot expires.
     pub(super) slot_expires_at: u64,
@@ -32,7 +32,7 @@ pub(super) fn now_seconds(context: &Context<'_>) -> u64 {
     context.now().0 / 1000
 }
 
-impl Record {
+impl FileRecord {
     pub(crate) fn parse(value: &[u8]) -> Result<Self, StoreError> {
         let element = parse_stored_xml(value)?;
         let text = |name| element.attribute(name).map(str::to_owned);
@@ -41,7 +41,7 @@ impl Record {
             Some(Self {
                 id: text("id")?,
                 name: text("name")?,
-                size: number("size")?,
+                size_bytes: number("size")?,
                 media_type: text("type"),
                 slot_expires_at: number("slot-until")?,
                 expires_at: number("until")?,
@@ -56,7 +56,7 @@ impl Record {
         Element::new(INTERNAL_NAMESPACE, "file")
             .with("id", &self.id)
             .with("name", &self.name)
-            .with("size", self.size.to_string())
+            .with("size", self.size_bytes.to_string())
             .with_optional("type", self.media_type.as_ref())
             .with("slot-until", self.slot_expires_at.to_string())
             .with("until", self.expires_at.to_string())
@@ -77,8 +77,8 @@ impl Record {
         if request.attribute("name") != Some(&self.name) {
             return Err(Condition::ItemNotFound.into());
         }
-        if request.attribute("size") != Some(&self.size.to_string()) {
-            return refuse(format!("The slot is for a file of {} bytes.", self.size));
+        if request.attribute("size") != Some(&self.size_bytes.to_string()) {
+            return refuse(format!("The slot is for a file of {} bytes.", self.size_bytes));
         }
         match (&self.media_type, request.attribute("type")) {
             (Some(wanted), Some(sent)) if without_parameters(wanted) != without_parameters(sent) => {
@@ -90,11 +90,11 @@ impl Record {
 }
 
 /// Returns the entity's unexpired records, and deletes the expired ones.
-pub(super) async fn load_unexpired(context: &Context<'_>) -> Result<Vec<Record>, StoreError> {
+pub(super) async fn load_unexpired(context: &Context<'_>) -> Result<Vec<FileRecord>, StoreError> {
     context.wait_for_fence().await?;
     let (mut live, mut expired) = (Vec::new(), Vec::new());
     for (key, value) in context.store().data_with_prefix(&context.account.jid, FILE_KEY_PREFIX).await? {
-        match Record::parse(&value)? {
+        match FileRecord::parse(&value)? {
             record if record.expires_at > now_seconds(context) => live.push(record),
             _ => expired.push(Change::DataRemove { key }),
         }
@@ -109,7 +109,8 @@ pub(super) async fn load_unexpired(context: &Context<'_>) -> Result<Vec<Record>,
 pub(super) async fn handle_file_request(context: &Context<'_>, config: &Config, request: &Element) -> IqAnswer {
     context.wait_for_fence().await?;
     let key = format!("{FILE_KEY_PREFIX}{}", request.attribute("id").ok_or(Condition::BadRequest)?);
-    let record = context.store().data(&context.account.jid, &key).await?.map(|it| Record::parse(&it)).transpose()?;
+    let record =
+        context.store().data(&context.account.jid, &key).await?.map(|it| FileRecord::parse(&it)).transpose()?;
     let now = now_seconds(context);
     let mut record = record.filter(|record| record.expires_at > now).ok_or(Condition::ItemNotFound)?;
     let attempt_id = request.attribute("attempt");

@@ -13,10 +13,10 @@ use vesta_xmpp::payload::disco::{Identity, Info, Items};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
-use super::records::{self, Record};
+use super::records::{self, FileRecord};
 use super::token::{self, FileId, Signer};
 use super::{INTERNAL_NAMESPACE, SUBDOMAIN, Upload};
-use crate::entity::{address, hash_name};
+use crate::entity::{hash_name, service_address};
 use crate::refusal::{Refusal, respond};
 
 /// Maximum number of files and unused slots per account.
@@ -26,8 +26,8 @@ const NAME_BYTES_MAX: usize = 255;
 const PATH_ESCAPE_SET: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
 
 /// A file's size for the quota. Its name and media type are stored too, so a tiny file counts as their combined length.
-fn counted_bytes(record: &Record) -> u64 {
-    record.size.max((record.name.len() + record.media_type.as_ref().map_or(0, String::len)) as u64)
+fn counted_bytes(record: &FileRecord) -> u64 {
+    record.size_bytes.max((record.name.len() + record.media_type.as_ref().map_or(0, String::len)) as u64)
 }
 
 #[async_trait]
@@ -67,8 +67,8 @@ impl Service for Upload {
         if is_service_itself(&context.account.jid) {
             let token = request.attribute("token").ok_or(Condition::BadRequest)?;
             let verified = self.signer(context).await?.verify(token, request.attribute("signature"));
-            let FileId { owner, id } = verified.ok_or(Condition::ItemNotFound)?;
-            return Ok(Some(file(&token::format(id)).with("owner", token::format(owner))));
+            let FileId { owner_id, id } = verified.ok_or(Condition::ItemNotFound)?;
+            return Ok(Some(file(&token::format_token_part(id)).with("owner", token::format_token_part(owner_id))));
         }
         if request.name() != "list" {
             return records::handle_file_request(context, &self.config, request).await;
@@ -83,9 +83,9 @@ impl Service for Upload {
     /// Deletes the account's file records. The files can then no longer be downloaded, and the next sweep deletes their content.
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
         let account = &context.account.jid;
-        let entity = address(Some(&hash_name(account.as_str())), SUBDOMAIN, account.domain());
+        let entity = service_address(Some(&hash_name(account.as_str())), SUBDOMAIN, account.domain());
         if let Some(entity) = entity.filter(|entity| entity.domain() == domain) {
-            context.administer(&entity, Element::new(INTERNAL_NAMESPACE, "purge")).await?;
+            context.send_admin_iq(&entity, Element::new(INTERNAL_NAMESPACE, "purge")).await?;
         }
         Ok(())
     }
@@ -120,12 +120,13 @@ impl Upload {
         let id = hash_name(&context.random_id());
         let record = self.read_request(request, id, records::now_seconds(context))?;
         self.check_quota(&records::load_unexpired(context).await?, counted_bytes(&record))?;
-        let numbers = context.account.jid.local().and_then(token::parse).zip(token::parse(&record.id));
-        let file = numbers.map(|(owner, id)| FileId { owner, id }).ok_or(Condition::InternalServerError)?;
+        let numbers =
+            context.account.jid.local().and_then(token::parse_token_part).zip(token::parse_token_part(&record.id));
+        let file = numbers.map(|(owner_id, id)| FileId { owner_id, id }).ok_or(Condition::InternalServerError)?;
         let signer = self.signer(context).await?;
         context.create_entity().await?;
         record.save(context).await?;
-        context.count("upload", "slot", 1);
+        context.count_event("upload", "slot", 1);
         let [host, name] = [&context.host.domain, &record.name].map(|it| utf8_percent_encode(it, PATH_ESCAPE_SET));
         let url = format!("{}/upload/{host}/{}/{name}", self.config.url.trim_end_matches('/'), signer.token(file));
         let put = Element::new(ns::HTTP_UPLOAD, "put").with("url", format!("{url}?{}", signer.signature(file)));
@@ -133,12 +134,15 @@ impl Upload {
         Ok(Element::new(ns::HTTP_UPLOAD, "slot").with_children([put, get]))
     }
 
-    fn read_request(&self, request: &Element, id: String, now: u64) -> Result<Record, Refusal> {
+    fn read_request(&self, request: &Element, id: String, now: u64) -> Result<FileRecord, Refusal> {
         let bad_request = |text: &str| StanzaError::new(Condition::BadRequest).with_text(text);
-        let size = request.attribute("size").and_then(|size| size.trim().parse::<u64>().ok()).filter(|size| *size > 0);
-        let size = size.ok_or_else(|| bad_request("The size must be a positive number of bytes."))?;
+        let size_bytes = request
+            .attribute("size")
+            .and_then(|size_bytes| size_bytes.trim().parse::<u64>().ok())
+            .filter(|size_bytes| *size_bytes > 0);
+        let size_bytes = size_bytes.ok_or_else(|| bad_request("The size must be a positive number of bytes."))?;
         let limit = self.config.file_bytes_max;
-        if size > limit {
+        if size_bytes > limit {
             let maximum = Element::new(ns::HTTP_UPLOAD, "max-file-size").with_text(limit.to_string());
             let detail = Element::new(ns::HTTP_UPLOAD, "file-too-large").with_child(maximum);
             let text = format!("The file is too large. The limit is {limit} bytes.");
@@ -158,10 +162,10 @@ impl Upload {
         }
         let (name, media_type) = (name.to_owned(), media_type.map(str::to_owned));
         let expires_at = now.saturating_add(self.config.slot_seconds);
-        Ok(Record {
+        Ok(FileRecord {
             id,
             name,
-            size,
+            size_bytes,
             media_type,
             slot_expires_at: expires_at,
             expires_at,
@@ -170,7 +174,7 @@ impl Upload {
         })
     }
 
-    fn check_quota(&self, records: &[Record], size: u64) -> Result<(), Refusal> {
+    fn check_quota(&self, records: &[FileRecord], size: u64) -> Result<(), Refusal> {
         let quota = self.config.account_bytes_max;
         let mut total = records.iter().fold(size, |total, record| total.saturating_add(counted_bytes(record)));
         if total <= quota && records.len() < FILES_PER_ACCOUNT_MAX {

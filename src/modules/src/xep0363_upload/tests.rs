@@ -3,7 +3,7 @@
 use vesta_engine::engine::AdminCommand;
 use vesta_engine::testing::{Actor, World};
 
-use crate::transcript::{assert_iq_response, between, call_service, online_users, world};
+use crate::transcript::{assert_iq_response, call_service, online_users, text_between, world};
 
 const SERVICE: &str = "upload.example.com";
 
@@ -34,33 +34,33 @@ struct Slot<'w> {
 impl<'w> Slot<'w> {
     fn new(world: &'w World, user: &Actor<'_>) -> Self {
         let slot = request_slot(user, "filename='a b.png' size='100' content-type='image/png'", "/a%20b.png? <get");
-        let token = between(&slot, "https://files.example.com/upload/example.com/", '/').to_owned();
-        let signature = between(&slot, ".png?", '\'').to_owned();
+        let token = text_between(&slot, "https://files.example.com/upload/example.com/", '/').to_owned();
+        let signature = text_between(&slot, ".png?", '\'').to_owned();
         let file = resolve_token(world, &token, &signature);
         let file = file.split_once("<file").unwrap().1;
-        let [owner, id] = ["owner='", "id='"].map(|name| between(file, name, '\'').to_owned());
+        let [owner, id] = ["owner='", "id='"].map(|name| text_between(file, name, '\'').to_owned());
         Self { world, token, signature, owner, id }
     }
 
-    fn call(&self, verb: &str, attributes: &str) -> String {
+    fn send_file_request(&self, verb: &str, attributes: &str) -> String {
         let request = format!("<{verb} xmlns='urn:vesta:upload' id='{}' {attributes}/>", self.id);
         let response = call_service(self.world, &format!("{}@{SERVICE}", self.owner), &request);
         match response.split_once("<error") {
-            Some((_, error)) => between(error, "><", ' ').to_owned(),
+            Some((_, error)) => text_between(error, "><", ' ').to_owned(),
             None => "ok".into(),
         }
     }
 
     fn claim(&self, attempt: &str) -> String {
-        self.call("claim", &format!("attempt='{attempt}' name='a b.png' size='100' type='IMAGE/png; x=y'"))
+        self.send_file_request("claim", &format!("attempt='{attempt}' name='a b.png' size='100' type='IMAGE/png; x=y'"))
     }
 
     fn upload(&self) {
-        assert_eq!([self.claim("1"), self.call("stored", "attempt='1'")], ["ok", "ok"]);
+        assert_eq!([self.claim("1"), self.send_file_request("stored", "attempt='1'")], ["ok", "ok"]);
     }
 
-    fn get(&self) -> String {
-        self.call("get", "name='a b.png'")
+    fn get_file(&self) -> String {
+        self.send_file_request("get", "name='a b.png'")
     }
 }
 
@@ -94,13 +94,19 @@ fn slot_allows_only_one_upload() {
     let [romeo] = online_users(&world, ["romeo"]);
     world.forget_received();
     let slot = Slot::new(&world, &romeo);
-    assert_eq!(slot.call("claim", "attempt='1' name='a b.png' size='101'"), "not-acceptable");
-    assert_eq!(slot.call("claim", "attempt='1' name='a b.png' size='100' type='text/html'"), "not-acceptable");
+    assert_eq!(slot.send_file_request("claim", "attempt='1' name='a b.png' size='101'"), "not-acceptable");
+    assert_eq!(
+        slot.send_file_request("claim", "attempt='1' name='a b.png' size='100' type='text/html'"),
+        "not-acceptable"
+    );
     assert_eq!([slot.claim("failed"), slot.claim("failed"), slot.claim("other")], ["ok", "ok", "conflict"]);
-    assert_eq!([slot.get(), slot.call("release", "attempt='failed'")], ["item-not-found", "ok"]);
+    assert_eq!([slot.get_file(), slot.send_file_request("release", "attempt='failed'")], ["item-not-found", "ok"]);
     slot.upload();
-    assert_eq!([slot.claim("2"), slot.call("release", "attempt='1'"), slot.get()], ["conflict", "conflict", "ok"]);
-    assert_eq!(slot.call("get", "name='a b.html'"), "item-not-found");
+    assert_eq!(
+        [slot.claim("2"), slot.send_file_request("release", "attempt='1'"), slot.get_file()],
+        ["conflict", "conflict", "ok"]
+    );
+    assert_eq!(slot.send_file_request("get", "name='a b.html'"), "item-not-found");
 }
 
 #[test]
@@ -141,10 +147,10 @@ fn slots_and_files_expire_and_free_the_quota() {
     file.upload();
     request_slot(&romeo, "filename='a' size='100'", "resource-constraint <retry");
     world.advance(301_000);
-    assert_eq!([unused.claim("1"), file.get()], ["item-not-found", "ok"]);
+    assert_eq!([unused.claim("1"), file.get_file()], ["item-not-found", "ok"]);
     request_slot(&romeo, "filename='a' size='100'", "<slot");
     world.advance(700_000);
-    assert_eq!(file.get(), "item-not-found");
+    assert_eq!(file.get_file(), "item-not-found");
 }
 
 #[test]
@@ -157,6 +163,6 @@ fn files_are_removed_with_their_account() {
     let list = || call_service(&world, &format!("{}@{SERVICE}", slot.owner), "<list xmlns='urn:vesta:upload'/>");
     assert!(list().contains(&slot.id));
     world.administer("romeo@example.com", AdminCommand::Remove).unwrap();
-    assert_eq!(slot.get(), "item-not-found");
+    assert_eq!(slot.get_file(), "item-not-found");
     assert!(!list().contains(&slot.id));
 }

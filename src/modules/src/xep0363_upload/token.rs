@@ -8,51 +8,51 @@ use vesta_xmpp::sasl::{Hash, scram};
 /// Identifies a file by the entity that stores its record, and by its id within that entity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FileId {
-    pub(super) owner: u128,
+    pub(super) owner_id: u128,
     pub(super) id: u128,
 }
 
 const TOKEN_PART_DIGITS: usize = 32;
 
-pub(super) fn format(number: u128) -> String {
+pub(super) fn format_token_part(number: u128) -> String {
     format!("{number:0TOKEN_PART_DIGITS$x}")
 }
 
 /// The inverse of [`format()`].
-pub(super) fn parse(text: &str) -> Option<u128> {
-    u128::from_str_radix(text, 16).ok().filter(|number| format(*number) == text)
+pub(super) fn parse_token_part(text: &str) -> Option<u128> {
+    u128::from_str_radix(text, 16).ok().filter(|number| format_token_part(*number) == text)
 }
 
 pub(super) struct Signer(pub(super) Secret);
 
 impl Signer {
     pub(super) fn token(&self, file: FileId) -> String {
-        [file.id, file.owner ^ self.mask(file.id), self.mac("get", file)].map(format).concat()
+        [file.id, file.owner_id ^ self.owner_id_mask(file.id), self.mac("get", file)].map(format_token_part).concat()
     }
 
     /// The signature that authorizes the upload. It is not part of the download link.
     pub(super) fn signature(&self, file: FileId) -> String {
-        format(self.mac("put", file))
+        format_token_part(self.mac("put", file))
     }
 
     /// The file, if the token and the optional signature are authentic.
     pub(super) fn verify(&self, token: &str, signature: Option<&str>) -> Option<FileId> {
         let (id, rest) = token.split_at_checked(TOKEN_PART_DIGITS)?;
         let (masked, mac) = rest.split_at_checked(TOKEN_PART_DIGITS)?;
-        let id = parse(id)?;
-        let file = FileId { owner: parse(masked)? ^ self.mask(id), id };
+        let id = parse_token_part(id)?;
+        let file = FileId { owner_id: parse_token_part(masked)? ^ self.owner_id_mask(id), id };
         // Comparing integers takes constant time.
-        let is_signed = signature.is_none_or(|signature| parse(signature) == Some(self.mac("put", file)));
-        (parse(mac)? == self.mac("get", file) && is_signed).then_some(file)
+        let is_signed = signature.is_none_or(|signature| parse_token_part(signature) == Some(self.mac("put", file)));
+        (parse_token_part(mac)? == self.mac("get", file) && is_signed).then_some(file)
     }
 
-    fn mask(&self, id: u128) -> u128 {
-        self.mac("mask", FileId { owner: 0, id })
+    fn owner_id_mask(&self, id: u128) -> u128 {
+        self.mac("mask", FileId { owner_id: 0, id })
     }
 
     /// HMAC-SHA-256, truncated to 128 bits.
     fn mac(&self, purpose: &str, file: FileId) -> u128 {
-        let message = [purpose.as_bytes(), &file.owner.to_be_bytes(), &file.id.to_be_bytes()].concat();
+        let message = [purpose.as_bytes(), &file.owner_id.to_be_bytes(), &file.id.to_be_bytes()].concat();
         let mac = scram::server_signature(Hash::Sha256, &self.0, &message);
         mac.iter().take(16).fold(0, |number, byte| number << 8 | u128::from(*byte))
     }

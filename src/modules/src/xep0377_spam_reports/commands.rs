@@ -7,20 +7,20 @@ use vesta_engine::DomainKind;
 use vesta_management::list::Page;
 use vesta_management::personal_data::{Erasure, PersonalData};
 use vesta_management::types::Domain;
-use vesta_management::{Call, Declarations, Result, Role};
+use vesta_management::{CommandContext, Declarations, Result, Role};
 use vesta_xmpp::{BareJid, Element};
 
-use super::{ADMINISTRATION, REPORTS_KEY};
+use super::{ADMIN_NAMESPACE, REPORTS_KEY};
 use crate::entity::attribute_or_empty;
 use crate::erasure::{erase_from_values, refers_to};
 
-pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.command(
+pub(crate) fn declare_commands(declarations: &mut Declarations) {
+    declarations.add_command(
         "report.list",
         "GET /domains/{domain}/reports",
         Role::UserManager,
         "Reports of abuse",
-        reports,
+        list_reports,
     );
     declarations.personal_data.push(Box::new(ReportsAboutAccount));
 }
@@ -29,7 +29,7 @@ struct ReportsAboutAccount;
 
 #[async_trait]
 impl PersonalData for ReportsAboutAccount {
-    async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         erase_from_values(call, erasure, DomainKind::Host, REPORTS_KEY, erase_request).await
     }
 }
@@ -37,7 +37,7 @@ impl PersonalData for ReportsAboutAccount {
 /// Builds the request that erases the reports about `account` from one reporter's stored `reports`. `None` if there are none.
 fn erase_request(reports: &Element, account: &BareJid) -> Option<Element> {
     let is_reported = reports.children().any(|report| refers_to(report, "jid", account));
-    is_reported.then(|| Element::new(ADMINISTRATION, "erase").with("jid", account.as_str()))
+    is_reported.then(|| Element::new(ADMIN_NAMESPACE, "erase").with("jid", account.as_str()))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -62,10 +62,10 @@ struct Report {
     messages: String,
 }
 
-async fn reports(call: Call, ListReports { domain, cursor }: ListReports) -> Result<Page<Report>> {
+async fn list_reports(call: CommandContext, ListReports { domain, cursor }: ListReports) -> Result<Page<Report>> {
     call.check_host(domain.as_str())?;
     let page =
-        call.send_iq(&domain, false, Element::new(ADMINISTRATION, "list").with_optional("after", cursor)).await?;
+        call.send_iq(&domain, false, Element::new(ADMIN_NAMESPACE, "list").with_optional("after", cursor)).await?;
     let report = |it: &Element| {
         let [time, reported, reason, by, messages] =
             ["at", "jid", "reason", "by", "messages"].map(|name| attribute_or_empty(it, name));

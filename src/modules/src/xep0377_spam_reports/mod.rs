@@ -26,7 +26,7 @@ pub const SPEC: Spec =
     Spec { number: 377, title: "Spam Reporting", version: "0.4.0", status: Status::Complete, since: "0.1.1", note: "" };
 
 /// The namespace of two administrative requests: `<list after=''/>` to the host, and `<erase jid=''/>` to a reporter's account.
-pub const ADMINISTRATION: &str = "urn:vesta:reports";
+pub const ADMIN_NAMESPACE: &str = "urn:vesta:reports";
 const NAMESPACE: &str = "urn:xmpp:reporting:1";
 const LEGACY_NAMESPACE: &str = "urn:xmpp:reporting:0";
 const REPORTS_KEY: &str = "reports";
@@ -66,8 +66,8 @@ impl Module for SpamReports {
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         hooks.server.feature(NAMESPACE).feature(LEGACY_NAMESPACE);
-        self.0.notify.iter().for_each(|account| hooks.privilege(account.0.clone(), Privilege::UserManager));
-        hooks.admin(ADMINISTRATION, self);
+        self.0.notify.iter().for_each(|account| hooks.grant_privilege(account.0.clone(), Privilege::UserManager));
+        hooks.admin(ADMIN_NAMESPACE, self);
     }
 }
 
@@ -82,7 +82,7 @@ fn parse_report(context: &Context<'_>, item: &Element) -> Option<Element> {
         .filter(|child| child.is(ns::STANZA_ID, "stanza-id"))
         .filter_map(|it| it.attribute("id"))
         .collect();
-    let stored = Element::new(ADMINISTRATION, "report")
+    let stored = Element::new(ADMIN_NAMESPACE, "report")
         .with("jid", jid_attribute(item, "jid").ok()?.as_str())
         .with("by", context.account.jid.as_str());
     let stored = stored
@@ -103,7 +103,7 @@ impl SpamReports {
         if new.is_empty() {
             return Ok(());
         }
-        let old = context.data(REPORTS_KEY).await?.map(|value| parse_stored_xml(&value)).transpose()?;
+        let old = context.read_value(REPORTS_KEY).await?.map(|value| parse_stored_xml(&value)).transpose()?;
         let old: Vec<_> = old.iter().flat_map(Element::children).cloned().collect();
         new.retain(|report| !old.iter().any(|other| other.attribute("jid") == report.attribute("jid")));
         let kept =
@@ -111,10 +111,10 @@ impl SpamReports {
         context
             .write(vec![Change::DataPut {
                 key: REPORTS_KEY.into(),
-                value: Element::new(ADMINISTRATION, "list").with_children(kept).to_bytes(""),
+                value: Element::new(ADMIN_NAMESPACE, "list").with_children(kept).to_bytes(""),
             }])
             .await?;
-        context.count("spam_reports", "reported", new.len());
+        context.count_event("spam_reports", "reported", new.len());
         for report in &new {
             let field = |name| report.attribute(name).unwrap_or_default().to_owned();
             context.emit(EventKind::Report, || {
@@ -127,12 +127,12 @@ impl SpamReports {
             });
         }
         if !new.is_empty() {
-            self.notify(context, &new);
+            self.announce_reports(context, &new);
         }
         Ok(())
     }
 
-    fn notify(&self, context: &Context<'_>, reports: &[Element]) {
+    fn announce_reports(&self, context: &Context<'_>, reports: &[Element]) {
         let line = |report: &Element| {
             let [by, jid, reason] = ["by", "jid", "reason"].map(|name| report.attribute(name).unwrap_or_default());
             format!("{by} has reported {jid} for {reason}: {:?}", report.text())
@@ -154,10 +154,10 @@ impl SpamReports {
 
 /// Deletes the reports about an account.
 async fn erase_reports_about(context: &mut Context<'_>, account: &BareJid) -> IqAnswer {
-    let Some(value) = context.data(REPORTS_KEY).await? else { return Ok(None) };
+    let Some(value) = context.read_value(REPORTS_KEY).await? else { return Ok(None) };
     let old = parse_stored_xml(&value)?;
     let kept = old.children().filter(|report| !refers_to(report, "jid", account)).cloned();
-    let (key, kept) = (REPORTS_KEY.into(), Element::new(ADMINISTRATION, "list").with_children(kept));
+    let (key, kept) = (REPORTS_KEY.into(), Element::new(ADMIN_NAMESPACE, "list").with_children(kept));
     let change = match kept.nodes().is_empty() {
         true => Change::DataRemove { key },
         false => Change::DataPut { key, value: kept.to_bytes("") },
@@ -177,7 +177,7 @@ impl IqHandler for SpamReports {
         let page =
             context.store().data_by_account(&context.host.domain, REPORTS_KEY, after.as_ref(), PAGE_SIZE).await?;
         let mut list =
-            Element::new(ADMINISTRATION, "list").with_optional("last", page.last().map(|(last, _)| last.as_str()));
+            Element::new(ADMIN_NAMESPACE, "list").with_optional("last", page.last().map(|(last, _)| last.as_str()));
         for (_, value) in page {
             list = list.with_children(parse_stored_xml(&value)?.children().cloned());
         }
@@ -206,7 +206,8 @@ mod tests {
             );
         }
         assert_receives(&admin, &["juliet@example.com tybalt@example.net abuse Threats"]);
-        let list = world.ask("example.com", false, &format!("<list xmlns='{ADMINISTRATION}'/>")).unwrap().unwrap();
+        let list =
+            world.send_admin_iq("example.com", false, &format!("<list xmlns='{ADMIN_NAMESPACE}'/>")).unwrap().unwrap();
         assert_eq!(Vec::from_iter(list.children().map(Element::text)), ["Threats"]);
     }
 }

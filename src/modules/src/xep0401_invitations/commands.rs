@@ -6,28 +6,40 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::UserManager;
-use vesta_management::error::{Result, invalid, missing, optional};
+use vesta_management::error::{Result, invalid_input, none_if_not_found, not_found_error};
 use vesta_management::list::Page;
 use vesta_management::personal_data::{Erasure, PersonalData};
-use vesta_management::types::{Address, Domain, Done, OneDomain, done};
-use vesta_management::{Call, Declarations};
+use vesta_management::types::{Address, Domain, Done, OneDomain, done_response};
+use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{BareJid, Element};
 
-use super::tokens::{DeleteUnusable, KEY_PREFIX, NAMESPACE, service_address};
+use super::tokens::{DeleteUnusableInvitations, KEY_PREFIX, NAMESPACE, token_store_address};
 use crate::entity::{attribute_or_empty, parse_stored_xml};
 use crate::erasure::refers_to;
 
-pub(crate) fn declare(declarations: &mut Declarations) {
-    declarations.command("invite.list", "GET /domains/{domain}/invitations", UserManager, "Invitations", invitations);
+pub(crate) fn declare_commands(declarations: &mut Declarations) {
+    declarations.add_command(
+        "invite.list",
+        "GET /domains/{domain}/invitations",
+        UserManager,
+        "Invitations",
+        list_invitations,
+    );
     let text = "Create invitation. It needs modules.invitations.accounts.";
-    declarations.command("invite.create", "POST /invitations", UserManager, text, invite);
-    declarations.command("invite.revoke", "DELETE /domains/{domain}/invitations/{id}", UserManager, "Revoke", revoke);
-    declarations.job("invitations", Duration::from_secs(6 * 3600), delete_unusable);
+    declarations.add_command("invite.create", "POST /invitations", UserManager, text, invite);
+    declarations.add_command(
+        "invite.revoke",
+        "DELETE /domains/{domain}/invitations/{id}",
+        UserManager,
+        "Revoke",
+        revoke,
+    );
+    declarations.add_job("invitations", Duration::from_secs(6 * 3600), delete_unusable_invitations);
     declarations.personal_data.push(Box::new(AccountInvitations));
 }
 
-async fn delete_unusable(call: Call, host: BareJid) -> Result<()> {
-    call.send(&call.service("invitations", host.as_str())?, DeleteUnusable).await
+async fn delete_unusable_invitations(call: CommandContext, host: BareJid) -> Result<()> {
+    call.send(&call.service("invitations", host.as_str())?, DeleteUnusableInvitations).await
 }
 
 struct AccountInvitations;
@@ -36,9 +48,9 @@ struct AccountInvitations;
 impl PersonalData for AccountInvitations {
     /// Deletes the invitations that the account has created, and those issued or claimed for its user name. They can be deleted directly
     /// from the database, because the service does not cache them.
-    async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         let account = &erasure.account;
-        let Some(service) = service_address(account.domain()) else { return Ok(()) };
+        let Some(service) = token_store_address(account.domain()) else { return Ok(()) };
         for (key, value) in call.database().data_with_prefix(&service, KEY_PREFIX).await? {
             let invitation = parse_stored_xml(&value)?;
             let is_for_name = |name| invitation.attribute(name).is_some_and(|it| Some(it) == account.local());
@@ -53,10 +65,10 @@ impl PersonalData for AccountInvitations {
     }
 }
 
-async fn call_service(call: &Call, host: &str, request: Element) -> Result<Element> {
+async fn call_service(call: &CommandContext, host: &str, request: Element) -> Result<Element> {
     call.check_host(host)?;
     call.send_iq(
-        &service_address(host).ok_or_else(|| invalid("the domain is too long to have invitations"))?,
+        &token_store_address(host).ok_or_else(|| invalid_input("the domain is too long to have invitations"))?,
         true,
         request,
     )
@@ -72,7 +84,7 @@ struct Invitation {
     expires: String,
 }
 
-async fn invitations(call: Call, OneDomain { domain }: OneDomain) -> Result<Page<Invitation>> {
+async fn list_invitations(call: CommandContext, OneDomain { domain }: OneDomain) -> Result<Page<Invitation>> {
     let invitation = |it: &Element| {
         let [id, user_name, creator, expires] =
             ["id", "username", "creator", "expires"].map(|name| attribute_or_empty(it, name));
@@ -98,18 +110,18 @@ struct Link {
     link: String,
 }
 
-async fn invite(call: Call, Invited { invited }: Invited) -> Result<Link> {
+async fn invite(call: CommandContext, Invited { invited }: Invited) -> Result<Link> {
     // An invitation must not create an account that the configuration names as an administrator.
     call.check_may_manage(&invited.to_bare()).await?;
     let request = Element::new(NAMESPACE, "create").with("account", "true").with_optional("username", invited.local());
-    let request = match call.issuer() {
+    let request = match call.caller_identity() {
         Some((issuer, generation)) => {
             request.with("issuer", issuer.as_str()).with("generation", generation.0.to_string())
         }
         None => request,
     };
     let answer = call_service(&call, invited.domain(), request).await?;
-    Ok(Link { link: answer.attribute("uri").ok_or_else(|| invalid(answer.text()))?.into() })
+    Ok(Link { link: answer.attribute("uri").ok_or_else(|| invalid_input(answer.text()))?.into() })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -120,10 +132,11 @@ struct OneInvitation {
     id: String,
 }
 
-async fn revoke(call: Call, OneInvitation { domain, id }: OneInvitation) -> Result<Done> {
+async fn revoke(call: CommandContext, OneInvitation { domain, id }: OneInvitation) -> Result<Done> {
     call.check_host(domain.as_str())?;
-    let revoked =
-        optional(call_service(&call, domain.as_str(), Element::new(NAMESPACE, "revoke").with("id", &id)).await)?;
-    revoked.ok_or_else(|| missing(format!("open invitation {id:?}")))?;
-    done("Revoked the invitation.")
+    let revoked = none_if_not_found(
+        call_service(&call, domain.as_str(), Element::new(NAMESPACE, "revoke").with("id", &id)).await,
+    )?;
+    revoked.ok_or_else(|| not_found_error(format!("open invitation {id:?}")))?;
+    done_response("Revoked the invitation.")
 }

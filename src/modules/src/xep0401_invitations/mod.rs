@@ -13,7 +13,7 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::{
-    AccessEnded, Context, DiscoNodes, Flow, Hook, Hooks, InboundSubscription, IqAnswer, IqHandler, IqRequest, Order,
+    AccessRevoked, Context, DiscoNodes, Flow, Hook, Hooks, InboundSubscription, IqAnswer, IqHandler, IqRequest, Order,
     Privilege, RegistrationHandler, Scope,
 };
 use vesta_engine::module::{Module, Spec, Status};
@@ -27,7 +27,7 @@ use crate::Account;
 use crate::entity::{hash_name, parse_boolean};
 use crate::xep0077_registration::{self, NewAccountHandler};
 
-pub use tokens::{NAMESPACE, service_address};
+pub use tokens::{NAMESPACE, token_store_address};
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
@@ -95,7 +95,7 @@ impl Default for Config {
 /// The invitations module.
 pub struct Invitations {
     config: Config,
-    registration: NewAccountHandler,
+    new_account_handler: NewAccountHandler,
     /// Whether people can also register without an invitation.
     is_registration_open: bool,
 }
@@ -110,13 +110,13 @@ impl Module for Invitations {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
-        let Some(service) = service_address(&hooks.host().domain) else { return };
+        let Some(service) = token_store_address(&hooks.host().domain) else { return };
         hooks.server.feature(ns::COMMANDS);
         hooks.iq_set(ns::COMMANDS, "command", Scope::Server, self.clone());
         hooks.inbound_subscription(Order::Changes, self.clone());
         hooks.nodes.push(self.clone());
-        hooks.access_ended(Order::Changes, self.clone());
-        self.config.administrators.iter().for_each(|it| hooks.privilege(it.0.clone(), Privilege::UserManager));
+        hooks.access_revoked(Order::Changes, self.clone());
+        self.config.administrators.iter().for_each(|it| hooks.grant_privilege(it.0.clone(), Privilege::UserManager));
         if self.config.accounts != Accounts::Nobody {
             hooks.registration(self.clone());
         }
@@ -126,13 +126,13 @@ impl Module for Invitations {
 
 /// Revokes an account's invitations when its credential generation changes, because they were issued under the old credentials.
 #[async_trait]
-impl Hook<AccessEnded> for Invitations {
-    fn applies(&self, event: &AccessEnded) -> bool {
+impl Hook<AccessRevoked> for Invitations {
+    fn applies(&self, event: &AccessRevoked) -> bool {
         event.device.is_none()
     }
 
-    async fn on(&self, context: &mut Context<'_>, _: &mut AccessEnded) -> Flow {
-        let Some(service) = service_address(&context.host.domain) else { return Flow::Continue };
+    async fn on(&self, context: &mut Context<'_>, _: &mut AccessRevoked) -> Flow {
+        let Some(service) = token_store_address(&context.host.domain) else { return Flow::Continue };
         let revoked = vesta_engine::service::Service::account_removed(self, context, service.domain()).await;
         revoked.map_or_else(|error| Flow::Reject(error.into()), |()| Flow::Continue)
     }
@@ -140,8 +140,8 @@ impl Hook<AccessEnded> for Invitations {
 
 /// Sends a request to the host's invitation service. Returns `None` if no invitation allows the request.
 async fn call_service(context: &Context<'_>, request: Element) -> IqAnswer {
-    let service = service_address(&context.host.domain).ok_or(Condition::InternalServerError)?;
-    Ok(context.administer(&service, request).await?)
+    let service = token_store_address(&context.host.domain).ok_or(Condition::InternalServerError)?;
+    Ok(context.send_admin_iq(&service, request).await?)
 }
 
 /// Builds a service request for the invitation whose token is in `preauth`.
@@ -165,7 +165,7 @@ impl Invitations {
         let is_registration_open = registration.enabled && registration.new_accounts;
         Self {
             config: config.clone(),
-            registration: NewAccountHandler { instructions: registration.instructions.clone() },
+            new_account_handler: NewAccountHandler { instructions: registration.instructions.clone() },
             is_registration_open,
         }
     }
@@ -289,7 +289,7 @@ impl Hook<InboundSubscription> for Invitations {
 
     async fn on(&self, context: &mut Context<'_>, InboundSubscription { stanza }: &mut InboundSubscription) -> Flow {
         let preauth = stanza.to_element().ok().and_then(|mut presence| presence.take_child(ns::PREAUTH, "preauth"));
-        let (Some(preauth), Some(contact)) = (preauth, stanza.from_bare()) else { return Flow::Continue };
+        let (Some(preauth), Some(contact)) = (preauth, stanza.sender_bare_jid()) else { return Flow::Continue };
         let outcome = match call_service(
             context,
             token_request("accept", &preauth)
@@ -326,16 +326,16 @@ impl RegistrationHandler for Invitations {
             if request.is_set() && !self.is_registration_open && context.account.jid.local().is_some() {
                 return Err(StanzaError::new(Condition::NotAllowed).with_text("Registration needs an invitation."));
             }
-            return self.registration.answer(context, request).await;
+            return self.new_account_handler.answer(context, request).await;
         };
         let invitation = call_service(context, token_request("claim", preauth).with("username", &username))
             .await?
             .ok_or_else(invalid_token)?;
-        if let Err(error) = self.registration.answer(context, request).await {
+        if let Err(error) = self.new_account_handler.answer(context, request).await {
             call_service(context, token_request("release", preauth).with("username", &username)).await?;
             return Err(error);
         }
-        context.count("invitations", "registered", 1);
+        context.count_event("invitations", "registered", 1);
         // When the creator's account receives the subscription request, it accepts the invitation and thereby removes it.
         match invitation
             .attribute("contact")
@@ -358,7 +358,7 @@ mod tests {
     use vesta_engine::testing::{Actor, World};
 
     use super::*;
-    use crate::transcript::{assert_iq_response, between, online_users, world, xml};
+    use crate::transcript::{assert_iq_response, online_users, text_between, to_xml, world};
 
     fn invite(actor: &Actor<'_>, pattern: &str) -> String {
         assert_iq_response(
@@ -370,12 +370,12 @@ mod tests {
         )
     }
 
-    fn preauth(answer: &str) -> String {
-        format!("<preauth xmlns='{}' token='{}'/>", ns::PREAUTH, &between(answer, "preauth=", '<')[..32])
+    fn preauth_xml(answer: &str) -> String {
+        format!("<preauth xmlns='{}' token='{}'/>", ns::PREAUTH, &text_between(answer, "preauth=", '<')[..32])
     }
 
     fn is_subscribed(world: &World, account: &str, contact: &str) -> bool {
-        world.store().roster_items(&world.account(account)).iter().any(|item| {
+        world.store().roster_items(&world.ensure_account(account)).iter().any(|item| {
             item.contact.as_str() == contact && matches!(item.subscription, Subscription::To | Subscription::Both)
         })
     }
@@ -385,7 +385,7 @@ mod tests {
         let world = world("invitations.open_max = 2");
         let [juliet, romeo, paris] = online_users(&world, ["juliet", "romeo", "paris"]);
         let [first, second] =
-            [(); 2].map(|()| preauth(&invite(&juliet, "xmpp:juliet@example.com?roster;preauth= !ibr")));
+            [(); 2].map(|()| preauth_xml(&invite(&juliet, "xmpp:juliet@example.com?roster;preauth= !ibr")));
         invite(&juliet, "policy-violation");
         let subscribe = |actor: &Actor<'_>, preauth| {
             actor.sends(&format!("<presence type='subscribe' to='juliet@example.com'>{preauth}</presence>"))
@@ -404,12 +404,12 @@ mod tests {
     fn token_registers_one_account_as_a_contact() {
         let world = world("invitations.accounts = 'users'");
         let [juliet] = online_users(&world, ["juliet"]);
-        let preauth = preauth(&invite(&juliet, ";ibr=y"));
+        let preauth = preauth_xml(&invite(&juliet, ";ibr=y"));
         let register = |name: &str, preauth: &str| {
             let query = format!(
                 "<query xmlns='jabber:iq:register'><username>{name}</username><password>long enough</password>{preauth}</query>"
             );
-            xml(&world.register(
+            to_xml(&world.register(
                 &format!("{name}@example.com"),
                 "example.com",
                 &format!("<iq type='set' id='r'>{query}</iq>"),
@@ -424,7 +424,7 @@ mod tests {
             let answer = register(name, preauth);
             assert!(answer.contains(expected), "{answer}");
         }
-        let _romeo = world.online("romeo@example.com/pc");
+        let _romeo = world.connect_available("romeo@example.com/pc");
         assert!(
             is_subscribed(&world, "romeo@example.com", "juliet@example.com")
                 && is_subscribed(&world, "juliet@example.com", "romeo@example.com")

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use vesta_engine::StoreError;
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
-use vesta_engine::login::Generation;
+use vesta_engine::login::CredentialGeneration;
 use vesta_engine::service::{Service, is_service_itself};
 use vesta_engine::store::Change;
 use vesta_management::request::{self as typed, Request, Respond};
@@ -17,7 +17,7 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope};
 
 use super::{Accounts, Invitations};
-use crate::entity::{address, hash_name, parse_stored_xml};
+use crate::entity::{hash_name, parse_stored_xml, service_address};
 use crate::refusal::respond;
 
 /// The namespace of requests to the service.
@@ -38,8 +38,8 @@ const OPEN_INVITATIONS_MAX: usize = 10_000;
 const URI_ESCAPE_SET: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_').remove(b'@');
 
 /// The address of a host's invitation service.
-pub fn service_address(host: &str) -> Option<BareJid> {
-    address(None, "invitations", host)
+pub fn token_store_address(host: &str) -> Option<BareJid> {
+    service_address(None, "invitations", host)
 }
 
 fn is_unexpired(context: &Context<'_>, invitation: &Element) -> bool {
@@ -52,8 +52,8 @@ fn is_unexpired(context: &Context<'_>, invitation: &Element) -> bool {
 /// Whether the issuing administrator's credential generation is still current. The administrator may belong to another host.
 async fn has_valid_issuer(context: &Context<'_>, invitation: &Element) -> Result<bool, StoreError> {
     let Some(issuer) = invitation.attribute("issuer").and_then(|it| BareJid::parse(it).ok()) else { return Ok(true) };
-    let issued = Generation::parse(invitation.attribute("generation"));
-    Ok(context.store().access(&issuer).await?.is_some_and(|access| access.check(issued).is_ok()))
+    let issued = CredentialGeneration::parse(invitation.attribute("generation"));
+    Ok(context.store().access(&issuer).await?.is_some_and(|access| access.check_credential(issued).is_ok()))
 }
 
 /// Splits the stored invitations into usable ones and those that have expired or whose issuer is no longer valid.
@@ -145,7 +145,7 @@ impl Invitations {
             context.create_entity().await?;
         }
         context.write(expired.iter().map(removal_change).chain([put_change(&invitation)]).collect()).await?;
-        context.count("invitations", "created", 1);
+        context.count_event("invitations", "created", 1);
         Ok(Some(invitation.with("uri", uri)))
     }
 }
@@ -188,16 +188,16 @@ async fn use_invitation(context: &Context<'_>, request: &Element) -> IqAnswer {
 
 /// Deletes the invitations that can no longer be used.
 #[derive(serde::Serialize, serde::Deserialize)]
-pub(super) struct DeleteUnusable;
+pub(super) struct DeleteUnusableInvitations;
 
-impl Request for DeleteUnusable {
+impl Request for DeleteUnusableInvitations {
     const NAME: &'static str = "urn:vesta:invitations:delete-ended";
     type Response = ();
 }
 
 #[async_trait]
-impl Respond<DeleteUnusable> for Invitations {
-    async fn respond(&self, context: &mut Context<'_>, _: DeleteUnusable) -> vesta_management::Result<()> {
+impl Respond<DeleteUnusableInvitations> for Invitations {
+    async fn respond(&self, context: &mut Context<'_>, _: DeleteUnusableInvitations) -> vesta_management::Result<()> {
         context.wait_for_fence().await?;
         let (_, unusable) = partition_usable(context).await?;
         if !unusable.is_empty() {
@@ -217,7 +217,9 @@ impl Service for Invitations {
         let request = request.payload_element().ok().flatten().filter(|_| is_service_itself(&context.account.jid));
         let request = request.ok_or(Condition::BadRequest)?;
         match request.namespace() {
-            DeleteUnusable::NAME => return typed::answer::<DeleteUnusable>(self, context, &request).await,
+            DeleteUnusableInvitations::NAME => {
+                return typed::answer::<DeleteUnusableInvitations>(self, context, &request).await;
+            }
             NAMESPACE => {}
             _ => return Err(Condition::BadRequest.into()),
         }
@@ -246,7 +248,9 @@ impl Service for Invitations {
         if let Ok(service) = BareJid::parse(domain)
             && context.store().account_exists(&service).await?
         {
-            context.administer(&service, Element::new(NAMESPACE, "forget").with("creator", account.as_str())).await?;
+            context
+                .send_admin_iq(&service, Element::new(NAMESPACE, "forget").with("creator", account.as_str()))
+                .await?;
         }
         Ok(())
     }

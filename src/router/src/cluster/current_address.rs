@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use async_trait::async_trait;
 use vesta_wire::attach::RouterInfo;
 use vesta_wire::raft::{
-    AppendReply, AppendRequest, RaftCallError, RaftDialer, SnapshotRequest, TransferRequest, Vote, VoteReply,
+    AppendReply, AppendRequest, LeadershipTransferRequest, RaftCallError, RaftDialer, SnapshotRequest, Vote, VoteReply,
     VoteRequest,
 };
 
@@ -26,7 +26,7 @@ impl CurrentAddressDialer {
 
     fn with_current_address(&self, member: &RouterInfo) -> RouterInfo {
         let Some(router) = self.router.upgrade() else { return member.clone() };
-        router.announcements.apply(router.router(member.node).unwrap_or_else(|| member.clone()))
+        router.announcements.with_announced_address(router.router_info(member.node).unwrap_or_else(|| member.clone()))
     }
 }
 
@@ -40,12 +40,16 @@ impl RaftDialer for CurrentAddressDialer {
         self.dialer.vote(&self.with_current_address(to), request).await
     }
 
-    async fn snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
-        self.dialer.snapshot(&self.with_current_address(to), request).await
+    async fn install_snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
+        self.dialer.install_snapshot(&self.with_current_address(to), request).await
     }
 
-    async fn transfer(&self, to: &RouterInfo, request: TransferRequest) -> Result<(), RaftCallError> {
-        self.dialer.transfer(&self.with_current_address(to), request).await
+    async fn transfer_leadership(
+        &self,
+        to: &RouterInfo,
+        request: LeadershipTransferRequest,
+    ) -> Result<(), RaftCallError> {
+        self.dialer.transfer_leadership(&self.with_current_address(to), request).await
     }
 
     async fn has_exited(&self, member: &RouterInfo) -> bool {

@@ -16,7 +16,7 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use vesta_engine::{Store, StoreError};
 use vesta_wire::NodeId;
-use vesta_wire::attach::{RouterInfo, VERSION};
+use vesta_wire::attach::{PROTOCOL_VERSION, RouterInfo};
 use vesta_wire::cluster::{Admission, AdmitRequest, ClusterId};
 use vesta_wire::raft::GroupId;
 use vesta_xmpp::Secret;
@@ -45,10 +45,10 @@ const META_CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
 pub enum JoinError {
     /// The Raft log can't be opened.
     #[error(transparent)]
-    Log(#[from] OpenError),
+    OpenLog(#[from] OpenError),
     /// The router's identity can't be written to the Raft log.
     #[error("the router's identity can't be written: {0}")]
-    Identity(#[from] std::io::Error),
+    WriteIdentity(#[from] std::io::Error),
     /// The Raft log belongs to another router.
     #[error(
         "the log on disk belongs to the router {found:?}, the configuration says {configured:?}: use this router's data directory"
@@ -61,7 +61,7 @@ pub enum JoinError {
     },
     /// The node identity on disk can't be parsed.
     #[error("the identity on disk can't be read: {0}")]
-    Unreadable(String),
+    UnreadableIdentity(String),
     /// The cluster refused to admit this router.
     #[error("the cluster does not admit this router: {0}")]
     Refused(String),
@@ -71,16 +71,16 @@ pub enum JoinError {
 }
 
 /// A node's cluster and its Raft id in that cluster.
-type Member = (ClusterId, NodeId);
+type NodeIdentity = (ClusterId, NodeId);
 
 /// Joins the router to its cluster and maintains its membership until shutdown.
 ///
 /// # Errors
 /// See [`JoinError`]; all of them need an operator.
 pub async fn join(router: Arc<Router>, host: RaftHost) -> Result<(), JoinError> {
-    let stored_member = load_member(&router, &host)?;
+    let stored_member = load_node_identity(&router, &host)?;
     if let Some((_, node)) = stored_member
-        && host.read_identity(shards::REMOVED_KEY)?.is_some()
+        && host.read_identity(shards::NODE_REMOVED_KEY)?.is_some()
     {
         return Err(JoinError::Removed(node));
     }
@@ -90,7 +90,7 @@ pub async fn join(router: Arc<Router>, host: RaftHost) -> Result<(), JoinError> 
         Some(member) => (member, rejoin(&router, disk, member).await?),
         None => {
             let member = bootstrap_or_join(&router, disk).await?;
-            save_member(&router, &host, member).await?;
+            save_node_identity(&router, &host, member).await?;
             (member, true)
         }
     };
@@ -116,11 +116,11 @@ pub async fn join(router: Arc<Router>, host: RaftHost) -> Result<(), JoinError> 
 }
 
 /// Reads the identity stored on disk: `cluster id, Raft id, name`.
-fn load_member(router: &Router, host: &RaftHost) -> Result<Option<Member>, JoinError> {
+fn load_node_identity(router: &Router, host: &RaftHost) -> Result<Option<NodeIdentity>, JoinError> {
     let Some(bytes) = host.read_identity("member")? else { return Ok(None) };
     let number = |at: usize| bytes.get(at..at + 8).and_then(|bytes| bytes.try_into().ok()).map(u64::from_be_bytes);
     let (Some(cluster), Some(node)) = (number(0), number(8)) else {
-        return Err(JoinError::Unreadable(format!("{} bytes", bytes.len())));
+        return Err(JoinError::UnreadableIdentity(format!("{} bytes", bytes.len())));
     };
     let found = String::from_utf8_lossy(&bytes[16..]).into_owned();
     if found != router.config.name {
@@ -133,11 +133,11 @@ fn load_member(router: &Router, host: &RaftHost) -> Result<Option<Member>, JoinE
 ///
 /// # Errors
 /// The disk cannot be read.
-pub fn stored_name(host: &RaftHost) -> Result<Option<String>, OpenError> {
+pub fn stored_router_name(host: &RaftHost) -> Result<Option<String>, OpenError> {
     Ok(host.read_identity("member")?.and_then(|bytes| Some(String::from_utf8_lossy(bytes.get(16..)?).into_owned())))
 }
 
-async fn save_member(router: &Router, host: &RaftHost, (cluster, node): Member) -> Result<(), JoinError> {
+async fn save_node_identity(router: &Router, host: &RaftHost, (cluster, node): NodeIdentity) -> Result<(), JoinError> {
     let mut bytes = Vec::new();
     bytes.extend_from_slice(&cluster.0.to_be_bytes());
     bytes.extend_from_slice(&node.0.to_be_bytes());
@@ -152,35 +152,35 @@ async fn load_or_create_disk_id(host: &RaftHost) -> Result<u64, JoinError> {
     {
         return Ok(u64::from_be_bytes(bytes));
     }
-    let number: [u8; 8] = clock::random();
+    let number: [u8; 8] = clock::random_bytes();
     host.write_identity("disk", Bytes::copy_from_slice(&number)).await?;
     Ok(u64::from_be_bytes(number))
 }
 
 /// Name of the bootstrap marker among the deployment's secrets. Without the marker, the next router that finds no cluster bootstraps one.
-pub const BOOTSTRAP_MARKER: &str = "cluster";
+pub const BOOTSTRAP_MARKER_KEY: &str = "cluster";
 
 /// The bootstrap marker, which the router that bootstrapped the cluster wrote to the database.
 pub(crate) struct BootstrapMarker {
     /// The cluster's id.
     cluster: ClusterId,
     /// Disk id of the router that bootstrapped the cluster.
-    disk: u64,
+    disk_id: u64,
     /// The token that routers present for admission.
     pub(crate) token: Secret,
 }
 
 impl BootstrapMarker {
     /// Reads the bootstrap marker. If there is none, writes this router's, which makes this router bootstrap the cluster.
-    pub(crate) async fn read_or_create(store: &dyn Store, disk: u64) -> Result<Self, StoreError> {
-        let mut own: [u8; 32] = clock::random();
-        own[8..16].copy_from_slice(&disk.to_be_bytes());
-        let marker = store.deployment_secret(BOOTSTRAP_MARKER, own).await?;
+    pub(crate) async fn read_or_create(store: &dyn Store, disk_id: u64) -> Result<Self, StoreError> {
+        let mut own: [u8; 32] = clock::random_bytes();
+        own[8..16].copy_from_slice(&disk_id.to_be_bytes());
+        let marker = store.deployment_secret(BOOTSTRAP_MARKER_KEY, own).await?;
         let bytes = marker.expose();
         let number = |at: usize| bytes.get(at..at + 8).and_then(|bytes| bytes.try_into().ok()).map(u64::from_be_bytes);
         match (number(0), number(8), bytes.get(16..)) {
-            (Some(cluster), Some(disk), Some(token)) => {
-                Ok(Self { cluster: ClusterId(cluster), disk, token: Secret::new(token) })
+            (Some(cluster), Some(disk_id), Some(token)) => {
+                Ok(Self { cluster: ClusterId(cluster), disk_id, token: Secret::new(token) })
             }
             _ => Err(StoreError::Broken("the cluster's bootstrap marker is too short".into())),
         }
@@ -188,14 +188,14 @@ impl BootstrapMarker {
 }
 
 /// Bootstraps a cluster or obtains admission to one, retrying until either succeeds.
-async fn bootstrap_or_join(router: &Router, disk: u64) -> Result<Member, JoinError> {
+async fn bootstrap_or_join(router: &Router, disk: u64) -> Result<NodeIdentity, JoinError> {
     if router.config.is_single_node() {
-        return Ok((ClusterId(u64::from_be_bytes(clock::random())), BOOTSTRAP_NODE));
+        return Ok((ClusterId(u64::from_be_bytes(clock::random_bytes())), BOOTSTRAP_NODE));
     }
     let mut last_reason = String::new();
-    let started = clock::instant();
+    let started = clock::monotonic_now();
     loop {
-        let is_overdue = clock::instant() - started > SLOW_JOIN_THRESHOLD;
+        let is_overdue = clock::monotonic_now() - started > SLOW_JOIN_THRESHOLD;
         let reason = match try_bootstrap_or_join(router, disk, is_overdue).await? {
             AdmissionOutcome::Admitted(member) => return Ok(member),
             AdmissionOutcome::RetryLater(reason) => reason,
@@ -212,7 +212,7 @@ async fn try_bootstrap_or_join(router: &Router, disk: u64, is_overdue: bool) -> 
     let addresses = resolve_routers(router).await;
     let identities = join_all(addresses.iter().map(|address| router.dialers.cluster.identify(address))).await;
     let reachable: Vec<_> = identities.into_iter().flatten().collect();
-    let has_member = reachable.iter().any(|identity| identity.member.is_some());
+    let has_member = reachable.iter().any(|identity| identity.membership.is_some());
     let is_discoverable = reachable.iter().any(|identity| identity.name == router.config.name);
     if !has_member && !is_discoverable {
         let reason = "cluster.join names neither a member of a cluster nor this router, so this router can neither join nor bootstrap one";
@@ -224,8 +224,8 @@ async fn try_bootstrap_or_join(router: &Router, disk: u64, is_overdue: bool) -> 
     };
     // After the cluster was bootstrapped again, surviving routers still report the old cluster id and do not count.
     let is_bootstrapped =
-        reachable.iter().any(|identity| identity.member.is_some_and(|(cluster, _)| cluster == marker.cluster));
-    if marker.disk == disk && !is_bootstrapped {
+        reachable.iter().any(|identity| identity.membership.is_some_and(|(cluster, _)| cluster == marker.cluster));
+    if marker.disk_id == disk && !is_bootstrapped {
         return Ok(AdmissionOutcome::Admitted((marker.cluster, BOOTSTRAP_NODE)));
     }
     match request_admission_from_all(router, &addresses, disk, &marker.token, None).await {
@@ -242,12 +242,12 @@ async fn try_bootstrap_or_join(router: &Router, disk: u64, is_overdue: bool) -> 
 pub async fn can_reach_member(router: &Router) -> bool {
     let addresses = resolve_routers(router).await;
     let identities = join_all(addresses.iter().map(|address| router.dialers.cluster.identify(address))).await;
-    identities.into_iter().flatten().any(|identity| identity.member.is_some())
+    identities.into_iter().flatten().any(|identity| identity.membership.is_some())
 }
 
 /// Resolves the configured names to router addresses.
 async fn resolve_routers(router: &Router) -> Vec<String> {
-    let found = join_all(router.config.join.iter().map(|name| router.dialers.cluster.resolve(name))).await;
+    let found = join_all(router.config.join_addresses.iter().map(|name| router.dialers.cluster.resolve(name))).await;
     let mut addresses: Vec<String> = found.into_iter().flatten().flatten().collect();
     addresses.sort();
     addresses.dedup();
@@ -256,7 +256,7 @@ async fn resolve_routers(router: &Router) -> Vec<String> {
 
 /// Announces the current address of a router that has Raft data, and learns whether it was removed in the meantime. Returns whether the
 /// cluster recorded the announcement. If no router answers, start-up continues, because all routers may be starting at the same time.
-async fn rejoin(router: &Arc<Router>, disk: u64, member: Member) -> Result<bool, JoinError> {
+async fn rejoin(router: &Arc<Router>, disk: u64, member: NodeIdentity) -> Result<bool, JoinError> {
     if router.config.is_single_node() {
         return Ok(true);
     }
@@ -279,14 +279,14 @@ async fn rejoin(router: &Arc<Router>, disk: u64, member: Member) -> Result<bool,
 async fn maintain_membership(router: Arc<Router>, host: RaftHost, disk: u64, mut is_recorded: bool) {
     loop {
         tokio::time::sleep(if is_recorded { MEMBERSHIP_CHECK_INTERVAL } else { ANNOUNCE_INTERVAL }).await;
-        let (Some(member), Some(meta)) = (router.member(), router.meta()) else { continue };
+        let (Some(member), Some(meta)) = (router.cluster_and_node_id(), router.meta_group()) else { continue };
         if is_recorded && (meta.is_leader_now() || meta.had_leader_contact_within(META_CONTACT_TIMEOUT)) {
             continue;
         }
         // DNS may be cached, and `meta` may be out of date. Either can have a peer's current address.
         let mut addresses = resolve_routers(&router).await;
         let known = router.other_routers().into_iter().chain(meta.membership().members);
-        addresses.extend(known.map(|peer| router.announcements.apply(peer).address.to_string()));
+        addresses.extend(known.map(|peer| router.announcements.with_announced_address(peer).address.to_string()));
         addresses.sort();
         addresses.dedup();
         match request_admission_from_all(&router, &addresses, disk, &Secret::new([]), Some(member)).await {
@@ -304,7 +304,7 @@ async fn maintain_membership(router: Arc<Router>, host: RaftHost, disk: u64, mut
 }
 
 enum AdmissionOutcome {
-    Admitted(Member),
+    Admitted(NodeIdentity),
     RetryLater(String),
 }
 
@@ -314,7 +314,7 @@ async fn request_admission_from_all(
     addresses: &[String],
     disk_id: u64,
     token: &Secret,
-    member: Option<Member>,
+    membership: Option<NodeIdentity>,
 ) -> Result<AdmissionOutcome, JoinError> {
     let request = AdmitRequest {
         name: router.config.name.clone(),
@@ -322,8 +322,8 @@ async fn request_admission_from_all(
         disk_id,
         token: token.clone(),
         zone: router.config.zone.clone(),
-        member,
-        version: VERSION,
+        membership,
+        version: PROTOCOL_VERSION,
     };
     let mut answer =
         AdmissionOutcome::RetryLater("none of the routers that cluster.join names is in the cluster".into());
@@ -332,7 +332,7 @@ async fn request_admission_from_all(
         addresses.iter().map(|address| request_admission(router, &request, address)).collect();
     while let Some(outcome) = answers.next().await {
         match outcome? {
-            Some(AdmissionOutcome::Admitted(member)) => return Ok(AdmissionOutcome::Admitted(member)),
+            Some(AdmissionOutcome::Admitted(membership)) => return Ok(AdmissionOutcome::Admitted(membership)),
             Some(later) => answer = later,
             None => {}
         }
@@ -357,7 +357,7 @@ async fn request_admission(
             Ok(Admission::RetryLater(reason)) => return Ok(Some(AdmissionOutcome::RetryLater(reason))),
             Ok(Admission::Refused(reason)) => return Err(JoinError::Refused(reason)),
             Ok(Admission::Removed) => {
-                return Err(JoinError::Removed(request.member.map_or(NodeId(0), |(_, node)| node)));
+                return Err(JoinError::Removed(request.membership.map_or(NodeId(0), |(_, node)| node)));
             }
             Err(error) => {
                 tracing::debug!(%error, "admission request failed");
@@ -371,14 +371,14 @@ async fn request_admission(
 impl Router {
     /// Admits a router to the cluster if this node leads `meta`. Records the current address of a router that is already a member.
     pub(crate) async fn admit(&self, request: AdmitRequest) -> Admission {
-        let Some((cluster, _)) = self.member() else { return Admission::Redirect(None) };
-        if let Some((_, node)) = request.member.filter(|(their_cluster, _)| *their_cluster == cluster)
-            && self.router(node).is_none_or(|known| *known.name == request.name)
+        let Some((cluster, _)) = self.cluster_and_node_id() else { return Admission::Redirect(None) };
+        if let Some((_, node)) = request.membership.filter(|(their_cluster, _)| *their_cluster == cluster)
+            && self.router_info(node).is_none_or(|known| *known.name == request.name)
         {
             self.announcements.record(node, &request.address);
         }
-        let Some(meta) = self.meta() else { return Admission::Redirect(None) };
-        if let Some((their_cluster, node)) = request.member {
+        let Some(meta) = self.meta_group() else { return Admission::Redirect(None) };
+        if let Some((their_cluster, node)) = request.membership {
             if their_cluster != cluster {
                 let reason =
                     format!("its data directory belongs to cluster {:016x}, not {:016x}", their_cluster.0, cluster.0);
@@ -388,8 +388,8 @@ impl Router {
                 return Admission::Removed;
             }
             // An existing member presents no token. Its disk id identifies it.
-            let has_matching_disk = |entry: &RouterEntry| entry.info.node == node && entry.disk == request.disk_id;
-            if !meta.read(|machine| machine.0.entries().any(has_matching_disk)) {
+            let has_matching_disk = |entry: &RouterEntry| entry.info.node == node && entry.disk_id == request.disk_id;
+            if !meta.read(|machine| machine.0.router_entries().any(has_matching_disk)) {
                 return match meta.is_leader_now() {
                     true => Admission::Refused(format!("node {node} is registered with a different data directory")),
                     // The leader may have newer state.
@@ -410,10 +410,10 @@ impl Router {
         };
         let entry = RouterEntry {
             info,
-            disk: request.disk_id,
+            disk_id: request.disk_id,
             zone: request.zone.into(),
             status: MemberStatus::Staying,
-            version: request.version,
+            protocol_version: request.version,
         };
         let mut admit = MetaCommand::Admit { entry: entry.clone(), replaces_node: None };
         let mut outcome = propose(meta, &admit).await;
@@ -430,21 +430,24 @@ impl Router {
                 "a router named {:?} (id {node}) with a different data directory is running, or was a moment ago",
                 request.name
             )),
-            Ok(MetaOutcome::Full) => Admission::RetryLater(
+            Ok(MetaOutcome::ClusterFull) => Admission::RetryLater(
                 "the cluster has reached its size limit; `vesta ctl cluster size` changes it".into(),
             ),
-            Ok(MetaOutcome::TooOld(level)) => Admission::Refused(format!(
+            Ok(MetaOutcome::VersionTooOld(level)) => Admission::Refused(format!(
                 "the cluster is at feature level {level}, but this release supports only {}; upgrade it",
                 request.version
             )),
-            Ok(MetaOutcome::Refused | MetaOutcome::Done) | Err(ProposeError::Undecided) => Admission::Redirect(None),
+            Ok(MetaOutcome::Refused | MetaOutcome::Done) | Err(ProposeError::OutcomeUnknown) => {
+                Admission::Redirect(None)
+            }
             Err(ProposeError::NotLeader(_)) => Admission::Redirect(self.meta_leader_address()),
         }
     }
 
     /// The address of the leader of `meta`, if that is another router.
     pub(super) fn meta_leader_address(&self) -> Option<String> {
-        let leader = self.meta()?.leadership().borrow().leader.filter(|leader| *leader != self.node())?;
-        self.router(leader).map(|leader| self.announcements.apply(leader).address.to_string())
+        let leader =
+            self.meta_group()?.watch_leadership().borrow().leader.filter(|leader| *leader != self.node_id())?;
+        self.router_info(leader).map(|leader| self.announcements.with_announced_address(leader).address.to_string())
     }
 }

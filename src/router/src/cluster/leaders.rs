@@ -21,13 +21,13 @@ pub async fn run(router: Arc<Router>) {
     if router.config.is_single_node() {
         return;
     }
-    let mut changes = router.leaders_changed();
+    let mut changes = router.watch_leader_changes();
     let mut last_announced = None;
     loop {
         changes.borrow_and_update();
-        let (own, others) = (own_leaders(&router), router.other_routers());
+        let (own, others) = (local_leaderships(&router), router.other_routers());
         if last_announced.as_ref() != Some(&(own.clone(), others.clone())) {
-            last_announced = exchange_leaders(&router, &own, &others).await.then_some((own, others));
+            last_announced = exchange_leaderships(&router, &own, &others).await.then_some((own, others));
         }
         tokio::select! {
             changed = changes.changed() => if changed.is_err() { return },
@@ -40,11 +40,11 @@ pub async fn run(router: Arc<Router>) {
 /// Whether the leader of a shard without a local replica is unknown. This router must then ask, because a leader that was only unreachable
 /// does not announce itself again.
 fn has_unknown_leader(router: &Router) -> bool {
-    router.leaders().iter().any(|leader| leader.node.is_none() && router.group(leader.shard).is_none())
+    router.leaders().iter().any(|leader| leader.node.is_none() && router.shard_group(leader.shard).is_none())
 }
 
 /// Sends this router's leaderships to the other routers and learns theirs. Returns whether all of them answered.
-async fn exchange_leaders(router: &Router, own: &[Leader], others: &[RouterInfo]) -> bool {
+async fn exchange_leaderships(router: &Router, own: &[Leader], others: &[RouterInfo]) -> bool {
     let replies =
         join_all(others.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.to_vec())))
             .await;
@@ -59,13 +59,18 @@ async fn exchange_leaders(router: &Router, own: &[Leader], others: &[RouterInfo]
 }
 
 /// The shards that this router leads.
-pub fn own_leaders(router: &Router) -> Vec<Leader> {
-    router.led_shards().iter().map(|leading| router.leader(leading.shard)).filter(|it| it.node.is_some()).collect()
+pub fn local_leaderships(router: &Router) -> Vec<Leader> {
+    router
+        .active_shard_leaders()
+        .iter()
+        .map(|leading| router.leader(leading.shard))
+        .filter(|it| it.node.is_some())
+        .collect()
 }
 
 /// The shards that have a leader now, as reported by the leaders themselves.
 pub async fn shards_with_leader(router: &Arc<Router>, routers: &[RouterInfo]) -> HashSet<ShardId> {
-    let own = own_leaders(router);
+    let own = local_leaderships(router);
     let replies =
         join_all(routers.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.clone())))
             .await;

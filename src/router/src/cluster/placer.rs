@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
-use vesta_wire::attach::{RouterInfo, VERSION};
+use vesta_wire::attach::{PROTOCOL_VERSION, RouterInfo};
 use vesta_wire::cluster::{ClusterId, ShardChange};
 use vesta_wire::{NodeId, ShardId};
 
@@ -34,10 +34,10 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Runs the placer whenever this router leads `meta`, until shutdown. `disk` is this router's disk id.
 pub async fn run(router: Arc<Router>, cluster: ClusterId, disk: u64) {
-    let Some(meta) = router.meta().cloned() else { return };
-    let mut leadership = meta.leadership();
+    let Some(meta) = router.meta_group().cloned() else { return };
+    let mut leadership = meta.watch_leadership();
     loop {
-        if leadership.wait_for(|now| now.leading).await.is_err() {
+        if leadership.wait_for(|now| now.is_leader).await.is_err() {
             return;
         }
         let is_bootstrapped = meta.read(|machine| machine.0.cluster().is_some());
@@ -58,37 +58,39 @@ pub async fn run(router: Arc<Router>, cluster: ClusterId, disk: u64) {
         let placer = Placer::new(router.clone(), meta.clone());
         tokio::select! {
             () = placer.run() => {}
-            _ = leadership.wait_for(|now| !now.leading) => {}
+            _ = leadership.wait_for(|now| !now.is_leader) => {}
         }
         router.metrics.moving_shards.set(0);
     }
 }
 
-async fn bootstrap(router: &Router, meta: &Group<MetaMachine>, cluster: ClusterId, disk: u64) -> Result<(), String> {
+async fn bootstrap(router: &Router, meta: &Group<MetaMachine>, cluster: ClusterId, disk_id: u64) -> Result<(), String> {
     let (name, address) = (router.config.name.as_str().into(), router.config.address.as_str().into());
     let bootstrap_node = RouterEntry {
         info: RouterInfo { node: BOOTSTRAP_NODE, name, address },
-        disk,
+        disk_id,
         zone: router.config.zone.as_str().into(),
         status: MemberStatus::Staying,
-        version: VERSION,
+        protocol_version: PROTOCOL_VERSION,
     };
     let generation = router.store.next_generation().await.map_err(|error| error.to_string())?;
-    let command = MetaCommand::Bootstrap { cluster, generation, shards: router.config.shards, bootstrap_node };
+    let command =
+        MetaCommand::Bootstrap { cluster, generation, shard_count: router.config.shard_count, bootstrap_node };
     propose(meta, &command).await.map(drop).map_err(|error| error.to_string())
 }
 
 /// Records this release's version in a cluster of one process. In larger clusters, routers report their version when they rejoin.
 async fn record_version(router: &Router, meta: &Group<MetaMachine>) -> Result<(), String> {
-    let Some(entry) = meta.read(|machine| machine.0.entries().next().cloned()) else { return Ok(()) };
-    if entry.version == VERSION {
+    let Some(entry) = meta.read(|machine| machine.0.router_entries().next().cloned()) else { return Ok(()) };
+    if entry.protocol_version == PROTOCOL_VERSION {
         return Ok(());
     }
-    let admit = MetaCommand::Admit { entry: RouterEntry { version: VERSION, ..entry }, replaces_node: None };
-    if let MetaOutcome::TooOld(level) = propose(meta, &admit).await.map_err(|error| error.to_string())? {
+    let admit =
+        MetaCommand::Admit { entry: RouterEntry { protocol_version: PROTOCOL_VERSION, ..entry }, replaces_node: None };
+    if let MetaOutcome::VersionTooOld(level) = propose(meta, &admit).await.map_err(|error| error.to_string())? {
         tracing::error!(
             level,
-            known = VERSION,
+            known = PROTOCOL_VERSION,
             "a newer release has written this data; run that release or a later one"
         );
         router.cancel.cancel();
@@ -99,7 +101,7 @@ async fn record_version(router: &Router, meta: &Group<MetaMachine>) -> Result<()
 /// The placement work in progress. Dropping it cancels all of its tasks.
 struct Placer {
     router: Arc<Router>,
-    meta: Group<MetaMachine>,
+    meta_group: Group<MetaMachine>,
     started_at: Instant,
     tasks: JoinSet<TaskKey>,
     running_tasks: HashSet<TaskKey>,
@@ -122,8 +124,8 @@ impl Placer {
     fn new(router: Arc<Router>, meta: Group<MetaMachine>) -> Self {
         Self {
             router,
-            meta,
-            started_at: clock::instant(),
+            meta_group: meta,
+            started_at: clock::monotonic_now(),
             tasks: JoinSet::new(),
             running_tasks: HashSet::new(),
             leaders: HashMap::new(),
@@ -133,10 +135,10 @@ impl Placer {
     }
 
     async fn run(mut self) {
-        let mut applied = self.meta.applied();
+        let mut applied = self.meta_group.watch_applied_index();
         loop {
             applied.borrow_and_update();
-            let state = self.meta.read(|machine| machine.0.clone());
+            let state = self.meta_group.read(|machine| machine.0.clone());
             self.record_lost_routers(&state);
             self.reconcile_members(&state);
             if let Err(reason) = self.execute_plan(&state).await {
@@ -157,19 +159,20 @@ impl Placer {
 
     /// Whether a router has responded within `ROUTER_LOST_AFTER`.
     fn is_responsive(&self, node: NodeId) -> bool {
-        node == self.meta.node() || self.meta.time_since_reply(node).is_some_and(|silence| silence <= ROUTER_LOST_AFTER)
+        node == self.meta_group.node()
+            || self.meta_group.time_since_reply(node).is_some_and(|silence| silence <= ROUTER_LOST_AFTER)
     }
 
     /// Records the routers that have not answered for `ROUTER_LOST_AFTER`, so that replacements with the same name can be admitted.
     fn record_lost_routers(&self, state: &MetaState) {
         let is_lost =
             |node: &NodeId| !self.is_responsive(*node) && self.has_elapsed(self.started_at, ROUTER_LOST_AFTER);
-        let lost: BTreeSet<_> = state.entries().map(|entry| entry.info.node).filter(is_lost).collect();
+        let lost: BTreeSet<_> = state.router_entries().map(|entry| entry.info.node).filter(is_lost).collect();
         self.router.set_lost_routers(lost);
     }
 
     fn has_elapsed(&self, since: Instant, duration: Duration) -> bool {
-        clock::instant().saturating_duration_since(since) > duration
+        clock::monotonic_now().saturating_duration_since(since) > duration
     }
 
     fn spawn_task(&mut self, key: TaskKey, task: impl Future<Output = Result<(), String>> + Send + 'static) {
@@ -185,9 +188,9 @@ impl Placer {
 
     /// Makes every router a member of `meta`, and some of them voters.
     fn reconcile_members(&mut self, state: &MetaState) {
-        let membership = self.meta.membership();
+        let membership = self.meta_group.membership();
         let present: Vec<_> = membership.members.iter().map(|member| member.node).collect();
-        let now = clock::instant();
+        let now = clock::monotonic_now();
         let removed = present.iter().copied().filter(|node| state.was_removed(*node));
         let in_removal_grace: Vec<_> = removed
             .filter(|node| {
@@ -205,7 +208,7 @@ impl Placer {
             return;
         }
         let (voters, learners): (Vec<_>, Vec<_>) = members.into_iter().partition(|it| voters.contains(&it.node));
-        let meta = self.meta.clone();
+        let meta = self.meta_group.clone();
         self.spawn_task(TaskKey::Members, async move {
             meta.set_members(&voters, &learners, std::future::ready(())).await.map_err(|error| error.to_string())
         });
@@ -213,25 +216,26 @@ impl Placer {
 
     async fn execute_plan(&mut self, state: &MetaState) -> Result<(), String> {
         let view = planner_input(&self.router, state, |node| !self.is_responsive(node));
-        let moving = view.shards.iter().filter(|replicas| !replicas.next.is_empty()).count();
+        let moving = view.shards.iter().filter(|replicas| !replicas.target_voters.is_empty()).count();
         self.router.metrics.moving_shards.set(moving as i64);
-        for (shard, placement) in state.placements().filter(|(_, placement)| !placement.next.is_empty()) {
-            self.continue_move(state, shard, &placement.next);
+        for (shard, placement) in state.placements().filter(|(_, placement)| !placement.target_voters.is_empty()) {
+            self.continue_move(state, shard, &placement.target_voters);
         }
         self.record_leaders(&view);
         for step in plan::plan(&view) {
             match step {
                 step if !self.is_past_cooldown(step.shard()) => {}
-                Step::Move { shard, to } => {
+                Step::Move { shard, target_voters: to } => {
                     tracing::info!(%shard, voters = ?to, "moving a shard to other voters");
-                    self.propose(&MetaCommand::Move { shard, to }).await?;
+                    self.propose(&MetaCommand::Move { shard, target_voters: to }).await?;
                 }
-                Step::HandOver { shard, to } => self.hand_over(state, shard, to),
+                Step::HandOver { shard, to } => self.transfer_shard_leadership(state, shard, to),
             }
         }
-        for node in state.entries().map(|entry| entry.info.node) {
-            let is_meta_voter = self.meta.membership().voters.iter().any(|voters| voters.contains(&node));
-            if !state.is_staying(node) && !state.holds_replica(node) && !is_meta_voter && node != self.meta.node() {
+        for node in state.router_entries().map(|entry| entry.info.node) {
+            let is_meta_voter = self.meta_group.membership().voters.iter().any(|voters| voters.contains(&node));
+            if !state.is_staying(node) && !state.holds_replica(node) && !is_meta_voter && node != self.meta_group.node()
+            {
                 tracing::info!(%node, name = state.router(node).map(|router| &*router.name), "removing a router from the cluster");
                 self.propose(&MetaCommand::Remove(node)).await?;
             }
@@ -243,7 +247,7 @@ impl Placer {
         for (shard, replicas) in (0..).map(ShardId).zip(&view.shards) {
             let known = self.leaders.entry(shard).or_insert((replicas.leader, self.started_at));
             if known.0 != replicas.leader {
-                *known = (replicas.leader, clock::instant());
+                *known = (replicas.leader, clock::monotonic_now());
             }
         }
     }
@@ -253,7 +257,7 @@ impl Placer {
     }
 
     async fn propose(&self, command: &MetaCommand) -> Result<(), String> {
-        propose(&self.meta, command).await.map(drop).map_err(|error| error.to_string())
+        propose(&self.meta_group, command).await.map(drop).map_err(|error| error.to_string())
     }
 
     /// Changes a shard's voters to `next`, then records the completed move.
@@ -262,9 +266,11 @@ impl Placer {
             return;
         }
         let change = ShardChange { shard, voters: router_infos(state, next), leader: None };
-        let (router, meta, voters) = (self.router.clone(), self.meta.clone(), next.to_vec());
-        let holders =
-            router_infos(state, &state.placement(shard).map_or(Vec::new(), |placement| placement.holders().collect()));
+        let (router, meta, voters) = (self.router.clone(), self.meta_group.clone(), next.to_vec());
+        let holders = router_infos(
+            state,
+            &state.placement(shard).map_or(Vec::new(), |placement| placement.replica_nodes().collect()),
+        );
         self.spawn_task(TaskKey::Shard(shard), async move {
             request_shard_change(&router, &holders, change).await?;
             router.metrics.count_shard_move();
@@ -273,7 +279,7 @@ impl Placer {
         });
     }
 
-    fn hand_over(&mut self, state: &MetaState, shard: ShardId, to: NodeId) {
+    fn transfer_shard_leadership(&mut self, state: &MetaState, shard: ShardId, to: NodeId) {
         if self.running_tasks.contains(&TaskKey::Shard(shard)) {
             return;
         }
@@ -284,7 +290,7 @@ impl Placer {
         self.spawn_task(TaskKey::Shard(shard), async move {
             request_shard_change(&router, &voters, change).await?;
             // Waits for the new leader's announcement. Otherwise the plan would repeat the transfer.
-            let mut changes = router.leaders_changed();
+            let mut changes = router.watch_leader_changes();
             let leader_known = changes.wait_for(|_| router.leader(shard).node == Some(to));
             let _ = tokio::time::timeout(RETRY_DELAY, leader_known).await;
             Ok(())
@@ -294,7 +300,7 @@ impl Placer {
     /// Starts quorum recovery, on a reachable router, for shards that have been leaderless for too long. The plan then adds the other
     /// replicas.
     async fn recover_leaderless_shards(&mut self, state: &MetaState, view: &ClusterView) -> Result<(), String> {
-        let now = clock::instant();
+        let now = clock::monotonic_now();
         let mut overdue = Vec::new();
         for (shard, replicas) in (0..).map(ShardId).zip(&view.shards) {
             let responsive_voters = replicas.voters.iter().filter(|node| self.is_responsive(**node)).count();
@@ -325,7 +331,8 @@ impl Placer {
             let load = |node: NodeId| state.placements().filter(|(_, it)| it.voters.contains(&node)).count();
             // Prefer one of the shard's voters, which has its surviving state.
             let is_voter = |node: NodeId| state.placement(shard).is_some_and(|it| it.voters.contains(&node));
-            let candidates = view.members.iter().filter(|it| !it.lost && (!it.leaving || is_voter(it.node)));
+            let candidates =
+                view.members.iter().filter(|it| !it.is_unreachable && (!it.is_leaving || is_voter(it.node)));
             let Some(target_node) =
                 candidates.map(|member| member.node).min_by_key(|node| (!is_voter(*node), load(*node)))
             else {
@@ -333,7 +340,7 @@ impl Placer {
             };
             tracing::error!(%shard, %target_node, generation, "the shard has lost its quorum permanently; recovering it from a surviving replica. Replace the lost routers");
             self.router.metrics.count_quorum_recovery();
-            self.propose(&MetaCommand::Recover { shard, generation, on: target_node }).await?;
+            self.propose(&MetaCommand::Recover { shard, generation, recovering_node: target_node }).await?;
             self.leaderless_since.remove(&shard);
         }
         Ok(())
@@ -350,15 +357,18 @@ pub fn planner_input(router: &Router, state: &MetaState, is_lost: impl Fn(NodeId
         node: entry.info.node,
         name: entry.info.name.clone(),
         zone: entry.zone.clone(),
-        leaving: !state.is_staying(entry.info.node),
-        lost: is_lost(entry.info.node),
+        is_leaving: !state.is_staying(entry.info.node),
+        is_unreachable: is_lost(entry.info.node),
     };
     let replicas = |(shard, placement): (ShardId, &crate::meta::state::Placement)| ShardReplicas {
         voters: placement.voters.clone(),
-        next: placement.next.clone(),
+        target_voters: placement.target_voters.clone(),
         leader: router.leader(shard).node,
     };
-    ClusterView { members: state.entries().map(member).collect(), shards: state.placements().map(replicas).collect() }
+    ClusterView {
+        members: state.router_entries().map(member).collect(),
+        shards: state.placements().map(replicas).collect(),
+    }
 }
 
 /// Asks a shard's leader to apply `change`. Tries the presumed leader first, then the other routers that hold a replica.
@@ -367,7 +377,7 @@ async fn request_shard_change(router: &Arc<Router>, holders: &[RouterInfo], chan
     let mut holders: Vec<_> = holders.iter().collect();
     holders.sort_by_key(|holder| Some(holder.node) != known);
     for holder in holders {
-        let outcome = match holder.node == router.node() {
+        let outcome = match holder.node == router.node_id() {
             true => Ok(shards::change_shard(router, change.clone()).await),
             false => router.dialers.cluster.change_shard(&holder.address, change.clone()).await,
         };

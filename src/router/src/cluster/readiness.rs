@@ -28,7 +28,7 @@ pub async fn probe_leader(router: Arc<Router>) {
 impl Router {
     /// Why this router is not ready, or `None` if it is.
     pub fn not_ready_reason(&self) -> Option<String> {
-        let Some(meta) = self.meta() else { return Some("waiting to join the cluster".into()) };
+        let Some(meta) = self.meta_group() else { return Some("waiting to join the cluster".into()) };
         let address = &self.config.address;
         if meta.is_leader_now() {
             if meta.status().voters.len() > 1 && !self.readiness.was_probed_recently() {
@@ -42,16 +42,16 @@ impl Router {
         if self.readiness.has_caught_up.load(Ordering::Relaxed) {
             return None;
         }
-        if self.shards() == 0 {
+        if self.shard_count() == 0 {
             return Some("waiting for the cluster to be bootstrapped".into());
         }
-        let own = self.node();
+        let own = self.node_id();
         let voter_shards: Vec<ShardId> = meta.read(|machine| {
             machine.0.placements().filter(|(_, it)| it.voters.contains(&own)).map(|(shard, _)| shard).collect()
         });
         match voter_shards
             .iter()
-            .filter(|shard| !self.group(**shard).is_some_and(|group| group.has_caught_up()))
+            .filter(|shard| !self.shard_group(**shard).is_some_and(|group| group.has_caught_up()))
             .count()
         {
             0 => {

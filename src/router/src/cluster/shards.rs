@@ -10,7 +10,7 @@ use bytes::Bytes;
 use tokio::sync::oneshot;
 use tracing::{Instrument, Span, info_span};
 use vesta_engine::store::Fence;
-use vesta_wire::administration::{AdministrationError, Outcome};
+use vesta_wire::administration::{AdministrationError, CommandOutcome};
 use vesta_wire::attach::{Leader, RouterInfo};
 use vesta_wire::cluster::ShardChange;
 use vesta_wire::{NodeId, ShardId, Term};
@@ -19,15 +19,15 @@ use super::current_address::CurrentAddressDialer;
 use crate::links::attach;
 use crate::meta::MetaMachine;
 use crate::meta::state::{MetaState, Placement};
-use crate::raft::{ChangeError, Group, Leadership, RaftHost};
+use crate::raft::{Group, Leadership, MembershipChangeError, RaftHost};
 use crate::router::Router;
 use crate::routing::RouterCore;
 use crate::shard::failover::quorum_recovery;
 use crate::shard::leader::ShardLeader;
-use crate::shard::state::{ShardMachine, ShardState, term_of};
+use crate::shard::state::{ShardMachine, ShardState, term_in_generation};
 
 /// Key under which a removed router records its removal on disk.
-pub(super) const REMOVED_KEY: &str = "let-go";
+pub(super) const NODE_REMOVED_KEY: &str = "let-go";
 
 /// How long a leadership transfer waits for connection managers to ack outstanding deliveries.
 const DELIVERY_ACK_TIMEOUT: Duration = Duration::from_millis(250);
@@ -36,16 +36,16 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Keeps the local replicas in line with the placement until shutdown.
 pub async fn run(router: Arc<Router>, host: RaftHost) {
-    let Some(meta) = router.meta().cloned() else { return };
-    let mut applied = meta.applied();
+    let Some(meta) = router.meta_group().cloned() else { return };
+    let mut applied = meta.watch_applied_index();
     let mut open = BTreeMap::<ShardId, Placement>::new();
     let mut routers = Vec::new();
     loop {
         applied.borrow_and_update();
-        if router.shards() > 0 {
+        if router.shard_count() > 0 {
             router.set_bootstrapped();
         }
-        let own_node = router.node();
+        let own_node = router.node_id();
         let (wanted, present, is_removed) = meta.read(|machine| {
             (
                 placements_on(&machine.0, own_node),
@@ -60,7 +60,7 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
         let mut surviving = BTreeMap::new();
         for (shard, placement) in closing.collect::<Vec<_>>() {
             tracing::info!(%shard, node = %own_node, "closed a shard replica");
-            let replica = router.group(shard);
+            let replica = router.shard_group(shard);
             router.unregister_replica(shard);
             // The replica's data stays on disk, so it still has its votes if it is opened again (D1).
             host.close_group(placement.group).await;
@@ -90,14 +90,14 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
 pub(super) async fn exit_after_removal(router: &Router, host: &RaftHost) {
     tracing::info!("this router has been removed from the cluster; exiting");
     // The next start reads this record, even if no other router is reachable.
-    if let Err(error) = host.write_identity(REMOVED_KEY, Bytes::from_static(&[1])).await {
+    if let Err(error) = host.write_identity(NODE_REMOVED_KEY, Bytes::from_static(&[1])).await {
         tracing::error!(%error, "cannot record this router's removal on disk; delete its Raft directory before restarting it");
     }
     router.stop_as_removed();
 }
 
 fn placements_on(state: &MetaState, node: NodeId) -> BTreeMap<ShardId, Placement> {
-    let assigned = state.placements().filter(|(_, placement)| placement.holders().any(|holder| holder == node));
+    let assigned = state.placements().filter(|(_, placement)| placement.replica_nodes().any(|holder| holder == node));
     assigned.map(|(shard, placement)| (shard, placement.clone())).collect()
 }
 
@@ -118,7 +118,7 @@ async fn open_shard(
     surviving: Option<ShardState>,
 ) -> bool {
     let opened = host
-        .open_group(placement.group, router.node(), ShardMachine::default(), CurrentAddressDialer::new(router))
+        .open_group(placement.group, router.node_id(), ShardMachine::default(), CurrentAddressDialer::new(router))
         .await;
     let group = match opened {
         Ok(group) => group,
@@ -131,7 +131,7 @@ async fn open_shard(
     router.register_replica(shard, group.clone());
     router.spawn(track_leadership(router.clone(), shard, placement.generation, group.clone(), surviving));
     // A group starts with one voter. This has no effect on an initialized group.
-    if let ([only], Some(own_node)) = (&placement.voters[..], router.router(router.node()))
+    if let ([only], Some(own_node)) = (&placement.voters[..], router.router_info(router.node_id()))
         && *only == own_node.node
         && let Err(error) = group.initialize(&[own_node]).await
     {
@@ -148,16 +148,16 @@ async fn track_leadership(
     group: Group<ShardMachine>,
     mut surviving: Option<ShardState>,
 ) {
-    let mut leadership = group.leadership();
+    let mut leadership = group.watch_leadership();
     // Trace span from the election until this node acts as leader, while it applies the entries of earlier leaders.
     let mut takeover_span = Span::none();
     loop {
         let now = *leadership.borrow_and_update();
-        let is_elected = now.leader == Some(router.node()) && router.any_shard_leader(shard).is_none();
+        let is_elected = now.leader == Some(router.node_id()) && router.shard_leader_in_any_phase(shard).is_none();
         if is_elected && takeover_span.is_none() {
             takeover_span = info_span!("take over a shard", vesta.shard = shard.0, raft.term = now.term.0);
         }
-        if now.leading
+        if now.is_leader
             && let Some(state) = &surviving
         {
             if quorum_recovery::restore_state(shard, &group, state).await {
@@ -168,30 +168,33 @@ async fn track_leadership(
             }
             continue;
         }
-        match router.any_shard_leader(shard) {
+        match router.shard_leader_in_any_phase(shard) {
             Some(leader) if leader.state.fence.term != now.term.0 => {
                 tracing::info!(%shard, term = leader.state.fence.term, "shard leadership ended");
-                publish_leader(&router, shard, generation, Leadership { leading: false, ..now });
+                publish_leader(&router, shard, generation, Leadership { is_leader: false, ..now });
                 end_leadership(&router, &leader).await;
                 // Check again, because this node may lead in the new term.
                 continue;
             }
-            Some(leader) => set_active(&router, &leader, now.leading),
-            None if now.leading => {
+            Some(leader) => set_leader_active(&router, &leader, now.is_leader),
+            None if now.is_leader => {
                 takeover_span.in_scope(|| tracing::info!(%shard, term = now.term.0, "became the shard's leader"));
                 router.metrics.leaderships_started.inc();
                 let fence = Fence { shard: shard.0, generation, term: now.term.0 };
-                router.set_shard_leader(shard, Some(ShardLeader::begin(router.core.clone(), fence, group.clone())));
+                router.set_shard_leader(
+                    shard,
+                    Some(ShardLeader::begin_leadership(router.core.clone(), fence, group.clone())),
+                );
             }
             None => {}
         }
-        if now.leading || !is_elected {
+        if now.is_leader || !is_elected {
             takeover_span = Span::none();
         }
         publish_leader(&router, shard, generation, now);
         if leadership.changed().await.is_err() {
             // The replica is closed.
-            if let Some(leader) = router.any_shard_leader(shard) {
+            if let Some(leader) = router.shard_leader_in_any_phase(shard) {
                 end_leadership(&router, &leader).await;
             }
             return;
@@ -201,13 +204,13 @@ async fn track_leadership(
 
 async fn end_leadership(router: &Router, leader: &Arc<ShardLeader>) {
     router.set_leader_active(leader.shard, false);
-    leader.end().await;
+    leader.end_leadership().await;
     router.set_shard_leader(leader.shard, None);
 }
 
 /// Suspends or resumes a leader. A leader is suspended when it has had no quorum for a while. No other node leads in its term, so it
 /// resumes with its state intact as soon as a quorum answers.
-pub(crate) fn set_active(router: &RouterCore, leader: &Arc<ShardLeader>, is_active: bool) {
+pub(crate) fn set_leader_active(router: &RouterCore, leader: &Arc<ShardLeader>, is_active: bool) {
     if !router.set_leader_active(leader.shard, is_active) {
         return;
     }
@@ -232,7 +235,7 @@ pub(crate) fn set_active(router: &RouterCore, leader: &Arc<ShardLeader>, is_acti
 ///
 /// # Errors
 /// [`AdministrationError::NoLeader`]: this node does not lead the shard.
-pub async fn change_shard(router: &Arc<Router>, change: ShardChange) -> Result<Outcome, AdministrationError> {
+pub async fn change_shard(router: &Arc<Router>, change: ShardChange) -> Result<CommandOutcome, AdministrationError> {
     let (answer, answered) = oneshot::channel();
     let node = router.clone();
     // Sending fails if the caller has stopped waiting, which is harmless.
@@ -240,20 +243,21 @@ pub async fn change_shard(router: &Arc<Router>, change: ShardChange) -> Result<O
     answered.await.unwrap_or(Err(AdministrationError::NoLeader))
 }
 
-async fn try_change_shard(router: &Router, change: ShardChange) -> Result<Outcome, AdministrationError> {
+async fn try_change_shard(router: &Router, change: ShardChange) -> Result<CommandOutcome, AdministrationError> {
     let failed = |error| match error {
-        ChangeError::NotLeader(_) => AdministrationError::NoLeader,
+        MembershipChangeError::NotLeader(_) => AdministrationError::NoLeader,
         error => AdministrationError::Unavailable(error.to_string()),
     };
-    let group = router.group(change.shard).ok_or(AdministrationError::NoLeader)?;
+    let group = router.shard_group(change.shard).ok_or(AdministrationError::NoLeader)?;
     let shard_leader = router.active_shard_leader(change.shard).ok_or(AdministrationError::NoLeader)?;
-    let stays_leader = change.voters.iter().any(|voter| voter.node == router.node())
-        && change.leader.is_none_or(|leader| leader == router.node());
+    let stays_leader = change.voters.iter().any(|voter| voter.node == router.node_id())
+        && change.leader.is_none_or(|leader| leader == router.node_id());
     if !stays_leader {
         shard_leader.failover.save_all_checkpoints().await;
     }
     group.set_members(&change.voters, &[], suspend_and_await_acks(&shard_leader)).await.map_err(failed)?;
-    let successor = change.voters.iter().find(|voter| Some(voter.node) == change.leader && voter.node != router.node());
+    let successor =
+        change.voters.iter().find(|voter| Some(voter.node) == change.leader && voter.node != router.node_id());
     if let Some(successor) = successor {
         if !can_take_over(router, successor).await {
             return Err(AdministrationError::Unavailable(format!(
@@ -264,32 +268,33 @@ async fn try_change_shard(router: &Router, change: ShardChange) -> Result<Outcom
         group.transfer_leadership(successor.node, suspend_and_await_acks(&shard_leader)).await.map_err(failed)?;
         router.metrics.count_leadership_transfer();
     }
-    Ok(Outcome::Done)
+    Ok(CommandOutcome::Done)
 }
 
 /// Whether a router can take over leadership. An unreachable one would force an election, and a stopping one would transfer it again.
 async fn can_take_over(router: &Router, successor: &RouterInfo) -> bool {
     let identity = router.dialers.cluster.identify(&successor.address).await;
-    identity.is_ok_and(|it| !it.is_stopping && it.member.is_some_and(|(_, node)| node == successor.node))
+    identity.is_ok_and(|it| !it.is_stopping && it.membership.is_some_and(|(_, node)| node == successor.node))
 }
 
 /// Transfers the leadership of `meta` and of every shard that this node leads to other voters, so that stopping it causes no wait for an
 /// election. Groups that are not transferred in time elect a new leader.
-#[tracing::instrument(name = "hand over the shards", skip_all, fields(vesta.shards = router.led_shards().len()))]
-pub async fn hand_over(router: &Router) {
+#[tracing::instrument(name = "hand over the shards", skip_all, fields(vesta.shards = router.active_shard_leaders().len()))]
+pub async fn transfer_all_leaderships(router: &Router) {
     router.set_stopping();
-    let shards = router.led_shards();
-    let shards =
-        futures_util::future::join_all(shards.iter().map(|shard_leader| hand_over_shard(router.node(), shard_leader)));
+    let shards = router.active_shard_leaders();
+    let shards = futures_util::future::join_all(
+        shards.iter().map(|shard_leader| transfer_shard_leadership(router.node_id(), shard_leader)),
+    );
     tokio::join!(shards, async {
-        if let Some(meta) = router.meta() {
-            hand_over_meta(meta).await;
+        if let Some(meta) = router.meta_group() {
+            transfer_meta_leadership(meta).await;
         }
     });
 }
 
 /// Transfers one shard's leadership, and waits until its queued work has been forwarded to the next leader.
-pub(crate) async fn hand_over_shard(own_node: NodeId, shard_leader: &Arc<ShardLeader>) {
+pub(crate) async fn transfer_shard_leadership(own_node: NodeId, shard_leader: &Arc<ShardLeader>) {
     shard_leader.failover.save_all_checkpoints().await;
     let mut successors: Vec<_> =
         shard_leader.state.group.status().voters.into_iter().filter(|voter| *voter != own_node).collect();
@@ -303,7 +308,7 @@ pub(crate) async fn hand_over_shard(own_node: NodeId, shard_leader: &Arc<ShardLe
             .instrument(span)
             .await
         {
-            Ok(()) | Err(ChangeError::NotLeader(_)) => return shard_leader.wait_until_forwarded().await,
+            Ok(()) | Err(MembershipChangeError::NotLeader(_)) => return shard_leader.wait_until_forwarded().await,
             Err(error) => {
                 tracing::warn!(shard = %shard_leader.shard, %successor, %error, "shard leadership transfer failed; this router stays the leader or an election follows")
             }
@@ -315,7 +320,7 @@ pub(crate) async fn hand_over_shard(own_node: NodeId, shard_leader: &Arc<ShardLe
 /// know the next leader, and a refused delivery is lost if no sender is waiting to retransmit it.
 async fn suspend_and_await_acks(shard_leader: &Arc<ShardLeader>) {
     shard_leader.set_transferring();
-    set_active(&shard_leader.router, shard_leader, false);
+    set_leader_active(&shard_leader.router, shard_leader, false);
     let links = shard_leader.router.managers.links();
     let receipts = futures_util::future::join_all(links.iter().map(|link| link.wait_for_receipts()));
     if tokio::time::timeout(DELIVERY_ACK_TIMEOUT, receipts).await.is_err() {
@@ -323,7 +328,7 @@ async fn suspend_and_await_acks(shard_leader: &Arc<ShardLeader>) {
     }
 }
 
-async fn hand_over_meta(meta: &Group<MetaMachine>) {
+async fn transfer_meta_leadership(meta: &Group<MetaMachine>) {
     let others = meta.status().voters.into_iter().filter(|voter| *voter != meta.node());
     if let Some(successor) = meta.most_recent_responder(others)
         && let Err(error) = meta.transfer_leadership(successor, std::future::ready(())).await
@@ -333,10 +338,10 @@ async fn hand_over_meta(meta: &Group<MetaMachine>) {
 }
 
 fn publish_leader(router: &Router, shard: ShardId, generation: u64, leadership: Leadership) {
-    let own_node = router.node();
-    let node = leadership.leader.filter(|node| *node != own_node || leadership.leading);
+    let own_node = router.node_id();
+    let node = leadership.leader.filter(|node| *node != own_node || leadership.is_leader);
     // Term 0 has no leader.
     if leadership.term > Term(0) {
-        router.set_leader(Leader { shard, term: term_of(generation, leadership.term.0), node });
+        router.set_leader(Leader { shard, term: term_in_generation(generation, leadership.term.0), node });
     }
 }

@@ -12,9 +12,9 @@ use vesta_wire::peers::QueuedStanza;
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::{BareJid, Envelope};
 
-use super::Leadership;
-use super::usage::Usage;
-use super::window::{Item, State, Window};
+use super::PeerQueueLeader;
+use super::usage::QueueUsage;
+use super::window::{SendWindow, State, WindowEntry};
 use crate::clock;
 use crate::routing::RoutedStanza;
 
@@ -27,18 +27,18 @@ const PAGE_SIZE: u32 = 256;
 
 /// A completed write. `position` is `None` for a duplicate, which stored nothing and only waited for the write of its first copy.
 pub(super) struct CompletedWrite {
-    pub(super) routed: RoutedStanza,
+    pub(super) routed_stanza: RoutedStanza,
     pub(super) id: u128,
     pub(super) position: Option<u64>,
     pub(super) outcome: Result<(), StoreError>,
 }
 
 pub(super) struct Journal {
-    leader: Arc<dyn Leadership>,
+    leader: Arc<dyn PeerQueueLeader>,
     queue_jid: BareJid,
-    owner: BareJid,
+    placeholder_account: BareJid,
     is_loaded: bool,
-    is_created: bool,
+    is_account_created: bool,
     last_id: StoredId,
     /// The entries after this id have not been read into the in-memory window. `None` if all entries have been read.
     unread_after: Option<StoredId>,
@@ -46,16 +46,16 @@ pub(super) struct Journal {
     completions: mpsc::UnboundedSender<Box<CompletedWrite>>,
     pub(super) pending_writes: usize,
     pub(super) message_count: u64,
-    pub(super) usage: Usage,
+    pub(super) usage: QueueUsage,
 }
 
 /// The addresses of all stored queues.
-pub(super) async fn stored_queues(leader: &dyn Leadership) -> Result<Vec<BareJid>, StoreError> {
+pub(super) async fn stored_queues(leader: &dyn PeerQueueLeader) -> Result<Vec<BareJid>, StoreError> {
     leader.await_earlier_writes(&placeholder_account("")).await?;
     let (mut queues, mut after) = (Vec::new(), None);
     loop {
         let page = leader
-            .peers()
+            .peer_queues()
             .router
             .store
             .data_by_account(PLACEHOLDER_DOMAIN, QUEUE_JID_KEY, after.as_ref(), 1_000)
@@ -78,24 +78,24 @@ fn placeholder_account(queue_jid: &str) -> BareJid {
 
 impl Journal {
     pub(super) fn new(
-        leader: Arc<dyn Leadership>,
+        leader: Arc<dyn PeerQueueLeader>,
         queue_jid: BareJid,
         completions: mpsc::UnboundedSender<Box<CompletedWrite>>,
     ) -> Self {
-        let (owner, (is_loaded, is_created, last_id, unread_after, pending_writes, message_count)) =
+        let (owner, (is_loaded, is_account_created, last_id, unread_after, pending_writes, message_count)) =
             (placeholder_account(queue_jid.as_str()), Default::default());
         Self {
             leader,
             queue_jid,
-            owner,
+            placeholder_account: owner,
             is_loaded,
-            is_created,
+            is_account_created,
             last_id,
             unread_after,
             completions,
             pending_writes,
             message_count,
-            usage: Usage::default(),
+            usage: QueueUsage::default(),
         }
     }
 
@@ -105,23 +105,23 @@ impl Journal {
 
     /// Whether a message with this id was stored recently.
     pub(super) fn contains(&self, id: u128) -> bool {
-        let recent = &self.leader.peers().recent;
-        recent.newest(recent.hash_key((&self.queue_jid, id))) == Some(1)
+        let recent = &self.leader.peer_queues().dedup_table;
+        recent.latest_number(recent.hash_key((&self.queue_jid, id))) == Some(1)
     }
 
     pub(super) fn set_stored(&self, id: u128, is_stored: bool) {
-        let recent = &self.leader.peers().recent;
-        recent.record_latest(recent.hash_key((&self.queue_jid, id)), is_stored.into());
+        let recent = &self.leader.peer_queues().dedup_table;
+        recent.record_latest_number(recent.hash_key((&self.queue_jid, id)), is_stored.into());
     }
 
     async fn load(&mut self) -> Result<(), StoreError> {
         if !self.is_loaded {
             let state = self
                 .leader
-                .peers()
+                .peer_queues()
                 .router
                 .store
-                .log_state(self.leader.peers().fence, &self.owner, RECENT_IDS_TO_LOAD)
+                .log_state(self.leader.peer_queues().fence, &self.placeholder_account, RECENT_IDS_TO_LOAD)
                 .await?;
             state.recent.iter().filter_map(|(_, id, _)| *id).for_each(|id| self.set_stored(id.0, true));
             if state.waiting > 0 {
@@ -134,9 +134,12 @@ impl Journal {
     }
 
     /// Computes the usage of the messages that an earlier leader stored. Stops reading at the queue's byte limit.
-    async fn read_usage(&self) -> Result<Usage, StoreError> {
-        let (limit, mut usage, mut after) =
-            (self.leader.peers().router.engine().limits().queue_bytes, Usage::default(), StoredId(0));
+    async fn read_usage(&self) -> Result<QueueUsage, StoreError> {
+        let (limit, mut usage, mut after) = (
+            self.leader.peer_queues().router.engine().limits().peer_queue_bytes_max,
+            QueueUsage::default(),
+            StoredId(0),
+        );
         while usage.total.bytes < limit {
             let page = self.read_page(after).await?;
             let Some(last) = page.last() else { break };
@@ -150,37 +153,44 @@ impl Journal {
         let (view, after) = (View::Waiting, Some(after));
         let query =
             StoredQuery { view, peer: None, after, before: None, ids: None, limit: PAGE_SIZE, backwards: false };
-        self.leader.peers().router.store.log_page(&self.owner, &query).await
+        self.leader.peer_queues().router.store.log_page(&self.placeholder_account, &query).await
     }
 
     /// Loads the queue's state and creates its placeholder account. Must succeed before [`Journal::append`] is called.
     pub(super) async fn load_and_create_account(&mut self) -> Result<(), StoreError> {
         self.load().await?;
-        if !self.is_created {
-            let (store, fence) = (&self.leader.peers().router.store, self.leader.peers().fence);
-            store.create_account(fence, &self.owner, &Credentials { verifiers: BTreeMap::new() }, clock::now()).await?;
+        if !self.is_account_created {
+            let (store, fence) = (&self.leader.peer_queues().router.store, self.leader.peer_queues().fence);
+            store
+                .create_account(
+                    fence,
+                    &self.placeholder_account,
+                    &Credentials { verifiers: BTreeMap::new() },
+                    clock::now(),
+                )
+                .await?;
             store
                 .write(
                     fence,
-                    &self.owner,
+                    &self.placeholder_account,
                     vec![Change::DataPut { key: QUEUE_JID_KEY.into(), value: self.queue_jid.to_string().into() }],
                 )
                 .await?;
-            self.is_created = true;
+            self.is_account_created = true;
         }
         Ok(())
     }
 
     /// Stores a message unless it is a duplicate. In both cases, the result is sent to `completions`.
-    pub(super) fn append(&mut self, routed: RoutedStanza, id: u128, window: &mut Window) {
+    pub(super) fn append(&mut self, routed_stanza: RoutedStanza, id: u128, window: &mut SendWindow) {
         let (mut changes, mut position) = (Vec::new(), None);
         if !self.contains(id) {
             let (before, now) = (self.last_id, clock::now());
             (self.last_id, self.message_count) = (StoredId::next(before, now), self.message_count + 1);
             self.set_stored(id, true);
-            self.usage.add(&routed.stanza);
+            self.usage.add(&routed_stanza.stanza);
             let mut content = format!("{id:032x}").into_bytes();
-            routed.stanza.write_standalone(&mut content);
+            routed_stanza.stanza.write_standalone(&mut content);
             let (peer, ingress, stanza) = (self.queue_jid.clone().into(), Some(DedupHash(id)), content.into());
             changes.push(Change::Log(MessageEntry {
                 id: self.last_id,
@@ -193,8 +203,9 @@ impl Journal {
             }));
             position = Some(self.last_id.0);
             if self.unread_after.is_none() && window.has_capacity() {
-                let queued = QueuedStanza { id: Some(id), position: self.last_id.0, stanza: routed.stanza.clone() };
-                window.push(Item { queued, queued_at: now, state: State::Writing });
+                let queued_stanza =
+                    QueuedStanza { id: Some(id), position: self.last_id.0, stanza: routed_stanza.stanza.clone() };
+                window.push(WindowEntry { queued_stanza, queued_at: now, state: State::Writing });
             } else {
                 self.unread_after.get_or_insert(before);
             }
@@ -202,12 +213,18 @@ impl Journal {
         self.pending_writes += 1;
         let completions = self.completions.clone();
         // If the task has ended, dropping the ack guard makes the sender retransmit.
-        let done = move |outcome| drop(completions.send(Box::new(CompletedWrite { routed, id, position, outcome })));
-        self.leader.peers().router.store.submit(self.leader.peers().fence, &self.owner, changes, Box::new(done));
+        let done =
+            move |outcome| drop(completions.send(Box::new(CompletedWrite { routed_stanza, id, position, outcome })));
+        self.leader.peer_queues().router.store.submit(
+            self.leader.peer_queues().fence,
+            &self.placeholder_account,
+            changes,
+            Box::new(done),
+        );
     }
 
     /// Reads the next messages into the window, as far as they fit. Returns whether there were any.
-    pub(super) async fn fill_window(&mut self, window: &mut Window) -> Result<bool, StoreError> {
+    pub(super) async fn fill_window(&mut self, window: &mut SendWindow) -> Result<bool, StoreError> {
         self.load().await?;
         let Some(after) = self.unread_after.filter(|_| window.has_capacity()) else { return Ok(false) };
         let page = self.read_page(after).await?;
@@ -221,8 +238,8 @@ impl Journal {
                 self.delete_messages(vec![(entry.id, entry.id)], 1);
                 continue;
             };
-            let queued = QueuedStanza { id: Some(id), position: entry.id.0, stanza: Arc::new(stanza) };
-            window.push(Item { queued, queued_at: entry.id.arrival_time(), state: State::Ready });
+            let queued_stanza = QueuedStanza { id: Some(id), position: entry.id.0, stanza: Arc::new(stanza) };
+            window.push(WindowEntry { queued_stanza, queued_at: entry.id.arrival_time(), state: State::Ready });
         }
         if self.unread_after == Some(self.last_id) || (page.len() < PAGE_SIZE as usize && self.pending_writes == 0) {
             self.unread_after = None;
@@ -237,7 +254,7 @@ impl Journal {
         }
         self.message_count = self.message_count.saturating_sub(count as u64);
         if self.message_count == 0 {
-            self.usage = Usage::default();
+            self.usage = QueueUsage::default();
         }
         let (changes, queue_jid) = (
             ranges.into_iter().map(|(from, up_to)| Change::LogSettle { from, up_to }).collect(),
@@ -249,16 +266,26 @@ impl Journal {
                 tracing::warn!(queue = %queue_jid, %error, "cannot delete delivered messages from a peer's queue; they may be sent again")
             }
         };
-        self.leader.peers().router.store.submit(self.leader.peers().fence, &self.owner, changes, Box::new(done));
+        self.leader.peer_queues().router.store.submit(
+            self.leader.peer_queues().fence,
+            &self.placeholder_account,
+            changes,
+            Box::new(done),
+        );
     }
 
     /// Removes the placeholder account of an empty queue.
-    pub(super) async fn remove(&mut self) -> Result<(), StoreError> {
-        self.is_created = false;
-        match self.leader.peers().router.store.account_exists(&self.owner).await? {
-            true => {
-                self.leader.peers().router.store.remove_account(self.leader.peers().fence, &self.owner).await.map(drop)
-            }
+    pub(super) async fn remove_placeholder_account(&mut self) -> Result<(), StoreError> {
+        self.is_account_created = false;
+        match self.leader.peer_queues().router.store.account_exists(&self.placeholder_account).await? {
+            true => self
+                .leader
+                .peer_queues()
+                .router
+                .store
+                .remove_account(self.leader.peer_queues().fence, &self.placeholder_account)
+                .await
+                .map(drop),
             false => Ok(()),
         }
     }

@@ -12,7 +12,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 /// Returns the handshake (XEP-0114) for a component's queue, or the dialback key for a server's queue. Empty for an unknown component.
-pub(super) async fn stream_key(
+pub(super) async fn stream_authentication_key(
     router: &RouterCore,
     queue_jid: &BareJid,
     stream_id: &str,
@@ -20,7 +20,7 @@ pub(super) async fn stream_key(
     let Some(local) = queue_jid.local() else {
         let secret = router.engine().settings().peers.components.get(queue_jid.domain()).cloned();
         return Ok(secret
-            .map(|secret| hex(&Hash::Sha1.of(&[stream_id.as_bytes(), secret.expose()].concat())))
+            .map(|secret| hex(&Hash::Sha1.compute_digest(&[stream_id.as_bytes(), secret.expose()].concat())))
             .unwrap_or_default());
     };
     let mut new_secret = [0; 32];
@@ -31,7 +31,7 @@ pub(super) async fn stream_key(
 
 /// Computes a dialback key (XEP-0185 §2). A domain has no spaces, so the fields cannot be confused (T54).
 fn dialback_key(secret: &[u8], receiving: &str, originating: &str, stream_id: &str) -> String {
-    let key = hmac::Key::new(hmac::HMAC_SHA256, hex(&Hash::Sha256.of(secret)).as_bytes());
+    let key = hmac::Key::new(hmac::HMAC_SHA256, hex(&Hash::Sha256.compute_digest(secret)).as_bytes());
     hex(hmac::sign(&key, format!("{receiving} {originating} {stream_id}").as_bytes()).as_ref())
 }
 

@@ -32,7 +32,7 @@ use vesta_wire::ShardId;
 use vesta_wire::attach::{RequestId, ToManager};
 use vesta_wire::forward::IngressId;
 use vesta_wire::ids::shard_of;
-use vesta_wire::peers::{PEERS_VERSION, PeerCall, PeerReply};
+use vesta_wire::peers::{FIRST_VERSION_WITH_PEER_CALLS, PeerCall, PeerReply};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope};
 
@@ -44,7 +44,7 @@ use crate::routing::{RoutedStanza, RouterCore, account_overloaded_error};
 pub type Batch = Vec<(IngressId, Arc<Envelope>)>;
 
 /// The limit on queues per shard (P7). `share` is the limit for one sender, and for all subdomains of one domain together.
-const QUEUE_BUDGET: Budget = Budget { capacity: 4_096, share: 512 };
+const QUEUE_BUDGET: Budget = Budget { capacity: 4_096, per_party_max: 512 };
 /// Capacity of the event channel of one queue's task.
 const PENDING_EVENTS_MAX: usize = 16_384;
 
@@ -56,31 +56,31 @@ pub struct PeerStatus {
     /// The connection managers that hold the peer's streams.
     pub managers: Vec<Arc<str>>,
     /// How the peer was authenticated on the stream that carries the queue.
-    pub outgoing: Option<Arc<str>>,
+    pub outgoing_auth_method: Option<Arc<str>>,
     /// How the peer was authenticated when it last sent stanzas.
-    pub incoming: Option<Arc<str>>,
+    pub incoming_auth_method: Option<Arc<str>>,
     /// The number of stored messages in the queue.
-    pub messages: u64,
+    pub stored_message_count: u64,
     /// When the oldest undelivered stanza was queued.
-    pub oldest: Option<Timestamp>,
+    pub oldest_queued_at: Option<Timestamp>,
     /// The steps of the last attempt to connect, one per line.
-    pub steps: Arc<str>,
+    pub connection_trace: Arc<str>,
 }
 
 /// A connection manager that waits for a reply.
-pub struct Caller {
+pub struct PendingManagerCall {
     pub manager: Arc<ManagerHandle>,
     pub request: RequestId,
 }
 
-impl Caller {
+impl PendingManagerCall {
     pub fn reply(self, reply: PeerReply) {
         self.manager.send(ToManager::PeerReply { request: self.request, reply: Box::new(reply) });
     }
 
     /// Tells the manager to repeat its request at the shard's current leader.
-    pub fn redirect(self, peers: &Peers) {
-        peers.router.redirect(ShardId(peers.fence.shard), &self.manager, self.request);
+    pub fn redirect(self, peers: &PeerQueues) {
+        peers.router.redirect_to_leader(ShardId(peers.fence.shard), &self.manager, self.request);
     }
 }
 
@@ -91,8 +91,8 @@ struct QueueHandle {
 }
 
 /// The interface through which the queues use their shard's leader.
-pub trait Leadership: Send + Sync {
-    fn peers(&self) -> &Peers;
+pub trait PeerQueueLeader: Send + Sync {
+    fn peer_queues(&self) -> &PeerQueues;
     /// Runs a task, which is cancelled when the router stops.
     fn run_task(&self, task: BoxFuture<'static, ()>);
     /// Since when the leader has had a quorum.
@@ -108,25 +108,30 @@ pub trait Leadership: Send + Sync {
 }
 
 /// The outbound peer queues that a shard's leader runs during one term.
-pub struct Peers {
+pub struct PeerQueues {
     router: Arc<RouterCore>,
     fence: Fence,
     /// Cancelled when the leadership ends.
-    ended: CancellationToken,
+    leadership_ended: CancellationToken,
     /// The shard's deduplication window.
-    recent: Arc<DedupTable>,
+    dedup_table: Arc<DedupTable>,
     queues: Mutex<BTreeMap<BareJid, QueueHandle>>,
     queue_permits_by_sender: Pool<String>,
     queue_permits_by_domain: Pool<String>,
 }
 
-impl Peers {
-    pub fn new(router: Arc<RouterCore>, fence: Fence, ended: CancellationToken, recent: Arc<DedupTable>) -> Self {
+impl PeerQueues {
+    pub fn new(
+        router: Arc<RouterCore>,
+        fence: Fence,
+        leadership_ended: CancellationToken,
+        dedup_table: Arc<DedupTable>,
+    ) -> Self {
         Self {
             router,
             fence,
-            ended,
-            recent,
+            leadership_ended,
+            dedup_table,
             queues: Mutex::default(),
             queue_permits_by_sender: Pool::new(QUEUE_BUDGET),
             queue_permits_by_domain: Pool::new(QUEUE_BUDGET),
@@ -155,17 +160,17 @@ impl Peers {
     }
 }
 
-impl dyn Leadership {
+impl dyn PeerQueueLeader {
     fn spawn_task(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.run_task(Box::pin(task));
     }
 
     /// Passes an event to a queue's task, which it starts if necessary. The event is returned if there is no capacity.
     fn try_dispatch(self: &Arc<Self>, queue_jid: &BareJid, event: Event) -> Result<(), Box<Event>> {
-        let (mut queues, event) = (self.peers().queues.lock(), Box::new(event));
+        let (mut queues, event) = (self.peer_queues().queues.lock(), Box::new(event));
         if !queues.contains_key(queue_jid)
-            && !self.peers().ended.is_cancelled()
-            && let Some(_permits) = self.peers().try_take_permits(queue_jid, &event)
+            && !self.peer_queues().leadership_ended.is_cancelled()
+            && let Some(_permits) = self.peer_queues().try_take_permits(queue_jid, &event)
         {
             let ((events, receiver), status) = (mpsc::channel(PENDING_EVENTS_MAX), Arc::<Mutex<PeerStatus>>::default());
             self.spawn_task(task::run(self.clone(), queue_jid.clone(), receiver, status.clone()));
@@ -180,13 +185,15 @@ impl dyn Leadership {
     /// Handles an event that no task accepted: forwards or bounces a stanza, redirects a poll, and drops any other event.
     fn reject_event(&self, event: Event) {
         match event {
-            Event::Stanza(routed) if self.peers().ended.is_cancelled() => self.forward_to_next_leader(routed),
-            Event::Stanza(routed) => {
-                crate::metrics::queues::PEER.record_overflow();
-                self.peers().router.fail(routed, &account_overloaded_error());
+            Event::Stanza(routed) if self.peer_queues().leadership_ended.is_cancelled() => {
+                self.forward_to_next_leader(routed)
             }
-            Event::Poll(caller, _) => caller.redirect(self.peers()),
-            Event::Failed { .. } | Event::Submitted(_) | Event::Dial | Event::Wake => {}
+            Event::Stanza(routed) => {
+                crate::metrics::queues::PEER_QUEUE.record_overflow();
+                self.peer_queues().router.fail_stanza(routed, &account_overloaded_error());
+            }
+            Event::Poll(caller, _) => caller.redirect(self.peer_queues()),
+            Event::DialFailed { .. } | Event::StanzasReceived(_) | Event::Dial | Event::Wake => {}
         }
     }
 
@@ -198,31 +205,38 @@ impl dyn Leadership {
 
     pub fn send(self: &Arc<Self>, queue_jid: &BareJid, routed: RoutedStanza) {
         // An older router would discard the queue if it became the leader.
-        if self.peers().router.feature_level() < PEERS_VERSION {
-            return self.peers().router.fail(routed, &Condition::RemoteServerNotFound.into());
+        if self.peer_queues().router.feature_level() < FIRST_VERSION_WITH_PEER_CALLS {
+            return self.peer_queues().router.fail_stanza(routed, &Condition::RemoteServerNotFound.into());
         }
         self.dispatch(queue_jid, Event::Stanza(routed));
     }
 
     /// Serves a connection manager's call. Returns a peer's stanzas, which the leader must route before it replies.
-    pub fn serve(self: &Arc<Self>, queue_jid: &BareJid, caller: Caller, call: PeerCall) -> Option<(Caller, Batch)> {
+    pub fn serve_manager_call(
+        self: &Arc<Self>,
+        queue_jid: &BareJid,
+        caller: PendingManagerCall,
+        call: PeerCall,
+    ) -> Option<(PendingManagerCall, Batch)> {
         match call {
             PeerCall::Poll(poll) => self.dispatch(queue_jid, Event::Poll(caller, poll)),
-            PeerCall::Failed { steps, is_permanent } => {
-                self.dispatch(queue_jid, Event::Failed { steps, is_permanent });
+            PeerCall::Failed { connection_log: steps, is_permanent } => {
+                self.dispatch(queue_jid, Event::DialFailed { connection_trace: steps, is_permanent });
                 caller.reply(PeerReply::default());
             }
-            PeerCall::Submit { stanzas, authentication } => {
-                self.dispatch(queue_jid, Event::Submitted(authentication));
+            PeerCall::Submit { stanzas, authentication_method } => {
+                self.dispatch(queue_jid, Event::StanzasReceived(authentication_method));
                 return Some((caller, stanzas));
             }
             PeerCall::Key(stream_id) => {
                 let (leader, queue_jid) = (self.clone(), queue_jid.clone());
                 self.spawn_task(async move {
-                    match keys::stream_key(&leader.peers().router, &queue_jid, &stream_id).await {
-                        Ok(key) => caller.reply(PeerReply { key, ..PeerReply::default() }),
+                    match keys::stream_authentication_key(&leader.peer_queues().router, &queue_jid, &stream_id).await {
+                        Ok(authentication_key) => {
+                            caller.reply(PeerReply { authentication_key, ..PeerReply::default() })
+                        }
                         // The store logs its own outages.
-                        Err(_) => caller.redirect(leader.peers()),
+                        Err(_) => caller.redirect(leader.peer_queues()),
                     }
                 });
             }
@@ -231,14 +245,14 @@ impl dyn Leadership {
     }
 
     /// Starts the tasks of the queues that earlier leaders have left in the database.
-    pub fn recover(self: &Arc<Self>) {
-        if !self.peers().router.engine().routes().has_peers() {
+    pub fn recover_stored_queues(self: &Arc<Self>) {
+        if !self.peer_queues().router.engine().routes().has_peers() {
             return;
         }
         let leader = self.clone();
         self.spawn_task(
-            self.peers()
-                .ended
+            self.peer_queues()
+                .leadership_ended
                 .clone()
                 .run_until_cancelled_owned(async move {
                     let queues = loop {
@@ -249,8 +263,8 @@ impl dyn Leadership {
                         }
                     };
                     let own = queues.iter().filter(|queue_jid| {
-                        shard_of(queue_jid.as_str(), leader.peers().router.shards())
-                            == ShardId(leader.peers().fence.shard)
+                        shard_of(queue_jid.as_str(), leader.peer_queues().router.shard_count())
+                            == ShardId(leader.peer_queues().fence.shard)
                     });
                     own.for_each(|queue_jid| leader.dispatch(queue_jid, Event::Wake));
                 })
@@ -260,8 +274,13 @@ impl dyn Leadership {
 
     pub fn dial(self: &Arc<Self>, queue_jid: &BareJid) {
         // Update the status immediately, so that an earlier attempt's result is not mistaken for this attempt's.
-        if let Some(mut status) =
-            self.peers().queues.lock().get(queue_jid).map(|it| it.status.lock()).filter(|it| it.state != "connected")
+        if let Some(mut status) = self
+            .peer_queues()
+            .queues
+            .lock()
+            .get(queue_jid)
+            .map(|it| it.status.lock())
+            .filter(|it| it.state != "connected")
         {
             status.state = "connecting";
         }

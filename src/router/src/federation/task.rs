@@ -9,16 +9,16 @@ use tokio::sync::mpsc;
 use vesta_common::pool::Permit;
 use vesta_engine::{DomainKind, StoreError};
 use vesta_wire::attach::ToManager;
-use vesta_wire::peers::{PEERS_VERSION, PeerReply, Poll, QueuedStanza};
+use vesta_wire::peers::{FIRST_VERSION_WITH_PEER_CALLS, PeerReply, QueuePoll, QueuedStanza};
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaError, StanzaType};
 
-use super::Leadership;
+use super::PeerQueueLeader;
 use super::journal::{CompletedWrite, Journal};
 use super::usage::QueueSize;
-use super::window::{Item, State, Window};
-use super::{Caller, PeerStatus};
+use super::window::{SendWindow, State, WindowEntry};
+use super::{PeerStatus, PendingManagerCall};
 use crate::clock;
 use crate::routing::RoutedStanza;
 use crate::routing::managers::ManagerHandle;
@@ -35,7 +35,7 @@ const RETRY_DELAY_MAX_WITH_TRAFFIC: Duration = Duration::from_secs(2);
 const COMPONENT_GRACE: Duration = Duration::from_secs(3);
 const COMPONENT_INSTANCES_MAX: usize = 256;
 /// How long an unstored stanza may wait for a stream before it is bounced.
-const UNSTORED_TIMEOUT_MS: u64 = 120_000;
+const UNSTORED_STANZA_TIMEOUT_MS: u64 = 120_000;
 /// How many expired messages are bounced per tick, so that their errors do not overflow the senders' queues.
 const BOUNCES_PER_TICK_MAX: usize = 256;
 /// How long an empty queue without a stream is kept.
@@ -43,13 +43,13 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(super) enum Event {
     Stanza(RoutedStanza),
-    Poll(Caller, Poll),
-    Failed {
-        steps: Arc<str>,
+    Poll(PendingManagerCall, QueuePoll),
+    DialFailed {
+        connection_trace: Arc<str>,
         is_permanent: bool,
     },
     /// The peer has sent stanzas. The value describes how the peer was authenticated.
-    Submitted(Arc<str>),
+    StanzasReceived(Arc<str>),
     /// An administrator has requested a connection attempt.
     Dial,
     Wake,
@@ -59,18 +59,18 @@ struct Stream {
     id: u64,
     lease: u64,
     /// The number of the last batch sent to this stream.
-    batch: u64,
+    last_sent_batch: u64,
     last_acked_batch: u64,
     manager: Arc<ManagerHandle>,
-    authentication: Arc<str>,
+    auth_method: Arc<str>,
     polled_at: Instant,
-    pending_poll: Option<Caller>,
+    pending_poll: Option<PendingManagerCall>,
 }
 
 struct QueueTask {
-    leader: Arc<dyn Leadership>,
+    leader: Arc<dyn PeerQueueLeader>,
     queue_jid: BareJid,
-    window: Window,
+    window: SendWindow,
     journal: Journal,
     streams: Vec<Stream>,
     pending_dial: Option<(Arc<ManagerHandle>, Instant, Permit<String>)>,
@@ -84,23 +84,23 @@ struct QueueTask {
     bounce_queued_before: u64,
     last_active_at: Instant,
     ticked_at: Instant,
-    incoming: Option<Arc<str>>,
-    steps: Arc<str>,
+    incoming_auth_method: Option<Arc<str>>,
+    connection_trace: Arc<str>,
 }
 
 pub(super) async fn run(
-    leader: Arc<dyn Leadership>,
+    leader: Arc<dyn PeerQueueLeader>,
     queue_jid: BareJid,
     mut events: mpsc::Receiver<Box<Event>>,
     status: Arc<Mutex<PeerStatus>>,
 ) {
-    let ((sender, mut completions), now) = (mpsc::unbounded_channel(), clock::instant());
+    let ((sender, mut completions), now) = (mpsc::unbounded_channel(), clock::monotonic_now());
     let mut task = QueueTask {
         journal: Journal::new(leader.clone(), queue_jid.clone(), sender),
         disconnected_at: leader.quorum_held_since(),
         leader: leader.clone(),
         queue_jid,
-        window: Window::default(),
+        window: SendWindow::default(),
         streams: Vec::new(),
         pending_dial: None,
         wants_dial: false,
@@ -109,15 +109,16 @@ pub(super) async fn run(
         bounce_queued_before: 0,
         last_active_at: now,
         ticked_at: now,
-        incoming: None,
-        steps: Arc::default(),
+        incoming_auth_method: None,
+        connection_trace: Arc::default(),
     };
-    while !leader.peers().ended.is_cancelled() {
-        let is_quiet = task.window.oldest().is_none() && task.journal.is_empty() && task.pending_dial.is_none();
+    while !leader.peer_queues().leadership_ended.is_cancelled() {
+        let is_quiet =
+            task.window.oldest_queued_at().is_none() && task.journal.is_empty() && task.pending_dial.is_none();
         let (mut new_events, mut written) = (Vec::new(), Vec::new());
         tokio::select! {
             biased;
-            () = leader.peers().ended.cancelled() => break,
+            () = leader.peer_queues().leadership_ended.cancelled() => break,
             _ = completions.recv_many(&mut written, 1024) => {}
             _ = events.recv_many(&mut new_events, 1024) => {}
             () = tokio::time::sleep(if is_quiet { POLL_TIMEOUT / 2 } else { TICK_INTERVAL }) => {}
@@ -126,11 +127,14 @@ pub(super) async fn run(
         for event in new_events {
             task.handle(*event).await;
         }
-        Box::pin(task.advance()).await;
+        Box::pin(task.drive_queue()).await;
         *status.lock() = task.status();
-        let is_idle = task.streams.is_empty() && task.journal.is_empty() && task.window.oldest().is_none();
-        if is_idle && clock::instant() > task.last_active_at + IDLE_TIMEOUT && task.journal.remove().await.is_ok() {
-            let mut queues = leader.peers().queues.lock();
+        let is_idle = task.streams.is_empty() && task.journal.is_empty() && task.window.oldest_queued_at().is_none();
+        if is_idle
+            && clock::monotonic_now() > task.last_active_at + IDLE_TIMEOUT
+            && task.journal.remove_placeholder_account().await.is_ok()
+        {
+            let mut queues = leader.peer_queues().queues.lock();
             if events.is_empty() {
                 queues.remove(&task.queue_jid);
                 return;
@@ -138,7 +142,10 @@ pub(super) async fn run(
         }
     }
     events.close();
-    task.streams.drain(..).filter_map(|stream| stream.pending_poll).for_each(|caller| caller.redirect(leader.peers()));
+    task.streams
+        .drain(..)
+        .filter_map(|stream| stream.pending_poll)
+        .for_each(|caller| caller.redirect(leader.peer_queues()));
     while task.journal.pending_writes > 0
         && let Some(written) = completions.recv().await
     {
@@ -159,14 +166,16 @@ impl QueueTask {
     }
 
     fn is_absent_component(&self) -> bool {
-        self.is_component() && self.streams.is_empty() && clock::instant() > self.disconnected_at + COMPONENT_GRACE
+        self.is_component()
+            && self.streams.is_empty()
+            && clock::monotonic_now() > self.disconnected_at + COMPONENT_GRACE
     }
 
     /// Whether a stanza is queued durably. Room messages are not: rooms keep their own history, and a late copy would lack context.
-    fn is_stored(&self, stanza: &Envelope) -> bool {
+    fn should_store(&self, stanza: &Envelope) -> bool {
         let is_from_service = || {
             stanza.from.as_ref().is_some_and(|it| {
-                self.leader.peers().router.engine().routes().kind(it.domain()) == Some(DomainKind::Service)
+                self.leader.peer_queues().router.engine().routes().kind(it.domain()) == Some(DomainKind::Service)
             })
         };
         match stanza.kind {
@@ -177,35 +186,38 @@ impl QueueTask {
     }
 
     async fn handle(&mut self, event: Event) {
-        let now = clock::instant();
+        let now = clock::monotonic_now();
         self.last_active_at = now;
-        if matches!(event, Event::Stanza(_) | Event::Submitted(_)) {
+        if matches!(event, Event::Stanza(_) | Event::StanzasReceived(_)) {
             self.retry_at = self.retry_at.min(self.disconnected_at + RETRY_DELAY_MAX_WITH_TRAFFIC);
         }
         match event {
             Event::Stanza(routed) => self.enqueue(routed).await,
-            Event::Poll(caller, poll) => self.poll(caller, poll),
-            Event::Failed { steps, is_permanent } if self.streams.is_empty() => {
-                self.handle_dial_failure(steps, is_permanent)
+            Event::Poll(caller, poll) => self.handle_poll(caller, poll),
+            Event::DialFailed { connection_trace, is_permanent } if self.streams.is_empty() => {
+                self.handle_dial_failure(connection_trace, is_permanent)
             }
-            Event::Submitted(authentication) => self.incoming = Some(authentication),
+            Event::StanzasReceived(authentication) => self.incoming_auth_method = Some(authentication),
             Event::Dial => (self.wants_dial, self.retry_at) = (self.streams.is_empty(), now),
-            Event::Failed { .. } | Event::Wake => {}
+            Event::DialFailed { .. } | Event::Wake => {}
         }
     }
 
     async fn enqueue(&mut self, routed: RoutedStanza) {
         let (is_stored, dedup_key) =
-            (self.is_stored(&routed.stanza), routed.ingress.map(|it| self.leader.dedup_key_of(it).0));
+            (self.should_store(&routed.stanza), routed.ingress.map(|it| self.leader.dedup_key_of(it).0));
         if self.is_absent_component() {
             return self.refuse(routed, &component_absent_error());
         }
         if is_stored && let Err(error) = Box::pin(self.journal.load_and_create_account()).await {
             return self.handle_store_error(routed, error);
         }
-        if !if is_stored { self.has_room_to_store(&routed.stanza) } else { self.window.admits_unstored(&routed.stanza) }
-        {
-            crate::metrics::queues::PEER.record_overflow();
+        if !if is_stored {
+            self.has_storage_capacity(&routed.stanza)
+        } else {
+            self.window.has_capacity_for_unstored(&routed.stanza)
+        } {
+            crate::metrics::queues::PEER_QUEUE.record_overflow();
             return self.refuse(
                 routed,
                 &StanzaError::new(Condition::ResourceConstraint).with_text("The queue for the remote server is full."),
@@ -218,26 +230,29 @@ impl QueueTask {
         };
         if !is_stored {
             let id = matches!(stanza.kind, StanzaType::Message(_)).then(|| dedup_key.map_or_else(random_u128, id));
-            self.window.push(Item {
-                queued: QueuedStanza { id, position: 0, stanza: routed.stanza },
+            self.window.push(WindowEntry {
+                queued_stanza: QueuedStanza { id, position: 0, stanza: routed.stanza },
                 queued_at: clock::now(),
                 state: State::Ready,
             });
-            return routed.guard.done();
+            return routed.guard.mark_done();
         }
         let id = dedup_key.map_or_else(random_u128, id);
         self.journal.append(routed, id, &mut self.window);
     }
 
-    fn has_room_to_store(&self, stanza: &Envelope) -> bool {
-        let engine = self.leader.peers().router.engine();
-        let limit = QueueSize { stanzas: engine.settings().peers.queue_messages, bytes: engine.limits().queue_bytes };
-        self.journal.message_count < limit.stanzas && self.journal.usage.admits(stanza, limit)
+    fn has_storage_capacity(&self, stanza: &Envelope) -> bool {
+        let engine = self.leader.peer_queues().router.engine();
+        let limit = QueueSize {
+            stanza_count: engine.settings().peers.queue_messages,
+            bytes: engine.limits().peer_queue_bytes_max,
+        };
+        self.journal.message_count < limit.stanza_count && self.journal.usage.has_capacity_for(stanza, limit)
     }
 
     fn refuse(&self, routed: RoutedStanza, error: &StanzaError) {
-        self.leader.peers().router.metrics.peers.count("bounced", 1);
-        self.leader.peers().router.fail(routed, error);
+        self.leader.peer_queues().router.metrics.peers.count_stanzas("bounced", 1);
+        self.leader.peer_queues().router.fail_stanza(routed, error);
     }
 
     fn handle_store_error(&self, routed: RoutedStanza, error: StoreError) {
@@ -251,78 +266,80 @@ impl QueueTask {
 
     fn handle_completed_writes(&mut self, writes: impl IntoIterator<Item = Box<CompletedWrite>>) {
         let mut durable = None;
-        for CompletedWrite { routed, id, position, outcome } in writes.into_iter().map(|it| *it) {
+        for CompletedWrite { routed_stanza, id, position, outcome } in writes.into_iter().map(|it| *it) {
             self.journal.pending_writes -= 1;
             match (outcome, position) {
                 (Ok(()), None) if !self.journal.contains(id) => {
-                    self.refuse(routed, &Condition::ResourceConstraint.into())
+                    self.refuse(routed_stanza, &Condition::ResourceConstraint.into())
                 }
                 (Ok(()), _) => {
                     durable = position.or(durable);
-                    routed.guard.done();
+                    routed_stanza.guard.mark_done();
                 }
                 (Err(error), _) => {
                     if let Some(position) = position {
                         self.journal.set_stored(id, false);
                         self.journal.message_count = self.journal.message_count.saturating_sub(1);
-                        self.journal.usage.remove(&routed.stanza);
-                        self.window.remove(|item| item.queued.position == position);
+                        self.journal.usage.remove(&routed_stanza.stanza);
+                        self.window.remove_matching(|item| item.queued_stanza.position == position);
                     }
-                    self.handle_store_error(routed, error);
+                    self.handle_store_error(routed_stanza, error);
                 }
             }
         }
         durable.into_iter().for_each(|position| self.window.mark_written(position));
     }
 
-    fn poll(&mut self, caller: Caller, poll: Poll) {
+    fn handle_poll(&mut self, caller: PendingManagerCall, poll: QueuePoll) {
         self.drop_lost_streams();
-        if let Some(at) = self.streams.iter().position(|stream| stream.id == poll.stream) {
+        if let Some(at) = self.streams.iter().position(|stream| stream.id == poll.stream_id) {
             let stream = &mut self.streams[at];
-            let (is_current, has_received_all_batches) = (stream.lease == poll.lease, stream.batch == poll.received);
-            if is_current && poll.acknowledged > stream.last_acked_batch {
-                (stream.last_acked_batch, self.consecutive_failures) = (poll.acknowledged, 0);
-                let is_done = |it: &Item| matches!(it.state, State::Sent { stream, batch } if stream == poll.stream && batch <= poll.acknowledged);
-                let sent = self.remove(is_done);
-                self.leader.peers().router.metrics.peers.count("sent", sent.len());
+            let (is_current, has_received_all_batches) =
+                (stream.lease == poll.lease, stream.last_sent_batch == poll.last_received_batch);
+            if is_current && poll.last_acked_batch > stream.last_acked_batch {
+                (stream.last_acked_batch, self.consecutive_failures) = (poll.last_acked_batch, 0);
+                let is_done = |it: &WindowEntry| matches!(it.state, State::Sent { stream_id: stream, batch_number: batch } if stream == poll.stream_id && batch <= poll.last_acked_batch);
+                let sent = self.remove_matching(is_done);
+                self.leader.peer_queues().router.metrics.peers.count_stanzas("sent", sent.len());
             }
             if is_current && has_received_all_batches && !poll.is_closed {
                 let stream = &mut self.streams[at];
                 (stream.polled_at, stream.manager, stream.pending_poll) =
-                    (clock::instant(), caller.manager.clone(), Some(caller));
+                    (clock::monotonic_now(), caller.manager.clone(), Some(caller));
                 return;
             }
             // The stream has ended, or a reply was lost. In the second case its stanzas are retransmitted under a new lease.
             let largest = self.drop_stream(at);
             // RFC 6120 §13.12: every server accepts stanzas of 10,000 bytes. A larger stanza would end each new stream too.
-            if let Some(oversized) = largest.filter(|it| poll.is_rejected && it.stanza.weight() > 10_000) {
+            if let Some(oversized) = largest.filter(|it| poll.is_rejected && it.stanza.estimated_size() > 10_000) {
                 let error = StanzaError::new(Condition::PolicyViolation)
                     .with_text("The stanza exceeds the remote server's size limit.");
-                self.bounce(&error, |item| Arc::ptr_eq(&item.queued.stanza, &oversized.stanza));
+                self.bounce(&error, |item| Arc::ptr_eq(&item.queued_stanza.stanza, &oversized.stanza));
             }
         }
         if poll.is_closed || self.streams.len() >= if self.is_component() { COMPONENT_INSTANCES_MAX } else { 1 } {
             return caller.reply(PeerReply::default());
         }
-        let (lease, manager, polled_at) = (random_u128() as u64 | 1, caller.manager.clone(), clock::instant());
-        let Poll { stream: id, authentication, steps, .. } = poll;
+        let (lease, manager, polled_at) = (random_u128() as u64 | 1, caller.manager.clone(), clock::monotonic_now());
+        let QueuePoll { stream_id: id, authentication_method: authentication, connection_log, .. } = poll;
         self.streams.push(Stream {
             id,
             lease,
-            batch: 0,
+            last_sent_batch: 0,
             last_acked_batch: 0,
             manager,
-            authentication,
+            auth_method: authentication,
             polled_at,
             pending_poll: None,
         });
-        (self.steps, self.pending_dial, self.wants_dial, self.bounce_queued_before) = (steps, None, false, 0);
+        (self.connection_trace, self.pending_dial, self.wants_dial, self.bounce_queued_before) =
+            (connection_log, None, false, 0);
         caller.reply(PeerReply { lease, ..PeerReply::default() });
     }
 
     fn drop_stream(&mut self, at: usize) -> Option<QueuedStanza> {
         let largest = self.window.requeue_unacked(self.streams.remove(at).id);
-        self.disconnected_at = clock::instant();
+        self.disconnected_at = clock::monotonic_now();
         if largest.is_some() {
             self.back_off();
         }
@@ -330,14 +347,14 @@ impl QueueTask {
     }
 
     fn drop_lost_streams(&mut self) {
-        let is_lost = |it: &Stream| it.manager.is_closed() || clock::instant() > it.polled_at + STREAM_TIMEOUT;
+        let is_lost = |it: &Stream| it.manager.is_closed() || clock::monotonic_now() > it.polled_at + STREAM_TIMEOUT;
         while let Some(at) = self.streams.iter().position(is_lost) {
             self.drop_stream(at);
         }
     }
 
     fn back_off(&mut self) {
-        self.disconnected_at = clock::instant();
+        self.disconnected_at = clock::monotonic_now();
         self.retry_at =
             self.disconnected_at + (TICK_INTERVAL * (1 << self.consecutive_failures.min(12))).min(RETRY_DELAY_MAX);
         self.consecutive_failures += 1;
@@ -348,32 +365,32 @@ impl QueueTask {
         if self.consecutive_failures == 0 {
             tracing::info!(queue = %self.queue_jid, cause, "cannot connect to another server; `vesta ctl federation test` has the details");
         }
-        (self.steps, self.pending_dial, self.wants_dial) = (steps, None, false);
+        (self.connection_trace, self.pending_dial, self.wants_dial) = (steps, None, false);
         self.back_off();
         if is_permanent {
             self.bounce_queued_before = clock::now().0 + 1;
         } else {
-            self.bounce(&unreachable_error(), |item| item.queued.position == 0);
+            self.bounce(&unreachable_error(), |item| item.queued_stanza.position == 0);
         }
     }
 
-    fn remove(&mut self, is_removed: impl FnMut(&Item) -> bool) -> Vec<QueuedStanza> {
-        let removed = self.window.remove(is_removed);
+    fn remove_matching(&mut self, is_removed: impl FnMut(&WindowEntry) -> bool) -> Vec<QueuedStanza> {
+        let removed = self.window.remove_matching(is_removed);
         let stored = || removed.stanzas.iter().filter(|it| it.position > 0);
         stored().for_each(|it| self.journal.usage.remove(&it.stanza));
-        self.journal.delete_messages(removed.ranges, stored().count());
+        self.journal.delete_messages(removed.stored_id_ranges, stored().count());
         removed.stanzas
     }
 
-    fn bounce(&mut self, error: &StanzaError, mut is_bounced: impl FnMut(&Item) -> bool) {
-        let stanzas = self.remove(|item| item.state == State::Ready && is_bounced(item));
-        self.leader.peers().router.metrics.peers.count("bounced", stanzas.len());
-        stanzas.iter().for_each(|it| self.leader.peers().router.bounce(&it.stanza, error));
+    fn bounce(&mut self, error: &StanzaError, mut is_bounced: impl FnMut(&WindowEntry) -> bool) {
+        let stanzas = self.remove_matching(|item| item.state == State::Ready && is_bounced(item));
+        self.leader.peer_queues().router.metrics.peers.count_stanzas("bounced", stanzas.len());
+        stanzas.iter().for_each(|it| self.leader.peer_queues().router.bounce(&it.stanza, error));
     }
 
-    async fn advance(&mut self) {
-        let now = clock::instant();
-        if !self.leader.peers().router.store.is_away()
+    async fn drive_queue(&mut self) {
+        let now = clock::monotonic_now();
+        if !self.leader.peer_queues().router.store.is_away()
             && let Err(error) = self.journal.fill_window(&mut self.window).await
         {
             tracing::debug!(queue = %self.queue_jid, %error, "cannot read a peer's queue; retrying");
@@ -390,33 +407,40 @@ impl QueueTask {
             ids.iter().copied().max_by_key(|id| digest128(&[&id.to_be_bytes(), sender.as_bytes()]))
         };
         for stream in self.streams.iter_mut().filter(|stream| stream.pending_poll.is_some()) {
-            let stanzas = self
-                .window
-                .take_batch(stream.id, stream.batch + 1, |it| ids.len() == 1 || chosen(it) == Some(stream.id));
-            stream.batch += u64::from(!stanzas.is_empty());
+            let stanzas = self.window.take_batch(stream.id, stream.last_sent_batch + 1, |it| {
+                ids.len() == 1 || chosen(it) == Some(stream.id)
+            });
+            stream.last_sent_batch += u64::from(!stanzas.is_empty());
             let is_due = now
                 >= stream.polled_at
-                    + if stream.last_acked_batch < stream.batch { TICK_INTERVAL / 2 } else { POLL_TIMEOUT };
+                    + if stream.last_acked_batch < stream.last_sent_batch { TICK_INTERVAL / 2 } else { POLL_TIMEOUT };
             if let Some(caller) = stream.pending_poll.take_if(|_| is_due || !stanzas.is_empty()) {
-                caller.reply(PeerReply { lease: stream.lease, batch: stream.batch, stanzas, key: String::new() });
+                caller.reply(PeerReply {
+                    lease: stream.lease,
+                    batch_number: stream.last_sent_batch,
+                    stanzas,
+                    authentication_key: String::new(),
+                });
             }
         }
         self.dial(now);
     }
 
     fn expire_stanzas(&mut self) {
-        let (now, timeout) =
-            (clock::now().0, self.leader.peers().router.engine().settings().peers.queue_timeout.as_millis() as u64);
+        let (now, timeout) = (
+            clock::now().0,
+            self.leader.peer_queues().router.engine().settings().peers.queue_timeout.as_millis() as u64,
+        );
         let (error, refused_until) = match self.bounce_queued_before {
             _ if self.is_absent_component() => (component_absent_error(), u64::MAX),
-            until if self.window.oldest().is_some_and(|oldest| oldest.0 < until) => {
+            until if self.window.oldest_queued_at().is_some_and(|oldest| oldest.0 < until) => {
                 (Condition::RemoteServerNotFound.into(), until)
             }
             _ => (unreachable_error(), 0),
         };
         let (has_stream, mut remaining) = (!self.streams.is_empty(), BOUNCES_PER_TICK_MAX);
         self.bounce(&error, |item| {
-            let timeout = if item.queued.position > 0 { timeout } else { UNSTORED_TIMEOUT_MS };
+            let timeout = if item.queued_stanza.position > 0 { timeout } else { UNSTORED_STANZA_TIMEOUT_MS };
             let is_late = remaining > 0
                 && (item.queued_at.0 < refused_until || (!has_stream && item.queued_at.0 + timeout < now));
             remaining -= usize::from(is_late);
@@ -432,8 +456,8 @@ impl QueueTask {
         {
             self.back_off();
         }
-        let is_needed =
-            self.wants_dial || self.window.oldest().is_some_and(|oldest| oldest.0 >= self.bounce_queued_before);
+        let is_needed = self.wants_dial
+            || self.window.oldest_queued_at().is_some_and(|oldest| oldest.0 >= self.bounce_queued_before);
         if !is_needed
             || self.is_component()
             || !self.streams.is_empty()
@@ -442,16 +466,15 @@ impl QueueTask {
         {
             return;
         }
-        let mut managers = self.leader.peers().router.managers.links();
-        managers.retain(|manager| manager.version >= PEERS_VERSION && !manager.is_closed());
+        let mut managers = self.leader.peer_queues().router.managers.links();
+        managers.retain(|manager| manager.protocol_version >= FIRST_VERSION_WITH_PEER_CALLS && !manager.is_closed());
         // Charge the dial permit to any sender with queued stanzas. If none has quota left, the next tick retries.
-        let senders = self.journal.usage.senders().chain(self.window.unstored.senders()).cloned().map(Some);
+        let senders = self.journal.usage.senders().chain(self.window.unstored_usage.senders()).cloned().map(Some);
         let mut quota_keys = self.wants_dial.then_some(None).into_iter().chain(senders).peekable();
         let permit = match quota_keys.peek() {
-            Some(_) => {
-                quota_keys.find_map(|quota_key| self.leader.peers().router.peer_dial_permits.try_take(quota_key, 1))
-            }
-            None => self.leader.peers().router.peer_dial_permits.try_take(None, 1),
+            Some(_) => quota_keys
+                .find_map(|quota_key| self.leader.peer_queues().router.peer_dial_permits.try_take(quota_key, 1)),
+            None => self.leader.peer_queues().router.peer_dial_permits.try_take(None, 1),
         };
         if let Some((manager, permit)) =
             managers.get((random_u128() % managers.len().max(1) as u128) as usize).zip(permit)
@@ -472,11 +495,11 @@ impl QueueTask {
                 () => "idle",
             },
             managers: self.streams.iter().map(|stream| stream.manager.name.name.clone()).collect(),
-            outgoing: self.streams.first().map(|stream| stream.authentication.clone()),
-            incoming: self.incoming.clone(),
-            messages: self.journal.message_count,
-            oldest: self.window.oldest(),
-            steps: self.steps.clone(),
+            outgoing_auth_method: self.streams.first().map(|stream| stream.auth_method.clone()),
+            incoming_auth_method: self.incoming_auth_method.clone(),
+            stored_message_count: self.journal.message_count,
+            oldest_queued_at: self.window.oldest_queued_at(),
+            connection_trace: self.connection_trace.clone(),
         }
     }
 }

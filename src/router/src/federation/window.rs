@@ -7,12 +7,12 @@ use vesta_engine::message_store::StoredId;
 use vesta_wire::peers::QueuedStanza;
 use vesta_xmpp::Envelope;
 
-use super::usage::{QueueSize, Usage};
+use super::usage::{QueueSize, QueueUsage};
 
 /// Limits for stored messages in memory, as (count, bytes). Further messages stay in the database until there is room.
 const STORED_STANZAS_AND_BYTES_MAX: (usize, usize) = (4_096, 2 << 20);
 /// Limits for stanzas that are not stored. Further stanzas are refused (P7).
-const UNSTORED_SIZE_MAX: QueueSize = QueueSize { stanzas: 32_768, bytes: 16 << 20 };
+const UNSTORED_SIZE_MAX: QueueSize = QueueSize { stanza_count: 32_768, bytes: 16 << 20 };
 const BATCH_STANZAS_AND_BYTES_MAX: (usize, usize) = (512, 512 << 10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,13 +21,13 @@ pub(super) enum State {
     Writing,
     Ready,
     Sent {
-        stream: u64,
-        batch: u64,
+        stream_id: u64,
+        batch_number: u64,
     },
 }
 
-pub(super) struct Item {
-    pub(super) queued: QueuedStanza,
+pub(super) struct WindowEntry {
+    pub(super) queued_stanza: QueuedStanza,
     pub(super) queued_at: Timestamp,
     pub(super) state: State,
 }
@@ -36,43 +36,44 @@ pub(super) struct Item {
 #[derive(Default)]
 pub(super) struct RemovedStanzas {
     pub(super) stanzas: Vec<QueuedStanza>,
-    pub(super) ranges: Vec<(StoredId, StoredId)>,
+    pub(super) stored_id_ranges: Vec<(StoredId, StoredId)>,
 }
 
 #[derive(Default)]
-pub(super) struct Window {
-    items: VecDeque<Item>,
-    bytes: usize,
-    pub(super) unstored: Usage,
+pub(super) struct SendWindow {
+    items: VecDeque<WindowEntry>,
+    size_bytes: usize,
+    pub(super) unstored_usage: QueueUsage,
 }
 
-impl Window {
-    pub(super) fn oldest(&self) -> Option<Timestamp> {
+impl SendWindow {
+    pub(super) fn oldest_queued_at(&self) -> Option<Timestamp> {
         self.items.front().map(|item| item.queued_at)
     }
 
     /// Whether another stored message fits in memory. Unstored stanzas do not count towards this limit.
     pub(super) fn has_capacity(&self) -> bool {
-        let QueueSize { stanzas, bytes } = self.unstored.total;
-        self.items.len() - (stanzas as usize) < STORED_STANZAS_AND_BYTES_MAX.0
-            && self.bytes - (bytes as usize) < STORED_STANZAS_AND_BYTES_MAX.1
+        let QueueSize { stanza_count, bytes } = self.unstored_usage.total;
+        self.items.len() - (stanza_count as usize) < STORED_STANZAS_AND_BYTES_MAX.0
+            && self.size_bytes - (bytes as usize) < STORED_STANZAS_AND_BYTES_MAX.1
     }
 
-    pub(super) fn admits_unstored(&self, stanza: &Envelope) -> bool {
-        self.unstored.admits(stanza, UNSTORED_SIZE_MAX)
+    pub(super) fn has_capacity_for_unstored(&self, stanza: &Envelope) -> bool {
+        self.unstored_usage.has_capacity_for(stanza, UNSTORED_SIZE_MAX)
     }
 
-    pub(super) fn push(&mut self, item: Item) {
-        self.bytes += item.queued.stanza.weight();
-        if item.queued.position == 0 {
-            self.unstored.add(&item.queued.stanza);
+    pub(super) fn push(&mut self, item: WindowEntry) {
+        self.size_bytes += item.queued_stanza.stanza.estimated_size();
+        if item.queued_stanza.position == 0 {
+            self.unstored_usage.add(&item.queued_stanza.stanza);
         }
         self.items.push_back(item);
     }
 
     /// Marks the messages up to this position as durable.
     pub(super) fn mark_written(&mut self, position: u64) {
-        let written = self.items.iter_mut().filter(|it| it.state == State::Writing && it.queued.position <= position);
+        let written =
+            self.items.iter_mut().filter(|it| it.state == State::Writing && it.queued_stanza.position <= position);
         written.for_each(|item| item.state = State::Ready);
     }
 
@@ -80,16 +81,16 @@ impl Window {
     pub(super) fn take_batch(
         &mut self,
         stream: u64,
-        batch: u64,
+        batch_number: u64,
         is_for_stream: impl Fn(&QueuedStanza) -> bool,
     ) -> Vec<QueuedStanza> {
         let (mut taken, mut bytes) = (Vec::new(), 0);
         let ready =
             self.items.iter_mut().take_while(|it| it.state != State::Writing).filter(|it| it.state == State::Ready);
-        for item in ready.filter(|it| is_for_stream(&it.queued)) {
-            item.state = State::Sent { stream, batch };
-            bytes += item.queued.stanza.weight();
-            taken.push(item.queued.clone());
+        for item in ready.filter(|it| is_for_stream(&it.queued_stanza)) {
+            item.state = State::Sent { stream_id: stream, batch_number };
+            bytes += item.queued_stanza.stanza.estimated_size();
+            taken.push(item.queued_stanza.clone());
             if taken.len() == BATCH_STANZAS_AND_BYTES_MAX.0 || bytes >= BATCH_STANZAS_AND_BYTES_MAX.1 {
                 break;
             }
@@ -102,32 +103,32 @@ impl Window {
         let unacked = self
             .items
             .iter_mut()
-            .filter(|it| matches!(it.state, State::Sent { stream: holder, .. } if holder == stream));
+            .filter(|it| matches!(it.state, State::Sent { stream_id: holder, .. } if holder == stream));
         let released = unacked.map(|item| {
             item.state = State::Ready;
-            &item.queued
+            &item.queued_stanza
         });
-        released.max_by_key(|queued| queued.stanza.weight()).cloned()
+        released.max_by_key(|queued| queued.stanza.estimated_size()).cloned()
     }
 
-    pub(super) fn remove(&mut self, mut is_removed: impl FnMut(&Item) -> bool) -> RemovedStanzas {
+    pub(super) fn remove_matching(&mut self, mut is_removed: impl FnMut(&WindowEntry) -> bool) -> RemovedStanzas {
         let (mut removed, mut is_in_range) = (RemovedStanzas::default(), false);
         self.items.retain(|item| {
-            let (should_remove, position) = (is_removed(item), StoredId(item.queued.position));
+            let (should_remove, position) = (is_removed(item), StoredId(item.queued_stanza.position));
             if position.0 > 0 {
-                match removed.ranges.last_mut() {
+                match removed.stored_id_ranges.last_mut() {
                     Some((_, end)) if should_remove && is_in_range => *end = position,
-                    _ if should_remove => removed.ranges.push((position, position)),
+                    _ if should_remove => removed.stored_id_ranges.push((position, position)),
                     _ => {}
                 }
                 is_in_range = should_remove;
             }
             if should_remove {
-                self.bytes -= item.queued.stanza.weight();
+                self.size_bytes -= item.queued_stanza.stanza.estimated_size();
                 if position.0 == 0 {
-                    self.unstored.remove(&item.queued.stanza);
+                    self.unstored_usage.remove(&item.queued_stanza.stanza);
                 }
-                removed.stanzas.push(item.queued.clone());
+                removed.stanzas.push(item.queued_stanza.clone());
             }
             !should_remove
         });
@@ -144,11 +145,15 @@ mod tests {
 
     use super::*;
 
-    fn window(items: &[(u64, State)]) -> Window {
-        let mut window = Window::default();
+    fn window(items: &[(u64, State)]) -> SendWindow {
+        let mut window = SendWindow::default();
         for &(position, state) in items {
             let stanza = Envelope::new(StanzaType::Message(MessageType::Chat)).into();
-            window.push(Item { queued: QueuedStanza { id: None, position, stanza }, queued_at: Timestamp(0), state });
+            window.push(WindowEntry {
+                queued_stanza: QueuedStanza { id: None, position, stanza },
+                queued_at: Timestamp(0),
+                state,
+            });
         }
         window
     }
@@ -170,7 +175,7 @@ mod tests {
     #[test]
     fn removed_ranges_exclude_messages_that_are_still_queued() {
         let mut window = window(&[1, 0, 2, 3, 4].map(|position| (position, State::Ready)));
-        let removed = window.remove(|item| ![0, 3].contains(&item.queued.position));
-        assert_eq!(removed.ranges, [(StoredId(1), StoredId(2)), (StoredId(4), StoredId(4))]);
+        let removed = window.remove_matching(|item| ![0, 3].contains(&item.queued_stanza.position));
+        assert_eq!(removed.stored_id_ranges, [(StoredId(1), StoredId(2)), (StoredId(4), StoredId(4))]);
     }
 }

@@ -11,43 +11,43 @@ use vesta_wire::ShardId;
 use vesta_wire::administration::AdministrationError;
 use vesta_xmpp::{Envelope, FullJid};
 
-pub use self::tap::{Tap, TracedStanza};
-pub use self::usage::{Counts, Usage};
+pub use self::tap::{StanzaTracer, TracedStanza};
+pub use self::usage::{UsageCounters, UsageCounts};
 
 /// Answers other nodes' administrative requests, whose payloads are opaque to the router.
 #[async_trait]
-pub trait Handler: Send + Sync {
+pub trait InspectionHandler: Send + Sync {
     /// Answers another router's request.
-    async fn peer_call(&self, request: Bytes) -> Result<Bytes, AdministrationError>;
+    async fn handle_peer_call(&self, request: Bytes) -> Result<Bytes, AdministrationError>;
 
     /// Answers a connection manager's periodic report. It runs on the link's task, so it must be fast.
-    fn manager_report(&self, manager: &str, report: &[u8]) -> Bytes;
+    fn handle_manager_report(&self, manager: &str, report: &[u8]) -> Bytes;
 }
 
 /// A router's usage counts and the stanzas of its traced accounts.
 #[derive(Default)]
 pub struct Inspection {
     /// Counts for the statistics.
-    pub usage: Usage,
+    pub usage: UsageCounters,
     /// The stanzas of traced accounts.
-    pub tap: Tap,
-    handler: OnceLock<Weak<dyn Handler>>,
+    pub stanza_tracer: StanzaTracer,
+    handler: OnceLock<Weak<dyn InspectionHandler>>,
 }
 
 impl Inspection {
     /// Sets the handler of administrative requests. Later calls have no effect.
-    pub fn set_handler(&self, handler: Weak<dyn Handler>) {
+    pub fn set_handler(&self, handler: Weak<dyn InspectionHandler>) {
         self.handler.get_or_init(|| handler);
     }
 
-    pub(crate) fn handler(&self) -> Option<Arc<dyn Handler>> {
+    pub(crate) fn handler(&self) -> Option<Arc<dyn InspectionHandler>> {
         self.handler.get()?.upgrade()
     }
 
     pub(crate) fn record_client_stanza(&self, shard: ShardId, session: &FullJid, stanza: &Envelope) {
         self.usage.count_message(shard, session, stanza);
-        if self.tap.is_active() {
-            self.tap.record(session, true, stanza);
+        if self.stanza_tracer.is_active() {
+            self.stanza_tracer.record(session, true, stanza);
         }
     }
 }

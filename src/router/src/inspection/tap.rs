@@ -14,13 +14,13 @@ const TRACED_ACCOUNTS_MAX: usize = 32;
 const STANZAS_PER_TRACE_MAX: usize = 200;
 const ELEMENTS_PER_STANZA_MAX: usize = 40;
 /// How long a trace can be read after it has ended.
-const RETENTION: Duration = Duration::from_secs(600);
+const TRACE_RETENTION: Duration = Duration::from_secs(600);
 
 /// A recorded stanza.
 #[derive(Clone, Debug)]
 pub struct TracedStanza {
     /// When the stanza was recorded.
-    pub at: Timestamp,
+    pub recorded_at: Timestamp,
     /// The account's session.
     pub session: FullJid,
     /// Whether the client sent the stanza, rather than received it.
@@ -37,16 +37,16 @@ struct Trace {
 
 /// Records the structure of the stanzas of traced accounts, for a limited time.
 #[derive(Debug, Default)]
-pub struct Tap {
+pub struct StanzaTracer {
     is_active: AtomicBool,
     traces: Mutex<BTreeMap<String, Trace>>,
 }
 
-impl Tap {
+impl StanzaTracer {
     /// Traces an account until `duration` from now. Returns `false` if too many accounts are traced already.
-    pub fn start(&self, account: &BareJid, duration: Duration) -> bool {
-        let (mut traces, now) = (self.traces.lock(), clock::instant());
-        traces.retain(|_, trace| now < trace.ends_at + RETENTION);
+    pub fn start_trace(&self, account: &BareJid, duration: Duration) -> bool {
+        let (mut traces, now) = (self.traces.lock(), clock::monotonic_now());
+        traces.retain(|_, trace| now < trace.ends_at + TRACE_RETENTION);
         if traces.len() >= TRACED_ACCOUNTS_MAX && !traces.contains_key(account.as_str()) {
             return false;
         }
@@ -59,7 +59,8 @@ impl Tap {
     /// The account's last stanzas at this router, oldest first.
     pub fn stanzas(&self, account: &BareJid) -> Vec<TracedStanza> {
         let traces = self.traces.lock();
-        let trace = traces.get(account.as_str()).filter(|trace| clock::instant() < trace.ends_at + RETENTION);
+        let trace =
+            traces.get(account.as_str()).filter(|trace| clock::monotonic_now() < trace.ends_at + TRACE_RETENTION);
         trace.map(|trace| trace.stanzas.iter().cloned().collect()).unwrap_or_default()
     }
 
@@ -68,14 +69,14 @@ impl Tap {
     }
 
     pub(crate) fn record(&self, session: &FullJid, is_from_client: bool, stanza: &Envelope) {
-        let (mut traces, now) = (self.traces.lock(), clock::instant());
+        let (mut traces, now) = (self.traces.lock(), clock::monotonic_now());
         self.is_active.store(traces.values().any(|trace| now < trace.ends_at), Ordering::Relaxed);
         let Some(trace) = traces.get_mut(session.bare_str()).filter(|trace| now < trace.ends_at) else { return };
         if trace.stanzas.len() == STANZAS_PER_TRACE_MAX {
             trace.stanzas.pop_front();
         }
         trace.stanzas.push_back(TracedStanza {
-            at: clock::now(),
+            recorded_at: clock::now(),
             session: session.clone(),
             is_from_client,
             xml: to_redacted_xml(stanza),

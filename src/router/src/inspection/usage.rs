@@ -12,20 +12,20 @@ const KEYS_PER_MAP_MAX: usize = 16_384;
 
 /// The counts of one period.
 #[derive(Debug, Default)]
-pub struct Counts {
+pub struct UsageCounts {
     /// Messages with a body, by the sender's domain.
-    pub messages: HashMap<Box<str>, u64>,
+    pub messages_by_domain: HashMap<Box<str>, u64>,
     /// Groupchat messages with a body, by room.
-    pub rooms: HashMap<Box<str>, u64>,
+    pub messages_by_room: HashMap<Box<str>, u64>,
     /// New sessions, by account.
     pub logins: HashMap<Box<str>, u64>,
 }
 
 /// In-memory counts of messages and logins that are not yet in the database.
 #[derive(Debug, Default)]
-pub struct Usage([Mutex<Counts>; LOCK_STRIPES]);
+pub struct UsageCounters([Mutex<UsageCounts>; LOCK_STRIPES]);
 
-fn count(map: &mut HashMap<Box<str>, u64>, key: &str) {
+fn increment_count(map: &mut HashMap<Box<str>, u64>, key: &str) {
     if let Some(count) = map.get_mut(key) {
         *count += 1;
     } else if map.len() < KEYS_PER_MAP_MAX {
@@ -33,24 +33,24 @@ fn count(map: &mut HashMap<Box<str>, u64>, key: &str) {
     }
 }
 
-impl Usage {
+impl UsageCounters {
     pub(super) fn count_message(&self, shard: ShardId, sender: &FullJid, stanza: &Envelope) {
         if !stanza.flags.has(Flags::BODY) || stanza.flags.has(Flags::MAYBE_APPLIED) {
             return;
         }
         let mut counts = self.0[shard.0 as usize % LOCK_STRIPES].lock();
-        count(&mut counts.messages, sender.domain());
+        increment_count(&mut counts.messages_by_domain, sender.domain());
         if let (StanzaType::Message(MessageType::Groupchat), Some(room)) = (stanza.kind, &stanza.to) {
-            count(&mut counts.rooms, room.bare_str());
+            increment_count(&mut counts.messages_by_room, room.bare_str());
         }
     }
 
     pub(crate) fn count_login(&self, shard: ShardId, account: &BareJid) {
-        count(&mut self.0[shard.0 as usize % LOCK_STRIPES].lock().logins, account.as_str());
+        increment_count(&mut self.0[shard.0 as usize % LOCK_STRIPES].lock().logins, account.as_str());
     }
 
-    /// Returns and resets the counts since the last call, as one `Counts` per lock stripe.
-    pub fn take(&self) -> Vec<Counts> {
+    /// Returns and resets the counts since the last call, as one `UsageCounts` per lock stripe.
+    pub fn take_counts(&self) -> Vec<UsageCounts> {
         self.0.iter().map(|counts| std::mem::take(&mut *counts.lock())).collect()
     }
 }

@@ -8,7 +8,8 @@ use tracing::Instrument;
 use vesta_engine::SessionKey;
 use vesta_engine::hooks::Activity;
 use vesta_wire::attach::{
-    Announced, Inbound, OLDEST_VERSION, Relay, RelayKind, RequestId, ToManager, ToRouter, VERSION,
+    AnnounceOutcome, InboundEvent, OLDEST_SUPPORTED_VERSION, PROTOCOL_VERSION, Relay, RelayKind, RequestId, ToManager,
+    ToRouter,
 };
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::RouterLink;
@@ -17,12 +18,12 @@ use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::{BareJid, FullJid};
 
 use crate::clock;
-use crate::federation::Caller;
+use crate::federation::PendingManagerCall;
 use crate::router::Router;
 use crate::routing::managers::{ManagerHandle, NextToSend};
-use crate::shard::delivery::{Announcement, Arrival, SessionProgress};
-use crate::shard::failover::{Event, ResumeRequest};
-use crate::shard::leader::{ShardLeader, Work};
+use crate::shard::delivery::{AnnouncementReply, FrameArrival, SessionProgress};
+use crate::shard::failover::{FailoverEvent, ResumeRequest};
+use crate::shard::leader::{AccountEvent, ShardLeader};
 
 const FRAMES_PER_READ: usize = 256;
 
@@ -35,7 +36,7 @@ pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<Strin
         tracing::error!(?peer, %manager, "refused a connection manager whose name differs from its certificate's; change its name or reissue the certificate");
         return;
     }
-    if version < OLDEST_VERSION {
+    if version < OLDEST_SUPPORTED_VERSION {
         tracing::error!(%manager, version, "refused a connection manager whose version is too old; upgrade it");
         return;
     }
@@ -72,33 +73,35 @@ struct AttachedLink<'a> {
 impl<'a> AttachedLink<'a> {
     fn new(router: &'a Arc<Router>, handle: Arc<ManagerHandle>) -> Self {
         handle.send(welcome_frame(router));
-        router.managers.attach(handle.clone(), clock::instant());
+        router.managers.attach(handle.clone(), clock::monotonic_now());
         Self { router, handle }
     }
 
     /// How many of the manager's sessions are in the shards that this router leads.
-    fn sessions(&self) -> u64 {
+    fn session_count(&self) -> u64 {
         let name = &self.handle.name;
         let in_shard = |leader: &Arc<ShardLeader>| {
-            leader.state.read(|state| state.managers().find(|(it, _)| *it == name).map_or(0, |(_, count)| count))
+            leader.state.read(|state| {
+                state.session_counts_by_manager().find(|(it, _)| *it == name).map_or(0, |(_, count)| count)
+            })
         };
-        self.router.led_shards().iter().map(in_shard).sum()
+        self.router.active_shard_leaders().iter().map(in_shard).sum()
     }
 }
 
 impl Drop for AttachedLink<'_> {
     fn drop(&mut self) {
         let in_flight = self.handle.mark_closed();
-        self.router.managers.detach(&self.handle, clock::instant());
+        self.router.managers.detach(&self.handle, clock::monotonic_now());
         let mut leaders = self.router.all_shard_leaders();
-        leaders.retain(|leader| leader.delivery.link_lost(&self.handle, &in_flight));
+        leaders.retain(|leader| leader.delivery.on_link_lost(&self.handle, &in_flight));
         for lost in in_flight {
             match leaders.iter().any(|leader| leader.delivery.was_sent_in_this_term(&lost)) {
-                true => lost.guard.done(),
+                true => lost.guard.mark_done(),
                 false => self.router.requeue_unconfirmed(lost.shard, lost.stanza, lost.guard),
             }
         }
-        let (manager, sessions) = (&self.handle.name, self.sessions());
+        let (manager, sessions) = (&self.handle.name, self.session_count());
         // A manager that shuts down cleanly has already ended its sessions.
         if sessions == 0 || self.router.cancel.is_cancelled() {
             tracing::info!(%manager, "connection manager detached");
@@ -109,15 +112,15 @@ impl Drop for AttachedLink<'_> {
 }
 
 async fn write_frames(router: &Arc<Router>, handle: &Arc<ManagerHandle>) {
-    while let Some((permit, next)) = handle.next().await {
+    while let Some((permit, next)) = handle.next_to_send().await {
         match next {
             NextToSend::Frame(frame) => permit.send(frame),
             NextToSend::Session(session) => {
                 let sent = router
-                    .any_shard_leader(session.shard)
+                    .shard_leader_in_any_phase(session.shard)
                     .and_then(|leader| leader.delivery.send_next(session.number, handle, permit));
                 if let Some(guard) = sent {
-                    guard.done();
+                    guard.mark_done();
                     handle.mark_lagging(session);
                 }
             }
@@ -142,8 +145,8 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
             handle_inbound(router, handle, session, (epoch, sequence), event);
         }
         ToRouter::Delivered { session, epoch, sequence } => {
-            if let Some(leader) = router.any_shard_leader(session.shard) {
-                leader.delivery.confirm(session.number, epoch, sequence);
+            if let Some(leader) = router.shard_leader_in_any_phase(session.shard) {
+                leader.delivery.confirm_up_to(session.number, epoch, sequence);
             }
         }
         ToRouter::Ask { request, question, trace } => {
@@ -160,7 +163,7 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
             if let Some(leader) = leader_or_redirect(router, handle, request, &account) {
                 leader.submit_or_refuse(
                     &account,
-                    Work::Bind {
+                    AccountEvent::Bind {
                         manager: handle.clone(),
                         request,
                         resource,
@@ -171,30 +174,39 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
                 );
             }
         }
-        ToRouter::Resume { request, account, session, digest, handled, stream, login, generation } => {
+        ToRouter::Resume {
+            request,
+            account,
+            session_number: session,
+            secret_digest,
+            handled_count,
+            stream,
+            login_description: login,
+            credential_generation,
+        } => {
             if let Some(leader) = leader_or_redirect(router, handle, request, &account) {
                 let (manager, attempt) = (handle.clone(), leader.failover.next_resume_attempt());
                 let resume = ResumeRequest {
-                    attempt,
+                    attempt_number: attempt,
                     manager,
                     request,
-                    number: session,
-                    digest,
-                    handled,
+                    session_number: session,
+                    secret_digest,
+                    handled_count,
                     stream,
-                    login,
-                    generation,
+                    login_data: login,
+                    credential_generation,
                 };
-                leader.failover.resume_when_settled(account, resume);
+                leader.failover.resume_when_drained(account, resume);
             }
         }
-        ToRouter::Restore { session, epoch, last, stanzas } => {
-            if let Some(leader) = router.any_shard_leader(session.shard) {
-                leader.delivery.restore(session.number, epoch, last, stanzas);
+        ToRouter::Restore { session, epoch, last_sequence, stanzas } => {
+            if let Some(leader) = router.shard_leader_in_any_phase(session.shard) {
+                leader.delivery.restore_outbox(session.number, epoch, last_sequence, stanzas);
             }
         }
         ToRouter::State { session, epoch, state, is_repeated } => {
-            let Some(leader) = router.any_shard_leader(session.shard) else { return };
+            let Some(leader) = router.shard_leader_in_any_phase(session.shard) else { return };
             let key = SessionKey { number: session.number, epoch: epoch.0 };
             if leader.delivery.set_client_state(session.number, epoch, state, is_repeated) {
                 leader.failover.refresh_presence(key);
@@ -205,7 +217,7 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
         ToRouter::Detached { session, epoch } => handle_detached(router, session, epoch),
         ToRouter::Register { request, account, stanza } => {
             if let Some(leader) = leader_or_redirect(router, handle, request, &account) {
-                leader.submit_or_refuse(&account, Work::Register { manager: handle.clone(), request, stanza });
+                leader.submit_or_refuse(&account, AccountEvent::Register { manager: handle.clone(), request, stanza });
             }
         }
         ToRouter::Announce {
@@ -213,35 +225,49 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
             session,
             epoch,
             jid,
-            received,
-            delivered,
-            accepted,
-            sent,
+            last_received: received,
+            last_delivered: delivered,
+            last_accepted: accepted,
+            last_sent: sent,
             received_messages,
             high_water_marks,
             ..
         } => {
-            let progress = SessionProgress { received, delivered, accepted, sent, received_messages, high_water_marks };
+            let progress = SessionProgress {
+                outbound_received_up_to: received,
+                outbound_delivered_up_to: delivered,
+                inbound_accepted_up_to: accepted,
+                inbound_sent_up_to: sent,
+                received_messages,
+                high_water_marks,
+            };
             handle_announce(router, handle, term, (session, epoch), &jid, progress);
         }
-        ToRouter::Taken { receipt, refused } => {
-            for refused in handle.handle_receipt(receipt, &refused) {
-                match router.any_shard_leader(refused.shard).is_some_and(|leader| leader.delivery.on_refused(&refused))
+        ToRouter::Taken { last_receipt, refused_receipts } => {
+            for refused_receipts in handle.handle_receipt(last_receipt, &refused_receipts) {
+                match router
+                    .shard_leader_in_any_phase(refused_receipts.shard)
+                    .is_some_and(|leader| leader.delivery.on_delivery_refused(&refused_receipts))
                 {
-                    true => refused.guard.done(),
-                    false => router.requeue_unconfirmed(refused.shard, refused.stanza, refused.guard),
+                    true => refused_receipts.guard.mark_done(),
+                    false => router.requeue_unconfirmed(
+                        refused_receipts.shard,
+                        refused_receipts.stanza,
+                        refused_receipts.guard,
+                    ),
                 }
             }
         }
-        ToRouter::Relay(report @ Relay { peer: Relay::ROUTER, kind: RelayKind::Request, .. }) => {
-            let response = router.inspection.handler().map(|it| it.manager_report(&handle.name.name, &report.payload));
+        ToRouter::Relay(report @ Relay { peer_incarnation: Relay::ROUTER_PEER, kind: RelayKind::Request, .. }) => {
+            let response =
+                router.inspection.handler().map(|it| it.handle_manager_report(&handle.name.name, &report.payload));
             let payload = response.unwrap_or_default();
             handle.send(ToManager::Relay(Relay { kind: RelayKind::Response, payload, ..report }));
         }
         ToRouter::Relay(relay) => router.managers.relay(handle, relay),
-        ToRouter::PeerCall { request, queue, call } => {
-            if let Some(leader) = leader_or_redirect(router, handle, request, &queue) {
-                leader.handle_peer_call(&queue, Caller { manager: handle.clone(), request }, *call);
+        ToRouter::PeerCall { request, queue_jid, call } => {
+            if let Some(leader) = leader_or_redirect(router, handle, request, &queue_jid) {
+                leader.handle_peer_call(&queue_jid, PendingManagerCall { manager: handle.clone(), request }, *call);
             }
         }
         ToRouter::Ping => handle.send(ToManager::Pong),
@@ -258,10 +284,10 @@ fn leader_or_redirect(
     request: RequestId,
     account: &BareJid,
 ) -> Option<Arc<ShardLeader>> {
-    let shard = shard_of(account.as_str(), router.shards());
+    let shard = shard_of(account.as_str(), router.shard_count());
     let leader = router.active_shard_leader(shard);
     if leader.is_none() {
-        router.redirect(shard, handle, request);
+        router.redirect_to_leader(shard, handle, request);
     }
     leader
 }
@@ -273,19 +299,19 @@ fn handle_inbound(
     handle: &Arc<ManagerHandle>,
     session: SessionId,
     (epoch, sequence): (Epoch, Sequence),
-    event: Inbound,
+    event: InboundEvent,
 ) {
-    let Some(leader) = router.any_shard_leader(session.shard) else { return };
+    let Some(leader) = router.shard_leader_in_any_phase(session.shard) else { return };
     let key = SessionKey { number: session.number, epoch: epoch.0 };
     let Some(sender) = leader.state.session(key) else {
-        if let Inbound::Ended(_) = event {
-            handle.accept(session, epoch, sequence);
+        if let InboundEvent::Ended(_) = event {
+            handle.queue_accepted_ack(session, epoch, sequence);
         }
         return;
     };
     let frame_to_keep = Some(&event).filter(|_| !router.config.is_single_node());
     let arrival = leader.delivery.register_frame(session.number, epoch, sequence, frame_to_keep);
-    let is_end = matches!(event, Inbound::Ended(_));
+    let is_end = matches!(event, InboundEvent::Ended(_));
     if is_end {
         // The manager accepts no more stanzas for the session.
         leader.delivery.on_stream_ended(key);
@@ -297,17 +323,17 @@ fn handle_inbound(
     }
     // A manager ends a session with sequence number 1 if it never learned of the session, or has dropped it for hibernation.
     let is_unknown_to_manager = is_unregistered_end && sequence == Sequence(1) && !leader.delivery.is_hibernating(key);
-    if !matches!(arrival, Some(Arrival::Next | Arrival::Repeated)) && !is_unknown_to_manager {
+    if !matches!(arrival, Some(FrameArrival::Next | FrameArrival::NextMaybeProcessed)) && !is_unknown_to_manager {
         return;
     }
-    leader.process_frame(&sender, sequence, event, arrival == Some(Arrival::Repeated), Some(handle));
+    leader.process_frame(&sender, sequence, event, arrival == Some(FrameArrival::NextMaybeProcessed), Some(handle));
 }
 
 fn handle_detached(router: &Router, session: SessionId, epoch: Epoch) {
-    let Some(leader) = router.any_shard_leader(session.shard) else { return };
+    let Some(leader) = router.shard_leader_in_any_phase(session.shard) else { return };
     let key = SessionKey { number: session.number, epoch: epoch.0 };
     if let Some(account) = leader.state.account_of(key) {
-        leader.submit_or_refuse(&account, Work::Failover(Event::Detach(key)));
+        leader.submit_or_refuse(&account, AccountEvent::Failover(FailoverEvent::Detach(key)));
     }
 }
 
@@ -320,7 +346,7 @@ fn handle_announce(
     progress: SessionProgress,
 ) {
     let answer = |outcome| handle.send(ToManager::Announced { session, epoch, outcome });
-    let not_leader = || answer(Announced::NotLeader(router.leader(session.shard)));
+    let not_leader = || answer(AnnounceOutcome::NotLeader(router.leader(session.shard)));
     let Some(leader) = router.active_shard_leader(session.shard) else { return not_leader() };
     match term.cmp(&leader.state.term()) {
         // The manager announces the session again when it learns of this term.
@@ -334,18 +360,18 @@ fn handle_announce(
     });
     if !is_known {
         let Some(session) = leader.failover.lost_session_placeholder(key, jid) else {
-            return answer(Announced::Unknown);
+            return answer(AnnounceOutcome::Unknown);
         };
-        return leader.submit_or_refuse(jid, Work::LostSessionAnnounced { session, manager: handle.clone() });
+        return leader.submit_or_refuse(jid, AccountEvent::LostSessionAnnounced { session, manager: handle.clone() });
     }
     if leader.failover.drop_from_manager(key, handle) {
         return;
     }
-    match leader.delivery.on_announced(key, handle.clone(), progress) {
-        Some(Announcement { accepted, needs_restore }) => {
-            answer(Announced::Continues { term: leader.state.term(), accepted, needs_restore });
+    match leader.delivery.on_session_announced(key, handle.clone(), progress) {
+        Some(AnnouncementReply { accepted_up_to: accepted, needs_restore }) => {
+            answer(AnnounceOutcome::Continues { term: leader.state.term(), last_accepted: accepted, needs_restore });
             if leader.state.is_presumed_lost(key) {
-                leader.submit_or_refuse(jid, Work::Failover(Event::Attach(key)));
+                leader.submit_or_refuse(jid, AccountEvent::Failover(FailoverEvent::Attach(key)));
             }
         }
         None => not_leader(),
@@ -354,9 +380,9 @@ fn handle_announce(
 
 fn welcome_frame(router: &Router) -> ToManager {
     ToManager::Welcome {
-        version: VERSION,
-        node: router.node(),
-        shards: router.shards(),
+        version: PROTOCOL_VERSION,
+        node: router.node_id(),
+        shard_count: router.shard_count(),
         routers: router.routers(),
         leaders: router.leaders(),
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::mpsc;
-use vesta_wire::attach::VERSION;
+use vesta_wire::attach::PROTOCOL_VERSION;
 use vesta_wire::forward::{FromOwner, ToOwner};
 use vesta_wire::{NodeId, ShardId, Term};
 use vesta_xmpp::StanzaError;
@@ -18,7 +18,7 @@ use crate::router::Router;
 use crate::routing::AckGuard;
 use crate::routing::lane::Destination;
 use crate::routing::lanes::{BATCH_SIZE, Lanes};
-use crate::routing::queued::{self, Forward, QueuedForward};
+use crate::routing::queued::{self, ForwardItem, QueuedForward};
 use crate::shard::leader::ShardLeader;
 
 /// The interval at which timeouts are checked, and reconnections and retransmissions are attempted.
@@ -27,8 +27,8 @@ const TICK_INTERVAL: Duration = Duration::from_millis(250);
 const LEADERSHIP_WAIT_TICKS: u32 = 4;
 
 enum Event {
-    Up(NodeId, mpsc::Sender<ToOwner>),
-    Down(NodeId),
+    LinkUp(NodeId, mpsc::Sender<ToOwner>),
+    LinkDown(NodeId),
     Replies(NodeId, Vec<FromOwner>),
 }
 
@@ -42,7 +42,7 @@ struct Forwarder {
 #[derive(Default)]
 struct Peer {
     sender: Option<mpsc::Sender<ToOwner>>,
-    connecting: bool,
+    is_connecting: bool,
     /// Whether a failure to connect to this router has already been logged.
     is_failure_logged: bool,
     broadcast_copies: BroadcastCopyCounter,
@@ -60,9 +60,9 @@ pub async fn run(router: Arc<Router>, lanes: Arc<Lanes>) {
             biased;
             Some(event) = events.recv() => task.handle_event(event),
             ready = lanes.wait_for_ready_shards() => task.flush_shards(ready),
-            _ = tick.tick() => task.tick(clock::instant()),
+            _ = tick.tick() => task.tick(clock::monotonic_now()),
         }
-        task.router.metrics.forward_queue.set(lanes.pending() as i64);
+        task.router.metrics.forward_queue_length.set(lanes.pending_count() as i64);
     }
 }
 
@@ -106,31 +106,40 @@ impl Forwarder {
             }
             return SendOutcome::Blocked;
         };
-        let number = peer.last_frame_number + 1;
+        let request_number = peer.last_frame_number + 1;
         let destination = Destination { node: Some(node), term: self.router.leader(shard).term };
         let is_sent = self.lanes.with_lane(shard, |lane| {
-            let is_restart = lane.needs_restart_flag(node);
-            let Some(pending) = lane.next_for(destination) else { return false };
+            let starts_retransmission = lane.needs_restart_flag(node);
+            let Some(pending) = lane.peek_next_for(destination) else { return false };
             let (ingress, stanza, recipients, term) = match &pending.forward {
-                Forward::Single(arrived) => (arrived.ingress, arrived.stanza.clone(), Vec::new(), Term(0)),
-                Forward::Broadcast(broadcast) => {
+                ForwardItem::Single(arrived) => (arrived.ingress, arrived.stanza.clone(), Vec::new(), Term(0)),
+                ForwardItem::Broadcast(broadcast) => {
                     (None, broadcast.stanza.clone(), broadcast.recipients.to_vec(), broadcast.term)
                 }
             };
             let Ok(permit) = sender.try_reserve() else { return false };
             peer.broadcast_copies.count_sent(&stanza);
             let trace = pending.forward.guard().trace();
-            permit.send(ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace });
+            permit.send(ToOwner::Stanza {
+                request_number,
+                shard,
+                ingress,
+                starts_retransmission,
+                stanza,
+                recipients,
+                term,
+                trace,
+            });
             if let Some(pending) = lane.take_next() {
-                lane.mark_sent(destination, number, pending.mark_sent());
+                lane.mark_sent(destination, request_number, pending.mark_sent());
             }
             true
         });
         if !is_sent {
             return SendOutcome::Blocked;
         }
-        peer.last_frame_number = number;
-        peer.in_flight.insert(number, shard);
+        peer.last_frame_number = request_number;
+        peer.in_flight.insert(request_number, shard);
         self.router.metrics.count_forwarded_stanza();
         SendOutcome::Dispatched
     }
@@ -138,32 +147,34 @@ impl Forwarder {
     /// The node to send a shard's stanzas to: its leader, or one of its voters if the leader is unknown and there is no local replica. A
     /// voter replies with the leader.
     fn leader(&self, shard: ShardId) -> Option<NodeId> {
-        let own = self.router.node();
+        let own = self.router.node_id();
         if let Some(known) = self.router.leader(shard).node {
             return Some(known).filter(|node| *node != own);
         }
-        if self.router.group(shard).is_some() {
+        if self.router.shard_group(shard).is_some() {
             return None;
         }
-        let voters =
-            self.router.meta()?.read(|machine| machine.0.placement(shard).map_or(Vec::new(), |it| it.voters.clone()));
+        let voters = self
+            .router
+            .meta_group()?
+            .read(|machine| machine.0.placement(shard).map_or(Vec::new(), |it| it.voters.clone()));
         let is_linked = |node: &NodeId| self.peers.get(node).is_some_and(|peer| peer.sender.is_some());
         voters.iter().copied().find(is_linked).or_else(|| voters.iter().copied().find(|node| *node != own))
     }
 
     fn handle_event(&mut self, event: Event) {
         match event {
-            Event::Up(node, sender) => {
+            Event::LinkUp(node, sender) => {
                 let peer = self.peers.entry(node).or_default();
                 peer.sender = Some(sender);
                 peer.is_failure_logged = false;
                 peer.broadcast_copies = self.router.metrics.new_copy_counter();
                 self.flush_all();
             }
-            Event::Down(node) => {
+            Event::LinkDown(node) => {
                 if let Some(peer) = self.peers.get_mut(&node) {
                     peer.sender = None;
-                    peer.connecting = false;
+                    peer.is_connecting = false;
                     peer.in_flight.clear();
                 }
                 for shard in self.lanes.shards() {
@@ -181,22 +192,22 @@ impl Forwarder {
 
     fn handle_reply(&mut self, node: NodeId, answer: FromOwner) {
         match answer {
-            FromOwner::Done { numbers } => {
-                for number in numbers {
-                    if let Some(pending) = self.complete_frame(node, number) {
-                        pending.forward.done();
+            FromOwner::Done { request_numbers } => {
+                for request_number in request_numbers {
+                    if let Some(pending) = self.complete_frame(node, request_number) {
+                        pending.forward.mark_done();
                     }
                 }
             }
-            FromOwner::Failed { number, error } => {
-                if let Some(pending) = self.complete_frame(node, number) {
+            FromOwner::Failed { request_number, error } => {
+                if let Some(pending) = self.complete_frame(node, request_number) {
                     pending.forward.fail(&self.router, &error);
                 }
             }
             // Retransmitted on the next tick, or immediately if the reply names a new leader.
-            FromOwner::NotLeader { number, leader } => {
-                if let Some(shard) = self.take_in_flight(node, number) {
-                    self.lanes.mark_refused(shard, number);
+            FromOwner::NotLeader { request_number, leader } => {
+                if let Some(shard) = self.take_in_flight(node, request_number) {
+                    self.lanes.mark_refused(shard, request_number);
                     self.router.learn_leader(leader);
                 }
             }
@@ -218,12 +229,15 @@ impl Forwarder {
     }
 
     fn tick(&mut self, now: Instant) {
-        self.lanes.shards().filter(|shard| !self.lanes.is_idle(*shard)).for_each(|shard| self.expire(shard, now));
+        self.lanes
+            .shards()
+            .filter(|shard| !self.lanes.is_idle(*shard))
+            .for_each(|shard| self.expire_queued_forwards(shard, now));
         self.flush_all();
         self.lanes.take_deferred_probes().into_iter().for_each(|(from, to)| self.router.send_presence_probe(from, to));
     }
 
-    fn expire(&self, shard: ShardId, now: Instant) {
+    fn expire_queued_forwards(&self, shard: ShardId, now: Instant) {
         let timeout_error = StanzaError::new(Condition::ResourceConstraint)
             .with_text("The responsible server node does not respond. Try again later.");
         let is_congested = self.lanes.is_congested();
@@ -231,7 +245,7 @@ impl Forwarder {
             (queued::take_overdue_guards(lane, now), queued::take_expired(lane, now, is_congested))
         });
         // Outside the lock, because completing a guard may touch a lane.
-        released.into_iter().for_each(AckGuard::done);
+        released.into_iter().for_each(AckGuard::mark_done);
         expired.into_iter().for_each(|pending| pending.forward.fail(&self.router, &timeout_error));
     }
 
@@ -242,19 +256,20 @@ impl Forwarder {
 
     fn connect(&mut self, node: NodeId) {
         let peer = self.peers.entry(node).or_default();
-        if peer.connecting {
+        if peer.is_connecting {
             return;
         }
-        let Some(info) = self.router.router(node) else { return };
-        peer.connecting = true;
+        let Some(info) = self.router.router_info(node) else { return };
+        peer.is_connecting = true;
         let is_failure_logged = std::mem::replace(&mut peer.is_failure_logged, true);
         let (router, events) = (self.router.clone(), self.events.clone());
         self.router.spawn(async move {
             match router.dialers.forward.forward(&info).await {
                 Ok(mut link) => {
                     wait_for_known_leadership(&router).await;
-                    let hello = ToOwner::Hello { node: router.node(), version: VERSION };
-                    if link.sender.send(hello).await.is_ok() && events.send(Event::Up(node, link.sender)).await.is_ok()
+                    let hello = ToOwner::Hello { node: router.node_id(), version: PROTOCOL_VERSION };
+                    if link.sender.send(hello).await.is_ok()
+                        && events.send(Event::LinkUp(node, link.sender)).await.is_ok()
                     {
                         let mut answers = Vec::new();
                         while link.receiver.recv_many(&mut answers, BATCH_SIZE).await > 0 {
@@ -275,7 +290,7 @@ impl Forwarder {
                 }
             }
             // Sending fails only when the router stops, because the forwarding task runs until then.
-            let _ = events.send(Event::Down(node)).await;
+            let _ = events.send(Event::LinkDown(node)).await;
         });
     }
 }

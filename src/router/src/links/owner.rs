@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use vesta_wire::attach::{Leader, OLDEST_VERSION};
+use vesta_wire::attach::{Leader, OLDEST_SUPPORTED_VERSION};
 use vesta_wire::forward::{FromOwner, ToOwner};
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::OwnerLink;
@@ -14,7 +14,7 @@ use crate::router::Router;
 use crate::routing::account_overloaded_error;
 use crate::routing::forward_replies::ForwardReplies;
 use crate::routing::{AckGuard, Broadcast, RoutedStanza};
-use crate::shard::leader::{SubmitError, Work};
+use crate::shard::leader::{AccountEvent, SubmitError};
 
 const FRAMES_PER_READ: usize = 256;
 
@@ -23,7 +23,7 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
         tracing::warn!(?peer, "closing a router's link that did not begin with a hello frame");
         return;
     };
-    if version < OLDEST_VERSION {
+    if version < OLDEST_SUPPORTED_VERSION {
         tracing::error!(%node, ?peer, version, "refused a router whose version is too old; upgrade it");
         return;
     }
@@ -31,7 +31,7 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
     let replies = ForwardReplies::new(router.core.clone());
     let writer = async {
         loop {
-            for answer in replies.next().await {
+            for answer in replies.next_batch().await {
                 if link.sender.send(answer).await.is_err() {
                     return;
                 }
@@ -54,14 +54,18 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
 
 /// Submits a forwarded stanza to its shard's local leader. An early return drops the ack guard, which refuses the frame.
 fn handle_frame(router: &Arc<Router>, replies: &Arc<ForwardReplies>, node: NodeId, frame: ToOwner) {
-    let ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace } = frame else { return };
-    let failed = |error: StanzaError| replies.send(FromOwner::Failed { number, error });
+    let ToOwner::Stanza { request_number, shard, ingress, starts_retransmission, stanza, recipients, term, trace } =
+        frame
+    else {
+        return;
+    };
+    let failed = |error: StanzaError| replies.send(FromOwner::Failed { request_number, error });
     let to = router.engine().recipient(&stanza);
     if to.is_none() && recipients.is_empty() {
         return failed(Condition::BadRequest.into());
     }
-    let guard = AckGuard::for_router(replies, number, shard, trace);
-    if !replies.accepts_frame(shard, is_restart) {
+    let guard = AckGuard::for_router(replies, request_number, shard, trace);
+    if !replies.accepts_frame(shard, starts_retransmission) {
         return;
     }
     let Some(leader) = router.active_shard_leader(shard) else { return };
@@ -69,19 +73,19 @@ fn handle_frame(router: &Arc<Router>, replies: &Arc<ForwardReplies>, node: NodeI
         learn_leader(router, node, &stanza, term);
         let broadcast = Broadcast { stanza, recipients: recipients.into(), guard, term };
         if leader.broadcast(&broadcast).is_ok() {
-            broadcast.guard.done();
+            broadcast.guard.mark_done();
         }
         return;
     };
-    match leader.submit(&to, Work::Inbound(RoutedStanza { stanza, ingress, guard })) {
+    match leader.submit(&to, AccountEvent::Inbound(RoutedStanza { stanza, ingress, guard })) {
         Ok(()) | Err(SubmitError::LeadershipEnded(_)) => {}
         // The sending router bounces the stanza, as the response to the client's frame.
         Err(SubmitError::QueueFull(work)) => {
             router.metrics.count_refused_event("stanza");
             failed(account_overloaded_error());
-            if let Work::Inbound(arrived) = *work {
+            if let AccountEvent::Inbound(arrived) = *work {
                 arrived.guard.record_error(Condition::ResourceConstraint);
-                arrived.guard.done();
+                arrived.guard.mark_done();
             }
         }
     }
@@ -92,7 +96,7 @@ fn handle_frame(router: &Arc<Router>, replies: &Arc<ForwardReplies>, node: NodeI
 fn learn_leader(router: &Router, node: NodeId, stanza: &Envelope, term: Term) {
     let StanzaType::Presence(_) = stanza.kind else { return };
     let Some(sender) = &stanza.from else { return };
-    let shard = shard_of(sender.bare_str(), router.shards());
+    let shard = shard_of(sender.bare_str(), router.shard_count());
     if term > router.leader(shard).term {
         router.learn_leader(Leader { shard, term, node: Some(node) });
     }

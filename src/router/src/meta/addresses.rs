@@ -18,20 +18,20 @@ const ANNOUNCEMENT_TTL: Duration = Duration::from_secs(15);
 
 /// The latest announcement of each router.
 #[derive(Default)]
-pub struct Announcements(Mutex<BTreeMap<NodeId, (Arc<str>, Instant)>>);
+pub struct AnnouncedAddresses(Mutex<BTreeMap<NodeId, (Arc<str>, Instant)>>);
 
-impl Announcements {
+impl AnnouncedAddresses {
     /// Records that `node` is now at `address`.
     pub fn record(&self, node: NodeId, address: &str) {
-        let (mut announced, now) = (self.0.lock(), clock::instant());
+        let (mut announced, now) = (self.0.lock(), clock::monotonic_now());
         announced.retain(|_, (_, expires)| *expires > now);
         announced.insert(node, (address.into(), now + ANNOUNCEMENT_TTL));
     }
 
     /// `router` with its announced address, if there is a current one.
-    pub fn apply(&self, mut router: RouterInfo) -> RouterInfo {
+    pub fn with_announced_address(&self, mut router: RouterInfo) -> RouterInfo {
         if let Some((address, expires)) = self.0.lock().get(&router.node)
-            && *expires > clock::instant()
+            && *expires > clock::monotonic_now()
         {
             router.address = address.clone();
         }

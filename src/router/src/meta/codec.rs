@@ -23,21 +23,21 @@ impl From<prost::DecodeError> for MetaCodecError {
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct EntryMessage {
+struct RouterEntryMessage {
     #[prost(uint64, tag = "1")]
-    node: u64,
+    node_id: u64,
     #[prost(string, tag = "2")]
     name: String,
     #[prost(string, tag = "3")]
     address: String,
     #[prost(fixed64, tag = "4")]
-    disk: u64,
+    disk_id: u64,
     #[prost(string, tag = "5")]
     zone: String,
     #[prost(uint32, tag = "6")]
     status: u32,
     #[prost(uint32, tag = "7")]
-    version: u32,
+    protocol_version: u32,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -45,7 +45,7 @@ struct PlacementMessage {
     #[prost(uint64, repeated, tag = "1")]
     voters: Vec<u64>,
     #[prost(uint64, repeated, tag = "2")]
-    next: Vec<u64>,
+    target_voters: Vec<u64>,
     #[prost(uint32, tag = "3")]
     group: u32,
     #[prost(uint64, tag = "4")]
@@ -65,13 +65,13 @@ struct MetaMessage {
     #[prost(fixed64, optional, tag = "2")]
     cluster: Option<u64>,
     #[prost(uint32, tag = "3")]
-    shards: u32,
+    shard_count: u32,
     #[prost(message, repeated, tag = "4")]
-    routers: Vec<EntryMessage>,
+    routers: Vec<RouterEntryMessage>,
     #[prost(message, repeated, tag = "5")]
     placement: Vec<PlacementMessage>,
     #[prost(uint64, tag = "6")]
-    last_node: u64,
+    last_node_id: u64,
     #[prost(uint64, tag = "7")]
     generation: u64,
     #[prost(uint32, tag = "8")]
@@ -79,11 +79,11 @@ struct MetaMessage {
     #[prost(uint64, optional, tag = "9")]
     node: Option<u64>,
     #[prost(uint32, optional, tag = "10")]
-    size: Option<u32>,
+    desired_router_count: Option<u32>,
     #[prost(uint32, tag = "11")]
-    last_group: u32,
+    last_group_id: u32,
     #[prost(uint32, tag = "12")]
-    level: u32,
+    feature_level: u32,
 }
 
 const KIND_BOOTSTRAP: u32 = 1;
@@ -107,10 +107,10 @@ impl MetaCommand {
             ..of_kind(kind)
         };
         let message = match self {
-            MetaCommand::Bootstrap { cluster, generation, shards, bootstrap_node } => MetaMessage {
+            MetaCommand::Bootstrap { cluster, generation, shard_count, bootstrap_node } => MetaMessage {
                 cluster: Some(cluster.0),
                 generation: *generation,
-                shards: *shards,
+                shard_count: *shard_count,
                 routers: vec![bootstrap_node.into()],
                 ..of_kind(KIND_BOOTSTRAP)
             },
@@ -120,12 +120,15 @@ impl MetaCommand {
                 ..of_kind(KIND_ADMIT)
             },
             MetaCommand::Leave(node) => MetaMessage { node: Some(node.0), ..of_kind(KIND_LEAVE) },
-            MetaCommand::Resize(size) => MetaMessage { size: *size, ..of_kind(KIND_RESIZE) },
-            MetaCommand::Move { shard, to } => of_shard(KIND_MOVE, shard, to),
+            MetaCommand::Resize(size) => MetaMessage { desired_router_count: *size, ..of_kind(KIND_RESIZE) },
+            MetaCommand::Move { shard, target_voters } => of_shard(KIND_MOVE, shard, target_voters),
             MetaCommand::Moved { shard, voters } => of_shard(KIND_MOVED, shard, voters),
-            MetaCommand::Recover { shard, generation, on } => {
-                MetaMessage { shard: shard.0, generation: *generation, node: Some(on.0), ..of_kind(KIND_RECOVER) }
-            }
+            MetaCommand::Recover { shard, generation, recovering_node } => MetaMessage {
+                shard: shard.0,
+                generation: *generation,
+                node: Some(recovering_node.0),
+                ..of_kind(KIND_RECOVER)
+            },
             MetaCommand::Remove(node) => MetaMessage { node: Some(node.0), ..of_kind(KIND_REMOVE) },
         };
         message.encode_to_vec().into()
@@ -147,16 +150,18 @@ impl MetaCommand {
                 bootstrap_node: router?,
                 cluster: ClusterId(message.cluster.ok_or_else(|| missing("cluster"))?),
                 generation: message.generation,
-                shards: message.shards,
+                shard_count: message.shard_count,
             },
             KIND_ADMIT => MetaCommand::Admit { entry: router?, replaces_node: node },
             KIND_LEAVE => MetaCommand::Leave(node.ok_or_else(|| missing("node"))?),
-            KIND_RESIZE => MetaCommand::Resize(message.size),
-            KIND_MOVE => MetaCommand::Move { shard, to: voters },
+            KIND_RESIZE => MetaCommand::Resize(message.desired_router_count),
+            KIND_MOVE => MetaCommand::Move { shard, target_voters: voters },
             KIND_MOVED => MetaCommand::Moved { shard, voters },
-            KIND_RECOVER => {
-                MetaCommand::Recover { shard, generation: message.generation, on: node.ok_or_else(|| missing("node"))? }
-            }
+            KIND_RECOVER => MetaCommand::Recover {
+                shard,
+                generation: message.generation,
+                recovering_node: node.ok_or_else(|| missing("node"))?,
+            },
             KIND_REMOVE => MetaCommand::Remove(node.ok_or_else(|| missing("node"))?),
             other => return Err(MetaCodecError(format!("command {other}"))),
         })
@@ -171,8 +176,8 @@ impl MetaOutcome {
             MetaOutcome::Admitted(node) => (1, node.0),
             MetaOutcome::NameTaken(node) => (2, node.0),
             MetaOutcome::Refused => (3, 0),
-            MetaOutcome::Full => (4, 0),
-            MetaOutcome::TooOld(level) => (5, u64::from(level)),
+            MetaOutcome::ClusterFull => (4, 0),
+            MetaOutcome::VersionTooOld(level) => (5, u64::from(level)),
         };
         let mut out = vec![kind];
         out.extend_from_slice(&u64::to_be_bytes(node));
@@ -191,8 +196,8 @@ impl MetaOutcome {
             (1, Ok(node)) => MetaOutcome::Admitted(node),
             (2, Ok(node)) => MetaOutcome::NameTaken(node),
             (3, _) => MetaOutcome::Refused,
-            (4, _) => MetaOutcome::Full,
-            (5, Ok(NodeId(level))) => MetaOutcome::TooOld(level as u32),
+            (4, _) => MetaOutcome::ClusterFull,
+            (5, Ok(NodeId(level))) => MetaOutcome::VersionTooOld(level as u32),
             (kind, _) => return Err(MetaCodecError(format!("outcome {kind}"))),
         })
     }
@@ -204,12 +209,12 @@ impl MetaState {
         MetaMessage {
             kind: KIND_SNAPSHOT,
             cluster: self.cluster.map(|cluster| cluster.0),
-            routers: self.routers.values().map(EntryMessage::from).collect(),
+            routers: self.routers.values().map(RouterEntryMessage::from).collect(),
             placement: self.placement.iter().map(PlacementMessage::from).collect(),
-            last_node: self.last_node,
-            last_group: self.last_group,
-            size: self.size,
-            level: self.feature_level,
+            last_node_id: self.last_node_id,
+            last_group_id: self.last_group_id,
+            desired_router_count: self.desired_router_count,
+            feature_level: self.feature_level,
             generation: self.bootstrap_generation,
             ..MetaMessage::default()
         }
@@ -232,10 +237,10 @@ impl MetaState {
             bootstrap_generation: message.generation,
             routers: routers.map(|entry| (entry.info.node, entry)).collect(),
             placement: message.placement.into_iter().map(Placement::from).collect(),
-            last_node: message.last_node,
-            last_group: message.last_group,
-            size: message.size,
-            feature_level: message.level,
+            last_node_id: message.last_node_id,
+            last_group_id: message.last_group_id,
+            desired_router_count: message.desired_router_count,
+            feature_level: message.feature_level,
         })
     }
 }
@@ -252,7 +257,7 @@ impl From<&Placement> for PlacementMessage {
     fn from(placement: &Placement) -> Self {
         Self {
             voters: encode_node_ids(&placement.voters),
-            next: encode_node_ids(&placement.next),
+            target_voters: encode_node_ids(&placement.target_voters),
             superseded_targets: encode_node_ids(&placement.superseded_targets),
             group: placement.group.0,
             generation: placement.generation,
@@ -267,35 +272,35 @@ impl From<PlacementMessage> for Placement {
             group: GroupId(message.group),
             generation: message.generation,
             voters: decode_node_ids(message.voters),
-            next: decode_node_ids(message.next),
+            target_voters: decode_node_ids(message.target_voters),
             superseded_targets: decode_node_ids(message.superseded_targets),
             earlier_groups: message.earlier_groups.into_iter().map(GroupId).collect(),
         }
     }
 }
 
-impl From<&RouterEntry> for EntryMessage {
+impl From<&RouterEntry> for RouterEntryMessage {
     fn from(entry: &RouterEntry) -> Self {
         Self {
-            node: entry.info.node.0,
+            node_id: entry.info.node.0,
             name: entry.info.name.to_string(),
             address: entry.info.address.to_string(),
-            disk: entry.disk,
+            disk_id: entry.disk_id,
             zone: entry.zone.to_string(),
             status: match entry.status {
                 MemberStatus::Staying => 0,
                 MemberStatus::Leaving => 1,
                 MemberStatus::Replaced => 2,
             },
-            version: entry.version,
+            protocol_version: entry.protocol_version,
         }
     }
 }
 
-impl From<EntryMessage> for RouterEntry {
-    fn from(message: EntryMessage) -> Self {
+impl From<RouterEntryMessage> for RouterEntry {
+    fn from(message: RouterEntryMessage) -> Self {
         let info = RouterInfo {
-            node: NodeId(message.node),
+            node: NodeId(message.node_id),
             name: Arc::from(message.name),
             address: Arc::from(message.address),
         };
@@ -304,14 +309,20 @@ impl From<EntryMessage> for RouterEntry {
             1 => MemberStatus::Leaving,
             _ => MemberStatus::Replaced,
         };
-        Self { info, disk: message.disk, zone: Arc::from(message.zone), status, version: message.version }
+        Self {
+            info,
+            disk_id: message.disk_id,
+            zone: Arc::from(message.zone),
+            status,
+            protocol_version: message.protocol_version,
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::state::BOOTSTRAP_NODE;
-    use super::super::state::tests::{bootstrapped, router};
+    use super::super::state::tests::{bootstrapped_state, router};
     use super::*;
 
     #[test]
@@ -321,15 +332,15 @@ mod tests {
             MetaCommand::Bootstrap {
                 cluster: ClusterId(9),
                 generation: 6,
-                shards: 4,
+                shard_count: 4,
                 bootstrap_node: router("sr-0", 1),
             },
             MetaCommand::Admit { entry: router("sr-1", 2), replaces_node: None },
             MetaCommand::Admit { entry: router("sr-1", 3), replaces_node: Some(NodeId(3)) },
             MetaCommand::Admit { entry: router("sr-1", 4), replaces_node: None },
-            MetaCommand::Move { shard, to: vec![BOOTSTRAP_NODE, NodeId(4)] },
+            MetaCommand::Move { shard, target_voters: vec![BOOTSTRAP_NODE, NodeId(4)] },
             MetaCommand::Moved { shard, voters: vec![BOOTSTRAP_NODE, NodeId(4)] },
-            MetaCommand::Recover { shard, generation: 7, on: BOOTSTRAP_NODE },
+            MetaCommand::Recover { shard, generation: 7, recovering_node: BOOTSTRAP_NODE },
             MetaCommand::Resize(Some(2)),
             MetaCommand::Admit { entry: router("sr-2", 5), replaces_node: None },
             MetaCommand::Leave(NodeId(4)),
@@ -348,6 +359,6 @@ mod tests {
     fn data_from_a_newer_version_is_refused() {
         let newer = MetaMessage { kind: 99, ..MetaMessage::default() }.encode_to_vec();
         assert!(MetaCommand::decode(&newer).is_err() && MetaState::decode(&newer).is_err());
-        assert!(MetaCommand::decode(&bootstrapped().encode()).is_err());
+        assert!(MetaCommand::decode(&bootstrapped_state().encode()).is_err());
     }
 }

@@ -27,7 +27,7 @@ impl Machine for MetaMachine {
     fn apply(&mut self, index: u64, command: &[u8]) -> Bytes {
         match MetaCommand::decode(command) {
             Ok(command) => self.0.apply(index, command).encode(),
-            Err(error) => crate::unreadable::exit(&error),
+            Err(error) => crate::unreadable::exit_on_unreadable_state(&error),
         }
     }
 
@@ -52,6 +52,6 @@ pub async fn propose(
     let reply = meta.propose(command.encode()).await?;
     MetaOutcome::decode(&reply).map_err(|error| {
         tracing::error!(%error, "cannot decode the meta group's reply; report this bug");
-        crate::raft::ProposeError::Undecided
+        crate::raft::ProposeError::OutcomeUnknown
     })
 }

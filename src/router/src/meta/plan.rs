@@ -16,7 +16,7 @@ use std::sync::Arc;
 use vesta_wire::{NodeId, ShardId};
 
 /// Replicas per shard, if the cluster has that many routers.
-pub const REPLICAS: usize = 3;
+pub const REPLICAS_PER_SHARD: usize = 3;
 /// Maximum number of shards whose voters change concurrently.
 const CONCURRENT_MOVES_MAX: usize = 4;
 /// Maximum number of concurrent leadership transfers.
@@ -32,9 +32,9 @@ pub struct Member {
     /// The router's zone, or empty if it has none.
     pub zone: Arc<str>,
     /// Whether the router is being drained of all replicas and leaderships.
-    pub leaving: bool,
+    pub is_leaving: bool,
     /// Whether the router has not answered for a while. It keeps its replicas and gets no new ones.
-    pub lost: bool,
+    pub is_unreachable: bool,
 }
 
 /// A shard's voters and leader, as input to the planner.
@@ -43,7 +43,7 @@ pub struct ShardReplicas {
     /// The shard's current voters.
     pub voters: Vec<NodeId>,
     /// The shard's target voters. Empty unless a move is in progress.
-    pub next: Vec<NodeId>,
+    pub target_voters: Vec<NodeId>,
     /// The shard's leader, if known.
     pub leader: Option<NodeId>,
 }
@@ -65,7 +65,7 @@ pub enum Step {
         /// The affected shard.
         shard: ShardId,
         /// The new voters.
-        to: Vec<NodeId>,
+        target_voters: Vec<NodeId>,
     },
     /// Transfer a shard's leadership to another of its voters.
     HandOver {
@@ -79,7 +79,7 @@ pub enum Step {
 /// Returns the next steps. The result is empty if the placement is complete or is blocked by an unreachable router.
 pub fn plan(view: &ClusterView) -> Vec<Step> {
     let mut planner = Planner::new(view);
-    planner.repair();
+    planner.plan_repairs();
     planner.rebalance();
     // Leaderships are balanced only when no shard is moving.
     if planner.steps.is_empty() && planner.moves_in_progress == 0 {
@@ -89,25 +89,26 @@ pub fn plan(view: &ClusterView) -> Vec<Step> {
 }
 
 /// Counts the shards that are moving, have no leader, or are about to change. 0 means that the placement is complete.
-pub fn count_unsettled_shards(view: &ClusterView) -> u32 {
+pub fn count_unconverged_shards(view: &ClusterView) -> u32 {
     let planner = Planner::new(view);
     let has_leader = |shard: &ShardReplicas| shard.leader.is_some_and(|leader| planner.is_reachable(leader));
-    let moving_or_leaderless = view.shards.iter().filter(|shard| !shard.next.is_empty() || !has_leader(shard)).count();
+    let moving_or_leaderless =
+        view.shards.iter().filter(|shard| !shard.target_voters.is_empty() || !has_leader(shard)).count();
     (moving_or_leaderless + plan(view).len()) as u32
 }
 
 /// Chooses the voters of `meta`: five routers, three if there are four, or all if there are fewer. Reachable current voters are preferred.
 pub fn meta_voters(members: &[Member], voters: &[NodeId]) -> Vec<NodeId> {
     const VOTERS_MAX: usize = 5;
-    let staying = || members.iter().filter(|member| !member.leaving);
+    let staying = || members.iter().filter(|member| !member.is_leaving);
     let count = match staying().count() {
-        count if count > REPLICAS => (count - (count + 1) % 2).min(VOTERS_MAX),
+        count if count > REPLICAS_PER_SHARD => (count - (count + 1) % 2).min(VOTERS_MAX),
         count => count.max(1),
     };
     let mut chosen: Vec<&Member> = Vec::new();
     while let Some(next) = staying().filter(|it| !chosen.contains(it)).min_by_key(|it| {
         let count_in_same_zone = chosen.iter().filter(|other| share_zone(it, other)).count();
-        (it.lost && !voters.contains(&it.node), count_in_same_zone, !voters.contains(&it.node), it.node)
+        (it.is_unreachable && !voters.contains(&it.node), count_in_same_zone, !voters.contains(&it.node), it.node)
     }) && chosen.len() < count
     {
         chosen.push(next);
@@ -140,7 +141,7 @@ impl<'a> Planner<'a> {
                 *load += 1;
             }
         }
-        let moves_in_progress = view.shards.iter().filter(|shard| !shard.next.is_empty()).count();
+        let moves_in_progress = view.shards.iter().filter(|shard| !shard.target_voters.is_empty()).count();
         Self { view, members, replica_counts, moves_in_progress, steps: Vec::new() }
     }
 
@@ -149,11 +150,11 @@ impl<'a> Planner<'a> {
     }
 
     fn is_staying(&self, node: NodeId) -> bool {
-        self.members.get(&node).is_some_and(|member| !member.leaving)
+        self.members.get(&node).is_some_and(|member| !member.is_leaving)
     }
 
     fn is_reachable(&self, node: NodeId) -> bool {
-        self.members.get(&node).is_some_and(|member| !member.lost)
+        self.members.get(&node).is_some_and(|member| !member.is_unreachable)
     }
 
     fn has_quorum(&self, voters: &[NodeId]) -> bool {
@@ -164,24 +165,24 @@ impl<'a> Planner<'a> {
         self.moves_in_progress < CONCURRENT_MOVES_MAX
     }
 
-    fn add_move(&mut self, shard: ShardId, from: &ShardReplicas, to: Vec<NodeId>) {
+    fn add_move(&mut self, shard: ShardId, from: &ShardReplicas, target_voters: Vec<NodeId>) {
         for node in from.final_voters() {
             if let Some(load) = self.replica_counts.get_mut(node) {
                 *load -= 1;
             }
         }
-        to.iter().for_each(|node| *self.replica_counts.entry(*node).or_default() += 1);
-        self.moves_in_progress += usize::from(from.next.is_empty());
-        self.steps.push(Step::Move { shard, to });
+        target_voters.iter().for_each(|node| *self.replica_counts.entry(*node).or_default() += 1);
+        self.moves_in_progress += usize::from(from.target_voters.is_empty());
+        self.steps.push(Step::Move { shard, target_voters });
     }
 
     /// Plans moves for shards that lack a voter or have one on a leaving router.
-    fn repair(&mut self) {
+    fn plan_repairs(&mut self) {
         for (shard, replicas) in self.shards() {
-            let is_moving = !replicas.next.is_empty();
+            let is_moving = !replicas.target_voters.is_empty();
             // A move in progress gets a new target only if one of its incoming voters is unreachable.
             let is_stuck =
-                replicas.next.iter().any(|node| !replicas.voters.contains(node) && !self.is_reachable(*node));
+                replicas.target_voters.iter().any(|node| !replicas.voters.contains(node) && !self.is_reachable(*node));
             if if is_moving { !is_stuck } else { !self.can_start_move() } {
                 continue;
             }
@@ -194,8 +195,8 @@ impl<'a> Planner<'a> {
 
     /// Returns `voters` with missing voters added and leaving ones replaced.
     fn repaired_voters(&self, shard: ShardId, voters: &[NodeId]) -> Vec<NodeId> {
-        let staying = self.members.values().filter(|member| !member.leaving).count();
-        let size = staying.clamp(1, REPLICAS);
+        let staying = self.members.values().filter(|member| !member.is_leaving).count();
+        let size = staying.clamp(1, REPLICAS_PER_SHARD);
         let mut to: Vec<_> = voters.iter().copied().filter(|node| self.is_staying(*node)).collect();
         while to.len() < size
             && let Some(node) = self.candidates(&to).min_by_key(|node| self.placement_cost(shard, *node, &to))
@@ -238,10 +239,10 @@ impl<'a> Planner<'a> {
 
     /// Swaps one voter for another where that puts a shard in more zones or balances the routers' loads.
     fn rebalance(&mut self) {
-        while self.can_start_move() && self.is_uneven() {
+        while self.can_start_move() && self.may_need_rebalancing() {
             let planned: Vec<_> = self.steps.iter().map(Step::shard).collect();
             let idle = self.shards().filter(|(shard, replicas)| {
-                replicas.next.is_empty() && !planned.contains(shard) && self.has_quorum(&replicas.voters)
+                replicas.target_voters.is_empty() && !planned.contains(shard) && self.has_quorum(&replicas.voters)
             });
             let best =
                 idle.flat_map(|(shard, replicas)| self.voter_swaps(shard, replicas)).max_by_key(|(gain, ..)| *gain);
@@ -251,7 +252,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Whether rebalancing might help. This cheap check skips the search in a balanced cluster.
-    fn is_uneven(&self) -> bool {
+    fn may_need_rebalancing(&self) -> bool {
         let replica_counts = || self.candidates(&[]).map(|node| self.replica_counts[&node]);
         let has_zones = self.members.values().any(|member| !member.zone.is_empty());
         has_zones || replica_counts().max() > replica_counts().min().map(|least| least + 1)
@@ -345,7 +346,7 @@ type SwapGain = (isize, isize, bool, u64);
 impl ShardReplicas {
     /// The shard's voters once any move in progress completes.
     fn final_voters(&self) -> &[NodeId] {
-        if self.next.is_empty() { &self.voters } else { &self.next }
+        if self.target_voters.is_empty() { &self.voters } else { &self.target_voters }
     }
 }
 

@@ -14,13 +14,13 @@ pub struct RouterEntry {
     /// Id, name and address.
     pub info: RouterInfo,
     /// The random id that was assigned to the router's disk when the disk was empty.
-    pub disk: u64,
+    pub disk_id: u64,
     /// The router's zone, or empty if it has none.
     pub zone: Arc<str>,
     /// Whether the router is a regular member, is leaving or was replaced.
     pub status: MemberStatus,
-    /// The protocol version of the router's release ([`vesta_wire::attach::VERSION`]).
-    pub version: u32,
+    /// The protocol version of the router's release ([`vesta_wire::attach::FORMAT_VERSION`]).
+    pub protocol_version: u32,
 }
 
 /// Whether a router remains a member of the cluster.
@@ -45,7 +45,7 @@ pub struct Placement {
     /// The shard's voters, as last reported to `meta`.
     pub voters: Vec<NodeId>,
     /// The shard's target voters. Empty unless a move is in progress.
-    pub next: Vec<NodeId>,
+    pub target_voters: Vec<NodeId>,
     /// The target voters of moves that a later move has replaced. They may already be voters and be needed for a quorum.
     pub superseded_targets: Vec<NodeId>,
     /// The shard's groups from before quorum recovery, oldest first, limited to those that the recovering router had a replica of. The
@@ -63,7 +63,7 @@ pub enum MetaCommand {
         /// The first generation, greater than that of any earlier cluster on the same database.
         generation: u64,
         /// The number of shards, which never changes.
-        shards: u32,
+        shard_count: u32,
         /// The router that bootstraps the cluster.
         bootstrap_node: RouterEntry,
     },
@@ -83,7 +83,7 @@ pub enum MetaCommand {
         /// The affected shard.
         shard: ShardId,
         /// The complete set of target voters.
-        to: Vec<NodeId>,
+        target_voters: Vec<NodeId>,
     },
     /// Records that a shard's voters have changed.
     Moved {
@@ -99,7 +99,7 @@ pub enum MetaCommand {
         /// The shard's new generation, greater than any earlier one.
         generation: u64,
         /// The router that recovers the shard.
-        on: NodeId,
+        recovering_node: NodeId,
     },
     /// Removes a router that holds no more replicas. Its id is never reused.
     Remove(NodeId),
@@ -115,9 +115,9 @@ pub enum MetaOutcome {
     /// A router of that name is admitted under this id, with another disk.
     NameTaken(NodeId),
     /// The cluster has reached its size limit.
-    Full,
+    ClusterFull,
     /// The router's release is older than this feature level, and could not read the replicated data.
-    TooOld(u32),
+    VersionTooOld(u32),
     /// The command is not allowed in the current state.
     Refused,
 }
@@ -131,10 +131,10 @@ pub struct MetaState {
     pub(super) routers: BTreeMap<NodeId, RouterEntry>,
     pub(super) placement: Vec<Placement>,
     /// The last node id assigned. Ids only grow, so an id up to this one that is missing from `routers` belongs to a removed router.
-    pub(super) last_node: u64,
+    pub(super) last_node_id: u64,
     /// The last group id assigned.
-    pub(super) last_group: u32,
-    pub(super) size: Option<u32>,
+    pub(super) last_group_id: u32,
+    pub(super) desired_router_count: Option<u32>,
     pub(super) feature_level: u32,
 }
 
@@ -148,53 +148,61 @@ impl MetaState {
     /// Applies the command of the entry at `index`.
     pub fn apply(&mut self, index: u64, command: MetaCommand) -> MetaOutcome {
         let outcome = self.apply_command(index, command);
-        let oldest =
-            self.entries().filter(|entry| entry.status != MemberStatus::Replaced).map(|entry| entry.version).min();
+        let oldest = self
+            .router_entries()
+            .filter(|entry| entry.status != MemberStatus::Replaced)
+            .map(|entry| entry.protocol_version)
+            .min();
         self.feature_level = self.feature_level.max(oldest.unwrap_or(0));
         outcome
     }
 
     fn apply_command(&mut self, index: u64, command: MetaCommand) -> MetaOutcome {
         match command {
-            MetaCommand::Bootstrap { cluster, generation, shards, bootstrap_node } => {
+            MetaCommand::Bootstrap { cluster, generation, shard_count, bootstrap_node } => {
                 if self.cluster.is_none() {
-                    self.bootstrap(cluster, generation, shards, bootstrap_node);
+                    self.bootstrap(cluster, generation, shard_count, bootstrap_node);
                 }
                 MetaOutcome::Done
             }
             MetaCommand::Admit { entry, replaces_node } => self.admit(index, entry, replaces_node),
             MetaCommand::Leave(node) => self.leave(node),
             MetaCommand::Resize(size) => {
-                self.size = size;
+                self.desired_router_count = size;
                 MetaOutcome::Done
             }
-            MetaCommand::Move { shard, to } => self.update_placement(shard, |placement| {
-                let old_targets = std::mem::replace(&mut placement.next, to);
+            MetaCommand::Move { shard, target_voters } => self.update_placement(shard, |placement| {
+                let old_targets = std::mem::replace(&mut placement.target_voters, target_voters);
                 placement.superseded_targets.extend(old_targets);
                 placement.superseded_targets.sort_unstable();
                 placement.superseded_targets.dedup();
             }),
             MetaCommand::Moved { shard, voters } => self.update_placement(shard, |placement| {
-                if placement.next == voters {
-                    placement.next.clear();
+                if placement.target_voters == voters {
+                    placement.target_voters.clear();
                     placement.superseded_targets.clear();
                 }
                 placement.voters = voters;
                 placement.earlier_groups.clear();
             }),
-            MetaCommand::Recover { shard, generation, on } => {
-                let group = GroupId(self.last_group + 1);
+            MetaCommand::Recover { shard, generation, recovering_node } => {
+                let group = GroupId(self.last_group_id + 1);
                 let outcome = self.update_placement(shard, |placement| {
-                    let mut earlier_groups = match placement.voters == [on] {
+                    let mut earlier_groups = match placement.voters == [recovering_node] {
                         // The router may not have initialized the previous group yet.
                         true => std::mem::take(&mut placement.earlier_groups),
                         false => Vec::new(),
                     };
-                    earlier_groups.extend(placement.holders().any(|holder| holder == on).then_some(placement.group));
+                    earlier_groups.extend(
+                        placement.replica_nodes().any(|holder| holder == recovering_node).then_some(placement.group),
+                    );
                     earlier_groups.drain(..earlier_groups.len().saturating_sub(EARLIER_GROUPS_MAX));
-                    *placement = Placement { earlier_groups, ..Placement::with_single_voter(group, generation, on) };
+                    *placement = Placement {
+                        earlier_groups,
+                        ..Placement::with_single_voter(group, generation, recovering_node)
+                    };
                 });
-                self.last_group += u32::from(outcome == MetaOutcome::Done);
+                self.last_group_id += u32::from(outcome == MetaOutcome::Done);
                 outcome
             }
             MetaCommand::Remove(node) => self.remove_router(node),
@@ -208,8 +216,8 @@ impl MetaState {
             .collect();
         self.cluster = Some(cluster);
         self.bootstrap_generation = generation;
-        self.last_group = shards;
-        self.last_node = BOOTSTRAP_NODE.0;
+        self.last_group_id = shards;
+        self.last_node_id = BOOTSTRAP_NODE.0;
         self.routers.insert(BOOTSTRAP_NODE, bootstrap_node);
     }
 
@@ -217,17 +225,17 @@ impl MetaState {
         if self.cluster.is_none() {
             return MetaOutcome::Refused;
         }
-        if entry.version < self.feature_level {
-            return MetaOutcome::TooOld(self.feature_level);
+        if entry.protocol_version < self.feature_level {
+            return MetaOutcome::VersionTooOld(self.feature_level);
         }
         let has_same_name =
             |it: &&mut RouterEntry| it.info.name == entry.info.name && it.status != MemberStatus::Replaced;
         let known = self.routers.values_mut().find(has_same_name);
         let replaces = match known {
-            Some(known) if known.disk == entry.disk => {
+            Some(known) if known.disk_id == entry.disk_id => {
                 known.info.address = entry.info.address;
                 known.zone = entry.zone;
-                known.version = entry.version;
+                known.protocol_version = entry.protocol_version;
                 return MetaOutcome::Admitted(known.info.node);
             }
             Some(known) if replaces_node == Some(known.info.node) => {
@@ -237,18 +245,20 @@ impl MetaState {
             Some(known) => return MetaOutcome::NameTaken(known.info.node),
             None => false,
         };
-        if !replaces && self.size.is_some_and(|size| self.staying().count() >= size as usize) {
-            return MetaOutcome::Full;
+        if !replaces
+            && self.desired_router_count.is_some_and(|size| self.non_leaving_routers().count() >= size as usize)
+        {
+            return MetaOutcome::ClusterFull;
         }
-        self.last_node = index.max(self.last_node + 1);
-        let node = NodeId(self.last_node);
+        self.last_node_id = index.max(self.last_node_id + 1);
+        let node = NodeId(self.last_node_id);
         entry.info.node = node;
         self.routers.insert(node, entry);
         MetaOutcome::Admitted(node)
     }
 
     fn leave(&mut self, node: NodeId) -> MetaOutcome {
-        let is_last = self.staying().all(|entry| entry.info.node == node);
+        let is_last = self.non_leaving_routers().all(|entry| entry.info.node == node);
         match self.routers.get_mut(&node) {
             Some(entry) if !is_last => {
                 if entry.status == MemberStatus::Staying {
@@ -292,7 +302,7 @@ impl MetaState {
     }
 
     /// How many shards there are.
-    pub fn shards(&self) -> u32 {
+    pub fn shard_count(&self) -> u32 {
         self.placement.len() as u32
     }
 
@@ -313,18 +323,18 @@ impl MetaState {
     }
 
     /// The maximum number of routers, if one is set.
-    pub fn size(&self) -> Option<u32> {
-        self.size
+    pub fn desired_router_count(&self) -> Option<u32> {
+        self.desired_router_count
     }
 
     /// All routers that were admitted and not removed, in the order of their ids.
-    pub fn entries(&self) -> impl Iterator<Item = &RouterEntry> {
+    pub fn router_entries(&self) -> impl Iterator<Item = &RouterEntry> {
         self.routers.values()
     }
 
     /// The routers that may be running: all except those that were replaced.
     pub fn routers(&self) -> impl Iterator<Item = &RouterInfo> {
-        self.entries().filter(|entry| entry.status != MemberStatus::Replaced).map(|entry| &entry.info)
+        self.router_entries().filter(|entry| entry.status != MemberStatus::Replaced).map(|entry| &entry.info)
     }
 
     /// Looks up a router by id.
@@ -334,23 +344,25 @@ impl MetaState {
 
     /// Whether a router was removed. `true` is reliable even on a stale replica.
     pub fn was_removed(&self, node: NodeId) -> bool {
-        node.0 <= self.last_node && !self.routers.contains_key(&node)
+        node.0 <= self.last_node_id && !self.routers.contains_key(&node)
     }
 
     /// Whether a router holds a replica of any shard, or is about to.
     pub fn holds_replica(&self, node: NodeId) -> bool {
-        self.placement.iter().any(|placement| placement.holders().any(|holder| holder == node))
+        self.placement.iter().any(|placement| placement.replica_nodes().any(|holder| holder == node))
     }
 
     /// Whether a router remains a member: it is not being decommissioned, was not replaced, and is within the size limit.
     pub fn is_staying(&self, node: NodeId) -> bool {
-        self.staying().take(self.size.map_or(usize::MAX, |size| size as usize)).any(|entry| entry.info.node == node)
+        self.non_leaving_routers()
+            .take(self.desired_router_count.map_or(usize::MAX, |size| size as usize))
+            .any(|entry| entry.info.node == node)
     }
 
     /// The routers that are neither being decommissioned nor replaced, by ordinal. Those beyond the size limit come last, like the last
     /// pods of a StatefulSet.
-    fn staying(&self) -> impl Iterator<Item = &RouterEntry> {
-        let mut staying: Vec<_> = self.entries().filter(|entry| entry.status == MemberStatus::Staying).collect();
+    fn non_leaving_routers(&self) -> impl Iterator<Item = &RouterEntry> {
+        let mut staying: Vec<_> = self.router_entries().filter(|entry| entry.status == MemberStatus::Staying).collect();
         staying.sort_by_key(|entry| (statefulset_ordinal(&entry.info.name), entry.info.node));
         staying.into_iter()
     }
@@ -363,17 +375,19 @@ impl Placement {
             group,
             generation,
             voters: vec![on],
-            next: Vec::new(),
+            target_voters: Vec::new(),
             superseded_targets: Vec::new(),
             earlier_groups: Vec::new(),
         }
     }
 
     /// The routers that have a replica: current voters, target voters, and the targets of superseded moves.
-    pub fn holders(&self) -> impl Iterator<Item = NodeId> {
-        let incoming = self.next.iter().filter(|node| !self.voters.contains(node));
-        let former =
-            self.superseded_targets.iter().filter(|node| !self.voters.contains(node) && !self.next.contains(node));
+    pub fn replica_nodes(&self) -> impl Iterator<Item = NodeId> {
+        let incoming = self.target_voters.iter().filter(|node| !self.voters.contains(node));
+        let former = self
+            .superseded_targets
+            .iter()
+            .filter(|node| !self.voters.contains(node) && !self.target_voters.contains(node));
         self.voters.iter().chain(incoming).chain(former).copied()
     }
 }
@@ -388,45 +402,45 @@ fn statefulset_ordinal(name: &str) -> u64 {
 pub(super) mod tests {
     use super::*;
 
-    pub(crate) fn router(name: &str, disk: u64) -> RouterEntry {
+    pub(crate) fn router(name: &str, disk_id: u64) -> RouterEntry {
         let info = RouterInfo { node: BOOTSTRAP_NODE, name: name.into(), address: "localhost:1".into() };
-        RouterEntry { info, disk, zone: "a".into(), status: MemberStatus::Staying, version: 1 }
+        RouterEntry { info, disk_id, zone: "a".into(), status: MemberStatus::Staying, protocol_version: 1 }
     }
 
-    pub(crate) fn bootstrapped() -> MetaState {
+    pub(crate) fn bootstrapped_state() -> MetaState {
         let mut state = MetaState::default();
         let bootstrap = MetaCommand::Bootstrap {
             cluster: ClusterId(9),
             generation: 6,
-            shards: 4,
+            shard_count: 4,
             bootstrap_node: router("sr-0", 1),
         };
         state.apply(2, bootstrap);
         state
     }
 
-    fn admit(name: &str, disk: u64) -> MetaCommand {
+    fn admit_command(name: &str, disk: u64) -> MetaCommand {
         MetaCommand::Admit { entry: router(name, disk), replaces_node: None }
     }
 
     #[test]
     fn node_id_comes_from_the_log_index_and_is_never_reused() {
-        let mut state = bootstrapped();
-        assert_eq!(state.apply(7, admit("sr-1", 2)), MetaOutcome::Admitted(NodeId(7)));
-        assert_eq!(state.apply(7, admit("sr-2", 3)), MetaOutcome::Admitted(NodeId(8)));
-        assert_eq!(state.apply(8, admit("sr-3", 4)), MetaOutcome::Admitted(NodeId(9)));
+        let mut state = bootstrapped_state();
+        assert_eq!(state.apply(7, admit_command("sr-1", 2)), MetaOutcome::Admitted(NodeId(7)));
+        assert_eq!(state.apply(7, admit_command("sr-2", 3)), MetaOutcome::Admitted(NodeId(8)));
+        assert_eq!(state.apply(8, admit_command("sr-3", 4)), MetaOutcome::Admitted(NodeId(9)));
         assert_eq!(state.apply(10, MetaCommand::Leave(NodeId(9))), MetaOutcome::Done);
         assert_eq!(state.apply(11, MetaCommand::Remove(NodeId(9))), MetaOutcome::Done);
         assert!(state.was_removed(NodeId(9)) && !state.was_removed(NodeId(12)));
-        assert_eq!(state.apply(12, admit("sr-3", 4)), MetaOutcome::Admitted(NodeId(12)));
+        assert_eq!(state.apply(12, admit_command("sr-3", 4)), MetaOutcome::Admitted(NodeId(12)));
     }
 
     #[test]
     fn admission_is_idempotent_and_an_empty_disk_gets_a_new_id_only_as_a_replacement() {
-        let mut state = bootstrapped();
-        state.apply(7, admit("sr-1", 2));
-        assert_eq!(state.apply(9, admit("sr-1", 2)), MetaOutcome::Admitted(NodeId(7)));
-        assert_eq!(state.apply(10, admit("sr-1", 5)), MetaOutcome::NameTaken(NodeId(7)));
+        let mut state = bootstrapped_state();
+        state.apply(7, admit_command("sr-1", 2));
+        assert_eq!(state.apply(9, admit_command("sr-1", 2)), MetaOutcome::Admitted(NodeId(7)));
+        assert_eq!(state.apply(10, admit_command("sr-1", 5)), MetaOutcome::NameTaken(NodeId(7)));
         let successor = MetaCommand::Admit { entry: router("sr-1", 5), replaces_node: Some(NodeId(7)) };
         assert_eq!(state.apply(11, successor), MetaOutcome::Admitted(NodeId(11)));
         assert!(state.is_staying(NodeId(11)) && !state.is_staying(NodeId(7)));
@@ -435,61 +449,64 @@ pub(super) mod tests {
 
     #[test]
     fn cluster_bootstraps_once_with_all_shards_on_the_first_router() {
-        let mut state = bootstrapped();
+        let mut state = bootstrapped_state();
         let again = MetaCommand::Bootstrap {
             cluster: ClusterId(10),
             generation: 7,
-            shards: 8,
+            shard_count: 8,
             bootstrap_node: router("other", 1),
         };
         state.apply(3, again);
-        assert_eq!((state.cluster(), state.shards()), (Some(ClusterId(9)), 4));
+        assert_eq!((state.cluster(), state.shard_count()), (Some(ClusterId(9)), 4));
         assert_eq!(state.placement(ShardId(3)), Some(&Placement::with_single_voter(GroupId(4), 6, BOOTSTRAP_NODE)));
     }
 
     #[test]
     fn moving_shard_keeps_old_and_new_replicas_until_the_move_completes() {
-        let mut state = bootstrapped();
-        state.apply(7, admit("sr-1", 2));
+        let mut state = bootstrapped_state();
+        state.apply(7, admit_command("sr-1", 2));
         let (shard, both) = (ShardId(2), vec![BOOTSTRAP_NODE, NodeId(7)]);
-        state.apply(8, MetaCommand::Move { shard, to: vec![NodeId(7)] });
-        assert_eq!(state.placement(shard).expect("a shard").holders().collect::<Vec<_>>(), both);
+        state.apply(8, MetaCommand::Move { shard, target_voters: vec![NodeId(7)] });
+        assert_eq!(state.placement(shard).expect("a shard").replica_nodes().collect::<Vec<_>>(), both);
         // The move gets a new target. The earlier target may already be a voter, and keeps its replica.
-        state.apply(9, MetaCommand::Move { shard, to: vec![BOOTSTRAP_NODE] });
-        assert_eq!(state.placement(shard).expect("a shard").holders().collect::<Vec<_>>(), both);
+        state.apply(9, MetaCommand::Move { shard, target_voters: vec![BOOTSTRAP_NODE] });
+        assert_eq!(state.placement(shard).expect("a shard").replica_nodes().collect::<Vec<_>>(), both);
         // The target changed again in the meantime, so the completed change does not end the move.
-        state.apply(9, MetaCommand::Move { shard, to: both.clone() });
+        state.apply(9, MetaCommand::Move { shard, target_voters: both.clone() });
         state.apply(10, MetaCommand::Moved { shard, voters: vec![NodeId(7)] });
-        assert_eq!(state.placement(shard).expect("a shard").next, both);
+        assert_eq!(state.placement(shard).expect("a shard").target_voters, both);
         state.apply(11, MetaCommand::Moved { shard, voters: both.clone() });
         let placement = state.placement(shard).expect("a shard");
-        assert_eq!((&placement.voters, placement.next.len(), placement.superseded_targets.len()), (&both, 0, 0));
+        assert_eq!(
+            (&placement.voters, placement.target_voters.len(), placement.superseded_targets.len()),
+            (&both, 0, 0)
+        );
     }
 
     #[test]
     fn quorum_recovery_gives_a_shard_a_new_group_and_generation() {
-        let mut state = bootstrapped();
+        let mut state = bootstrapped_state();
         for group in [5, 6] {
             let generation = 10 + u64::from(group);
-            state.apply(8, MetaCommand::Recover { shard: ShardId(0), generation, on: BOOTSTRAP_NODE });
+            state.apply(8, MetaCommand::Recover { shard: ShardId(0), generation, recovering_node: BOOTSTRAP_NODE });
             let placement = state.placement(ShardId(0)).expect("a shard");
             assert_eq!((placement.group, placement.generation), (GroupId(group), generation));
         }
-        let unknown_shard = MetaCommand::Recover { shard: ShardId(4), generation: 20, on: BOOTSTRAP_NODE };
+        let unknown_shard = MetaCommand::Recover { shard: ShardId(4), generation: 20, recovering_node: BOOTSTRAP_NODE };
         assert_eq!(state.apply(9, unknown_shard), MetaOutcome::Refused);
     }
 
     #[test]
     fn recovered_shard_is_seeded_from_earlier_groups_until_it_has_other_voters() {
-        let mut state = bootstrapped();
-        state.apply(7, admit("sr-1", 2));
+        let mut state = bootstrapped_state();
+        state.apply(7, admit_command("sr-1", 2));
         let (shard, second) = (ShardId(0), NodeId(7));
         let earlier_groups = |state: &MetaState| state.placement(shard).expect("a shard").earlier_groups.clone();
-        state.apply(8, MetaCommand::Recover { shard, generation: 11, on: BOOTSTRAP_NODE });
+        state.apply(8, MetaCommand::Recover { shard, generation: 11, recovering_node: BOOTSTRAP_NODE });
         assert_eq!(earlier_groups(&state), [GroupId(1)]);
-        state.apply(9, MetaCommand::Recover { shard, generation: 12, on: second });
+        state.apply(9, MetaCommand::Recover { shard, generation: 12, recovering_node: second });
         assert_eq!(earlier_groups(&state), [], "any replica on this router's disk is stale");
-        state.apply(10, MetaCommand::Recover { shard, generation: 13, on: second });
+        state.apply(10, MetaCommand::Recover { shard, generation: 13, recovering_node: second });
         assert_eq!(earlier_groups(&state), [GroupId(6)]);
         state.apply(11, MetaCommand::Moved { shard, voters: vec![BOOTSTRAP_NODE, second] });
         assert_eq!(earlier_groups(&state), []);
@@ -498,10 +515,10 @@ pub(super) mod tests {
     /// P4: the router may not have initialized one group when it is told to start the next.
     #[test]
     fn repeated_quorum_recovery_remembers_every_group_that_may_hold_state() {
-        let (mut state, shard) = (bootstrapped(), ShardId(0));
+        let (mut state, shard) = (bootstrapped_state(), ShardId(0));
         let mut recover_repeatedly = |times: u64| {
             for at in 0..times {
-                state.apply(at, MetaCommand::Recover { shard, generation: 11 + at, on: BOOTSTRAP_NODE });
+                state.apply(at, MetaCommand::Recover { shard, generation: 11 + at, recovering_node: BOOTSTRAP_NODE });
             }
             state.placement(shard).expect("a shard").earlier_groups.clone()
         };
@@ -511,25 +528,25 @@ pub(super) mod tests {
 
     #[test]
     fn resize_removes_highest_numbered_routers_and_refuses_extra_ones() {
-        let mut state = bootstrapped();
+        let mut state = bootstrapped_state();
         for (index, name) in [(7, "sr-10"), (8, "sr-2"), (9, "sr-1")] {
-            state.apply(index, admit(name, index));
+            state.apply(index, admit_command(name, index));
         }
         state.apply(10, MetaCommand::Resize(Some(3)));
         let staying = |state: &MetaState| [1, 7, 8, 9].map(|node| state.is_staying(NodeId(node)));
         assert_eq!(staying(&state), [true, false, true, true]);
-        assert_eq!(state.apply(11, admit("sr-11", 11)), MetaOutcome::Full);
+        assert_eq!(state.apply(11, admit_command("sr-11", 11)), MetaOutcome::ClusterFull);
         state.apply(12, MetaCommand::Resize(None));
         assert_eq!(staying(&state), [true; 4]);
     }
 
     #[test]
     fn feature_level_rises_once_all_routers_are_upgraded_and_never_falls() {
-        let of_version = |name: &str, disk, version| MetaCommand::Admit {
-            entry: RouterEntry { version, ..router(name, disk) },
+        let of_version = |name: &str, disk, protocol_version| MetaCommand::Admit {
+            entry: RouterEntry { protocol_version, ..router(name, disk) },
             replaces_node: None,
         };
-        let mut state = bootstrapped();
+        let mut state = bootstrapped_state();
         state.apply(7, of_version("sr-1", 2, 1));
         assert_eq!(state.apply(8, of_version("sr-1", 2, 2)), MetaOutcome::Admitted(NodeId(7)));
         assert_eq!(state.feature_level(), 1);
@@ -537,16 +554,16 @@ pub(super) mod tests {
         assert_eq!(state.apply(9, of_version("sr-0", 1, 1)), MetaOutcome::Admitted(BOOTSTRAP_NODE));
         state.apply(10, of_version("sr-0", 1, 2));
         assert_eq!(state.feature_level(), 2);
-        assert_eq!(state.apply(11, of_version("sr-1", 2, 1)), MetaOutcome::TooOld(2));
-        assert_eq!(state.apply(12, of_version("sr-2", 3, 1)), MetaOutcome::TooOld(2));
-        assert_eq!((state.feature_level(), state.entries().count()), (2, 2));
+        assert_eq!(state.apply(11, of_version("sr-1", 2, 1)), MetaOutcome::VersionTooOld(2));
+        assert_eq!(state.apply(12, of_version("sr-2", 3, 1)), MetaOutcome::VersionTooOld(2));
+        assert_eq!((state.feature_level(), state.router_entries().count()), (2, 2));
     }
 
     #[test]
     fn last_router_or_one_holding_a_shard_cannot_be_removed() {
-        let mut state = bootstrapped();
+        let mut state = bootstrapped_state();
         assert_eq!(state.apply(3, MetaCommand::Leave(BOOTSTRAP_NODE)), MetaOutcome::Refused);
-        state.apply(7, admit("sr-1", 2));
+        state.apply(7, admit_command("sr-1", 2));
         assert_eq!(state.apply(8, MetaCommand::Leave(BOOTSTRAP_NODE)), MetaOutcome::Done);
         assert_eq!(state.apply(9, MetaCommand::Leave(NodeId(7))), MetaOutcome::Refused);
         assert_eq!(state.apply(10, MetaCommand::Remove(BOOTSTRAP_NODE)), MetaOutcome::Refused);

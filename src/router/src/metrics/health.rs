@@ -5,9 +5,9 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
 #[derive(Debug, Default)]
-pub(crate) struct Gauges {
+pub(crate) struct HealthGauges {
     pub(crate) shards: Gauge,
-    pub(crate) leaderless: Gauge,
+    pub(crate) leaderless_shards: Gauge,
     pub(crate) shards_at_risk: Gauge,
     pub(crate) members: Family<[(&'static str, &'static str); 1], Gauge>,
     pub(crate) desired_members: Gauge,
@@ -16,14 +16,14 @@ pub(crate) struct Gauges {
     pub(crate) records: Family<[(&'static str, String); 1], Gauge>,
 }
 
-impl Gauges {
+impl HealthGauges {
     pub(super) fn register(&self, registry: &mut Registry) {
         let gauges = [
             ("vesta_cluster_shards", "Shards in the cluster", &self.shards),
             (
                 "vesta_cluster_leaderless_shards",
                 "Shards for which this router knows no working leader",
-                &self.leaderless,
+                &self.leaderless_shards,
             ),
             (
                 "vesta_cluster_shards_at_risk",

@@ -65,7 +65,7 @@ impl BroadcastCopyCounter {
 fn is_broadcast_message(stanza: &Envelope) -> bool {
     stanza.kind == StanzaType::Message(MessageType::Groupchat)
         && stanza.stored_id() > 0
-        && !stanza.flags.has(Flags::COPY)
+        && !stanza.flags.has(Flags::SESSION_COPY)
 }
 
 /// Histograms of the number of recipients per broadcast stanza.
@@ -77,7 +77,7 @@ struct FanOutHistograms {
 
 impl Default for FanOutHistograms {
     fn default() -> Self {
-        Self { message: Histogram::of_counts(), presence: Histogram::of_counts() }
+        Self { message: Histogram::with_count_buckets(), presence: Histogram::with_count_buckets() }
     }
 }
 
@@ -86,7 +86,7 @@ impl Default for FanOutHistograms {
 pub struct RouterMetrics {
     fan_out: FanOutHistograms,
     pub(crate) peers: peers::PeerMetrics,
-    pub(crate) health_gauges: health::Gauges,
+    pub(crate) health_gauges: health::HealthGauges,
     /// Shard leaderships that began on this router.
     pub leaderships_started: Counter,
     /// How long a session was detached before its client resumed it.
@@ -123,7 +123,7 @@ pub struct RouterMetrics {
     /// Connection managers attached.
     pub managers_linked: Gauge<i64, AtomicI64>,
     /// Stanzas that are queued for, or in flight to, the leader of another shard.
-    pub forward_queue: Gauge<i64, AtomicI64>,
+    pub forward_queue_length: Gauge<i64, AtomicI64>,
 }
 
 impl RouterMetrics {
@@ -203,7 +203,7 @@ impl RouterMetrics {
                 &self.sessions_hibernating,
             ),
             ("managers", "Connection managers linked to this router", &self.managers_linked),
-            ("forward_queue", "Stanzas queued for, or in flight to, shard leaders", &self.forward_queue),
+            ("forward_queue", "Stanzas queued for, or in flight to, shard leaders", &self.forward_queue_length),
         ];
         gauges.into_iter().for_each(|(name, help, gauge)| registry.register(name, help, gauge.clone()));
         let by_reason = [
@@ -303,7 +303,7 @@ impl RouterMetrics {
     /// Counts a session that was ended because its outbox was full.
     pub fn count_outbox_overflow(&self) {
         self.outbox_overflows.inc();
-        queues::OUTBOX.record_overflow();
+        queues::OUTBOX_QUEUE.record_overflow();
     }
 
     /// Counts a duplicate stanza.
@@ -329,11 +329,11 @@ impl RouterMetrics {
     /// Counts an event that was refused because its account's queue was full.
     pub fn count_refused_event(&self, reason: &'static str) {
         self.events_refused.get_or_create(&ReasonLabel { reason }).inc();
-        queues::ACCOUNT.record_overflow();
+        queues::ACCOUNT_QUEUE.record_overflow();
     }
 
     /// Records whether all acknowledged data survives a failure: a database `crash`, or a `failover` after the loss of its machine.
-    pub fn set_durable(&self, loss: &'static str, survives: bool) {
+    pub fn set_database_durability(&self, loss: &'static str, survives: bool) {
         self.database_durable.get_or_create(&FailureLabel { loss }).set(survives.into());
     }
 

@@ -9,7 +9,7 @@ use vesta_telemetry::QueueLevel;
 
 use crate::clock;
 
-const STATES: [&str; 4] = ["connected", "connecting", "failing", "idle"];
+const PEER_STATE_LABELS: [&str; 4] = ["connected", "connecting", "failing", "idle"];
 
 #[derive(Debug, Default)]
 pub(crate) struct PeerMetrics {
@@ -21,8 +21,8 @@ pub(crate) struct PeerMetrics {
 
 impl PeerMetrics {
     pub(super) fn register(&self, registry: &mut Registry) {
-        ["received", "sent", "bounced"].into_iter().for_each(|outcome| self.count(outcome, 0));
-        STATES.into_iter().for_each(|state| drop(self.queues.get_or_create_owned(&[("state", state)])));
+        ["received", "sent", "bounced"].into_iter().for_each(|outcome| self.count_stanzas(outcome, 0));
+        PEER_STATE_LABELS.into_iter().for_each(|state| drop(self.queues.get_or_create_owned(&[("state", state)])));
         registry.register(
             "vesta_peer_stanzas",
             "Stanzas from and to other servers and components, by outcome",
@@ -45,13 +45,13 @@ impl PeerMetrics {
         );
     }
 
-    pub(crate) fn count(&self, outcome: &'static str, stanzas: usize) {
+    pub(crate) fn count_stanzas(&self, outcome: &'static str, stanzas: usize) {
         self.stanzas.get_or_create(&[("outcome", outcome)]).inc_by(stanzas as u64);
     }
 
     /// Updates the gauges from each queue's state, its number of stored messages, and the time its oldest stanza was queued.
     pub(crate) fn update_gauges(&self, queues: &[(&str, u64, Option<Timestamp>)], limit: usize) {
-        for state in STATES {
+        for state in PEER_STATE_LABELS {
             self.queues
                 .get_or_create(&[("state", state)])
                 .set(queues.iter().filter(|(queue_state, ..)| *queue_state == state).count() as i64);
@@ -59,7 +59,7 @@ impl PeerMetrics {
         self.unacked_messages.set(queues.iter().map(|(_, messages, _)| messages).sum::<u64>() as i64);
         let oldest = queues.iter().filter_map(|(.., oldest)| *oldest).min();
         self.oldest_stanza_age.set(oldest.map_or(0, |since| clock::now().0.saturating_sub(since.0) / 1000) as i64);
-        super::queues::PEER
-            .report(queues.iter().map(|(_, messages, _)| QueueLevel::of(*messages as usize, limit)).collect());
+        super::queues::PEER_QUEUE
+            .report_level(queues.iter().map(|(_, messages, _)| QueueLevel::new(*messages as usize, limit)).collect());
     }
 }

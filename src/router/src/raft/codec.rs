@@ -22,9 +22,11 @@ use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use openraft::EntryPayload;
-use vesta_wire::raft::STATE_BYTES_MAX;
+use vesta_wire::raft::SNAPSHOT_STATE_BYTES_MAX;
 
-use super::types::{Batch, Entry, LogId, Member, Membership, Snapshot, SnapshotMeta, StoredMembership, Vote, log_id};
+use super::types::{
+    CommandBatch, Entry, LogId, Member, Membership, Snapshot, SnapshotMeta, StoredMembership, Vote, log_id,
+};
 
 /// Why a record can't be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -36,7 +38,7 @@ pub(crate) enum DecodeError {
     #[error("the checksum does not match")]
     Checksum,
     /// Written by a newer release.
-    #[error("the record has version {0}, and this release knows only version {VERSION}")]
+    #[error("the record has version {0}, and this release knows only version {FORMAT_VERSION}")]
     Version(u8),
     /// A field has an invalid value.
     #[error("the record holds no valid {0}")]
@@ -45,8 +47,8 @@ pub(crate) enum DecodeError {
 
 /// The state has more bytes than a snapshot can hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the group's state has {0} bytes, and a snapshot can hold {STATE_BYTES_MAX}")]
-pub(crate) struct TooLarge(usize);
+#[error("the group's state has {0} bytes, and a snapshot can hold {SNAPSHOT_STATE_BYTES_MAX}")]
+pub(crate) struct SnapshotTooLarge(usize);
 
 /// Encodes a vote as a record.
 pub(crate) fn encode_vote(vote: &Vote) -> Vec<u8> {
@@ -82,7 +84,7 @@ pub(crate) fn encode_entry(entry: &Entry) -> Vec<u8> {
         put_log_id(out, &entry.log_id);
         match &entry.payload {
             EntryPayload::Blank => out.put_u8(PAYLOAD_TAG_BLANK),
-            EntryPayload::Normal(Batch(bytes)) => {
+            EntryPayload::Normal(CommandBatch(bytes)) => {
                 out.put_u8(PAYLOAD_TAG_BATCH);
                 put_bytes(out, bytes);
             }
@@ -100,7 +102,7 @@ pub(crate) fn decode_entry(record: &[u8]) -> Result<Entry, DecodeError> {
         let log_id = take_log_id(body)?;
         let payload = match take_u8(body)? {
             PAYLOAD_TAG_BLANK => EntryPayload::Blank,
-            PAYLOAD_TAG_BATCH => EntryPayload::Normal(Batch(Bytes::copy_from_slice(take_bytes(body)?))),
+            PAYLOAD_TAG_BATCH => EntryPayload::Normal(CommandBatch(Bytes::copy_from_slice(take_bytes(body)?))),
             PAYLOAD_TAG_MEMBERSHIP => EntryPayload::Membership(take_membership(body)?),
             _ => return Err(DecodeError::Value("kind of entry")),
         };
@@ -111,8 +113,8 @@ pub(crate) fn decode_entry(record: &[u8]) -> Result<Entry, DecodeError> {
 /// Encodes a snapshot as a record.
 ///
 /// # Errors
-/// [`TooLarge`]: the state, which grows with the cluster's use, exceeds the snapshot size limit.
-pub(crate) fn encode_snapshot(snapshot: &Snapshot) -> Result<Vec<u8>, TooLarge> {
+/// [`SnapshotTooLarge`]: the state, which grows with the cluster's use, exceeds the snapshot size limit.
+pub(crate) fn encode_snapshot(snapshot: &Snapshot) -> Result<Vec<u8>, SnapshotTooLarge> {
     check_size(snapshot.snapshot.len())?;
     Ok(encode_record(|out| {
         put_optional_log_id(out, snapshot.meta.last_log_id.as_ref());
@@ -122,8 +124,8 @@ pub(crate) fn encode_snapshot(snapshot: &Snapshot) -> Result<Vec<u8>, TooLarge> 
     }))
 }
 
-fn check_size(state_bytes: usize) -> Result<(), TooLarge> {
-    if state_bytes <= STATE_BYTES_MAX { Ok(()) } else { Err(TooLarge(state_bytes)) }
+fn check_size(state_bytes: usize) -> Result<(), SnapshotTooLarge> {
+    if state_bytes <= SNAPSHOT_STATE_BYTES_MAX { Ok(()) } else { Err(SnapshotTooLarge(state_bytes)) }
 }
 
 /// Decodes a record written by [`encode_snapshot`].
@@ -148,17 +150,17 @@ pub(crate) fn decode_value(record: &[u8]) -> Result<Bytes, DecodeError> {
 }
 
 /// Puts commands into one batch, in their order.
-pub(crate) fn encode_batch<'a>(commands: impl IntoIterator<Item = &'a Bytes>) -> Batch {
+pub(crate) fn encode_batch<'a>(commands: impl IntoIterator<Item = &'a Bytes>) -> CommandBatch {
     let mut out = BytesMut::new();
-    out.put_u8(VERSION);
+    out.put_u8(FORMAT_VERSION);
     for command in commands {
         put_bytes(&mut out, command);
     }
-    Batch(out.freeze())
+    CommandBatch(out.freeze())
 }
 
 /// The commands of a batch, in their order; each shares the batch's memory.
-pub(crate) fn decode_batch(batch: &Batch) -> Result<Vec<Bytes>, DecodeError> {
+pub(crate) fn decode_batch(batch: &CommandBatch) -> Result<Vec<Bytes>, DecodeError> {
     let mut rest = batch.0.clone();
     check_version(take_u8(&mut rest)?)?;
     let mut commands = Vec::new();
@@ -178,7 +180,7 @@ pub(crate) fn checksum(bytes: &[u8]) -> u64 {
 }
 
 fn encode_record(body: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
-    let mut record = vec![VERSION];
+    let mut record = vec![FORMAT_VERSION];
     body(&mut record);
     let sum = checksum(&record);
     record.put_u64_le(sum);
@@ -198,7 +200,7 @@ fn decode_record<T>(record: &[u8], body: impl FnOnce(&mut &[u8]) -> Result<T, De
 }
 
 fn check_version(version: u8) -> Result<(), DecodeError> {
-    if version == VERSION { Ok(()) } else { Err(DecodeError::Version(version)) }
+    if version == FORMAT_VERSION { Ok(()) } else { Err(DecodeError::Version(version)) }
 }
 
 fn put_bytes(out: &mut impl BufMut, bytes: &[u8]) {
@@ -298,7 +300,7 @@ fn take_membership(body: &mut &[u8]) -> Result<Membership, DecodeError> {
 }
 
 /// The version that this release writes.
-const VERSION: u8 = 1;
+const FORMAT_VERSION: u8 = 1;
 
 const PAYLOAD_TAG_BLANK: u8 = 0;
 const PAYLOAD_TAG_BATCH: u8 = 1;
@@ -340,9 +342,9 @@ mod tests {
 
     #[test]
     fn snapshots_round_trip_through_the_codec() {
-        for (last, membership) in [(None, Membership::default()), (Some(log_id(3, 8)), joint_membership())] {
-            let last_membership = StoredMembership::new(last, membership);
-            let meta = SnapshotMeta { last_log_id: last, last_membership };
+        for (last_log_id, membership) in [(None, Membership::default()), (Some(log_id(3, 8)), joint_membership())] {
+            let last_membership = StoredMembership::new(last_log_id, membership);
+            let meta = SnapshotMeta { last_log_id, last_membership };
             let snapshot = Snapshot { meta, snapshot: Bytes::from_static(b"state") };
             let read = decode_snapshot(&encode_snapshot(&snapshot).unwrap()).unwrap();
             assert_eq!((read.meta, read.snapshot), (snapshot.meta, snapshot.snapshot));
@@ -351,17 +353,17 @@ mod tests {
 
     #[test]
     fn a_state_that_is_too_large_for_a_record_is_refused() {
-        assert_eq!(check_size(STATE_BYTES_MAX), Ok(()));
-        assert_eq!(check_size(STATE_BYTES_MAX + 1), Err(TooLarge(STATE_BYTES_MAX + 1)));
+        assert_eq!(check_size(SNAPSHOT_STATE_BYTES_MAX), Ok(()));
+        assert_eq!(check_size(SNAPSHOT_STATE_BYTES_MAX + 1), Err(SnapshotTooLarge(SNAPSHOT_STATE_BYTES_MAX + 1)));
     }
 
     #[test]
     fn a_batch_keeps_its_commands_and_their_order() {
         let commands = [Bytes::from_static(b"one"), Bytes::new(), Bytes::from_static(b"three")];
         assert_eq!(decode_batch(&encode_batch(&commands)).unwrap(), commands);
-        assert_eq!(decode_batch(&Batch(Bytes::from_static(&[2]))), Err(DecodeError::Version(2)));
-        assert_eq!(decode_batch(&Batch(Bytes::from_static(&[1, 9, 0, 0, 0, 7]))), Err(DecodeError::Length));
-        assert_eq!(decode_batch(&Batch(Bytes::new())), Err(DecodeError::Length));
+        assert_eq!(decode_batch(&CommandBatch(Bytes::from_static(&[2]))), Err(DecodeError::Version(2)));
+        assert_eq!(decode_batch(&CommandBatch(Bytes::from_static(&[1, 9, 0, 0, 0, 7]))), Err(DecodeError::Length));
+        assert_eq!(decode_batch(&CommandBatch(Bytes::new())), Err(DecodeError::Length));
     }
 
     #[test]

@@ -10,10 +10,10 @@ use openraft::raft::{
 use vesta_wire::NodeId;
 use vesta_wire::attach::RouterInfo;
 use vesta_wire::raft as wire;
-use vesta_wire::raft::Receiver;
+use vesta_wire::raft::TargetReplica;
 
 use super::types::{
-    Batch, Entry, LogId, Member, Membership, Snapshot, SnapshotMeta, StoredMembership, Types, Vote, log_id,
+    CommandBatch, Entry, LogId, Member, Membership, Snapshot, SnapshotMeta, StoredMembership, Types, Vote, log_id,
 };
 
 /// An invalid membership in a message: it has a voter without an address, or no voters. No member of a group sends one.
@@ -63,7 +63,7 @@ pub(crate) fn membership_from_wire(membership: wire::Membership) -> Result<Membe
 pub(crate) fn entry_to_wire(entry: Entry) -> wire::Entry {
     let payload = match entry.payload {
         EntryPayload::Blank => wire::Payload::Blank,
-        EntryPayload::Normal(Batch(bytes)) => wire::Payload::Command(bytes),
+        EntryPayload::Normal(CommandBatch(bytes)) => wire::Payload::Command(bytes),
         EntryPayload::Membership(membership) => wire::Payload::Membership(membership_to_wire(&membership)),
     };
     wire::Entry { id: log_id_to_wire(&entry.log_id), payload }
@@ -72,28 +72,28 @@ pub(crate) fn entry_to_wire(entry: Entry) -> wire::Entry {
 pub(crate) fn entry_from_wire(entry: wire::Entry) -> Result<Entry, BadMembership> {
     let payload = match entry.payload {
         wire::Payload::Blank => EntryPayload::Blank,
-        wire::Payload::Command(bytes) => EntryPayload::Normal(Batch(bytes)),
+        wire::Payload::Command(bytes) => EntryPayload::Normal(CommandBatch(bytes)),
         wire::Payload::Membership(membership) => EntryPayload::Membership(membership_from_wire(membership)?),
     };
     Ok(Entry { log_id: log_id_from_wire(entry.id), payload })
 }
 
-pub(crate) fn append_to_wire(receiver: Receiver, request: AppendEntriesRequest<Types>) -> wire::AppendRequest {
+pub(crate) fn append_to_wire(receiver: TargetReplica, request: AppendEntriesRequest<Types>) -> wire::AppendRequest {
     wire::AppendRequest {
         receiver,
         vote: vote_to_wire(&request.vote),
-        previous: request.prev_log_id.as_ref().map(log_id_to_wire),
+        prev_log_id: request.prev_log_id.as_ref().map(log_id_to_wire),
         entries: request.entries.into_iter().map(entry_to_wire).collect(),
-        committed: request.leader_commit.as_ref().map(log_id_to_wire),
+        leader_commit: request.leader_commit.as_ref().map(log_id_to_wire),
     }
 }
 
 pub(crate) fn append_from_wire(request: wire::AppendRequest) -> Result<AppendEntriesRequest<Types>, BadMembership> {
     Ok(AppendEntriesRequest {
         vote: vote_from_wire(request.vote),
-        prev_log_id: request.previous.map(log_id_from_wire),
+        prev_log_id: request.prev_log_id.map(log_id_from_wire),
         entries: request.entries.into_iter().map(entry_from_wire).collect::<Result<_, _>>()?,
-        leader_commit: request.committed.map(log_id_from_wire),
+        leader_commit: request.leader_commit.map(log_id_from_wire),
     })
 }
 
@@ -118,14 +118,14 @@ pub(crate) fn append_reply_from_wire(reply: wire::AppendReply) -> AppendEntriesR
 }
 
 pub(crate) fn vote_request_to_wire(
-    receiver: Receiver,
+    receiver: TargetReplica,
     request: VoteRequestOf<Types>,
     pre_vote: bool,
 ) -> wire::VoteRequest {
     wire::VoteRequest {
         receiver,
         vote: vote_to_wire(&request.vote),
-        last: request.last_log_id.as_ref().map(log_id_to_wire),
+        last_log_id: request.last_log_id.as_ref().map(log_id_to_wire),
         pre_vote,
         leader_transfer: request.leadership_transfer,
     }
@@ -134,7 +134,7 @@ pub(crate) fn vote_request_to_wire(
 pub(crate) fn vote_request_from_wire(request: wire::VoteRequest) -> VoteRequestOf<Types> {
     VoteRequestOf {
         vote: vote_from_wire(request.vote),
-        last_log_id: request.last.map(log_id_from_wire),
+        last_log_id: request.last_log_id.map(log_id_from_wire),
         leadership_transfer: request.leader_transfer,
     }
 }
@@ -143,7 +143,7 @@ pub(crate) fn vote_reply_to_wire(reply: VoteResponse<Types>) -> wire::VoteReply 
     wire::VoteReply {
         vote: vote_to_wire(&reply.vote),
         granted: reply.vote_granted,
-        last: reply.last_log_id.as_ref().map(log_id_to_wire),
+        last_log_id: reply.last_log_id.as_ref().map(log_id_to_wire),
     }
 }
 
@@ -151,11 +151,11 @@ pub(crate) fn vote_reply_from_wire(reply: wire::VoteReply) -> VoteResponse<Types
     VoteResponse {
         vote: vote_from_wire(reply.vote),
         vote_granted: reply.granted,
-        last_log_id: reply.last.map(log_id_from_wire),
+        last_log_id: reply.last_log_id.map(log_id_from_wire),
     }
 }
 
-pub(crate) fn snapshot_to_wire(receiver: Receiver, vote: &Vote, snapshot: Snapshot) -> wire::SnapshotRequest {
+pub(crate) fn snapshot_to_wire(receiver: TargetReplica, vote: &Vote, snapshot: Snapshot) -> wire::SnapshotRequest {
     let SnapshotMeta { last_log_id, last_membership } = snapshot.meta;
     let id = match &last_log_id {
         Some(last) => format!("{}-{}", last.committed_leader_id().term, last.index()),
@@ -164,7 +164,7 @@ pub(crate) fn snapshot_to_wire(receiver: Receiver, vote: &Vote, snapshot: Snapsh
     wire::SnapshotRequest {
         receiver,
         vote: vote_to_wire(vote),
-        last: last_log_id.as_ref().map(log_id_to_wire),
+        last_log_id: last_log_id.as_ref().map(log_id_to_wire),
         membership_id: last_membership.log_id().as_ref().map(log_id_to_wire),
         membership: membership_to_wire(last_membership.membership()),
         id,
@@ -175,21 +175,28 @@ pub(crate) fn snapshot_to_wire(receiver: Receiver, vote: &Vote, snapshot: Snapsh
 pub(crate) fn snapshot_from_wire(request: wire::SnapshotRequest) -> Result<(Vote, Snapshot), BadMembership> {
     let membership = membership_from_wire(request.membership)?;
     let meta = SnapshotMeta {
-        last_log_id: request.last.map(log_id_from_wire),
+        last_log_id: request.last_log_id.map(log_id_from_wire),
         last_membership: StoredMembership::new(request.membership_id.map(log_id_from_wire), membership),
     };
     Ok((vote_from_wire(request.vote), Snapshot { meta, snapshot: request.state }))
 }
 
-pub(crate) fn transfer_to_wire(receiver: Receiver, request: &TransferLeaderRequest<Types>) -> wire::TransferRequest {
-    wire::TransferRequest {
+pub(crate) fn transfer_to_wire(
+    receiver: TargetReplica,
+    request: &TransferLeaderRequest<Types>,
+) -> wire::LeadershipTransferRequest {
+    wire::LeadershipTransferRequest {
         receiver,
-        from: vote_to_wire(request.from_leader()),
-        to: NodeId(*request.to_node_id()),
-        last: request.last_log_id().map(log_id_to_wire),
+        leader_vote: vote_to_wire(request.from_leader()),
+        new_leader: NodeId(*request.to_node_id()),
+        last_log_id: request.last_log_id().map(log_id_to_wire),
     }
 }
 
-pub(crate) fn transfer_from_wire(request: wire::TransferRequest) -> TransferLeaderRequest<Types> {
-    TransferLeaderRequest::new(vote_from_wire(request.from), request.to.0, request.last.map(log_id_from_wire))
+pub(crate) fn transfer_from_wire(request: wire::LeadershipTransferRequest) -> TransferLeaderRequest<Types> {
+    TransferLeaderRequest::new(
+        vote_from_wire(request.leader_vote),
+        request.new_leader.0,
+        request.last_log_id.map(log_id_from_wire),
+    )
 }

@@ -29,9 +29,9 @@ use super::types::{Entry, LogId, Snapshot, Vote};
 #[derive(Clone)]
 pub(crate) struct Database {
     db: fjall::Database,
-    node: Keyspace,
-    log: Keyspace,
-    snapshots: Keyspace,
+    node_keyspace: Keyspace,
+    log_keyspace: Keyspace,
+    snapshot_keyspace: Keyspace,
 }
 
 /// Identifies a record, which exists once per node, per group or per entry.
@@ -69,8 +69,8 @@ pub(crate) type Changes<'a> = BTreeMap<RecordKey, Option<&'a [u8]>>;
 #[derive(Default)]
 pub(crate) struct StoredGroup {
     pub(crate) vote: Option<Vote>,
-    pub(crate) committed: Option<LogId>,
-    pub(crate) purged: Option<LogId>,
+    pub(crate) last_committed: Option<LogId>,
+    pub(crate) last_purged: Option<LogId>,
     pub(crate) entries: BTreeMap<u64, Entry>,
     pub(crate) snapshot: Option<Snapshot>,
 }
@@ -105,8 +105,9 @@ impl Database {
         let opened = std::panic::catch_unwind(AssertUnwindSafe(|| db.open()));
         let db = opened.map_err(|_| ReadError::RecoveryPanicked)??;
         let keyspace = |name| db.keyspace(name, || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES));
-        let (node, log, snapshots) = (keyspace("node")?, keyspace("log")?, keyspace("snapshots")?);
-        let database = Database { db, node, log, snapshots };
+        let (node_keyspace, log_keyspace, snapshot_keyspace) =
+            (keyspace("node")?, keyspace("log")?, keyspace("snapshots")?);
+        let database = Database { db, node_keyspace, log_keyspace, snapshot_keyspace };
         let mark = database.verify_integrity(durable)?;
         // Sync the writes that a killed process left unsynced. They are now readable, and will be reported to other nodes.
         database.db.persist(PersistMode::SyncAll)?;
@@ -114,10 +115,13 @@ impl Database {
     }
 
     fn verify_integrity(&self, durable: u64) -> Result<IntegrityMark, ReadError> {
-        let newest =
-            self.node.get(marks::INTEGRITY_MARK_KEY)?.and_then(|mark| marks::decode(&mark)).unwrap_or_default();
-        if durable > newest.batch {
-            return Err(ReadError::DurableBatchLost { durable, reached: newest.batch });
+        let newest = self
+            .node_keyspace
+            .get(marks::INTEGRITY_MARK_KEY)?
+            .and_then(|mark| marks::decode(&mark))
+            .unwrap_or_default();
+        if durable > newest.batch_number {
+            return Err(ReadError::DurableBatchLost { durable, reached: newest.batch_number });
         }
         if self.digest()? == newest.digest { Ok(newest) } else { Err(ReadError::DigestMismatch) }
     }
@@ -154,7 +158,7 @@ impl Database {
     pub(crate) fn write(&self, changes: Changes<'_>, mark: IntegrityMark, sync: bool) -> Result<(), fjall::Error> {
         let mode = if sync { PersistMode::SyncData } else { PersistMode::Buffer };
         let mut batch = self.db.batch().durability(Some(mode));
-        batch.insert(&self.node, marks::INTEGRITY_MARK_KEY, marks::encode(mark));
+        batch.insert(&self.node_keyspace, marks::INTEGRITY_MARK_KEY, marks::encode(mark));
         for ((keyspace_id, key), value) in changes {
             match value {
                 Some(value) => batch.insert(self.keyspace(keyspace_id), key, value),
@@ -168,14 +172,14 @@ impl Database {
     pub(crate) fn load(&self, group: GroupId) -> Result<StoredGroup, ReadError> {
         let mut stored_group = StoredGroup {
             vote: self.read(&RecordId::Vote, group, codec::decode_vote)?,
-            committed: self.read(&RecordId::Committed, group, codec::decode_log_id)?,
-            purged: self.read(&RecordId::Purged, group, codec::decode_log_id)?,
+            last_committed: self.read(&RecordId::Committed, group, codec::decode_log_id)?,
+            last_purged: self.read(&RecordId::Purged, group, codec::decode_log_id)?,
             entries: BTreeMap::new(),
             snapshot: self.read(&RecordId::Snapshot, group, codec::decode_snapshot)?,
         };
-        let first = stored_group.purged.map_or(0, |purged| purged.index() + 1);
+        let first = stored_group.last_purged.map_or(0, |purged| purged.index() + 1);
         let [from, to] = [first, u64::MAX].map(|index| Bound::Included(RecordId::Entry(index).key(group).1));
-        for (expected, stored) in (first..).zip(self.log.range((from, to))) {
+        for (expected, stored) in (first..).zip(self.log_keyspace.range((from, to))) {
             let entry = codec::decode_entry(&stored.value()?)?;
             if entry.log_id.index() != expected {
                 return Err(ReadError::LogGap { expected, found: entry.log_id.index() });
@@ -186,7 +190,7 @@ impl Database {
     }
 
     /// A value of the node's identity.
-    pub(crate) fn identity(&self, name: &str) -> Result<Option<Bytes>, ReadError> {
+    pub(crate) fn read_identity(&self, name: &str) -> Result<Option<Bytes>, ReadError> {
         self.read(&RecordId::Identity(name.to_owned()), GroupId::META, codec::decode_value)
     }
 
@@ -212,9 +216,9 @@ impl Database {
 
     fn keyspace(&self, keyspace: KeyspaceId) -> &Keyspace {
         match keyspace {
-            KeyspaceId::Node => &self.node,
-            KeyspaceId::Log => &self.log,
-            KeyspaceId::Snapshots => &self.snapshots,
+            KeyspaceId::Node => &self.node_keyspace,
+            KeyspaceId::Log => &self.log_keyspace,
+            KeyspaceId::Snapshots => &self.snapshot_keyspace,
         }
     }
 }
@@ -253,7 +257,7 @@ impl ReadError {
                 OpenError::Io { directory, reason }
             }
             ReadError::Record(DecodeError::Version(_)) | ReadError::Database(fjall::Error::InvalidVersion(_)) => {
-                OpenError::OtherRelease { directory, reason }
+                OpenError::IncompatibleFormat { directory, reason }
             }
             _ => OpenError::Damaged { directory, reason },
         }

@@ -1,7 +1,7 @@
 //! The disk storage shared by all groups of a node: one database with one journal, and one writer thread.
 //!
 //! The thread collects the pending writes of all groups, up to a limit, into one atomic batch and syncs once. Votes and appended entries
-//! wait for that fsync. If it fails, the process exits ([`super::failure::abort`]).
+//! wait for that fsync. If it fails, the process exits ([`super::failure::aborting_handler`]).
 //!
 //! fjall verifies each batch in its journal, but it treats an unreadable batch as a torn tail and drops it with all later ones. It also
 //! does not verify the sequence numbers that order batches. A flipped bit could therefore silently lose durable entries. To detect this,
@@ -28,7 +28,7 @@ use super::failure::{FailureHandler, OpenError};
 use super::marks::{self, IntegrityMark};
 use super::types::{Entry, LogId, Snapshot, Types, Vote};
 use crate::metrics::queues;
-use crate::metrics::raft::RAFT;
+use crate::metrics::raft::RAFT_METRICS;
 
 /// A node's Raft storage on disk: the database, and the thread that writes to it.
 pub(crate) struct Disk {
@@ -46,8 +46,10 @@ impl Disk {
         marks::refuse_if_damaged(directory)?;
         let (database, mark) = Database::open(directory).map_err(|error| error.into_open_error(directory))?;
         let (commands, queue) = mpsc::channel(QUEUE_CAPACITY);
-        let writer =
-            Writer { database: database.clone(), mark: IntegrityMark { last_durable_batch: mark.batch, ..mark } };
+        let writer = Writer {
+            database: database.clone(),
+            integrity_mark: IntegrityMark { last_durable_batch: mark.batch_number, ..mark },
+        };
         let thread = std::thread::Builder::new()
             .name("raft-log".to_owned())
             .spawn(move || writer.run(queue, &on_failure))
@@ -61,7 +63,7 @@ impl Disk {
     }
 
     /// Returns a group's write handle.
-    pub(crate) fn group(&self, group: GroupId) -> GroupDisk {
+    pub(crate) fn for_group(&self, group: GroupId) -> GroupDisk {
         GroupDisk { group, commands: self.commands.clone() }
     }
 
@@ -72,13 +74,13 @@ impl Disk {
 
     /// Reads a value of the node's identity.
     pub(crate) fn read_identity(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
-        self.database()?.identity(name).map_err(|error| error.into_open_error(&self.directory))
+        self.database()?.read_identity(name).map_err(|error| error.into_open_error(&self.directory))
     }
 
     /// Stores a value of the node's identity, durably.
     pub(crate) async fn write_identity(&self, name: &str, value: &[u8]) -> io::Result<()> {
         let change = Change { record: RecordId::Identity(name.to_owned()), value: Some(codec::encode_value(value)) };
-        self.group(GroupId::META).write_durably(vec![change]).await
+        self.for_group(GroupId::META).write_durably(vec![change]).await
     }
 
     /// Writes the queued changes, syncs, and closes the database.
@@ -120,15 +122,15 @@ pub(crate) struct Change {
 }
 
 impl Change {
-    pub(crate) fn vote(vote: &Vote) -> Self {
+    pub(crate) fn set_vote(vote: &Vote) -> Self {
         Change { record: RecordId::Vote, value: Some(codec::encode_vote(vote)) }
     }
 
-    pub(crate) fn committed(committed: Option<LogId>) -> Self {
+    pub(crate) fn set_committed(committed: Option<LogId>) -> Self {
         Change { record: RecordId::Committed, value: committed.as_ref().map(codec::encode_log_id) }
     }
 
-    pub(crate) fn purged(upto: &LogId) -> Self {
+    pub(crate) fn set_last_purged(upto: &LogId) -> Self {
         Change { record: RecordId::Purged, value: Some(codec::encode_log_id(upto)) }
     }
 
@@ -140,7 +142,7 @@ impl Change {
         Change { record: RecordId::Entry(index), value: None }
     }
 
-    pub(crate) fn snapshot(snapshot: &Snapshot) -> Result<Self, codec::TooLarge> {
+    pub(crate) fn set_snapshot(snapshot: &Snapshot) -> Result<Self, codec::SnapshotTooLarge> {
         Ok(Change { record: RecordId::Snapshot, value: Some(codec::encode_snapshot(snapshot)?) })
     }
 
@@ -221,13 +223,13 @@ struct Write {
 struct Writer {
     database: Database,
     /// The integrity mark of the last batch, except that `last_durable_batch` already has the value for the next batch.
-    mark: IntegrityMark,
+    integrity_mark: IntegrityMark,
 }
 
 impl Writer {
     fn run(mut self, mut queue: mpsc::Receiver<WriterCommand>, on_failure: &FailureHandler) {
         loop {
-            queues::RAFT_DISK.report(QueueLevel::of(queue.len(), QUEUE_CAPACITY));
+            queues::RAFT_DISK_QUEUE.report_level(QueueLevel::new(queue.len(), QUEUE_CAPACITY));
             let (writes, stop) = collect_batch(&mut queue);
             if let Err(error) = self.write(&writes, stop) {
                 error!(%error, "cannot write the Raft log; check the disk's free space and health");
@@ -246,13 +248,13 @@ impl Writer {
     fn write(&mut self, writes: &[Write], stop: bool) -> Result<(), fjall::Error> {
         let changes = merge_changes(writes);
         let sync = stop || writes.iter().any(|write| !matches!(write.waiter, Waiter::None));
-        self.mark.batch += 1;
-        self.mark.digest ^= self.database.digest_delta(&changes)?;
+        self.integrity_mark.batch_number += 1;
+        self.integrity_mark.digest ^= self.database.digest_delta(&changes)?;
         let started = tokio::time::Instant::now();
-        self.database.write(changes, self.mark, sync)?;
+        self.database.write(changes, self.integrity_mark, sync)?;
         if sync {
-            RAFT.sync_duration.observe(started.elapsed());
-            self.mark.last_durable_batch = self.mark.batch;
+            RAFT_METRICS.sync_duration.observe(started.elapsed());
+            self.integrity_mark.last_durable_batch = self.integrity_mark.batch_number;
         }
         Ok(())
     }

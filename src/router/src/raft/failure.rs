@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use vesta_wire::raft::GroupId;
 
-/// Called with the reason when the disk fails or a replica finds its own data corrupt. The handler should end the process ([`abort`]). If
+/// Called with the reason when the disk fails or a replica finds its own data corrupt. The handler should end the process ([`aborting_handler`]). If
 /// it returns, the replica is dead, its proposals are undecided, and other replicas may call it too.
 pub type FailureHandler = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// Logs the reason and aborts the process. After a failed fsync the kernel may have dropped the unwritten pages, so this process can't
 /// trust its view of the disk (D7). A restart reads the actual content.
-pub fn abort() -> FailureHandler {
+pub fn aborting_handler() -> FailureHandler {
     Arc::new(|reason| {
         tracing::error!(reason, "the Raft data is damaged or unwritable; exiting. Check the disk");
         std::process::abort();
@@ -48,7 +48,7 @@ pub enum OpenError {
     },
     /// The data was written by another release, in a format that this one cannot read.
     #[error("the Raft log in {directory} was written by another release: {reason}")]
-    OtherRelease {
+    IncompatibleFormat {
         /// The Raft data directory.
         directory: String,
         /// A description of the unknown format.

@@ -13,8 +13,8 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::warn;
 use vesta_wire::raft::{
-    AppendReply, AppendRequest, GroupId, RaftAcceptor, RaftDialer, RaftRefusal, SnapshotRequest, TransferRequest, Vote,
-    VoteReply, VoteRequest,
+    AppendReply, AppendRequest, GroupId, LeadershipTransferRequest, RaftAcceptor, RaftDialer, RaftRefusal,
+    SnapshotRequest, Vote, VoteReply, VoteRequest,
 };
 use vesta_wire::{NodeId, Term};
 
@@ -27,7 +27,7 @@ use super::network::Network;
 use super::pacer::Pacer;
 use super::proposals::{self, Proposal, ProposeError};
 use super::settings::{BadSettings, RaftSettings};
-use super::timers::{self, LastContact};
+use super::timers::{self, LastLeaderContact};
 use super::types::{self, Metrics, Types};
 
 /// A replica of a group. Clones are handles to the same one; it runs until [`Group::stop`] or the host's stop.
@@ -47,7 +47,7 @@ pub(super) struct Inner<M: Machine> {
     leadership: watch::Receiver<Leadership>,
     observer: LeadershipObserver,
     pub(super) transfer_term: TransferTerm,
-    last_contact: LastContact,
+    last_contact: LastLeaderContact,
     /// The first commit index that a leader has sent to this process: the replica has caught up once it has applied that entry.
     catch_up_index: OnceLock<u64>,
     dialer: Arc<dyn RaftDialer>,
@@ -65,13 +65,13 @@ pub struct GroupStatus {
     /// The group's leader, if known.
     pub leader: Option<NodeId>,
     /// The last entry in the log.
-    pub last_log: Option<u64>,
+    pub last_log_index: Option<u64>,
     /// The last entry applied.
-    pub applied: Option<u64>,
+    pub applied_index: Option<u64>,
     /// The last entry that the newest snapshot covers.
-    pub snapshot: Option<u64>,
+    pub snapshot_index: Option<u64>,
     /// The last entry that is no longer in the log, because a snapshot covers it.
-    pub purged: Option<u64>,
+    pub purged_index: Option<u64>,
     /// The voters. During a membership change, this includes the old and the new ones.
     pub voters: Vec<NodeId>,
     /// The members that don't vote.
@@ -122,7 +122,7 @@ impl<M: Machine> Group<M> {
         let transfer_term = TransferTerm::default();
         let observer = LeadershipObserver {
             metrics: raft.metrics(),
-            lease: settings.lease(),
+            lease: settings.lease_duration(),
             transfer_term: transfer_term.clone(),
         };
         let (leadership_sender, leadership) = watch::channel(Leadership::default());
@@ -132,7 +132,7 @@ impl<M: Machine> Group<M> {
         let (proposals, queue) = mpsc::channel(proposals::QUEUE_CAPACITY);
         let proposer = proposals::run(raft.clone(), queue, pacer.clone(), settings.proposal_timeout);
         tasks.spawn(stop.clone().run_until_cancelled_owned(proposer));
-        let last_contact = LastContact::default();
+        let last_contact = LastLeaderContact::default();
         if followed_leader(&raft.metrics().borrow_watched().vote).is_some_and(|leader| leader != node.0) {
             // An earlier process followed this leader. openraft forgets its acks at a restart, but the leader's lease relies on them.
             last_contact.record();
@@ -204,12 +204,12 @@ impl<M: Machine> Group<M> {
         let queued = queued.map_err(|_| ProposeError::NotLeader(None));
         async move {
             queued?;
-            answer.await.unwrap_or(Err(ProposeError::Undecided))
+            answer.await.unwrap_or(Err(ProposeError::OutcomeUnknown))
         }
     }
 
     /// Reads the state under a read lock. This blocks applying, so `reader` should be short. The state may be stale on a follower, or on a
-    /// leader that may not act ([`Leadership::leading`]).
+    /// leader that may not act ([`Leadership::is_leader`]).
     pub fn read<R>(&self, reader: impl FnOnce(&M) -> R) -> R {
         self.inner.replica.read(reader)
     }
@@ -221,24 +221,24 @@ impl<M: Machine> Group<M> {
 
     /// The commands in this replica's log that it has not applied because it does not know them to be committed, oldest first.
     pub fn uncommitted_commands(&self) -> Vec<Bytes> {
-        let applied = *self.applied().borrow();
+        let applied = *self.watch_applied_index().borrow();
         commands_of(self.inner.log.entries_after(applied))
     }
 
     /// Watches the index of the last entry applied here, on leaders and followers.
-    pub fn applied(&self) -> watch::Receiver<Option<u64>> {
-        self.inner.replica.applied()
+    pub fn watch_applied_index(&self) -> watch::Receiver<Option<u64>> {
+        self.inner.replica.watch_applied_index()
     }
 
     /// Watches the group's leadership.
-    pub fn leadership(&self) -> watch::Receiver<Leadership> {
+    pub fn watch_leadership(&self) -> watch::Receiver<Leadership> {
         self.inner.leadership.clone()
     }
 
-    /// Whether this node leads right now, by its clock. Also correct just after the process was paused, when [`Group::leadership`] is
+    /// Whether this node leads right now, by its clock. Also correct just after the process was paused, when [`Group::watch_leadership`] is
     /// still stale.
     pub fn is_leader_now(&self) -> bool {
-        self.inner.observer.current_leadership().0.leading
+        self.inner.observer.current_leadership().0.is_leader
     }
 
     /// Whether a leader has contacted this replica within `time`.
@@ -248,12 +248,12 @@ impl<M: Machine> Group<M> {
 
     /// Whether this replica leads, or has applied everything that was committed when a leader first reached it.
     pub fn has_caught_up(&self) -> bool {
-        let applied = *self.applied().borrow();
+        let applied = *self.watch_applied_index().borrow();
         self.is_leader_now() || self.inner.catch_up_index.get().is_some_and(|target| applied >= Some(*target))
     }
 
     /// The fill level of the proposal queue.
-    pub fn proposal_level(&self) -> vesta_telemetry::QueueLevel {
+    pub fn proposal_queue_level(&self) -> vesta_telemetry::QueueLevel {
         vesta_wire::link::fill_level(&self.inner.proposals)
     }
 
@@ -265,10 +265,10 @@ impl<M: Machine> Group<M> {
             group: self.inner.id,
             term: Term(metrics.current_term),
             leader: metrics.current_leader.map(NodeId),
-            last_log: metrics.last_log_index,
-            applied: metrics.last_applied.map(|last| last.index()),
-            snapshot: metrics.snapshot.map(|last| last.index()),
-            purged: metrics.purged.map(|last| last.index()),
+            last_log_index: metrics.last_log_index,
+            applied_index: metrics.last_applied.map(|last| last.index()),
+            snapshot_index: metrics.snapshot.map(|last| last.index()),
+            purged_index: metrics.purged.map(|last| last.index()),
             voters: membership.voter_ids().map(NodeId).collect(),
             learners: membership.learner_ids().map(NodeId).collect(),
         }
@@ -339,7 +339,7 @@ impl<M: Machine> AnyReplica for Group<M> {
 #[async_trait]
 impl<M: Machine> RaftAcceptor for Group<M> {
     async fn append(&self, request: AppendRequest) -> Result<AppendReply, RaftRefusal> {
-        let committed = request.committed;
+        let committed = request.leader_commit;
         let request = convert::append_from_wire(request).map_err(to_stopped_refusal)?;
         let reply = self
             .inner
@@ -363,10 +363,11 @@ impl<M: Machine> RaftAcceptor for Group<M> {
         let is_other_candidate = followed_leader(&current_vote).is_some_and(|leader| leader != request.vote.node.0);
         if is_other_candidate
             && !request.leader_transfer
-            && self.inner.last_contact.is_within(self.inner.settings.lease())
+            && self.inner.last_contact.is_within(self.inner.settings.lease_duration())
         {
-            let last = self.inner.raft.data_metrics().borrow_watched().last_log.as_ref().map(convert::log_id_to_wire);
-            return Ok(VoteReply { vote: convert::vote_to_wire(&current_vote), granted: false, last });
+            let last_log_id =
+                self.inner.raft.data_metrics().borrow_watched().last_log.as_ref().map(convert::log_id_to_wire);
+            return Ok(VoteReply { vote: convert::vote_to_wire(&current_vote), granted: false, last_log_id });
         }
         let pre_vote = request.pre_vote;
         let request = convert::vote_request_from_wire(request);
@@ -375,14 +376,14 @@ impl<M: Machine> RaftAcceptor for Group<M> {
         reply.map(convert::vote_reply_to_wire).map_err(to_stopped_refusal)
     }
 
-    async fn snapshot(&self, request: SnapshotRequest) -> Result<Vote, RaftRefusal> {
+    async fn install_snapshot(&self, request: SnapshotRequest) -> Result<Vote, RaftRefusal> {
         let (vote, snapshot) = convert::snapshot_from_wire(request).map_err(to_stopped_refusal)?;
         self.inner.last_contact.record();
         let reply = self.inner.raft.install_full_snapshot(vote, snapshot).await.map_err(to_stopped_refusal)?;
         Ok(convert::vote_to_wire(&reply.vote))
     }
 
-    async fn transfer(&self, request: TransferRequest) -> Result<(), RaftRefusal> {
+    async fn transfer_leadership(&self, request: LeadershipTransferRequest) -> Result<(), RaftRefusal> {
         let request = convert::transfer_from_wire(request);
         if let Err(error) = self.inner.raft.handle_transfer_leader(request).await.map_err(to_stopped_refusal)? {
             warn!(group = self.inner.id.0, %error, "cannot accept a leadership transfer; an election will follow");
@@ -392,7 +393,7 @@ impl<M: Machine> RaftAcceptor for Group<M> {
 
     /// Ends the lease of a leader whose process has exited. To make openraft drop the lease, this simulates a leadership transfer to the
     /// dead leader itself.
-    async fn link_lost(&self, leader: NodeId) {
+    async fn on_leader_link_lost(&self, leader: NodeId) {
         if !self.follows(leader) {
             return;
         }

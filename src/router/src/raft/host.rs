@@ -12,8 +12,8 @@ use parking_lot::RwLock;
 use tracing::{error, info};
 use vesta_wire::NodeId;
 use vesta_wire::raft::{
-    AppendReply, AppendRequest, GroupId, RaftAcceptor, RaftDialer, RaftRefusal, Receiver, SnapshotRequest,
-    TransferRequest, Vote, VoteReply, VoteRequest,
+    AppendReply, AppendRequest, GroupId, LeadershipTransferRequest, RaftAcceptor, RaftDialer, RaftRefusal,
+    SnapshotRequest, TargetReplica, Vote, VoteReply, VoteRequest,
 };
 
 use super::database::StoredGroup;
@@ -88,11 +88,11 @@ impl Storage for MemoryStorage {
 #[async_trait]
 impl Storage for Disk {
     fn open(&self, group: GroupId) -> Result<Option<(GroupDisk, StoredGroup)>, OpenError> {
-        Ok(Some((self.group(group), self.load(group)?)))
+        Ok(Some((self.for_group(group), self.load(group)?)))
     }
 
     async fn sync(&self) -> std::io::Result<()> {
-        self.group(GroupId::META).write_durably(Vec::new()).await
+        self.for_group(GroupId::META).write_durably(Vec::new()).await
     }
 
     fn read_identity(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
@@ -144,7 +144,7 @@ impl RaftHost {
         machine: M,
         dialer: Arc<dyn RaftDialer>,
     ) -> Result<Group<M>, OpenError> {
-        if !self.reserve(group) {
+        if !self.try_reserve_group(group) {
             return Err(OpenError::AlreadyOpen(group));
         }
         let opened = self.start_replica(group, node, machine, dialer).await;
@@ -156,7 +156,7 @@ impl RaftHost {
     }
 
     /// Reserves a group's entry in `replicas`. Returns `false` if the group already has a replica.
-    fn reserve(&self, group: GroupId) -> bool {
+    fn try_reserve_group(&self, group: GroupId) -> bool {
         match self.inner.replicas.write().entry(group) {
             Entry::Occupied(_) => false,
             Entry::Vacant(slot) => {
@@ -242,14 +242,14 @@ impl RaftHost {
     }
 
     /// The replicas that follow a leader.
-    fn followers(&self, leader: NodeId) -> Vec<Arc<dyn AnyReplica>> {
+    fn replicas_following(&self, leader: NodeId) -> Vec<Arc<dyn AnyReplica>> {
         self.inner.replicas.read().values().flatten().filter(|it| it.follows(leader)).cloned().collect()
     }
 
     /// Finds the replica that a request addresses. Refuses a request for another node, as when an address was reassigned, because the
     /// sender counts votes and entries by node.
-    fn replica(&self, receiver: Receiver) -> Result<Arc<dyn AnyReplica>, RaftRefusal> {
-        let Receiver { group, node } = receiver;
+    fn replica(&self, receiver: TargetReplica) -> Result<Arc<dyn AnyReplica>, RaftRefusal> {
+        let TargetReplica { group, node } = receiver;
         let replica = self.inner.replicas.read().get(&group).cloned().flatten();
         let replica = replica.ok_or(RaftRefusal::NoReplica(group))?;
         let own = replica.node();
@@ -270,22 +270,22 @@ impl RaftAcceptor for RaftHost {
         self.replica(request.receiver)?.vote(request).await
     }
 
-    async fn snapshot(&self, request: SnapshotRequest) -> Result<Vote, RaftRefusal> {
-        self.replica(request.receiver)?.snapshot(request).await
+    async fn install_snapshot(&self, request: SnapshotRequest) -> Result<Vote, RaftRefusal> {
+        self.replica(request.receiver)?.install_snapshot(request).await
     }
 
-    async fn transfer(&self, request: TransferRequest) -> Result<(), RaftRefusal> {
-        self.replica(request.receiver)?.transfer(request).await
+    async fn transfer_leadership(&self, request: LeadershipTransferRequest) -> Result<(), RaftRefusal> {
+        self.replica(request.receiver)?.transfer_leadership(request).await
     }
 
     /// One replica probes the leader on behalf of all its followers.
-    async fn link_lost(&self, leader: NodeId) {
-        let followers = self.followers(leader);
+    async fn on_leader_link_lost(&self, leader: NodeId) {
+        let followers = self.replicas_following(leader);
         if let Some(first) = followers.first()
             && first.has_exited(leader).await
         {
             info!(%leader, groups = followers.len(), "a leader's process has exited; starting elections");
-            join_all(followers.iter().map(|follower| follower.link_lost(leader))).await;
+            join_all(followers.iter().map(|follower| follower.on_leader_link_lost(leader))).await;
         }
     }
 }

@@ -24,7 +24,7 @@ pub struct Leadership {
     /// Whether this node leads and may act: it has applied all entries that earlier leaders committed (up to and including the first entry
     /// of its own term), a quorum has answered within the lease, and no leadership transfer is in progress. The end of this state is
     /// published immediately. A paused process learns of it late, so its external writes are fenced by the term (D3).
-    pub leading: bool,
+    pub is_leader: bool,
 }
 
 /// Computes a group's [`Leadership`] from openraft's metrics.
@@ -59,8 +59,8 @@ impl LeadershipObserver {
         let elected = metrics.running_state.is_ok() && metrics.state == ServerState::Leader;
         let applied = metrics.last_applied.is_some_and(|last| last.committed_leader_id().term == term);
         let remaining = remaining_lease(&metrics, self.lease);
-        let leading = elected && applied && remaining.is_some() && !self.transfer_term.is_in_progress(term);
-        (Leadership { term: Term(term), leader, leading }, remaining.filter(|_| leading))
+        let is_leader = elected && applied && remaining.is_some() && !self.transfer_term.is_in_progress(term);
+        (Leadership { term: Term(term), leader, is_leader }, remaining.filter(|_| is_leader))
     }
 
     /// Publishes leadership changes until the group stops. Calls `on_failure` if the group stops because of an error.
@@ -86,7 +86,7 @@ impl LeadershipObserver {
                 () = wait_for_lease_expiry(remaining) => {}
             }
         }
-        leadership.send_modify(|known| known.leading = false);
+        leadership.send_modify(|known| known.is_leader = false);
     }
 }
 

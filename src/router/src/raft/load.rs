@@ -5,42 +5,42 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Events are counted in windows of this length.
-const WINDOW: Duration = Duration::from_millis(50);
+const MEASUREMENT_WINDOW: Duration = Duration::from_millis(50);
 
 /// Counts events in fixed windows, to tell whether they arrive at or above a given rate.
 #[derive(Debug)]
 pub(crate) struct LoadDetector {
-    /// Events per [`WINDOW`].
+    /// Events per [`MEASUREMENT_WINDOW`].
     threshold: usize,
     window_start: Instant,
-    count: usize,
+    events_in_window: usize,
     was_busy: bool,
 }
 
 impl LoadDetector {
     /// The load counts as busy at `per_second` events per second or more.
     pub(crate) fn new(per_second: usize, now: Instant) -> Self {
-        let threshold = per_second.saturating_mul(WINDOW.as_millis() as usize) / 1000;
-        Self { threshold, window_start: now, count: 0, was_busy: false }
+        let threshold = per_second.saturating_mul(MEASUREMENT_WINDOW.as_millis() as usize) / 1000;
+        Self { threshold, window_start: now, events_in_window: 0, was_busy: false }
     }
 
     /// Counts events.
     pub(crate) fn add(&mut self, events: usize, now: Instant) {
-        self.advance(now);
-        self.count += events;
+        self.advance_window(now);
+        self.events_in_window += events;
     }
 
     /// Whether the last complete window reached the rate.
     pub(crate) fn is_busy(&mut self, now: Instant) -> bool {
-        self.advance(now);
+        self.advance_window(now);
         self.was_busy
     }
 
-    fn advance(&mut self, now: Instant) {
+    fn advance_window(&mut self, now: Instant) {
         let elapsed = now.saturating_duration_since(self.window_start);
-        if elapsed >= WINDOW {
-            self.was_busy = elapsed < 2 * WINDOW && self.count >= self.threshold;
-            (self.window_start, self.count) = (now, 0);
+        if elapsed >= MEASUREMENT_WINDOW {
+            self.was_busy = elapsed < 2 * MEASUREMENT_WINDOW && self.events_in_window >= self.threshold;
+            (self.window_start, self.events_in_window) = (now, 0);
         }
     }
 }

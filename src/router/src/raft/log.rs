@@ -28,8 +28,8 @@ pub(crate) struct LogStore {
 #[derive(Default)]
 struct Log {
     vote: Option<Vote>,
-    committed: Option<LogId>,
-    purged: Option<LogId>,
+    last_committed: Option<LogId>,
+    last_purged: Option<LogId>,
     entries: BTreeMap<u64, Entry>,
 }
 
@@ -41,8 +41,8 @@ impl LogStore {
 
     /// A log that continues from the data recovered from disk.
     pub(crate) fn on_disk(disk: GroupDisk, stored: StoredGroup) -> Self {
-        let StoredGroup { vote, committed, purged, entries, snapshot: _ } = stored;
-        LogStore { log: Arc::new(Mutex::new(Log { vote, committed, purged, entries })), disk: Some(disk) }
+        let StoredGroup { vote, last_committed, last_purged, entries, snapshot: _ } = stored;
+        LogStore { log: Arc::new(Mutex::new(Log { vote, last_committed, last_purged, entries })), disk: Some(disk) }
     }
 
     /// The entries after `index`, or all entries if it is `None`.
@@ -91,7 +91,7 @@ impl RaftLogStorage<Types> for LogStore {
     async fn get_log_state(&mut self) -> Result<LogState<Types>, io::Error> {
         let log = self.log.lock();
         let last = log.entries.last_key_value().map(|(_, entry)| entry.log_id);
-        Ok(LogState { last_purged_log_id: log.purged, last_log_id: last.or(log.purged) })
+        Ok(LogState { last_purged_log_id: log.last_purged, last_log_id: last.or(log.last_purged) })
     }
 
     async fn get_log_reader(&mut self) -> Self {
@@ -101,7 +101,7 @@ impl RaftLogStorage<Types> for LogStore {
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         self.log.lock().vote = Some(*vote);
         match &self.disk {
-            Some(disk) => disk.write_durably(vec![Change::vote(vote)]).await,
+            Some(disk) => disk.write_durably(vec![Change::set_vote(vote)]).await,
             None => Ok(()),
         }
     }
@@ -109,12 +109,12 @@ impl RaftLogStorage<Types> for LogStore {
     /// The committed id is written with the next entries. Losing it only delays applying entries until the leader reports them as
     /// committed again.
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
-        self.log.lock().committed = committed;
+        self.log.lock().last_committed = committed;
         Ok(())
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
-        Ok(self.log.lock().committed)
+        Ok(self.log.lock().last_committed)
     }
 
     async fn append<I>(&mut self, entries: I, flushed: IOFlushed<Types>) -> Result<(), io::Error>
@@ -130,11 +130,11 @@ impl RaftLogStorage<Types> for LogStore {
         let committed = {
             let mut log = self.log.lock();
             log.entries.extend(entries.into_iter().map(|entry| (entry.log_id.index(), entry)));
-            log.committed
+            log.last_committed
         };
         match &self.disk {
             Some(disk) => {
-                changes.push(Change::committed(committed));
+                changes.push(Change::set_committed(committed));
                 disk.write(changes, Waiter::Flushed(flushed)).await
             }
             None => {
@@ -153,11 +153,11 @@ impl RaftLogStorage<Types> for LogStore {
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {
         let removed = {
             let mut log = self.log.lock();
-            log.purged = log.purged.max(Some(upto));
+            log.last_purged = log.last_purged.max(Some(upto));
             let kept = log.entries.split_off(&(upto.index() + 1));
             std::mem::replace(&mut log.entries, kept)
         };
-        let mut changes = vec![Change::purged(&upto)];
+        let mut changes = vec![Change::set_last_purged(&upto)];
         changes.extend(removed.into_keys().map(Change::remove));
         self.write_without_sync(changes).await
     }

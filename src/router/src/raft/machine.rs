@@ -12,8 +12,8 @@ use tokio::sync::watch;
 
 use super::codec;
 use super::disk::{Change, GroupDisk};
-use super::types::{Batch, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
-use crate::metrics::raft::RAFT;
+use super::types::{CommandBatch, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
+use crate::metrics::raft::RAFT_METRICS;
 
 /// The deterministic state of a group. The same commands in the same order give the same state and replies on every replica, in every
 /// release that may take part. A machine must not use clocks, randomness or I/O. It chooses its own encoding of commands, replies and
@@ -43,7 +43,7 @@ pub struct RestoreError(pub String);
 /// The machine and its applied index, shared by openraft's worker and the readers.
 pub(crate) struct Replica<M> {
     state: RwLock<State<M>>,
-    applied: watch::Sender<Option<u64>>,
+    applied_index: watch::Sender<Option<u64>>,
 }
 
 struct State<M> {
@@ -60,7 +60,7 @@ impl<M: Machine> Replica<M> {
     pub(crate) fn new(machine: M) -> Self {
         let membership = StoredMembership::default();
         let state = State { machine, last_applied: None, previous_term: None, membership, standalone_command_count: 0 };
-        Replica { state: RwLock::new(state), applied: watch::Sender::new(None) }
+        Replica { state: RwLock::new(state), applied_index: watch::Sender::new(None) }
     }
 
     /// Reads the state under its read lock.
@@ -69,8 +69,8 @@ impl<M: Machine> Replica<M> {
     }
 
     /// Watches the index of the last applied entry.
-    pub(crate) fn applied(&self) -> watch::Receiver<Option<u64>> {
-        self.applied.subscribe()
+    pub(crate) fn watch_applied_index(&self) -> watch::Receiver<Option<u64>> {
+        self.applied_index.subscribe()
     }
 
     /// The second-newest term that has an applied entry. `None` if it is unknown because the state came from a snapshot.
@@ -85,7 +85,7 @@ impl<M: Machine> Replica<M> {
             state.previous_term = last_term;
         }
         state.last_applied = Some(entry.log_id);
-        let index = state.index();
+        let index = state.last_applied_index();
         let replies = match entry.payload {
             EntryPayload::Blank => Vec::new(),
             EntryPayload::Normal(batch) => state.apply_batch(index, &batch)?,
@@ -95,7 +95,7 @@ impl<M: Machine> Replica<M> {
             }
         };
         drop(state);
-        self.applied.send_replace(Some(index));
+        self.applied_index.send_replace(Some(index));
         Ok(replies)
     }
 
@@ -103,10 +103,10 @@ impl<M: Machine> Replica<M> {
     pub(crate) fn apply_standalone(&self, command: &[u8]) -> Bytes {
         let mut state = self.state.write();
         state.standalone_command_count += 1;
-        let index = state.index();
+        let index = state.last_applied_index();
         let reply = state.machine.apply(index, command);
         drop(state);
-        self.applied.send_replace(Some(index));
+        self.applied_index.send_replace(Some(index));
         reply
     }
 
@@ -116,7 +116,7 @@ impl<M: Machine> Replica<M> {
         (state.last_applied, state.previous_term) = (meta.last_log_id, None);
         state.membership = meta.last_membership.clone();
         drop(state);
-        self.applied.send_replace(meta.last_log_id.map(|last| last.index()));
+        self.applied_index.send_replace(meta.last_log_id.map(|last| last.index()));
         Ok(())
     }
 
@@ -130,11 +130,11 @@ impl<M: Machine> Replica<M> {
 
 impl<M: Machine> State<M> {
     /// The index of the last applied command.
-    fn index(&self) -> u64 {
+    fn last_applied_index(&self) -> u64 {
         self.last_applied.map_or(0, |last| last.index()) + self.standalone_command_count
     }
 
-    fn apply_batch(&mut self, index: u64, batch: &Batch) -> Result<Vec<Bytes>, codec::DecodeError> {
+    fn apply_batch(&mut self, index: u64, batch: &CommandBatch) -> Result<Vec<Bytes>, codec::DecodeError> {
         let commands = codec::decode_batch(batch)?;
         Ok(commands.iter().map(|command| self.machine.apply(index, command)).collect())
     }
@@ -143,19 +143,19 @@ impl<M: Machine> State<M> {
 /// Adapts a [`Replica`] to openraft: applies entries, and keeps the newest snapshot.
 pub(crate) struct StateMachine<M> {
     replica: Arc<Replica<M>>,
-    snapshots: Snapshots,
+    snapshots: SnapshotStore,
 }
 
 impl<M: Machine> StateMachine<M> {
     /// A state machine that keeps its snapshots in memory only.
     pub(crate) fn in_memory(replica: Arc<Replica<M>>) -> Self {
-        StateMachine { replica, snapshots: Snapshots::new(None, None) }
+        StateMachine { replica, snapshots: SnapshotStore::new(None, None) }
     }
 
     /// A state machine that keeps its snapshots on disk. openraft installs `stored`, the snapshot found there, before it applies later
     /// entries.
     pub(crate) fn on_disk(replica: Arc<Replica<M>>, disk: GroupDisk, stored: Option<Snapshot>) -> Self {
-        StateMachine { replica, snapshots: Snapshots::new(stored, Some(disk)) }
+        StateMachine { replica, snapshots: SnapshotStore::new(stored, Some(disk)) }
     }
 }
 
@@ -184,8 +184,8 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
         let started = tokio::time::Instant::now();
         let snapshot = self.replica.snapshot();
-        RAFT.snapshot_duration.observe(started.elapsed());
-        RAFT.snapshot_bytes.inc_by(snapshot.snapshot.len() as u64);
+        RAFT_METRICS.snapshot_duration.observe(started.elapsed());
+        RAFT_METRICS.snapshot_bytes.inc_by(snapshot.snapshot.len() as u64);
         SnapshotBuilder { snapshot, snapshots: self.snapshots.clone() }
     }
 
@@ -202,7 +202,7 @@ impl<M: Machine> RaftStateMachine<Types> for StateMachine<M> {
 /// Makes a snapshot durable while further entries are applied.
 pub(crate) struct SnapshotBuilder {
     snapshot: Snapshot,
-    snapshots: Snapshots,
+    snapshots: SnapshotStore,
 }
 
 impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
@@ -216,7 +216,7 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
 
 /// The newest snapshot of a group, in memory and, where there is one, on the disk.
 #[derive(Clone)]
-struct Snapshots {
+struct SnapshotStore {
     /// The newest durable snapshot.
     current: Arc<RwLock<Option<Snapshot>>>,
     /// The `last_log_id` of the newest snapshot queued for the disk.
@@ -224,7 +224,7 @@ struct Snapshots {
     disk: Option<GroupDisk>,
 }
 
-impl Snapshots {
+impl SnapshotStore {
     fn new(stored: Option<Snapshot>, disk: Option<GroupDisk>) -> Self {
         let last_queued_log_id = Arc::new(Mutex::new(stored.as_ref().map(|stored| stored.meta.last_log_id)));
         Self { current: Arc::new(RwLock::new(stored)), last_queued_log_id, disk }
@@ -236,7 +236,7 @@ impl Snapshots {
     async fn save(&self, snapshot: Snapshot) -> Result<(), io::Error> {
         let position = Some(snapshot.meta.last_log_id);
         if let Some(disk) = &self.disk {
-            let change = Change::snapshot(&snapshot).map_err(io::Error::other)?;
+            let change = Change::set_snapshot(&snapshot).map_err(io::Error::other)?;
             let reservation = disk.reserve().await?;
             // Compared and queued under one lock, so that the disk gets snapshots in ascending order.
             let durable = {

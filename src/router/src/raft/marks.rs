@@ -26,7 +26,7 @@ pub(crate) const DATABASE_DIRECTORY: &str = "log";
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct IntegrityMark {
     /// The batch's number, from 1.
-    pub(crate) batch: u64,
+    pub(crate) batch_number: u64,
     /// The last batch that was durable when this one was written; 0 for none.
     pub(crate) last_durable_batch: u64,
     /// Digest of all records after this batch: the XOR of their [`fingerprint`]s.
@@ -42,7 +42,7 @@ pub(crate) fn fingerprint(keyspace_id: u8, key: &[u8], record: &[u8]) -> u64 {
 /// Encodes a mark for the journal: a magic string to search for, the three numbers, and a checksum.
 pub(crate) fn encode(mark: IntegrityMark) -> Vec<u8> {
     let mut bytes = MAGIC.to_vec();
-    for number in [mark.batch, mark.last_durable_batch, mark.digest] {
+    for number in [mark.batch_number, mark.last_durable_batch, mark.digest] {
         bytes.extend(number.to_le_bytes());
     }
     let sum = codec::checksum(&bytes);
@@ -54,12 +54,12 @@ pub(crate) fn encode(mark: IntegrityMark) -> Vec<u8> {
 pub(crate) fn decode(bytes: &[u8]) -> Option<IntegrityMark> {
     let bytes = bytes.strip_prefix(MAGIC)?.get(..ENCODED_MARK_BYTES - MAGIC.len())?;
     let (numbers, _) = bytes.as_chunks::<8>();
-    let [batch, last_durable_batch, digest, _] =
+    let [batch_number, last_durable_batch, digest, _] =
         numbers.iter().map(|number| u64::from_le_bytes(*number)).collect::<Vec<_>>()[..]
     else {
         return None;
     };
-    let mark = IntegrityMark { batch, last_durable_batch, digest };
+    let mark = IntegrityMark { batch_number, last_durable_batch, digest };
     encode(mark).ends_with(bytes).then_some(mark)
 }
 
@@ -119,8 +119,8 @@ const ENCODED_MARK_BYTES: usize = MAGIC.len() + 4 * 8;
 mod tests {
     use super::*;
 
-    fn mark(batch: u64, last_durable_batch: u64) -> IntegrityMark {
-        IntegrityMark { batch, last_durable_batch, digest: batch * 77 }
+    fn mark(batch_number: u64, last_durable_batch: u64) -> IntegrityMark {
+        IntegrityMark { batch_number, last_durable_batch, digest: batch_number * 77 }
     }
 
     #[test]

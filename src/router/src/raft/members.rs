@@ -18,7 +18,7 @@ use crate::clock;
 
 /// Why a change of a group's members, or of its leader, did not happen.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ChangeError {
+pub enum MembershipChangeError {
     /// This node is not the leader. Carries the leader, if known.
     #[error("this node does not lead the group")]
     NotLeader(Option<NodeId>),
@@ -27,19 +27,19 @@ pub enum ChangeError {
     Refused(String),
     /// A quorum or the new leader did not answer in time. The change may still take effect.
     #[error("it is not known whether the change was made")]
-    Undecided,
+    OutcomeUnknown,
 }
 
 impl<M: Machine> Group<M> {
     /// Bootstraps the group: writes the first membership into an empty log, with all of `members` as voters, and starts an election. Each
     /// initial member may call this, with the same list. Returns `false`, and does nothing, if the group already has a membership.
-    pub async fn initialize(&self, members: &[RouterInfo]) -> Result<bool, ChangeError> {
+    pub async fn initialize(&self, members: &[RouterInfo]) -> Result<bool, MembershipChangeError> {
         let nodes: BTreeMap<_, _> =
             members.iter().map(|router| (router.node.0, convert::member_from_router(router))).collect();
         match self.inner.raft.initialize(nodes).await {
             Ok(()) => Ok(true),
             Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(false),
-            Err(error) => Err(ChangeError::Refused(error.to_string())),
+            Err(error) => Err(MembershipChangeError::Refused(error.to_string())),
         }
     }
 
@@ -48,20 +48,20 @@ impl<M: Machine> Group<M> {
     /// interrupted here or on an earlier leader.
     ///
     /// A leader that is not among the new voters awaits `before_transfer`, transfers leadership to one of them, and returns
-    /// [`ChangeError::NotLeader`]. The new leader must complete the change.
+    /// [`MembershipChangeError::NotLeader`]. The new leader must complete the change.
     pub async fn set_members(
         &self,
         voters: &[RouterInfo],
         learners: &[RouterInfo],
         before_transfer: impl Future<Output = ()>,
-    ) -> Result<(), ChangeError> {
+    ) -> Result<(), MembershipChangeError> {
         let metrics = self.metrics();
         let own = self.inner.node;
         if metrics.current_leader != Some(own.0) {
-            return Err(ChangeError::NotLeader(metrics.current_leader.map(NodeId)));
+            return Err(MembershipChangeError::NotLeader(metrics.current_leader.map(NodeId)));
         }
         if self.inner.settings.is_standalone {
-            return Err(ChangeError::Refused("this process has no Raft log to replicate".into()));
+            return Err(MembershipChangeError::Refused("this process has no Raft log to replicate".into()));
         }
         let mut wanted: BTreeSet<u64> = voters.iter().map(|router| router.node.0).collect();
         let stays_voter = wanted.contains(&own.0);
@@ -71,7 +71,7 @@ impl<M: Machine> Group<M> {
                 self.most_recent_responder(present.into_iter().filter(|node| wanted.contains(&node.0)))
             {
                 self.transfer_leadership(successor, before_transfer).await?;
-                return Err(ChangeError::NotLeader(Some(successor)));
+                return Err(MembershipChangeError::NotLeader(Some(successor)));
             }
             // None of the new voters can take over yet, so this node stays a voter.
             wanted.insert(own.0);
@@ -92,11 +92,11 @@ impl<M: Machine> Group<M> {
         if !obsolete_members.is_empty() {
             self.change_membership(ChangeMembers::RemoveNodes(obsolete_members)).await?;
         }
-        if stays_voter { Ok(()) } else { Err(ChangeError::Undecided) }
+        if stays_voter { Ok(()) } else { Err(MembershipChangeError::OutcomeUnknown) }
     }
 
     /// Adds the missing members as learners, without waiting for them to catch up.
-    async fn add_learners(&self, routers: impl Iterator<Item = &RouterInfo>) -> Result<(), ChangeError> {
+    async fn add_learners(&self, routers: impl Iterator<Item = &RouterInfo>) -> Result<(), MembershipChangeError> {
         let members = self.membership().members;
         let missing = routers.filter(|router| members.iter().all(|member| member.node != router.node));
         let missing: BTreeMap<_, _> =
@@ -104,17 +104,20 @@ impl<M: Machine> Group<M> {
         if missing.is_empty() { Ok(()) } else { self.change_membership(ChangeMembers::AddNodes(missing)).await }
     }
 
-    async fn change_membership(&self, change: ChangeMembers<u64, super::types::Member>) -> Result<(), ChangeError> {
+    async fn change_membership(
+        &self,
+        change: ChangeMembers<u64, super::types::Member>,
+    ) -> Result<(), MembershipChangeError> {
         let changed = self.inner.raft.change_membership(change, false);
         match tokio::time::timeout(self.inner.settings.proposal_timeout, changed).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward)))) => {
-                Err(ChangeError::NotLeader(forward.leader_id.map(NodeId)))
+                Err(MembershipChangeError::NotLeader(forward.leader_id.map(NodeId)))
             }
             Err(_) | Ok(Err(RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) | RaftError::Fatal(_))) => {
-                Err(ChangeError::Undecided)
+                Err(MembershipChangeError::OutcomeUnknown)
             }
-            Ok(Err(RaftError::APIError(error))) => Err(ChangeError::Refused(error.to_string())),
+            Ok(Err(RaftError::APIError(error))) => Err(MembershipChangeError::Refused(error.to_string())),
         }
     }
 
@@ -136,37 +139,38 @@ impl<M: Machine> Group<M> {
 
     /// The node that answered most recently, if any answered within the lease.
     pub fn most_recent_responder(&self, nodes: impl IntoIterator<Item = NodeId>) -> Option<NodeId> {
-        let lease = self.inner.settings.lease();
+        let lease = self.inner.settings.lease_duration();
         let responders = nodes.into_iter().filter_map(|node| Some((self.time_since_reply(node)?, node)));
         responders.filter(|(time_since_reply, _)| *time_since_reply <= lease).min().map(|(_, node)| node)
     }
 
-    /// Transfers leadership to another voter. [`super::Leadership::leading`] turns false at once and proposals are refused.
+    /// Transfers leadership to another voter. [`super::Leadership::is_leader`] turns false at once and proposals are refused.
     /// `before_transfer` is awaited before the other voter may lead.
     ///
-    /// Returns when `to` leads. If that takes more than two election timeouts, returns [`ChangeError::Undecided`]. This node has then
+    /// Returns when `to` leads. If that takes more than two election timeouts, returns [`MembershipChangeError::OutcomeUnknown`]. This node has then
     /// stopped its heartbeats, so the voters elect a leader, which may be this node again.
     pub async fn transfer_leadership(
         &self,
         to: NodeId,
         before_transfer: impl Future<Output = ()>,
-    ) -> Result<(), ChangeError> {
+    ) -> Result<(), MembershipChangeError> {
         let metrics = self.metrics();
         if metrics.current_leader != Some(self.inner.node.0) {
-            return Err(ChangeError::NotLeader(metrics.current_leader.map(NodeId)));
+            return Err(MembershipChangeError::NotLeader(metrics.current_leader.map(NodeId)));
         }
         if to == self.inner.node {
             return Ok(());
         }
         if metrics.membership_config.voter_ids().all(|voter| voter != to.0) {
-            return Err(ChangeError::Refused(format!("node {to} is not a voter")));
+            return Err(MembershipChangeError::Refused(format!("node {to} is not a voter")));
         }
         let time_limit = self.inner.settings.election_timeout.1 * 2;
         // Check that the target is alive. If it had just exited, the group would be leaderless until the voters noticed.
-        let (refused, started) = (|error: Fatal<Types>| ChangeError::Refused(error.to_string()), clock::instant());
+        let (refused, started) =
+            (|error: Fatal<Types>| MembershipChangeError::Refused(error.to_string()), clock::monotonic_now());
         self.inner.raft.trigger().heartbeat().await.map_err(refused)?;
         let has_answered =
-            |metrics: &Metrics| time_since_reply(metrics, to).is_some_and(|it| it < clock::instant() - started);
+            |metrics: &Metrics| time_since_reply(metrics, to).is_some_and(|it| it < clock::monotonic_now() - started);
         self.wait_until(time_limit, |metrics| has_answered(metrics) && is_nearly_caught_up(metrics, to)).await?;
         info!(group = self.inner.id.0, %to, "transferring Raft leadership");
         self.inner.transfer_term.begin(metrics.current_term);
@@ -179,9 +183,9 @@ impl<M: Machine> Group<M> {
         &self,
         time_limit: Duration,
         condition: impl Fn(&Metrics) -> bool + Send,
-    ) -> Result<(), ChangeError> {
+    ) -> Result<(), MembershipChangeError> {
         let reached = self.inner.raft.wait(Some(time_limit)).metrics(condition, "change of members").await;
-        reached.map(drop).map_err(|_| ChangeError::Undecided)
+        reached.map(drop).map_err(|_| MembershipChangeError::OutcomeUnknown)
     }
 }
 

@@ -51,12 +51,12 @@ mod settings;
 mod timers;
 mod types;
 
-pub use failure::{FailureHandler, OpenError, abort};
+pub use failure::{FailureHandler, OpenError, aborting_handler};
 pub use group::{Group, GroupStatus};
 pub use host::{RaftHost, SurvivingState};
 pub use leadership::Leadership;
 pub use machine::{Machine, RestoreError};
-pub use members::ChangeError;
+pub use members::MembershipChangeError;
 pub use proposals::ProposeError;
 pub use settings::{BadSettings, RaftSettings};
 

@@ -22,7 +22,7 @@ use openraft::raft::{
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use vesta_wire::attach::RouterInfo;
-use vesta_wire::raft::{GroupId, RaftCallError, RaftDialer, Receiver};
+use vesta_wire::raft::{GroupId, RaftCallError, RaftDialer, TargetReplica};
 
 use super::convert;
 use super::types::{LogId, Member, Snapshot, Types, Vote};
@@ -66,8 +66,8 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    fn receiver(&self) -> Receiver {
-        Receiver { group: self.group, node: self.target.node }
+    fn receiver(&self) -> TargetReplica {
+        TargetReplica { group: self.group, node: self.target.node }
     }
 
     async fn call_with_timeout<T>(
@@ -144,7 +144,7 @@ impl RaftNetworkV2<Types> for Connection {
         option: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let request = convert::snapshot_to_wire(self.receiver(), &vote, snapshot);
-        let call = self.dialer.snapshot(&self.target, request);
+        let call = self.dialer.install_snapshot(&self.target, request);
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),
             reply = self.call_with_timeout(option.soft_ttl(), RPCTypes::InstallSnapshot, call) => {
@@ -158,7 +158,7 @@ impl RaftNetworkV2<Types> for Connection {
         request: TransferLeaderRequest<Types>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, CallError> {
-        let call = self.dialer.transfer(&self.target, convert::transfer_to_wire(self.receiver(), &request));
+        let call = self.dialer.transfer_leadership(&self.target, convert::transfer_to_wire(self.receiver(), &request));
         self.call_with_timeout(option.soft_ttl(), RPCTypes::TransferLeader, call).await?;
         Ok(Ok(()))
     }

@@ -24,7 +24,7 @@ pub(crate) struct Pacer {
 
 struct State {
     first_tick: Instant,
-    in_flight: usize,
+    entries_in_flight: usize,
     /// Counts only entries that overlap another one, so that a single group never makes the node busy.
     load: LoadDetector,
 }
@@ -35,7 +35,7 @@ impl Pacer {
         Self {
             state: Arc::new(Mutex::new(State {
                 first_tick: now,
-                in_flight: 0,
+                entries_in_flight: 0,
                 load: LoadDetector::new(BUSY_ENTRIES_PER_SECOND, now),
             })),
         }
@@ -46,12 +46,12 @@ impl Pacer {
     }
 
     /// Counts an entry as in flight until the guard is dropped.
-    pub(crate) fn start_entry(&self) -> InFlight<'_> {
+    pub(crate) fn start_entry(&self) -> InFlightGuard<'_> {
         let mut state = self.state.lock();
-        let overlaps = state.in_flight > 0;
+        let overlaps = state.entries_in_flight > 0;
         state.load.add(overlaps.into(), Instant::now());
-        state.in_flight += 1;
-        InFlight(self)
+        state.entries_in_flight += 1;
+        InFlightGuard(self)
     }
 
     /// Waits for the next tick if the node is busy.
@@ -64,11 +64,11 @@ impl Pacer {
 }
 
 /// A guard for a log entry that has been proposed and has no outcome yet.
-pub(crate) struct InFlight<'a>(&'a Pacer);
+pub(crate) struct InFlightGuard<'a>(&'a Pacer);
 
-impl Drop for InFlight<'_> {
+impl Drop for InFlightGuard<'_> {
     fn drop(&mut self) {
-        self.0.state.lock().in_flight -= 1;
+        self.0.state.lock().entries_in_flight -= 1;
     }
 }
 

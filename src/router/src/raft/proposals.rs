@@ -16,7 +16,7 @@ use super::codec;
 use super::machine::{Machine, StateMachine};
 use super::pacer::Pacer;
 use super::types::Types;
-use crate::metrics::raft::RAFT;
+use crate::metrics::raft::RAFT_METRICS;
 
 /// Why a proposal has no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -27,7 +27,7 @@ pub enum ProposeError {
     /// The command was proposed, but it is unknown whether it will be applied: no quorum answered in time, another leader took over, or
     /// the replica stopped. The proposer must be able to retry it.
     #[error("it is not known whether the proposal was applied")]
-    Undecided,
+    OutcomeUnknown,
 }
 
 /// A queued command and the channel for its reply.
@@ -47,23 +47,23 @@ pub(crate) async fn run<M: Machine>(
 ) {
     let mut follow_up_until = None;
     while let Some(first) = queue.recv().await {
-        let mut entry = Entry::new(first, M::COMMANDS_PER_ENTRY);
+        let mut entry = ProposalBatch::new(first, M::COMMANDS_PER_ENTRY);
         entry.wait_for_urgent(&mut queue).await;
         let _in_flight = pacer.start_entry();
         if follow_up_until.is_none_or(|until| Instant::now() > until) {
             pacer.wait_for_tick().await;
         }
-        entry.fill(&mut queue);
+        entry.fill_from_queue(&mut queue);
         let batch = codec::encode_batch(&entry.commands);
         let started = Instant::now();
         let outcome = match tokio::time::timeout(timeout, raft.client_write(batch)).await {
             Ok(Ok(response)) => Ok(response.data),
             Ok(Err(error)) => Err(to_propose_error(error)),
-            Err(_) => Err(ProposeError::Undecided),
+            Err(_) => Err(ProposeError::OutcomeUnknown),
         };
         match outcome {
-            Ok(_) => RAFT.commit_duration.observe(started.elapsed()),
-            Err(_) => _ = RAFT.proposals_failed.inc(),
+            Ok(_) => RAFT_METRICS.commit_duration.observe(started.elapsed()),
+            Err(_) => _ = RAFT_METRICS.proposals_failed.inc(),
         }
         follow_up_until = (entry.commands.len() == 1).then(|| Instant::now() + FOLLOW_UP_PROPOSAL_WINDOW);
         send_replies(entry.proposers, outcome);
@@ -71,38 +71,44 @@ pub(crate) async fn run<M: Machine>(
 }
 
 /// The proposals of one log entry.
-struct Entry {
+struct ProposalBatch {
     commands: Vec<Bytes>,
     proposers: Vec<oneshot::Sender<Result<Bytes, ProposeError>>>,
-    bytes: usize,
+    size_bytes: usize,
     commands_max: usize,
     /// Whether the entry has a command that was not deferred.
     is_urgent: bool,
 }
 
-impl Entry {
+impl ProposalBatch {
     fn new(first: Proposal, commands_max: usize) -> Self {
-        let mut entry = Entry { commands: Vec::new(), proposers: Vec::new(), bytes: 0, commands_max, is_urgent: false };
+        let mut entry = ProposalBatch {
+            commands: Vec::new(),
+            proposers: Vec::new(),
+            size_bytes: 0,
+            commands_max,
+            is_urgent: false,
+        };
         entry.add(first);
         entry
     }
 
     fn add(&mut self, Proposal { command, is_deferred, reply }: Proposal) {
-        self.bytes += command.len();
+        self.size_bytes += command.len();
         self.is_urgent |= !is_deferred;
         self.commands.push(command);
         self.proposers.push(reply);
     }
 
-    fn has_room(&self) -> bool {
-        self.commands.len() < self.commands_max && self.bytes < ENTRY_BYTES_MAX
+    fn has_capacity(&self) -> bool {
+        self.commands.len() < self.commands_max && self.size_bytes < ENTRY_BYTES_MAX
     }
 
-    /// Waits for a command that was not deferred, for [`DEFERRAL_MAX`] at most.
+    /// Waits for a command that was not deferred, for [`PROPOSAL_DEFERRAL_MAX`] at most.
     async fn wait_for_urgent(&mut self, queue: &mut mpsc::Receiver<Proposal>) {
-        let deadline = Instant::now() + DEFERRAL_MAX;
+        let deadline = Instant::now() + PROPOSAL_DEFERRAL_MAX;
         while !self.is_urgent
-            && self.has_room()
+            && self.has_capacity()
             && let Ok(Some(next)) = tokio::time::timeout_at(deadline, queue.recv()).await
         {
             self.add(next);
@@ -110,8 +116,8 @@ impl Entry {
     }
 
     /// Adds the proposals that are already queued, until the entry is full.
-    fn fill(&mut self, queue: &mut mpsc::Receiver<Proposal>) {
-        while self.has_room()
+    fn fill_from_queue(&mut self, queue: &mut mpsc::Receiver<Proposal>) {
+        while self.has_capacity()
             && let Ok(next) = queue.try_recv()
         {
             self.add(next);
@@ -141,11 +147,11 @@ fn to_propose_error(error: RaftError<Types, ClientWriteError<Types>>) -> Propose
         }
         RaftError::APIError(error) => {
             warn!(%error, "a Raft proposal was interrupted; it will be retried");
-            ProposeError::Undecided
+            ProposeError::OutcomeUnknown
         }
         RaftError::Fatal(error) => {
             warn!(%error, "a Raft proposal reached a stopped replica; it will be retried");
-            ProposeError::Undecided
+            ProposeError::OutcomeUnknown
         }
     }
 }
@@ -157,7 +163,7 @@ pub(crate) const QUEUE_CAPACITY: usize = 4096;
 const ENTRY_BYTES_MAX: usize = 256 * 1024;
 
 /// How long a deferred command waits for another one.
-const DEFERRAL_MAX: Duration = Duration::from_millis(250);
+const PROPOSAL_DEFERRAL_MAX: Duration = Duration::from_millis(250);
 
 /// A command that arrives this soon after a single-command entry probably has the same proposer, such as a room that many users are
 /// joining. It does not wait for the tick, which would limit that proposer to one command per tick.

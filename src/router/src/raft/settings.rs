@@ -9,7 +9,7 @@ use openraft::{Config, SnapshotPolicy};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RaftSettings {
     /// A leader's heartbeat interval. Default: 500 ms, a quarter of its lease.
-    pub heartbeat: Duration,
+    pub heartbeat_interval: Duration,
     /// Range of the random election timeout, which starts when the leader's lease has expired. The upper bound is also the length of the
     /// lease. The lower bound must exceed the heartbeat interval. Default: 1 s and 2 s.
     pub election_timeout: (Duration, Duration),
@@ -30,7 +30,7 @@ pub struct RaftSettings {
 impl Default for RaftSettings {
     fn default() -> Self {
         RaftSettings {
-            heartbeat: Duration::from_millis(500),
+            heartbeat_interval: Duration::from_millis(500),
             election_timeout: (Duration::from_secs(1), Duration::from_secs(2)),
             proposal_timeout: Duration::from_secs(5),
             snapshot_timeout: Duration::from_secs(60),
@@ -53,14 +53,14 @@ impl RaftSettings {
     }
 
     /// How long a leader may act after the last answer from a quorum. No other leader is elected in that time.
-    pub(crate) fn lease(&self) -> Duration {
+    pub(crate) fn lease_duration(&self) -> Duration {
         self.election_timeout.1
     }
 
     pub(crate) fn to_openraft(&self) -> Result<Arc<Config>, BadSettings> {
         let config = Config {
             cluster_name: "vesta".to_owned(),
-            heartbeat_interval: milliseconds(self.heartbeat),
+            heartbeat_interval: milliseconds(self.heartbeat_interval),
             election_timeout_min: milliseconds(self.election_timeout.0),
             election_timeout_max: milliseconds(self.election_timeout.1),
             install_snapshot_timeout: milliseconds(self.snapshot_timeout),

@@ -5,7 +5,7 @@
 //! idle cluster of 64 shards, ticks would be most of the routers' work (ARCHITECTURE.md §7).
 //!
 //! If the leader's process has exited, followers skip the election timeout and start elections at once, one after the other
-//! ([`LastContact::record_leader_exit`]).
+//! ([`LastLeaderContact::record_leader_exit`]).
 //!
 //! This module chooses only the timing. openraft decides who may be a candidate, who gets a vote and whose lease holds. Even when
 //! triggered, it starts no election while the leader has been in contact within the lease.
@@ -26,28 +26,28 @@ use crate::clock;
 
 /// The time of a replica's last contact with its leader, if any.
 #[derive(Clone, Default)]
-pub(crate) struct LastContact(Arc<Inner>);
+pub(crate) struct LastLeaderContact(Arc<Inner>);
 
 #[derive(Default)]
 struct Inner {
-    last: Mutex<Option<Instant>>,
+    last_contact_at: Mutex<Option<Instant>>,
     leader_exited: Notify,
 }
 
-impl LastContact {
+impl LastLeaderContact {
     /// Records contact with the leader.
     pub(crate) fn record(&self) {
-        *self.0.last.lock() = Some(clock::instant());
+        *self.0.last_contact_at.lock() = Some(clock::monotonic_now());
     }
 
     /// Whether the last contact was within `time`.
     pub(crate) fn is_within(&self, time: Duration) -> bool {
-        self.0.last.lock().is_some_and(|last| clock::instant() < last + time)
+        self.0.last_contact_at.lock().is_some_and(|last| clock::monotonic_now() < last + time)
     }
 
     /// Records that the leader's process has exited.
     pub(crate) fn record_leader_exit(&self) {
-        *self.0.last.lock() = None;
+        *self.0.last_contact_at.lock() = None;
         self.0.leader_exited.notify_one();
     }
 }
@@ -56,7 +56,7 @@ impl LastContact {
 pub(crate) async fn run<M: Machine>(
     group: GroupId,
     raft: Raft<Types, StateMachine<M>>,
-    last_contact: LastContact,
+    last_contact: LastLeaderContact,
     settings: RaftSettings,
 ) {
     let mut server = raft.server_metrics();
@@ -67,8 +67,10 @@ pub(crate) async fn run<M: Machine>(
             (server.state, server.membership_config.nodes().count() == 1)
         };
         let wait = match state {
-            ServerState::Leader if !is_alone => until_next_heartbeat(settings.heartbeat),
-            ServerState::Follower | ServerState::Candidate => election_timer.remaining(&last_contact, settings.lease()),
+            ServerState::Leader if !is_alone => time_until_next_heartbeat(settings.heartbeat_interval),
+            ServerState::Follower | ServerState::Candidate => {
+                election_timer.remaining(&last_contact, settings.lease_duration())
+            }
             ServerState::Leader | ServerState::Learner | ServerState::Shutdown => Duration::MAX,
         };
         tokio::select! {
@@ -92,7 +94,7 @@ pub(crate) async fn run<M: Machine>(
         }
         let triggered = if state == ServerState::Leader {
             raft.trigger().heartbeat().await
-        } else if election_timer.remaining(&last_contact, settings.lease()).is_zero() {
+        } else if election_timer.remaining(&last_contact, settings.lease_duration()).is_zero() {
             election_timer = ElectionTimer::new(&settings);
             raft.trigger().elect(true).await
         } else {
@@ -114,28 +116,31 @@ impl ElectionTimer {
     /// A new random timeout for each wait, so that two followers rarely start elections at the same time.
     fn new(settings: &RaftSettings) -> Self {
         let (shortest, longest) = settings.election_timeout;
-        ElectionTimer { started_at: clock::instant(), timeout: clock::random_duration(shortest, longest) }
+        ElectionTimer { started_at: clock::monotonic_now(), timeout: clock::random_duration(shortest, longest) }
     }
 
     /// A short timeout after start-up. An existing leader makes contact soon, and there is none if all nodes have just started.
     fn after_start(settings: &RaftSettings) -> Self {
         ElectionTimer {
-            started_at: clock::instant(),
-            timeout: clock::random_duration(Duration::ZERO, settings.heartbeat),
+            started_at: clock::monotonic_now(),
+            timeout: clock::random_duration(Duration::ZERO, settings.heartbeat_interval),
         }
     }
 
     /// A staggered timeout after the leader has exited. The first candidate waits until the others have noticed too, and each later one
     /// until its predecessor should have been elected.
     fn staggered(rank: u32, settings: &RaftSettings) -> Self {
-        ElectionTimer { started_at: clock::instant(), timeout: settings.heartbeat / 4 + settings.heartbeat / 2 * rank }
+        ElectionTimer {
+            started_at: clock::monotonic_now(),
+            timeout: settings.heartbeat_interval / 4 + settings.heartbeat_interval / 2 * rank,
+        }
     }
 
     /// The remaining time. The timeout starts only once the last leader's lease has expired.
-    fn remaining(&self, last_contact: &LastContact, lease: Duration) -> Duration {
-        let last_contact = *last_contact.0.last.lock();
+    fn remaining(&self, last_contact: &LastLeaderContact, lease: Duration) -> Duration {
+        let last_contact = *last_contact.0.last_contact_at.lock();
         let from = last_contact.map_or(self.started_at, |last_contact| self.started_at.max(last_contact + lease));
-        (from + self.timeout).saturating_duration_since(clock::instant())
+        (from + self.timeout).saturating_duration_since(clock::monotonic_now())
     }
 }
 
@@ -149,9 +154,9 @@ fn election_rank(group: GroupId, node: u64, survivors: &[u64]) -> u32 {
 
 /// Time until the next heartbeat. All leaders in this process send theirs at the same moment, so that heartbeats to one router are batched
 /// (`vesta_wire::grpc`).
-fn until_next_heartbeat(interval: Duration) -> Duration {
-    static FIRST_HEARTBEAT_AT: LazyLock<Instant> = LazyLock::new(clock::instant);
-    let since = clock::instant().saturating_duration_since(*FIRST_HEARTBEAT_AT).as_nanos();
+fn time_until_next_heartbeat(interval: Duration) -> Duration {
+    static FIRST_HEARTBEAT_AT: LazyLock<Instant> = LazyLock::new(clock::monotonic_now);
+    let since = clock::monotonic_now().saturating_duration_since(*FIRST_HEARTBEAT_AT).as_nanos();
     let interval = interval.as_nanos().max(1);
     Duration::from_nanos(u64::try_from(interval - since % interval).unwrap_or(u64::MAX))
 }

@@ -12,7 +12,7 @@ openraft::declare_raft_types!(
     /// Standard Raft, with at most one leader per term. Stores fence their transactions by term alone, so openraft's variant with several
     /// leaders per term would be unsafe.
     pub(crate) Types:
-        D = Batch,
+        D = CommandBatch,
         R = Vec<Bytes>,
         NodeId = u64,
         Node = Member,
@@ -24,7 +24,7 @@ pub(crate) type LeaderId = leader_id_std::LeaderId<u64, u64>;
 pub(crate) type CommittedLeaderId = leader_id_std::CommittedLeaderId<u64>;
 pub(crate) type Vote = openraft::Vote<LeaderId>;
 pub(crate) type LogId = openraft::LogId<CommittedLeaderId>;
-pub(crate) type Payload = openraft::EntryPayload<Batch, u64, Member>;
+pub(crate) type Payload = openraft::EntryPayload<CommandBatch, u64, Member>;
 pub(crate) type Entry = openraft::Entry<CommittedLeaderId, Payload>;
 pub(crate) type Membership = openraft::Membership<u64, Member>;
 pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId, u64, Member>;
@@ -34,16 +34,16 @@ pub(crate) type Metrics = openraft::RaftMetrics<Types>;
 
 /// The commands of one entry, encoded by [`super::codec::encode_batch`].
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct Batch(pub(crate) Bytes);
+pub(crate) struct CommandBatch(pub(crate) Bytes);
 
 // Commands carry user content, so diagnostics show only their size.
-impl fmt::Display for Batch {
+impl fmt::Display for CommandBatch {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{} bytes", self.0.len())
     }
 }
 
-impl fmt::Debug for Batch {
+impl fmt::Debug for CommandBatch {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, formatter)
     }

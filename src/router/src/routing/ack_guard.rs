@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use vesta_engine::SessionKey;
-use vesta_telemetry::{Span, Trace, Value};
+use vesta_telemetry::{AttributeValue, Span, Trace};
 use vesta_wire::ShardId;
 use vesta_wire::forward::IngressId;
 use vesta_xmpp::stanza_error::Condition;
@@ -24,16 +24,16 @@ pub struct RoutedStanza {
 }
 
 /// Follows an inbound frame through all the work that it causes. The frame is accepted when every clone has called
-/// [`AckGuard::done`].
+/// [`AckGuard::mark_done`].
 ///
 /// If a clone is dropped instead, the frame is not accepted, and its manager or router retransmits it to the next
 /// leader.
 #[derive(Clone, Debug, Default)]
-pub struct AckGuard(Option<Arc<Frame>>);
+pub struct AckGuard(Option<Arc<PendingFrame>>);
 
-struct Frame {
+struct PendingFrame {
     outcome: AtomicU8,
-    origin: Origin,
+    origin: FrameOrigin,
     /// The response that the session gets when the frame is done.
     response: OnceLock<Arc<Envelope>>,
     /// The tracing span that covers all the work that the message causes from here on.
@@ -43,7 +43,7 @@ struct Frame {
 }
 
 /// No clone has been dropped.
-const OUTCOME_INTACT: u8 = 0;
+const OUTCOME_NONE_DROPPED: u8 = 0;
 /// A clone was dropped without a call to `done`.
 const OUTCOME_DROPPED: u8 = 1;
 /// The frame was abandoned, and counts as done even if a clone is dropped.
@@ -56,11 +56,11 @@ pub trait FrameOwner: Send + Sync {
     /// Whether the leadership has been active for `time` without interruption, or has ended.
     fn has_been_active_for(&self, time: Duration, now: Instant) -> bool;
     /// Called when all work that the frame caused is done. `answer` goes to the client before the frame is accepted.
-    fn frame_done(self: Arc<Self>, ingress: IngressId, answer: Option<Arc<Envelope>>);
+    fn on_frame_done(self: Arc<Self>, ingress: IngressId, answer: Option<Arc<Envelope>>);
 }
 
 /// The source of a frame, which is notified when the frame is done.
-enum Origin {
+enum FrameOrigin {
     /// A client's session. The reference is weak, so that a frame in flight does not keep an ended leadership alive.
     Session {
         leader: Weak<dyn FrameOwner>,
@@ -68,13 +68,13 @@ enum Origin {
     },
     Router {
         replies: Arc<ForwardReplies>,
-        number: u64,
+        frame_number: u64,
         shard: ShardId,
     },
     /// A batch from another server or a component. `done` is dropped if the batch must be submitted again.
     Peer {
         leader: Weak<dyn FrameOwner>,
-        done: Option<tokio::sync::oneshot::Sender<()>>,
+        done_sender: Option<tokio::sync::oneshot::Sender<()>>,
     },
     /// A stanza that this router's lane has passed to a local shard leader.
     Lane(LaneTicket),
@@ -84,31 +84,36 @@ enum Origin {
 
 impl AckGuard {
     pub fn for_session(leader: &Arc<impl FrameOwner + 'static>, ingress: IngressId, trace: Trace) -> Self {
-        Self::with_origin(Origin::Session { leader: Arc::downgrade(leader) as _, ingress }, trace)
+        Self::with_origin(FrameOrigin::Session { leader: Arc::downgrade(leader) as _, ingress }, trace)
     }
 
     /// Creates the guard for frame `number` of another router.
     pub fn for_router(replies: &Arc<ForwardReplies>, number: u64, shard: ShardId, trace: Trace) -> Self {
-        Self::with_origin(Origin::Router { replies: replies.clone(), number, shard }, trace)
+        Self::with_origin(FrameOrigin::Router { replies: replies.clone(), frame_number: number, shard }, trace)
     }
 
     pub fn for_peer(leader: &Arc<impl FrameOwner + 'static>, done: tokio::sync::oneshot::Sender<()>) -> Self {
-        Self::with_origin(Origin::Peer { leader: Arc::downgrade(leader) as _, done: Some(done) }, Trace::NONE)
+        Self::with_origin(
+            FrameOrigin::Peer { leader: Arc::downgrade(leader) as _, done_sender: Some(done) },
+            Trace::NONE,
+        )
     }
 
     pub fn for_lane(ticket: LaneTicket, trace: Trace) -> Self {
-        Self::with_origin(Origin::Lane(ticket), trace)
+        Self::with_origin(FrameOrigin::Lane(ticket), trace)
     }
 
-    fn with_origin(origin: Origin, trace: Trace) -> Self {
-        let (outcome, span) = (AtomicU8::new(OUTCOME_INTACT), Span::child_of(trace));
-        Self(Some(Arc::new(Frame { outcome, origin, response: OnceLock::new(), span, error: OnceLock::new() })))
+    fn with_origin(origin: FrameOrigin, trace: Trace) -> Self {
+        let (outcome, span) = (AtomicU8::new(OUTCOME_NONE_DROPPED), Span::child_of(trace));
+        Self(Some(Arc::new(PendingFrame { outcome, origin, response: OnceLock::new(), span, error: OnceLock::new() })))
     }
 
     /// The trace context for work that this frame causes.
     pub fn trace(&self) -> Trace {
         match self.0.as_deref() {
-            Some(Frame { origin: Origin::Joined(all), .. }) => all.first().map_or(Trace::NONE, AckGuard::trace),
+            Some(PendingFrame { origin: FrameOrigin::Joined(all), .. }) => {
+                all.first().map_or(Trace::NONE, AckGuard::trace)
+            }
             Some(frame) => frame.span.trace(),
             None => Trace::NONE,
         }
@@ -139,15 +144,15 @@ impl AckGuard {
 
     /// Whether the frame came from a router with so many unanswered frames that more would use up the capacity left for messages.
     pub fn is_from_congested_router(&self) -> bool {
-        matches!(self.0.as_deref(), Some(Frame { origin: Origin::Router { replies, .. }, .. }) if replies.is_congested())
+        matches!(self.0.as_deref(), Some(PendingFrame { origin: FrameOrigin::Router { replies, .. }, .. }) if replies.is_congested())
     }
 
     /// Joins a duplicate frame's guard to this one, so that both frames are done when this guard's work is done.
     pub fn join(&mut self, other: &AckGuard) {
         match self.0.as_mut().and_then(Arc::get_mut) {
             // Keep the list flat, because dropping thousands of nested guards would overflow the stack.
-            Some(Frame { origin: Origin::Joined(all), .. }) => all.push(other.clone()),
-            _ => *self = Self::with_origin(Origin::Joined(vec![std::mem::take(self), other.clone()]), Trace::NONE),
+            Some(PendingFrame { origin: FrameOrigin::Joined(all), .. }) => all.push(other.clone()),
+            _ => *self = Self::with_origin(FrameOrigin::Joined(vec![std::mem::take(self), other.clone()]), Trace::NONE),
         }
     }
 
@@ -160,8 +165,8 @@ impl AckGuard {
 
     fn unblock_lane(&self) {
         match self.0.as_deref() {
-            Some(Frame { origin: Origin::Lane(ticket), .. }) => ticket.mark_non_blocking(),
-            Some(Frame { origin: Origin::Joined(all), .. }) => all.iter().for_each(AckGuard::unblock_lane),
+            Some(PendingFrame { origin: FrameOrigin::Lane(ticket), .. }) => ticket.mark_non_blocking(),
+            Some(PendingFrame { origin: FrameOrigin::Joined(all), .. }) => all.iter().for_each(AckGuard::unblock_lane),
             _ => {}
         }
     }
@@ -169,30 +174,30 @@ impl AckGuard {
     /// Removes the stanza from this router's lane, and returns its original guard.
     pub fn remove_from_lane(self) -> Self {
         let original = match self.0.as_deref().map(|frame| &frame.origin) {
-            Some(Origin::Lane(ticket)) => ticket.take_original_guard(),
+            Some(FrameOrigin::Lane(ticket)) => ticket.take_original_guard(),
             _ => return self,
         };
-        self.done();
+        self.mark_done();
         original
     }
 
     /// Whether a lane still holds the stanza and will retransmit it, in order.
     pub fn will_be_retransmitted(&self) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
-            Some(Origin::Router { .. } | Origin::Lane(_)) => true,
-            Some(Origin::Joined(all)) => all.iter().any(AckGuard::will_be_retransmitted),
-            Some(Origin::Session { .. } | Origin::Peer { .. }) | None => false,
+            Some(FrameOrigin::Router { .. } | FrameOrigin::Lane(_)) => true,
+            Some(FrameOrigin::Joined(all)) => all.iter().any(AckGuard::will_be_retransmitted),
+            Some(FrameOrigin::Session { .. } | FrameOrigin::Peer { .. }) | None => false,
         }
     }
 
     /// Whether the frame came from a session or peer whose shard leadership has ended. The connection manager then retransmits it.
     pub fn has_origin_leader_ended(&self) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
-            Some(Origin::Session { leader, .. } | Origin::Peer { leader, .. }) => {
+            Some(FrameOrigin::Session { leader, .. } | FrameOrigin::Peer { leader, .. }) => {
                 leader.upgrade().is_none_or(|it| it.has_ended())
             }
-            Some(Origin::Joined(all)) => all.iter().all(AckGuard::has_origin_leader_ended),
-            Some(Origin::Router { .. } | Origin::Lane(_)) | None => false,
+            Some(FrameOrigin::Joined(all)) => all.iter().all(AckGuard::has_origin_leader_ended),
+            Some(FrameOrigin::Router { .. } | FrameOrigin::Lane(_)) | None => false,
         }
     }
 
@@ -200,27 +205,30 @@ impl AckGuard {
     /// leadership has ended, or if the frame did not come from a session or peer.
     pub fn has_origin_been_active_for(&self, time: Duration, now: Instant) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
-            Some(Origin::Session { leader, .. } | Origin::Peer { leader, .. }) => {
+            Some(FrameOrigin::Session { leader, .. } | FrameOrigin::Peer { leader, .. }) => {
                 leader.upgrade().is_none_or(|leader| leader.has_been_active_for(time, now))
             }
-            Some(Origin::Joined(all)) => all.iter().all(|guard| guard.has_origin_been_active_for(time, now)),
-            Some(Origin::Router { .. } | Origin::Lane(_)) | None => true,
+            Some(FrameOrigin::Joined(all)) => all.iter().all(|guard| guard.has_origin_been_active_for(time, now)),
+            Some(FrameOrigin::Router { .. } | FrameOrigin::Lane(_)) | None => true,
         }
     }
 
     /// The ingress id of a client's frame, if this router still leads the session's shard. In that case nobody retransmits the frame.
     pub fn session_ingress_id(&self) -> Option<IngressId> {
         match self.0.as_deref()?.origin {
-            Origin::Session { ref leader, ingress } => leader.upgrade().filter(|it| !it.has_ended()).map(|_| ingress),
-            Origin::Joined(ref all) => all.iter().find_map(AckGuard::session_ingress_id),
-            Origin::Router { .. } | Origin::Lane(_) | Origin::Peer { .. } => None,
+            FrameOrigin::Session { ref leader, ingress } => {
+                leader.upgrade().filter(|it| !it.has_ended()).map(|_| ingress)
+            }
+            FrameOrigin::Joined(ref all) => all.iter().find_map(AckGuard::session_ingress_id),
+            FrameOrigin::Router { .. } | FrameOrigin::Lane(_) | FrameOrigin::Peer { .. } => None,
         }
     }
 
     /// Defers the session's response until the frame is done. Returns `false` if the frame belongs to another session or already has a
     /// response.
     pub fn defer_response(&self, session: SessionKey, answer: &Arc<Envelope>) -> bool {
-        let Some(Frame { origin: Origin::Session { ingress, .. }, response: response_slot, .. }) = self.0.as_deref()
+        let Some(PendingFrame { origin: FrameOrigin::Session { ingress, .. }, response: response_slot, .. }) =
+            self.0.as_deref()
         else {
             return false;
         };
@@ -229,7 +237,7 @@ impl AckGuard {
     }
 
     /// Marks this clone's work as done.
-    pub fn done(mut self) {
+    pub fn mark_done(mut self) {
         self.0.take();
     }
 
@@ -245,59 +253,67 @@ impl Drop for AckGuard {
     fn drop(&mut self) {
         if let Some(frame) = &self.0 {
             // `OUTCOME_ABANDONED` is not overwritten.
-            let _ =
-                frame.outcome.compare_exchange(OUTCOME_INTACT, OUTCOME_DROPPED, Ordering::Relaxed, Ordering::Relaxed);
+            let _ = frame.outcome.compare_exchange(
+                OUTCOME_NONE_DROPPED,
+                OUTCOME_DROPPED,
+                Ordering::Relaxed,
+                Ordering::Relaxed,
+            );
         }
     }
 }
 
-impl Frame {
+impl PendingFrame {
     fn end_span(&self, done: bool) {
         if !self.span.trace().is_some() {
             return;
         }
         let (name, shard) = match &self.origin {
-            Origin::Session { ingress, .. } => ("sender's shard", ingress.session.shard),
-            Origin::Router { shard, .. } | Origin::Lane(LaneTicket { shard, .. }) => ("recipient's shard", *shard),
-            Origin::Joined(_) | Origin::Peer { .. } => return,
+            FrameOrigin::Session { ingress, .. } => ("sender's shard", ingress.session.shard),
+            FrameOrigin::Router { shard, .. } | FrameOrigin::Lane(LaneTicket { shard, .. }) => {
+                ("recipient's shard", *shard)
+            }
+            FrameOrigin::Joined(_) | FrameOrigin::Peer { .. } => return,
         };
-        let outcome = Value::Text(if done { "done" } else { "retried" });
-        let attributes = [("vesta.shard", Value::Number(shard.0.into())), ("vesta.outcome", outcome)];
+        let outcome = AttributeValue::Text(if done { "done" } else { "retried" });
+        let attributes = [("vesta.shard", AttributeValue::Number(shard.0.into())), ("vesta.outcome", outcome)];
         self.span.end(name, self.error.get().map(|condition| condition.name()), &attributes);
     }
 }
 
-impl Drop for Frame {
+impl Drop for PendingFrame {
     fn drop(&mut self) {
         let done = *self.outcome.get_mut() != OUTCOME_DROPPED;
         self.end_span(done);
         match &mut self.origin {
-            Origin::Joined(all) if done => all.iter_mut().for_each(|guard| std::mem::take(guard).done()),
+            FrameOrigin::Joined(all) if done => all.iter_mut().for_each(|guard| std::mem::take(guard).mark_done()),
             // Each joined guard reports to its own origin when it is dropped.
-            Origin::Joined(_) => {}
-            Origin::Router { replies, number, .. } if done => replies.done(*number),
-            Origin::Router { replies, number, shard } => replies.refuse(*number, *shard),
+            FrameOrigin::Joined(_) => {}
+            FrameOrigin::Router { replies, frame_number, .. } if done => replies.send_done(*frame_number),
+            FrameOrigin::Router { replies, frame_number, shard } => replies.refuse(*frame_number, *shard),
             // The manager may have stopped waiting.
-            Origin::Peer { done: sender, .. } => drop(sender.take().filter(|_| done).map(|sender| sender.send(()))),
-            Origin::Lane(ticket) if done => ticket.done(),
-            Origin::Lane(ticket) => ticket.refuse(),
-            Origin::Session { leader, ingress } => {
+            FrameOrigin::Peer { done_sender: sender, .. } => {
+                let _ = sender.take().filter(|_| done).map(|sender| sender.send(()));
+            }
+            FrameOrigin::Lane(ticket) if done => ticket.mark_done(),
+            FrameOrigin::Lane(ticket) => ticket.refuse(),
+            FrameOrigin::Session { leader, ingress } => {
                 if let Some(leader) = leader.upgrade().filter(|_| done) {
-                    leader.frame_done(*ingress, self.response.take());
+                    leader.on_frame_done(*ingress, self.response.take());
                 }
             }
         }
     }
 }
 
-impl std::fmt::Debug for Frame {
+impl std::fmt::Debug for PendingFrame {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match &self.origin {
-            Origin::Session { ingress, .. } => write!(formatter, "Frame({ingress:?})"),
-            Origin::Router { number, .. } => write!(formatter, "Frame({number})"),
-            Origin::Peer { .. } => formatter.write_str("Frame(peer)"),
-            Origin::Lane(ticket) => write!(formatter, "Frame({ticket:?})"),
-            Origin::Joined(all) => write!(formatter, "{all:?}"),
+            FrameOrigin::Session { ingress, .. } => write!(formatter, "Frame({ingress:?})"),
+            FrameOrigin::Router { frame_number: number, .. } => write!(formatter, "Frame({number})"),
+            FrameOrigin::Peer { .. } => formatter.write_str("Frame(peer)"),
+            FrameOrigin::Lane(ticket) => write!(formatter, "Frame({ticket:?})"),
+            FrameOrigin::Joined(all) => write!(formatter, "{all:?}"),
         }
     }
 }

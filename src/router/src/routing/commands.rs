@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use vesta_engine::StoreError;
 use vesta_engine::engine::{AdminCommand, AdminError};
-use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, Outcome};
+use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, CommandOutcome};
 use vesta_wire::attach::ToManager;
 use vesta_wire::ids::shard_of;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
@@ -18,21 +18,24 @@ use crate::clock;
 /// How long a command waits for its account's shard to have a leader. Longer than an election takes.
 pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The first protocol version with [`ToManager::TraceAccount`].
-const TRACE_ACCOUNT_VERSION: u32 = 6;
+const TRACE_ACCOUNT_MIN_VERSION: u32 = 6;
 /// Interval between checks for a leader.
 pub(crate) const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-pub(crate) fn unavailable(text: impl Into<String>) -> AdministrationError {
+pub(crate) fn unavailable_error(text: impl Into<String>) -> AdministrationError {
     AdministrationError::Unavailable(text.into())
 }
 
 impl RouterCore {
     /// Runs a command on the leader of its account's shard, and waits for the shard to have one.
-    pub(crate) async fn administer(self: &Arc<Self>, command: AccountCommand) -> Result<Outcome, AdministrationError> {
-        let deadline = clock::instant() + LEADER_TIMEOUT;
+    pub(crate) async fn run_account_command(
+        self: &Arc<Self>,
+        command: AccountCommand,
+    ) -> Result<CommandOutcome, AdministrationError> {
+        let deadline = clock::monotonic_now() + LEADER_TIMEOUT;
         loop {
             match self.run_on_leader(command.clone()).await {
-                Err(AdministrationError::NoLeader) if clock::instant() < deadline => {
+                Err(AdministrationError::NoLeader) if clock::monotonic_now() < deadline => {
                     tokio::time::sleep(LEADER_POLL_INTERVAL).await;
                 }
                 outcome => return outcome,
@@ -41,25 +44,25 @@ impl RouterCore {
     }
 
     /// Runs a command on the leader of the account's shard, on this router or another.
-    async fn run_on_leader(self: &Arc<Self>, command: AccountCommand) -> Result<Outcome, AdministrationError> {
-        let shard = shard_of(command.account.as_str(), self.shards());
-        let leader = self.leader(shard).node.filter(|node| *node != self.node());
-        let Some(leader) = leader.and_then(|node| self.router(node)) else {
-            return self.administer_locally(command).await;
+    async fn run_on_leader(self: &Arc<Self>, command: AccountCommand) -> Result<CommandOutcome, AdministrationError> {
+        let shard = shard_of(command.account.as_str(), self.shard_count());
+        let leader = self.leader(shard).node.filter(|node| *node != self.node_id());
+        let Some(leader) = leader.and_then(|node| self.router_info(node)) else {
+            return self.run_account_command_locally(command).await;
         };
         // Probe the leader first, to detect a dead one before it could have received the command. A command must not run twice.
         if self.dialers.cluster.identify(&leader.address).await.is_err() {
             return Err(AdministrationError::NoLeader);
         }
-        let outcome = self.dialers.cluster.administer(&leader.address, command).await;
-        outcome.unwrap_or_else(|error| Err(unavailable(error.to_string())))
+        let outcome = self.dialers.cluster.run_account_command(&leader.address, command).await;
+        outcome.unwrap_or_else(|error| Err(unavailable_error(error.to_string())))
     }
 
     /// Runs an account's command, if this node leads its shard.
-    pub(crate) async fn administer_locally(
+    pub(crate) async fn run_account_command_locally(
         self: &Arc<Self>,
         command: AccountCommand,
-    ) -> Result<Outcome, AdministrationError> {
+    ) -> Result<CommandOutcome, AdministrationError> {
         let AccountCommand { account, action } = command;
         let is_iq_request = matches!(action, AccountAction::SendIq { .. });
         let command = match action {
@@ -68,7 +71,7 @@ impl RouterCore {
             AccountAction::Remove => AdminCommand::Remove,
             AccountAction::CloseSessions { resource } => AdminCommand::CloseSessions { resource },
             AccountAction::SendIq { is_set, payload } => AdminCommand::Ask { is_set, payload },
-            AccountAction::Trace { seconds } => return self.trace_account(account, seconds),
+            AccountAction::Trace { duration_seconds } => return self.trace_account(account, duration_seconds),
         };
         let is_served = self.engine().routes().is_host(account.domain())
             || (is_iq_request && self.engine().routes().is_local(account.domain()));
@@ -79,28 +82,28 @@ impl RouterCore {
         if account.local().is_none() && !is_iq_request {
             return Err(AdministrationError::Invalid(format!("{account} has no localpart; write it as user@domain")));
         }
-        let shard = shard_of(account.as_str(), self.shards());
+        let shard = shard_of(account.as_str(), self.shard_count());
         let leader = self.local_leader(shard, true).ok_or(AdministrationError::NoLeader)?;
         let (reply, outcome) = oneshot::channel();
         leader.administer(&account, command, reply)?;
         match outcome.await {
-            Ok(Ok(answer)) => Ok(answer.map_or(Outcome::Done, Outcome::Answered)),
+            Ok(Ok(answer)) => Ok(answer.map_or(CommandOutcome::Done, CommandOutcome::Answered)),
             Ok(Err(error)) => Err(to_administration_error(error)),
-            Err(_) => Err(unavailable(
+            Err(_) => Err(unavailable_error(
                 "the account's shard has lost its leader; the command may or may not have been applied",
             )),
         }
     }
 
     /// Tells all connection managers to trace an account, because traces begin there. Every manager is linked to every router.
-    fn trace_account(&self, account: BareJid, seconds: u32) -> Result<Outcome, AdministrationError> {
+    fn trace_account(&self, account: BareJid, duration_seconds: u32) -> Result<CommandOutcome, AdministrationError> {
         if !self.engine().routes().is_local(account.domain()) {
             return Err(AdministrationError::Invalid(format!("the domain {} is not served here", account.domain())));
         }
-        for link in self.managers.links().iter().filter(|link| link.version >= TRACE_ACCOUNT_VERSION) {
-            link.send(ToManager::TraceAccount { account: account.clone(), seconds });
+        for link in self.managers.links().iter().filter(|link| link.protocol_version >= TRACE_ACCOUNT_MIN_VERSION) {
+            link.send(ToManager::TraceAccount { account: account.clone(), duration_seconds });
         }
-        Ok(Outcome::Done)
+        Ok(CommandOutcome::Done)
     }
 }
 
@@ -111,13 +114,13 @@ fn to_administration_error(error: AdminError) -> AdministrationError {
         AdminError::Refused(StanzaError { condition: Condition::ItemNotFound, .. }) => {
             AdministrationError::NotFound("the requested item does not exist".into())
         }
-        AdminError::Refused(StanzaError { kind: ErrorType::Wait, .. }) => unavailable(error.to_string()),
+        AdminError::Refused(StanzaError { kind: ErrorType::Wait, .. }) => unavailable_error(error.to_string()),
         AdminError::UnknownHost(_) | AdminError::Password(_) | AdminError::Refused(_) => {
             AdministrationError::Invalid(error.to_string())
         }
         AdminError::Store(StoreError::Fenced) => {
-            unavailable("the leader of the account's shard has just changed; try again")
+            unavailable_error("the leader of the account's shard has just changed; try again")
         }
-        AdminError::Store(_) | AdminError::Undecided(_) => unavailable(error.to_string()),
+        AdminError::Store(_) | AdminError::Undecided(_) => unavailable_error(error.to_string()),
     }
 }

@@ -9,10 +9,10 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use vesta_common::pool::{Budget, Pool};
 use vesta_engine::archive_ids::ArchiveIds;
-use vesta_engine::login::Generation;
+use vesta_engine::login::CredentialGeneration;
 use vesta_engine::{Engine, Slot, Store};
 use vesta_wire::NodeId;
-use vesta_wire::attach::{LOGIN_VERSION, RequestId, RouterInfo, ToManager};
+use vesta_wire::attach::{FIRST_VERSION_WITH_LOGIN, RequestId, RouterInfo, ToManager};
 use vesta_wire::cluster::{ClusterDialer, ClusterId};
 use vesta_wire::link::ForwardDialer;
 use vesta_wire::raft::RaftDialer;
@@ -20,8 +20,8 @@ use vesta_xmpp::sasl::SaslCondition;
 use vesta_xmpp::sasl::login::Verdict;
 
 use super::lanes::Lanes;
-use super::leaders::Leaders;
-use super::managers::{ManagerHandle, Managers};
+use super::leaders::LeaderTable;
+use super::managers::{ManagerHandle, ManagerRegistry};
 use crate::config::RouterConfig;
 use crate::inspection::Inspection;
 use crate::meta::MetaMachine;
@@ -30,7 +30,7 @@ use crate::raft::Group;
 
 /// The limit on concurrent connection attempts to other servers. A connection manager sets up 512 connections at a time, and attempts to
 /// reach a dead server are slow.
-const DIAL_BUDGET: Budget = Budget { capacity: 512, share: 64 };
+const DIAL_BUDGET: Budget = Budget { capacity: 512, per_party_max: 64 };
 pub(crate) const TEMPORARY_AUTH_FAILURE: Verdict = Verdict::Denied(SaslCondition::TemporaryAuthFailure);
 
 /// The dialers with which a router connects to other routers.
@@ -74,7 +74,7 @@ pub struct RouterCore {
     /// The deployment's archive id codec, once its key has been read from the store.
     pub archive_ids: OnceLock<ArchiveIds>,
     /// The connection managers.
-    pub managers: Managers,
+    pub managers: ManagerRegistry,
     /// The router's metrics.
     pub metrics: Arc<RouterMetrics>,
     /// Dialers for other routers.
@@ -85,8 +85,8 @@ pub struct RouterCore {
     pub tasks: TaskTracker,
     /// This node's cluster membership as stored on disk. `None` until the disk has been read.
     membership: watch::Sender<Option<Membership>>,
-    meta: OnceLock<Group<MetaMachine>>,
-    pub(super) leaders: Leaders,
+    meta_group: OnceLock<Group<MetaMachine>>,
+    pub(super) leaders: LeaderTable,
     /// The forwarding queues to the leaders of all shards.
     pub lanes: Arc<Lanes>,
     /// Limits the concurrent attempts to connect to other servers, with a share for each sender.
@@ -101,20 +101,20 @@ impl RouterCore {
             inspection: Inspection::default(),
             store: parts.store,
             archive_ids: OnceLock::new(),
-            managers: Managers::default(),
+            managers: ManagerRegistry::default(),
             metrics: parts.metrics,
             dialers: parts.dialers,
             cancel: CancellationToken::new(),
             tasks: TaskTracker::new(),
             membership: watch::Sender::new(None),
-            meta: OnceLock::new(),
-            leaders: Leaders::default(),
+            meta_group: OnceLock::new(),
+            leaders: LeaderTable::default(),
             lanes: Arc::default(),
             peer_dial_permits: Pool::new(DIAL_BUDGET),
         })
     }
 
-    /// Waits until the stored cluster membership has been read from disk, then returns [`RouterCore::member`].
+    /// Waits until the stored cluster membership has been read from disk, then returns [`RouterCore::cluster_and_node_id`].
     pub(crate) async fn wait_for_stored_membership(&self) -> Option<(ClusterId, NodeId)> {
         self.membership.subscribe().wait_for(Option::is_some).await.ok().and_then(|known| known.flatten())
     }
@@ -144,49 +144,49 @@ impl RouterCore {
 
     /// Installs the `meta` group once the router has joined the cluster. Called once.
     pub fn set_meta_group(&self, meta: Group<MetaMachine>) {
-        let first = self.meta.set(meta).is_ok();
+        let first = self.meta_group.set(meta).is_ok();
         debug_assert!(first, "a router joins only one cluster, once");
     }
 
     /// The cluster's id and this node's Raft id, once the node has joined a cluster.
-    pub fn member(&self) -> Option<(ClusterId, NodeId)> {
+    pub fn cluster_and_node_id(&self) -> Option<(ClusterId, NodeId)> {
         self.membership.borrow().flatten()
     }
 
     /// This node's Raft id; 0 before it is in a cluster.
-    pub fn node(&self) -> NodeId {
-        self.member().map_or(NodeId(0), |(_, node)| node)
+    pub fn node_id(&self) -> NodeId {
+        self.cluster_and_node_id().map_or(NodeId(0), |(_, node)| node)
     }
 
     /// The group `meta`, once this node is in a cluster.
-    pub fn meta(&self) -> Option<&Group<MetaMachine>> {
-        self.meta.get()
+    pub fn meta_group(&self) -> Option<&Group<MetaMachine>> {
+        self.meta_group.get()
     }
 
     /// The number of shards, or 0 before the cluster is bootstrapped.
-    pub fn shards(&self) -> u32 {
-        self.meta.get().map_or(0, |meta| meta.read(|machine| machine.0.shards()))
+    pub fn shard_count(&self) -> u32 {
+        self.meta_group.get().map_or(0, |meta| meta.read(|machine| machine.0.shard_count()))
     }
 
     /// All routers of the cluster.
     pub fn routers(&self) -> Vec<RouterInfo> {
-        self.meta.get().map_or_else(Vec::new, |meta| meta.read(|machine| machine.0.routers().cloned().collect()))
+        self.meta_group.get().map_or_else(Vec::new, |meta| meta.read(|machine| machine.0.routers().cloned().collect()))
     }
 
     /// The other routers of the cluster.
     pub fn other_routers(&self) -> Vec<RouterInfo> {
-        let own = self.node();
+        let own = self.node_id();
         self.routers().into_iter().filter(|router| router.node != own).collect()
     }
 
     /// Looks up a router of the cluster by id.
-    pub fn router(&self, node: NodeId) -> Option<RouterInfo> {
-        self.meta.get()?.read(|machine| machine.0.router(node).cloned())
+    pub fn router_info(&self, node: NodeId) -> Option<RouterInfo> {
+        self.meta_group.get()?.read(|machine| machine.0.router(node).cloned())
     }
 
     /// The oldest protocol version among the routers. Nothing newer may be written to a Raft log.
     pub fn feature_level(&self) -> u32 {
-        self.meta().map_or(0, |meta| meta.read(|machine| machine.0.feature_level()))
+        self.meta_group().map_or(0, |meta| meta.read(|machine| machine.0.feature_level()))
     }
 
     pub(crate) fn send_login_verdict(
@@ -194,7 +194,7 @@ impl RouterCore {
         manager: &ManagerHandle,
         request: RequestId,
         verdict: Verdict,
-        generation: Option<Generation>,
+        generation: Option<CredentialGeneration>,
     ) {
         self.metrics.count_authentication(match &verdict {
             Verdict::Salt { .. } => "salt",
@@ -202,12 +202,20 @@ impl RouterCore {
             Verdict::Denied(condition) => condition.name(),
             Verdict::Redirect(_) => "redirected",
         });
-        manager.send(ToManager::Verdict { request, verdict: Box::new(verdict), generation: generation.map(|it| it.0) });
+        manager.send(ToManager::Verdict {
+            request,
+            verdict: Box::new(verdict),
+            credential_generation: generation.map(|it| it.0),
+        });
     }
 
     /// Returns a session's login data if it can be replicated. Returns empty bytes if the feature level is too low or the data is too
     /// large.
     pub(crate) fn replicable_login(&self, login: Bytes) -> Bytes {
-        if self.feature_level() >= LOGIN_VERSION && login.len() <= Slot::BYTES_MAX { login } else { Bytes::new() }
+        if self.feature_level() >= FIRST_VERSION_WITH_LOGIN && login.len() <= Slot::BYTES_MAX {
+            login
+        } else {
+            Bytes::new()
+        }
     }
 }

@@ -9,32 +9,32 @@ use vesta_wire::forward::FromOwner;
 use vesta_xmpp::hash::HashSet;
 
 use super::RouterCore;
-use super::lanes::PENDING_MAX;
+use super::lanes::PENDING_STANZAS_MAX;
 
-/// A link counts as congested when more of its stanzas than this are unanswered: a 64th of [`PENDING_MAX`].
-const CONGESTION_THRESHOLD: usize = PENDING_MAX / 64;
+/// A link counts as congested when more of its stanzas than this are unanswered: a 64th of [`PENDING_STANZAS_MAX`].
+const CONGESTION_THRESHOLD: usize = PENDING_STANZAS_MAX / 64;
 
 /// The replies queued for one link. Their number is bounded by the capacity of the other router's lanes.
 pub struct ForwardReplies {
     router: Arc<RouterCore>,
-    state: Mutex<State>,
+    state: Mutex<ReplyQueue>,
     wake: Notify,
 }
 
 #[derive(Default)]
-struct State {
+struct ReplyQueue {
     queue: Vec<FromOwner>,
     /// Shards with a refused frame. Their later frames are refused too, until the lane restarts.
     refused_shards: HashSet<ShardId>,
 }
 
-impl State {
+impl ReplyQueue {
     fn add(&mut self, reply: FromOwner) {
         match (self.queue.last_mut(), &reply) {
-            (Some(FromOwner::Done { numbers }), FromOwner::Done { numbers: next })
-                if numbers.end().checked_add(1) == Some(*next.start()) =>
+            (Some(FromOwner::Done { request_numbers }), FromOwner::Done { request_numbers: next })
+                if request_numbers.end().checked_add(1) == Some(*next.start()) =>
             {
-                *numbers = *numbers.start()..=*next.end();
+                *request_numbers = *request_numbers.start()..=*next.end();
             }
             _ => self.queue.push(reply),
         }
@@ -51,15 +51,15 @@ impl ForwardReplies {
         Arc::strong_count(self) > CONGESTION_THRESHOLD
     }
 
-    pub fn done(&self, number: u64) {
-        self.send(FromOwner::Done { numbers: number..=number });
+    pub fn send_done(&self, number: u64) {
+        self.send(FromOwner::Done { request_numbers: number..=number });
     }
 
     /// Refuses a frame, and all later frames for its shard until the lane restarts.
-    pub fn refuse(&self, number: u64, shard: ShardId) {
+    pub fn refuse(&self, request_number: u64, shard: ShardId) {
         let leader = self.router.leader(shard);
         self.state.lock().refused_shards.insert(shard);
-        self.send(FromOwner::NotLeader { number, leader });
+        self.send(FromOwner::NotLeader { request_number, leader });
     }
 
     pub fn send(&self, reply: FromOwner) {
@@ -75,7 +75,7 @@ impl ForwardReplies {
         !state.refused_shards.contains(&shard)
     }
 
-    pub async fn next(&self) -> Vec<FromOwner> {
+    pub async fn next_batch(&self) -> Vec<FromOwner> {
         self.wake.notified().await;
         std::mem::take(&mut self.state.lock().queue)
     }

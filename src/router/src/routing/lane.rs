@@ -20,14 +20,14 @@ pub struct Destination {
 #[derive(Debug)]
 pub struct Lane<T> {
     /// Items that this router's leader gave back when its term ended. They are older than all other items.
-    returned: VecDeque<T>,
+    returned_by_leader: VecDeque<T>,
     queued: VecDeque<T>,
     /// The unanswered items, by frame number. All were sent to `destination`.
     in_flight: BTreeMap<u64, T>,
     destination: Destination,
     /// Items that this router's leader is still processing, but that no longer block later items.
-    non_blocking: BTreeMap<u64, T>,
-    refused: BTreeMap<u64, T>,
+    non_blocking_in_flight: BTreeMap<u64, T>,
+    refused_items: BTreeMap<u64, T>,
     /// The routers that have refused an item. The next frame to each carries the restart flag, which marks the start of the retransmission.
     refused_by: SmallVec<[NodeId; 1]>,
 }
@@ -35,12 +35,12 @@ pub struct Lane<T> {
 impl<T> Default for Lane<T> {
     fn default() -> Self {
         Self {
-            returned: VecDeque::new(),
+            returned_by_leader: VecDeque::new(),
             queued: VecDeque::new(),
             in_flight: BTreeMap::new(),
             destination: Destination { node: None, term: Term(0) },
-            non_blocking: BTreeMap::new(),
-            refused: BTreeMap::new(),
+            non_blocking_in_flight: BTreeMap::new(),
+            refused_items: BTreeMap::new(),
             refused_by: SmallVec::new(),
         }
     }
@@ -52,38 +52,38 @@ impl<T> Lane<T> {
     }
 
     pub fn push_returned(&mut self, item: T) {
-        self.returned.push_back(item);
+        self.returned_by_leader.push_back(item);
     }
 
     /// The next item to send to `to`. `None` if the queue is empty, or if the items in flight must be answered first.
-    pub fn next_for(&self, to: Destination) -> Option<&T> {
-        self.returned.front().or(self.queued.front()).filter(|_| self.in_flight_allows(to))
+    pub fn peek_next_for(&self, to: Destination) -> Option<&T> {
+        self.returned_by_leader.front().or(self.queued.front()).filter(|_| self.in_flight_allows_sending_to(to))
     }
 
     pub fn has_queued(&self) -> bool {
-        !(self.returned.is_empty() && self.queued.is_empty())
+        !(self.returned_by_leader.is_empty() && self.queued.is_empty())
     }
 
     /// Whether a new item may be sent at once.
     pub fn can_send_now(&self, to: Destination) -> bool {
-        !self.has_queued() && self.in_flight_allows(to)
+        !self.has_queued() && self.in_flight_allows_sending_to(to)
     }
 
-    fn in_flight_allows(&self, to: Destination) -> bool {
-        self.in_flight.is_empty() || (self.destination == to && self.refused.is_empty())
+    fn in_flight_allows_sending_to(&self, to: Destination) -> bool {
+        self.in_flight.is_empty() || (self.destination == to && self.refused_items.is_empty())
     }
 
     pub fn take_next(&mut self) -> Option<T> {
-        self.returned.pop_front().or_else(|| self.queued.pop_front())
+        self.returned_by_leader.pop_front().or_else(|| self.queued.pop_front())
     }
 
     /// The items that are not in flight (refused, returned or waiting), oldest first.
     pub fn unsent(&self) -> impl Iterator<Item = &T> {
-        self.refused.values().chain(&self.returned).chain(&self.queued)
+        self.refused_items.values().chain(&self.returned_by_leader).chain(&self.queued)
     }
 
     pub fn unsent_mut(&mut self) -> impl Iterator<Item = &mut T> {
-        self.refused.values_mut().chain(&mut self.returned).chain(&mut self.queued)
+        self.refused_items.values_mut().chain(&mut self.returned_by_leader).chain(&mut self.queued)
     }
 
     pub fn in_flight(&self) -> impl Iterator<Item = &T> {
@@ -95,11 +95,11 @@ impl<T> Lane<T> {
         if !self.unsent().any(&predicate) {
             return Vec::new();
         }
-        let refused = std::mem::take(&mut self.refused).into_iter();
+        let refused = std::mem::take(&mut self.refused_items).into_iter();
         let (taken, kept): (Vec<_>, Vec<_>) = refused.partition(|(_, item)| predicate(item));
-        self.refused = kept.into_iter().collect();
+        self.refused_items = kept.into_iter().collect();
         let mut taken: Vec<T> = taken.into_iter().map(|(_, item)| item).collect();
-        for queue in [&mut self.returned, &mut self.queued] {
+        for queue in [&mut self.returned_by_leader, &mut self.queued] {
             let (matching, kept): (VecDeque<_>, _) = std::mem::take(queue).into_iter().partition(&predicate);
             taken.extend(matching);
             *queue = kept;
@@ -120,7 +120,7 @@ impl<T> Lane<T> {
     }
 
     pub fn sent_item_mut(&mut self, number: u64) -> Option<&mut T> {
-        self.in_flight.get_mut(&number).or_else(|| self.non_blocking.get_mut(&number))
+        self.in_flight.get_mut(&number).or_else(|| self.non_blocking_in_flight.get_mut(&number))
     }
 
     pub fn in_flight_to(&mut self, node: NodeId) -> impl Iterator<Item = &mut T> {
@@ -131,22 +131,22 @@ impl<T> Lane<T> {
     /// Stops a local item from blocking the lane, because it now waits only for the stanzas that it has caused.
     pub fn mark_non_blocking(&mut self, number: u64) {
         if let Some(item) = self.in_flight.remove(&number) {
-            self.non_blocking.insert(number, item);
+            self.non_blocking_in_flight.insert(number, item);
         }
         self.requeue_refused_if_drained();
     }
 
     pub fn complete(&mut self, number: u64) -> Option<T> {
-        let item = self.in_flight.remove(&number).or_else(|| self.non_blocking.remove(&number));
+        let item = self.in_flight.remove(&number).or_else(|| self.non_blocking_in_flight.remove(&number));
         self.requeue_refused_if_drained();
         item
     }
 
     pub fn mark_refused(&mut self, number: u64) {
-        if let Some(item) = self.non_blocking.remove(&number) {
-            self.returned.push_back(item);
+        if let Some(item) = self.non_blocking_in_flight.remove(&number) {
+            self.returned_by_leader.push_back(item);
         } else if let Some(item) = self.in_flight.remove(&number) {
-            self.refused.insert(number, item);
+            self.refused_items.insert(number, item);
             if let Some(at) = self.destination.node.filter(|at| !self.refused_by.contains(at)) {
                 self.refused_by.push(at);
             }
@@ -158,23 +158,23 @@ impl<T> Lane<T> {
     pub fn on_link_lost(&mut self, node: NodeId) {
         self.refused_by.retain(|it| *it != node);
         if self.destination.node == Some(node) {
-            self.refused.append(&mut self.in_flight);
+            self.refused_items.append(&mut self.in_flight);
             self.requeue_refused_if_drained();
         }
     }
 
     fn requeue_refused_if_drained(&mut self) {
         if self.in_flight.is_empty() {
-            for (_, item) in std::mem::take(&mut self.refused).into_iter().rev() {
+            for (_, item) in std::mem::take(&mut self.refused_items).into_iter().rev() {
                 self.queued.push_front(item);
             }
         }
     }
 
     /// The number of items that are queued or in flight to other routers.
-    pub fn pending(&self) -> usize {
+    pub fn pending_count(&self) -> usize {
         let remote_in_flight = if self.destination.node.is_some() { self.in_flight.len() } else { 0 };
-        self.returned.len() + self.queued.len() + self.refused.len() + remote_in_flight
+        self.returned_by_leader.len() + self.queued.len() + self.refused_items.len() + remote_in_flight
     }
 }
 
@@ -200,7 +200,7 @@ mod tests {
     /// Sends every item that the lane allows, numbered from `number`.
     fn send(lane: &mut Lane<u64>, to: NodeId, mut number: u64) -> Vec<(u64, bool)> {
         let mut sent = Vec::new();
-        while lane.next_for(remote(to)).is_some() {
+        while lane.peek_next_for(remote(to)).is_some() {
             let restarts = lane.needs_restart_flag(to);
             let item = lane.take_next().expect("an item is queued");
             lane.mark_sent(remote(to), number, item);
@@ -215,11 +215,11 @@ mod tests {
         let mut lane = lane_with_items(2);
         assert_eq!(send(&mut lane, ROUTER_A, 1), [(1, false), (2, false)]);
         lane.push(3);
-        assert_eq!(lane.next_for(remote(ROUTER_B)), None);
-        assert_eq!(lane.next_for(LOCAL), None);
+        assert_eq!(lane.peek_next_for(remote(ROUTER_B)), None);
+        assert_eq!(lane.peek_next_for(LOCAL), None);
         assert_eq!(lane.complete(1), Some(1));
         assert_eq!(lane.complete(2), Some(2));
-        assert_eq!(lane.next_for(LOCAL), Some(&3));
+        assert_eq!(lane.peek_next_for(LOCAL), Some(&3));
         assert_eq!(send(&mut lane, ROUTER_B, 1), [(3, false)]);
     }
 
@@ -245,7 +245,7 @@ mod tests {
             assert!(lane.can_send_now(LOCAL));
             lane.mark_sent(LOCAL, number, number);
         }
-        assert_eq!(lane.pending(), 0, "nothing is in flight to other routers");
+        assert_eq!(lane.pending_count(), 0, "nothing is in flight to other routers");
         lane.mark_refused(3);
         assert!(!lane.can_send_now(LOCAL));
         lane.push(4);
@@ -264,9 +264,9 @@ mod tests {
             lane.mark_sent(Destination { term: Term(1), ..reelected }, 101, 1);
             assert!(!lane.can_send_now(reelected));
             lane.push(2);
-            assert_eq!(lane.next_for(reelected), None);
+            assert_eq!(lane.peek_next_for(reelected), None);
             lane.mark_refused(101);
-            assert_eq!(lane.next_for(reelected), Some(&1));
+            assert_eq!(lane.peek_next_for(reelected), Some(&1));
         }
     }
 
@@ -280,7 +280,7 @@ mod tests {
         lane.mark_non_blocking(101);
         assert_eq!(send(&mut lane, ROUTER_B, 1), [(102, false)]);
         assert_eq!(lane.complete(101), Some(101));
-        assert_eq!(lane.pending(), 1);
+        assert_eq!(lane.pending_count(), 1);
     }
 
     #[test]
@@ -309,7 +309,7 @@ mod tests {
         lane.mark_refused(1);
         assert_eq!(lane.complete(1), None);
         assert_eq!(lane.complete(2), Some(1));
-        assert_eq!(lane.pending(), 0);
+        assert_eq!(lane.pending_count(), 0);
     }
 
     #[test]
@@ -318,7 +318,7 @@ mod tests {
         send(&mut lane, ROUTER_A, 1);
         lane.mark_refused(2);
         lane.on_link_lost(ROUTER_B);
-        assert_eq!(lane.next_for(remote(ROUTER_B)), None, "router A has yet to answer");
+        assert_eq!(lane.peek_next_for(remote(ROUTER_B)), None, "router A has yet to answer");
         lane.on_link_lost(ROUTER_A);
         assert_eq!(send(&mut lane, ROUTER_A, 4), [(1, false), (2, false), (3, false)]);
     }

@@ -13,14 +13,14 @@ use vesta_wire::ShardId;
 use vesta_xmpp::Jid;
 
 use super::lane::{Destination, Lane};
-use super::queued::{Forward, QueuedForward};
+use super::queued::{ForwardItem, QueuedForward};
 use super::{AckGuard, LocalLeader, RoutedStanza};
 use crate::metrics::queues;
 
 /// The maximum number of pending stanzas in all lanes together (P7). Further stanzas are bounced.
-pub const PENDING_MAX: usize = 65_536;
+pub const PENDING_STANZAS_MAX: usize = 65_536;
 /// The number of pending stanzas above which optional work is deferred or dropped.
-const CONGESTION_THRESHOLD: usize = PENDING_MAX / 4;
+const CONGESTION_THRESHOLD: usize = PENDING_STANZAS_MAX / 4;
 /// Frames to local leaders are numbered from here. A link's frame numbers never get this high.
 const FIRST_LOCAL_FRAME_NUMBER: u64 = 1 << 63;
 /// The maximum number of frames or probes that are handled in one batch.
@@ -31,7 +31,7 @@ pub struct Lanes {
     lanes: RwLock<Vec<LaneSlot>>,
     /// The number of stanzas that are queued or in flight to other routers.
     pending_total: AtomicUsize,
-    emptied: Notify,
+    drained_signal: Notify,
     local_frames_sent: AtomicU64,
     /// The shards whose lanes the forwarding task must check for stanzas to send.
     ready_shards: Mutex<Vec<ShardId>>,
@@ -43,8 +43,8 @@ pub struct Lanes {
 #[derive(Debug, Default)]
 struct LaneSlot {
     lane: Mutex<Lane<QueuedForward>>,
-    /// A copy of [`Lane::pending`] that can be read without the lock.
-    pending: AtomicUsize,
+    /// A copy of [`Lane::pending_count`] that can be read without the lock.
+    pending_count: AtomicUsize,
 }
 
 impl Lanes {
@@ -58,17 +58,17 @@ impl Lanes {
             grown.resize_with(count, LaneSlot::default);
             lanes = RwLockWriteGuard::downgrade(grown);
         }
-        let LaneSlot { lane, pending } = &lanes[at];
+        let LaneSlot { lane, pending_count } = &lanes[at];
         let mut lane = lane.lock();
-        let before = lane.pending();
+        let before = lane.pending_count();
         let result = update(&mut lane);
-        let after = lane.pending();
+        let after = lane.pending_count();
         if after != before {
-            pending.store(after, Ordering::SeqCst);
+            pending_count.store(after, Ordering::SeqCst);
             // Wraps around for a decrease, which gives the right sum.
             let change = after.wrapping_sub(before);
             if self.pending_total.fetch_add(change, Ordering::SeqCst).wrapping_add(change) == 0 {
-                self.emptied.notify_waiters();
+                self.drained_signal.notify_waiters();
             }
         }
         result
@@ -80,14 +80,14 @@ impl Lanes {
 
     /// Whether a shard's lane has no pending stanzas, so that a new stanza can bypass it without reordering.
     pub fn is_idle(&self, shard: ShardId) -> bool {
-        self.lanes.read().get(shard.0 as usize).is_none_or(|slot| slot.pending.load(Ordering::SeqCst) == 0)
+        self.lanes.read().get(shard.0 as usize).is_none_or(|slot| slot.pending_count.load(Ordering::SeqCst) == 0)
     }
 
     /// The fill levels of the pending stanzas and of the deferred presence probes.
     pub fn queue_levels(&self) -> (QueueLevel, QueueLevel) {
         (
-            QueueLevel::of(self.pending_total.load(Ordering::Relaxed), PENDING_MAX),
-            QueueLevel::of(self.deferred_probes.lock().len(), CONGESTION_THRESHOLD),
+            QueueLevel::new(self.pending_total.load(Ordering::Relaxed), PENDING_STANZAS_MAX),
+            QueueLevel::new(self.deferred_probes.lock().len(), CONGESTION_THRESHOLD),
         )
     }
 
@@ -106,7 +106,7 @@ impl Lanes {
         if deferred_probes.len() < CONGESTION_THRESHOLD {
             deferred_probes.insert((from, to));
         } else {
-            queues::PRESENCE_PROBE.record_overflow();
+            queues::PRESENCE_PROBE_QUEUE.record_overflow();
         }
     }
 
@@ -120,9 +120,9 @@ impl Lanes {
     }
 
     /// Queues a stanza or broadcast, or returns it if the lanes are full.
-    pub fn push(&self, shard: ShardId, forward: Forward) -> Result<(), Forward> {
-        if self.pending_total.load(Ordering::SeqCst) >= PENDING_MAX {
-            queues::FORWARD.record_overflow();
+    pub fn push(&self, shard: ShardId, forward: ForwardItem) -> Result<(), ForwardItem> {
+        if self.pending_total.load(Ordering::SeqCst) >= PENDING_STANZAS_MAX {
+            queues::FORWARD_QUEUE.record_overflow();
             return Err(forward);
         }
         self.with_lane(shard, |lane| lane.push(QueuedForward::new(forward)));
@@ -132,13 +132,17 @@ impl Lanes {
 
     /// Queues a stanza that this router's leader gave back when its term ended, ahead of newer stanzas.
     pub fn push_returned(&self, shard: ShardId, routed: RoutedStanza) {
-        self.with_lane(shard, |lane| lane.push_returned(QueuedForward::new(Forward::Single(routed))));
+        self.with_lane(shard, |lane| lane.push_returned(QueuedForward::new(ForwardItem::Single(routed))));
         self.wake_shard(shard);
     }
 
     /// Records a stanza or broadcast as sent to the local leader, and returns a copy whose guard makes the lane retransmit it if dropped.
     /// Returns the original as the error if other stanzas must go first.
-    pub fn try_send_local(self: &Arc<Self>, leader: &dyn LocalLeader, forward: Forward) -> Result<Forward, Forward> {
+    pub fn try_send_local(
+        self: &Arc<Self>,
+        leader: &dyn LocalLeader,
+        forward: ForwardItem,
+    ) -> Result<ForwardItem, ForwardItem> {
         self.with_lane(leader.shard_and_term().0, |lane| {
             if !lane.can_send_now(local_destination(leader)) {
                 return Err(forward);
@@ -147,9 +151,9 @@ impl Lanes {
         })
     }
 
-    pub fn take_next_for_local_leader(self: &Arc<Self>, leader: &dyn LocalLeader) -> Option<Forward> {
+    pub fn take_next_for_local_leader(self: &Arc<Self>, leader: &dyn LocalLeader) -> Option<ForwardItem> {
         self.with_lane(leader.shard_and_term().0, |lane| {
-            lane.next_for(local_destination(leader))?;
+            lane.peek_next_for(local_destination(leader))?;
             let pending = lane.take_next()?;
             Some(self.send_local(leader, lane, pending))
         })
@@ -160,13 +164,15 @@ impl Lanes {
         leader: &dyn LocalLeader,
         lane: &mut Lane<QueuedForward>,
         pending: QueuedForward,
-    ) -> Forward {
-        let number = FIRST_LOCAL_FRAME_NUMBER + self.local_frames_sent.fetch_add(1, Ordering::Relaxed);
+    ) -> ForwardItem {
+        let frame_number = FIRST_LOCAL_FRAME_NUMBER + self.local_frames_sent.fetch_add(1, Ordering::Relaxed);
         let (lanes, shard, is_non_blocking) = (Arc::downgrade(self), leader.shard_and_term().0, AtomicBool::new(false));
-        let guard =
-            AckGuard::for_lane(LaneTicket { lanes, shard, number, is_non_blocking }, pending.forward.guard().trace());
+        let guard = AckGuard::for_lane(
+            LaneTicket { lanes, shard, frame_number, is_non_blocking },
+            pending.forward.guard().trace(),
+        );
         let forward = pending.copy_with_guard(guard);
-        lane.mark_sent(local_destination(leader), number, pending.mark_sent());
+        lane.mark_sent(local_destination(leader), frame_number, pending.mark_sent());
         forward
     }
 
@@ -178,16 +184,16 @@ impl Lanes {
     }
 
     /// Drops the matching queued stanzas without completing their guards.
-    pub fn discard(&self, predicate: impl Fn(&RoutedStanza) -> bool) {
+    pub fn discard_if(&self, predicate: impl Fn(&RoutedStanza) -> bool) {
         let predicate =
-            |pending: &QueuedForward| matches!(&pending.forward, Forward::Single(routed) if predicate(routed));
+            |pending: &QueuedForward| matches!(&pending.forward, ForwardItem::Single(routed) if predicate(routed));
         // Repeat until none match, because dropping a guard can requeue the stanza that caused the dropped one.
         while self.shards().flat_map(|shard| self.with_lane(shard, |lane| lane.take_if(predicate))).count() > 0 {}
     }
 
     pub async fn wait_until_drained(&self) {
         loop {
-            let mut emptied = std::pin::pin!(self.emptied.notified());
+            let mut emptied = std::pin::pin!(self.drained_signal.notified());
             emptied.as_mut().enable();
             if self.pending_total.load(Ordering::SeqCst) == 0 {
                 return;
@@ -203,7 +209,7 @@ impl Lanes {
     }
 
     /// The number of stanzas that are queued or in flight to other routers.
-    pub fn pending(&self) -> usize {
+    pub fn pending_count(&self) -> usize {
         self.pending_total.load(Ordering::Relaxed)
     }
 
@@ -228,7 +234,7 @@ pub struct LaneTicket {
     /// Weak to avoid a reference cycle: the lanes may hold the stanzas that this stanza causes.
     lanes: Weak<Lanes>,
     pub shard: ShardId,
-    number: u64,
+    frame_number: u64,
     is_non_blocking: AtomicBool,
 }
 
@@ -236,26 +242,26 @@ impl LaneTicket {
     /// Stops the stanza from blocking its lane, because it now waits only for the stanzas that it has caused.
     pub fn mark_non_blocking(&self) {
         if !self.is_non_blocking.swap(true, Ordering::Relaxed) {
-            self.update_lane(|lane| lane.mark_non_blocking(self.number));
+            self.update_lane(|lane| lane.mark_non_blocking(self.frame_number));
         }
     }
 
-    pub fn done(&self) {
-        if let Some(Some(pending)) = self.update_lane(|lane| lane.complete(self.number)) {
-            pending.forward.done();
+    pub fn mark_done(&self) {
+        if let Some(Some(pending)) = self.update_lane(|lane| lane.complete(self.frame_number)) {
+            pending.forward.mark_done();
         }
     }
 
     /// Removes the stanza from the lane, and returns its original guard.
     pub fn take_original_guard(&self) -> AckGuard {
-        let pending = self.update_lane(|lane| lane.complete(self.number)).flatten();
+        let pending = self.update_lane(|lane| lane.complete(self.frame_number)).flatten();
         pending.map(|pending| pending.forward.into_guard()).unwrap_or_default()
     }
 
     /// Requeues the stanza, which is retransmitted at the next tick or to the next leader.
     pub fn refuse(&self) {
         if let Some(lanes) = self.lanes.upgrade() {
-            lanes.mark_refused(self.shard, self.number);
+            lanes.mark_refused(self.shard, self.frame_number);
         }
     }
 
@@ -282,7 +288,7 @@ mod tests {
         let probe = || Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Probe)));
         for _ in 0..=CONGESTION_THRESHOLD {
             let routed = RoutedStanza { stanza: probe(), ingress: None, guard: AckGuard::none() };
-            lanes.push(shard, Forward::Single(routed)).expect("the lanes have capacity");
+            lanes.push(shard, ForwardItem::Single(routed)).expect("the lanes have capacity");
         }
         let jid = |text: &str| Jid::parse(text).expect("a JID");
         let addresses = (jid("juliet@example.com/balcony"), jid("coven@rooms.example.com/firstwitch"));

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 use tokio::sync::{oneshot, watch};
 use vesta_engine::engine::{AdminCommand, AdminError};
-use vesta_wire::administration::{AdministrationError, Outcome};
+use vesta_wire::administration::{AdministrationError, CommandOutcome};
 use vesta_wire::attach::{Leader, RequestId, ToManager};
 use vesta_wire::cluster::SessionHandOver;
 use vesta_wire::{NodeId, ShardId, Term};
 use vesta_xmpp::{BareJid, Element};
 
 use super::managers::ManagerHandle;
-use super::{Forward, RouterCore};
+use super::{ForwardItem, RouterCore};
 
 /// How many shards a cluster may have.
 pub const SHARDS_MAX: u32 = 4096;
@@ -26,7 +26,7 @@ pub trait LocalLeader: Any + Send + Sync {
     /// The leadership's shard and term.
     fn shard_and_term(&self) -> (ShardId, Term);
     /// Submits a stanza or a broadcast. Returns `false` if the leadership has ended, in which case the stanza goes to the next leader.
-    fn submit_forward(self: Arc<Self>, forward: Forward) -> bool;
+    fn submit_forward(self: Arc<Self>, forward: ForwardItem) -> bool;
     /// Queues an administrator's command.
     fn administer(
         self: Arc<Self>,
@@ -41,24 +41,30 @@ pub trait LocalLeader: Any + Send + Sync {
 /// This router's view of one shard's leader.
 #[derive(Default)]
 struct LeaderSlot {
-    local: Option<Arc<dyn LocalLeader>>,
+    local_leader: Option<Arc<dyn LocalLeader>>,
     /// Whether `local` is currently allowed to act as leader.
     is_active: bool,
-    leader: Option<NodeId>,
+    leader_node: Option<NodeId>,
     term: Term,
 }
 
 #[derive(Default)]
-pub(super) struct Leaders {
+pub(super) struct LeaderTable {
     slots: RwLock<Vec<LeaderSlot>>,
     /// Counts the changes of leaders.
-    changed: watch::Sender<u64>,
+    change_count: watch::Sender<u64>,
 }
 
 /// The local leaderships. With `active_only`, suspended and ending leaderships are left out.
 impl RouterCore {
     pub(crate) fn local_leader(&self, shard: ShardId, active_only: bool) -> Option<Arc<dyn LocalLeader>> {
-        self.leaders.slots.read().get(shard.0 as usize).filter(|slot| slot.is_active || !active_only)?.local.clone()
+        self.leaders
+            .slots
+            .read()
+            .get(shard.0 as usize)
+            .filter(|slot| slot.is_active || !active_only)?
+            .local_leader
+            .clone()
     }
 
     pub(crate) fn local_leaders(&self, active_only: bool) -> Vec<Arc<dyn LocalLeader>> {
@@ -67,12 +73,12 @@ impl RouterCore {
             .read()
             .iter()
             .filter(|slot| slot.is_active || !active_only)
-            .filter_map(|slot| slot.local.clone())
+            .filter_map(|slot| slot.local_leader.clone())
             .collect()
     }
 
     pub(crate) fn set_local_leader(&self, shard: ShardId, local: Option<Arc<dyn LocalLeader>>) {
-        self.with_slot(shard, |slot| (slot.is_active, slot.local) = (local.is_some(), local));
+        self.with_slot(shard, |slot| (slot.is_active, slot.local_leader) = (local.is_some(), local));
         self.metrics.led_shards.set(self.local_leaders(true).len() as i64);
         self.lanes.wake_shard(shard);
     }
@@ -91,36 +97,38 @@ impl RouterCore {
     ///
     /// # Errors
     /// [`AdministrationError::NoLeader`]: this router is not the shard's next leader, or not yet.
-    pub(crate) fn accept_hand_over(&self, sessions: SessionHandOver) -> Result<Outcome, AdministrationError> {
+    pub(crate) fn accept_hand_over(&self, sessions: SessionHandOver) -> Result<CommandOutcome, AdministrationError> {
         let is_accepted =
             self.local_leader(sessions.shard, false).is_some_and(|leader| leader.accept_hand_over(sessions));
-        is_accepted.then_some(Outcome::Done).ok_or(AdministrationError::NoLeader)
+        is_accepted.then_some(CommandOutcome::Done).ok_or(AdministrationError::NoLeader)
     }
 }
 
 /// The leaders on all routers.
 impl RouterCore {
     /// Clears the known leader of each shard that `node` leads and `is_forgotten` selects.
-    pub(crate) fn forget_leader_of(&self, node: NodeId, is_forgotten: impl Fn(ShardId) -> bool) {
+    pub(crate) fn forget_leaderships_of(&self, node: NodeId, is_forgotten: impl Fn(ShardId) -> bool) {
         let mut is_update = false;
         for (slot, shard) in self.leaders.slots.write().iter_mut().zip(0..) {
-            is_update |= slot.leader.take_if(|leader| *leader == node && is_forgotten(ShardId(shard))).is_some();
+            is_update |= slot.leader_node.take_if(|leader| *leader == node && is_forgotten(ShardId(shard))).is_some();
         }
         // Notify outside the lock, because listeners take it.
         if is_update {
-            self.leaders.changed.send_modify(|count| *count += 1);
+            self.leaders.change_count.send_modify(|count| *count += 1);
         }
     }
 
     /// Records a shard's leader as reported by this node's own replica.
     pub fn set_leader(&self, leader: Leader) {
-        self.update_leader(leader, |slot| leader.term > slot.term || leader.node != slot.leader);
+        self.update_leader(leader, |slot| leader.term > slot.term || leader.node != slot.leader_node);
     }
 
     /// Records a shard's leader as reported by another router. Ignores a report of no leader for a term whose leader is known, because a
     /// leader also reports that while it applies earlier entries or has briefly lost its quorum.
     pub fn learn_leader(&self, leader: Leader) {
-        self.update_leader(leader, |slot| leader.term > slot.term || (slot.leader.is_none() && leader.node.is_some()));
+        self.update_leader(leader, |slot| {
+            leader.term > slot.term || (slot.leader_node.is_none() && leader.node.is_some())
+        });
     }
 
     fn update_leader(&self, leader: Leader, is_update: impl FnOnce(&LeaderSlot) -> bool) {
@@ -132,7 +140,7 @@ impl RouterCore {
             let is_update = leader.term >= slot.term && is_update(slot);
             if is_update {
                 slot.term = leader.term;
-                slot.leader = leader.node;
+                slot.leader_node = leader.node;
             }
             is_update
         });
@@ -140,30 +148,30 @@ impl RouterCore {
             let known = self.leader(leader.shard);
             self.managers.links().iter().for_each(|link| link.send(ToManager::Leaders(vec![known])));
             self.lanes.wake_shard(leader.shard);
-            self.leaders.changed.send_modify(|count| *count += 1);
+            self.leaders.change_count.send_modify(|count| *count += 1);
         }
     }
 
     /// Watches for changes in the known leaders.
-    pub fn leaders_changed(&self) -> watch::Receiver<u64> {
-        self.leaders.changed.subscribe()
+    pub fn watch_leader_changes(&self) -> watch::Receiver<u64> {
+        self.leaders.change_count.subscribe()
     }
 
     /// The leader of a shard, as far as this node knows.
     pub fn leader(&self, shard: ShardId) -> Leader {
         let slots = self.leaders.slots.read();
-        let (node, term) = slots.get(shard.0 as usize).map_or((None, Term(0)), |slot| (slot.leader, slot.term));
+        let (node, term) = slots.get(shard.0 as usize).map_or((None, Term(0)), |slot| (slot.leader_node, slot.term));
         Leader { shard, term, node }
     }
 
     /// Tells a manager to repeat its request at the shard's leader, which may be this router again.
-    pub fn redirect(&self, shard: ShardId, manager: &ManagerHandle, request: RequestId) {
+    pub fn redirect_to_leader(&self, shard: ShardId, manager: &ManagerHandle, request: RequestId) {
         manager.send(ToManager::NotLeader { request, leader: self.leader(shard) });
     }
 
     /// The leaders of all shards, as far as this node knows.
     pub fn leaders(&self) -> Vec<Leader> {
-        (0..self.shards()).map(|shard| self.leader(ShardId(shard))).collect()
+        (0..self.shard_count()).map(|shard| self.leader(ShardId(shard))).collect()
     }
 
     fn with_slot<R>(&self, shard: ShardId, update: impl FnOnce(&mut LeaderSlot) -> R) -> R {

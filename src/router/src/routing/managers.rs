@@ -14,7 +14,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 use vesta_engine::SessionKey;
 use vesta_telemetry::QueueLevel;
-use vesta_wire::attach::{Relay, RelayKind, Target, ToManager, VERSION};
+use vesta_wire::attach::{DeliveryTarget, PROTOCOL_VERSION, Relay, RelayKind, ToManager};
 use vesta_wire::{Epoch, ManagerName, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{Envelope, StreamError};
@@ -30,14 +30,14 @@ const IN_FLIGHT_STANZAS_MAX: usize = 65_536;
 #[derive(Debug)]
 pub struct ManagerHandle {
     pub name: ManagerName,
-    pub version: u32,
+    pub protocol_version: u32,
     sender: mpsc::Sender<ToManager>,
     send_queue: Mutex<SendQueue>,
     wake: Notify,
     /// Whether the link's reader is processing a batch of frames. `Accepted` frames are sent at the end of the batch.
     in_batch: AtomicBool,
     /// Cancelled when one of the link's queues exceeds its limit, which closes the link.
-    overflowed: CancellationToken,
+    overflow_token: CancellationToken,
     closed: AtomicBool,
     /// The stanzas that await a receipt. `None` in a single process.
     in_flight: Option<Mutex<InFlightQueue>>,
@@ -63,13 +63,13 @@ pub struct InFlightStanza {
     /// The term of the leadership that sent the stanza. The link may outlive that leadership.
     pub term: Term,
     pub stanza: Arc<Envelope>,
-    pub targets: SmallVec<[Target; 1]>,
+    pub targets: SmallVec<[DeliveryTarget; 1]>,
     pub guard: AckGuard,
 }
 
 #[derive(Debug, Default)]
 struct SendQueue {
-    control: VecDeque<ToManager>,
+    control_frames: VecDeque<ToManager>,
     pending_acks: HashMap<SessionId, (Epoch, Sequence)>,
     lagging_sessions: VecDeque<SessionId>,
 }
@@ -87,12 +87,12 @@ impl ManagerHandle {
         Self {
             in_flight: wants_receipts.then(Mutex::default),
             name,
-            version: VERSION,
+            protocol_version: PROTOCOL_VERSION,
             sender,
             send_queue: Mutex::default(),
             wake: Notify::new(),
             in_batch: AtomicBool::new(false),
-            overflowed: CancellationToken::new(),
+            overflow_token: CancellationToken::new(),
             closed: AtomicBool::new(false),
             receipt_received: Notify::new(),
             broadcast_copies: BroadcastCopyCounter::default(),
@@ -100,20 +100,21 @@ impl ManagerHandle {
     }
 
     /// Sets the manager's protocol version, and the counter of broadcast messages sent over the link.
-    pub fn with_version_and_counter(self, version: u32, broadcast_copies: BroadcastCopyCounter) -> Self {
-        Self { version, broadcast_copies, ..self }
+    pub fn with_version_and_counter(self, protocol_version: u32, broadcast_copies: BroadcastCopyCounter) -> Self {
+        Self { protocol_version, broadcast_copies, ..self }
     }
 
     /// The fill level of the queues of frames that await sending or a receipt.
     pub fn queue_level(&self) -> QueueLevel {
         let unconfirmed = self.in_flight.as_ref().map_or(0, |it| it.lock().stanzas.len());
-        let unsent = self.send_queue.lock().control.len() + vesta_wire::link::fill_level(&self.sender).items;
-        QueueLevel::of(unconfirmed, IN_FLIGHT_STANZAS_MAX).merge(QueueLevel::of(unsent, CONTROL_FRAMES_MAX))
+        let unsent =
+            self.send_queue.lock().control_frames.len() + vesta_wire::link::fill_level(&self.sender).item_count;
+        QueueLevel::new(unconfirmed, IN_FLIGHT_STANZAS_MAX).merge(QueueLevel::new(unsent, CONTROL_FRAMES_MAX))
     }
 
     fn close_on_overflow(&self) {
-        queues::MANAGER_LINK.record_overflow();
-        self.overflowed.cancel();
+        queues::MANAGER_LINK_QUEUE.record_overflow();
+        self.overflow_token.cancel();
     }
 
     /// Marks the link as closed, which must happen before its sessions are looked up. Returns the stanzas that may not have arrived.
@@ -140,7 +141,7 @@ impl ManagerHandle {
         for (number, stanza) in acked {
             match refused.contains(&number) {
                 true => refused_stanzas.push(stanza),
-                false => stanza.guard.done(),
+                false => stanza.guard.mark_done(),
             }
         }
         refused_stanzas
@@ -179,8 +180,9 @@ impl ManagerHandle {
     /// Joins `guard` to a session's last stanza in flight, so that the guard also waits for that stanza's receipt.
     pub fn join_guard_to_last_stanza(&self, session: SessionId, guard: &AckGuard) {
         let Some(in_flight) = &self.in_flight else { return };
-        let is_for_session =
-            |it: &InFlightStanza| it.shard == session.shard && it.targets.iter().any(|to| to.session == session.number);
+        let is_for_session = |it: &InFlightStanza| {
+            it.shard == session.shard && it.targets.iter().any(|to| to.session_number == session.number)
+        };
         if let Some((_, last)) = in_flight.lock().stanzas.iter_mut().rfind(|(_, it)| is_for_session(it)) {
             last.guard.join(guard);
         }
@@ -189,7 +191,7 @@ impl ManagerHandle {
     pub fn for_each_in_flight(&self, session: SessionId, mut visit: impl FnMut(Sequence, &InFlightStanza)) {
         let Some(in_flight) = &self.in_flight else { return };
         for (_, stanza) in in_flight.lock().stanzas.iter().filter(|(_, it)| it.shard == session.shard) {
-            let targets = stanza.targets.iter().filter(|target| target.session == session.number);
+            let targets = stanza.targets.iter().filter(|target| target.session_number == session.number);
             targets.for_each(|target| visit(target.sequence, stanza));
         }
     }
@@ -201,13 +203,13 @@ impl ManagerHandle {
     /// Sends a control frame, in order with other control frames and never behind a later stanza.
     pub fn send(&self, frame: ToManager) {
         let mut send_queue = self.send_queue.lock();
-        if send_queue.control.is_empty() {
+        if send_queue.control_frames.is_empty() {
             match self.sender.try_send(frame) {
                 Ok(()) | Err(mpsc::error::TrySendError::Closed(_)) => return,
-                Err(mpsc::error::TrySendError::Full(frame)) => send_queue.control.push_back(frame),
+                Err(mpsc::error::TrySendError::Full(frame)) => send_queue.control_frames.push_back(frame),
             }
-        } else if send_queue.control.len() < CONTROL_FRAMES_MAX {
-            send_queue.control.push_back(frame);
+        } else if send_queue.control_frames.len() < CONTROL_FRAMES_MAX {
+            send_queue.control_frames.push_back(frame);
         } else {
             self.close_on_overflow();
         }
@@ -218,7 +220,7 @@ impl ManagerHandle {
     /// Sends a stanza unless the link is full or closed. If this returns `false`, the stanza must stay in its outbox.
     pub fn try_deliver(&self, frame: ToManager, guard: &AckGuard) -> bool {
         let send_queue = self.send_queue.lock();
-        if !send_queue.control.is_empty() {
+        if !send_queue.control_frames.is_empty() {
             return false;
         }
         let Ok(permit) = self.sender.try_reserve() else { return false };
@@ -231,7 +233,7 @@ impl ManagerHandle {
             *trace = guard.trace();
             self.broadcast_copies.count_sent(stanza);
         }
-        if let (Some(in_flight), ToManager::Deliver { shard, term, targets, stanza, receipt, .. }) =
+        if let (Some(in_flight), ToManager::Deliver { shard, term, targets, stanza, receipt_number, .. }) =
             (&self.in_flight, &mut frame)
         {
             let mut in_flight = in_flight.lock();
@@ -240,12 +242,12 @@ impl ManagerHandle {
                 return false;
             }
             in_flight.last_requested_receipt += 1;
-            *receipt = in_flight.last_requested_receipt;
+            *receipt_number = in_flight.last_requested_receipt;
             if guard.is_awaited() {
                 let targets = targets.iter().cloned().collect();
                 let (shard, term, stanza, guard) = (*shard, *term, stanza.clone(), guard.clone());
                 let stanza = InFlightStanza { shard, term, stanza, targets, guard };
-                in_flight.stanzas.push_back((*receipt, stanza));
+                in_flight.stanzas.push_back((*receipt_number, stanza));
                 if in_flight.stanzas.len() > IN_FLIGHT_STANZAS_MAX {
                     self.close_on_overflow();
                 }
@@ -255,7 +257,7 @@ impl ManagerHandle {
         true
     }
 
-    pub fn close(&self, shard: ShardId, key: SessionKey, error: StreamError) {
+    pub fn close_session(&self, shard: ShardId, key: SessionKey, error: StreamError) {
         self.send(ToManager::Close {
             session: SessionId { shard, number: key.number },
             epoch: Epoch(key.epoch),
@@ -270,7 +272,7 @@ impl ManagerHandle {
     }
 
     /// Queues an `Accepted` frame, which acks a session's inbound frames up to `sequence`.
-    pub fn accept(&self, session: SessionId, epoch: Epoch, sequence: Sequence) {
+    pub fn queue_accepted_ack(&self, session: SessionId, epoch: Epoch, sequence: Sequence) {
         self.send_queue.lock().pending_acks.insert(session, (epoch, sequence));
         // The reader clears the flag before it flushes: either it sees the entry, or this sees the flag cleared.
         if !self.in_batch.load(Ordering::SeqCst) {
@@ -286,7 +288,7 @@ impl ManagerHandle {
     pub fn end_batch(&self) {
         self.in_batch.store(false, Ordering::SeqCst);
         let mut send_queue = self.send_queue.lock();
-        if !send_queue.control.is_empty() {
+        if !send_queue.control_frames.is_empty() {
             return;
         }
         let SendQueue { pending_acks, .. } = &mut *send_queue;
@@ -301,8 +303,8 @@ impl ManagerHandle {
     }
 
     /// Waits for a frame and for capacity to send it. Returns `None` if the link must close.
-    pub async fn next(&self) -> Option<(mpsc::Permit<'_, ToManager>, NextToSend)> {
-        self.overflowed.run_until_cancelled(self.wait_for_next()).await?
+    pub async fn next_to_send(&self) -> Option<(mpsc::Permit<'_, ToManager>, NextToSend)> {
+        self.overflow_token.run_until_cancelled(self.wait_for_next()).await?
     }
 
     async fn wait_for_next(&self) -> Option<(mpsc::Permit<'_, ToManager>, NextToSend)> {
@@ -322,18 +324,20 @@ impl ManagerHandle {
     }
 
     #[cfg(test)]
-    pub fn lagging(&self) -> usize {
+    pub fn lagging_session_count(&self) -> usize {
         self.send_queue.lock().lagging_sessions.len()
     }
 
     fn is_idle(&self) -> bool {
         let send_queue = self.send_queue.lock();
-        send_queue.control.is_empty() && send_queue.pending_acks.is_empty() && send_queue.lagging_sessions.is_empty()
+        send_queue.control_frames.is_empty()
+            && send_queue.pending_acks.is_empty()
+            && send_queue.lagging_sessions.is_empty()
     }
 
     fn pop_next(&self) -> Option<NextToSend> {
         let mut send_queue = self.send_queue.lock();
-        if let Some(frame) = send_queue.control.pop_front() {
+        if let Some(frame) = send_queue.control_frames.pop_front() {
             return Some(NextToSend::Frame(frame));
         }
         if let Some(&session) = send_queue.pending_acks.keys().next()
@@ -347,7 +351,7 @@ impl ManagerHandle {
 
 /// The linked connection managers, and those lost recently.
 #[derive(Debug, Default)]
-pub struct Managers {
+pub struct ManagerRegistry {
     by_name: Mutex<HashMap<ManagerName, KnownManager>>,
 }
 
@@ -361,7 +365,7 @@ struct KnownManager {
     links_changed_at: Instant,
 }
 
-impl Managers {
+impl ManagerRegistry {
     /// Registers a manager's link. An earlier process with the same name keeps its sessions for as long as it stays linked.
     pub fn attach(&self, link: Arc<ManagerHandle>, now: Instant) {
         let mut known = self.by_name.lock();
@@ -401,11 +405,14 @@ impl Managers {
     pub fn relay(&self, sender: &ManagerHandle, relay: Relay) {
         let recipient = {
             let known = self.by_name.lock();
-            known.iter().find(|(name, _)| name.incarnation == relay.peer).and_then(|(_, it)| it.links.last().cloned())
+            known
+                .iter()
+                .find(|(name, _)| name.incarnation == relay.peer_incarnation)
+                .and_then(|(_, it)| it.links.last().cloned())
         };
         let (link, relay) = match (&recipient, relay.kind) {
             (Some(recipient), RelayKind::Request | RelayKind::Response) => {
-                (&**recipient, Relay { peer: sender.name.incarnation, ..relay })
+                (&**recipient, Relay { peer_incarnation: sender.name.incarnation, ..relay })
             }
             (None, RelayKind::Request | RelayKind::Probe) => {
                 (sender, Relay { kind: RelayKind::Unreachable, payload: Default::default(), ..relay })
@@ -457,7 +464,7 @@ mod tests {
         ManagerName { name: "cm-1".into(), incarnation }
     }
 
-    fn handle(capacity: usize) -> (Arc<ManagerHandle>, mpsc::Receiver<ToManager>) {
+    fn new_manager_handle(capacity: usize) -> (Arc<ManagerHandle>, mpsc::Receiver<ToManager>) {
         let (sender, receiver) = mpsc::channel(capacity);
         (Arc::new(ManagerHandle::new(name(1), sender, true)), receiver)
     }
@@ -465,8 +472,8 @@ mod tests {
     /// A manager that has connected to this router twice drops the second link. The first link must stay in use.
     #[test]
     fn closing_a_duplicate_link_keeps_the_first_in_use() {
-        let (managers, now) = (Managers::default(), clock::instant());
-        let [(first, _a), (second, _b)] = [handle(1), handle(1)];
+        let (managers, now) = (ManagerRegistry::default(), clock::monotonic_now());
+        let [(first, _a), (second, _b)] = [new_manager_handle(1), new_manager_handle(1)];
         managers.attach(first.clone(), now);
         managers.attach(second.clone(), now);
         assert!(managers.link(&name(1)).is_some_and(|link| Arc::ptr_eq(&link, &second)));
@@ -478,7 +485,7 @@ mod tests {
 
     #[tokio::test]
     async fn control_frames_keep_their_order_when_the_link_is_full() {
-        let (link, mut receiver) = handle(1);
+        let (link, mut receiver) = new_manager_handle(1);
         for shard in 0..3 {
             let leader = vesta_wire::attach::Leader { shard: ShardId(shard), term: Default::default(), node: None };
             link.send(ToManager::Leaders(vec![leader]));
@@ -490,7 +497,7 @@ mod tests {
                 shards.push(leaders[0].shard.0);
             }
             if shards.len() < 3 {
-                let (permit, next) = link.next().await.expect("the link is up");
+                let (permit, next) = link.next_to_send().await.expect("the link is up");
                 let NextToSend::Frame(frame) = next else { panic!("no session lags") };
                 permit.send(frame);
             }
@@ -500,11 +507,11 @@ mod tests {
 
     #[test]
     fn acks_in_a_batch_are_coalesced_per_session() {
-        let (link, mut receiver) = handle(8);
+        let (link, mut receiver) = new_manager_handle(8);
         let session = SessionId { shard: ShardId(0), number: 1 };
         link.begin_batch();
-        link.accept(session, Epoch(1), Sequence(1));
-        link.accept(session, Epoch(1), Sequence(2));
+        link.queue_accepted_ack(session, Epoch(1), Sequence(1));
+        link.queue_accepted_ack(session, Epoch(1), Sequence(2));
         link.end_batch();
         assert!(matches!(receiver.try_recv(), Ok(ToManager::Accepted { sequence: Sequence(2), .. })));
         assert!(receiver.try_recv().is_err());
@@ -512,11 +519,11 @@ mod tests {
 
     #[test]
     fn manager_is_lost_after_the_grace_period_or_when_it_restarts() {
-        let managers = Managers::default();
-        let start = clock::instant();
+        let managers = ManagerRegistry::default();
+        let start = clock::monotonic_now();
         let grace = Duration::from_secs(5);
         let later = start + Duration::from_secs(6);
-        let (link, _receiver) = handle(1);
+        let (link, _receiver) = new_manager_handle(1);
         assert!(!managers.is_lost(&name(1), start, start, grace));
         assert!(managers.is_lost(&name(1), start, later, grace));
         managers.attach(link.clone(), start);
@@ -542,7 +549,7 @@ mod tests {
             term: Term(1),
             targets: Vec::new(),
             stanza: Arc::new(stanza),
-            receipt: 0,
+            receipt_number: 0,
             trace: Trace::NONE,
         }
     }
@@ -550,7 +557,7 @@ mod tests {
     /// P1: an offline message is removed from the store's queue once a manager has acked it.
     #[tokio::test]
     async fn wait_for_receipts_is_false_when_the_manager_refuses_a_delivery() {
-        let (link, _receiver) = handle(8);
+        let (link, _receiver) = new_manager_handle(8);
         let receipts: [(u64, &[u64], bool); 3] = [(1, &[], true), (2, &[2], false), (3, &[], true)];
         for (receipt, refused, expected) in receipts {
             assert!(link.try_deliver(message(), &AckGuard::none()));
@@ -563,27 +570,28 @@ mod tests {
     /// P7: without this limit, only the senders' own windows would bound the number of unacked deliveries.
     #[tokio::test]
     async fn manager_that_never_acks_deliveries_is_disconnected() {
-        let (link, _receiver) = handle(IN_FLIGHT_STANZAS_MAX + 1);
+        let (link, _receiver) = new_manager_handle(IN_FLIGHT_STANZAS_MAX + 1);
         let mut awaited = AckGuard::none();
         awaited.join(&AckGuard::none());
         for _ in 0..=IN_FLIGHT_STANZAS_MAX {
             assert!(link.try_deliver(message(), &awaited));
         }
-        assert!(link.next().await.is_none());
+        assert!(link.next_to_send().await.is_none());
     }
 
     #[tokio::test]
     async fn a_manager_that_does_not_read_loses_its_link() {
-        let (link, _receiver) = handle(1);
+        let (link, _receiver) = new_manager_handle(1);
         for _ in 0..=CONTROL_FRAMES_MAX + 1 {
             link.send(ToManager::Pong);
         }
-        assert!(link.next().await.is_none());
+        assert!(link.next_to_send().await.is_none());
     }
 
     #[test]
     fn two_live_managers_with_one_name_both_keep_their_sessions() {
-        let (managers, now, grace) = (Managers::default(), crate::clock::instant(), Duration::from_secs(5));
+        let (managers, now, grace) =
+            (ManagerRegistry::default(), crate::clock::monotonic_now(), Duration::from_secs(5));
         let links =
             [1, 2].map(|incarnation| Arc::new(ManagerHandle::new(name(incarnation), mpsc::channel(1).0, false)));
         links.iter().for_each(|link| managers.attach(link.clone(), now));

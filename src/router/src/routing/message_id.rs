@@ -17,7 +17,7 @@ pub enum MessageId {
 
 impl MessageId {
     /// The id of a message to an account. `None` for a broadcast, and for a message without an id.
-    pub fn of_account_message(stanza: &Envelope) -> Option<Self> {
+    pub fn from_account_message(stanza: &Envelope) -> Option<Self> {
         match stanza.account_stored_id() {
             0 => stanza.unstored_dedup_key().map(Self::Unstored),
             entry => Some(Self::Stored(entry)),

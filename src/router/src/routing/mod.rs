@@ -28,5 +28,5 @@ pub(crate) use self::core::TEMPORARY_AUTH_FAILURE;
 pub use self::core::{Dialers, RouterCore, RouterParts};
 pub use self::leaders::{AdminReply, LocalLeader, SHARDS_MAX};
 pub use self::message_id::{MessageId, with_duplicate_flag};
-pub use self::queued::Forward;
+pub use self::queued::ForwardItem;
 pub use self::stanzas::account_overloaded_error;

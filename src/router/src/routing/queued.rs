@@ -20,46 +20,46 @@ pub const BROADCASTS_PER_SHARD_MAX: usize = 1_000;
 
 #[derive(Debug)]
 pub struct QueuedForward {
-    pub forward: Forward,
+    pub forward: ForwardItem,
     /// When the stanza was last queued. Meaningless while it is in flight.
     queued_at: Instant,
     /// The total time that the stanza waited before it was last sent.
-    waited: Duration,
+    time_waited: Duration,
 }
 
 impl QueuedForward {
-    pub fn new(forward: Forward) -> Self {
-        Self { forward, queued_at: clock::instant(), waited: Duration::ZERO }
+    pub fn new(forward: ForwardItem) -> Self {
+        Self { forward, queued_at: clock::monotonic_now(), time_waited: Duration::ZERO }
     }
 
     fn has_waited(&self, time: Duration, now: Instant) -> bool {
-        self.waited + now.saturating_duration_since(self.queued_at) >= time
+        self.time_waited + now.saturating_duration_since(self.queued_at) >= time
             && self.forward.guard().has_origin_been_active_for(STANZA_TIMEOUT, now)
     }
 
     fn has_timed_out(&self, now: Instant, is_congested: bool) -> bool {
-        let is_broadcast = matches!(self.forward, Forward::Broadcast(_));
+        let is_broadcast = matches!(self.forward, ForwardItem::Broadcast(_));
         self.has_waited(if is_broadcast && !is_congested { BROADCAST_TIMEOUT } else { STANZA_TIMEOUT }, now)
     }
 
     /// Copies the stanza for the leader, with `guard` in place of its own guard.
-    pub fn copy_with_guard(&self, guard: AckGuard) -> Forward {
+    pub fn copy_with_guard(&self, guard: AckGuard) -> ForwardItem {
         match &self.forward {
-            Forward::Single(RoutedStanza { stanza, ingress, .. }) => {
-                Forward::Single(RoutedStanza { stanza: stanza.clone(), ingress: *ingress, guard })
+            ForwardItem::Single(RoutedStanza { stanza, ingress, .. }) => {
+                ForwardItem::Single(RoutedStanza { stanza: stanza.clone(), ingress: *ingress, guard })
             }
-            Forward::Broadcast(Broadcast { stanza, recipients, term, .. }) => {
+            ForwardItem::Broadcast(Broadcast { stanza, recipients, term, .. }) => {
                 let (stanza, recipients, term) = (stanza.clone(), recipients.clone(), *term);
-                Forward::Broadcast(Broadcast { stanza, recipients, guard, term })
+                ForwardItem::Broadcast(Broadcast { stanza, recipients, guard, term })
             }
         }
     }
 
     /// Records that the stanza is sent to a leader, which pauses its timeout.
     pub fn mark_sent(mut self) -> Self {
-        self.waited += clock::instant().saturating_duration_since(self.queued_at);
+        self.time_waited += clock::monotonic_now().saturating_duration_since(self.queued_at);
         // If the broadcast is requeued later, some recipients may already have it.
-        if let Forward::Broadcast(broadcast) = &mut self.forward {
+        if let ForwardItem::Broadcast(broadcast) = &mut self.forward {
             broadcast.mark_possible_duplicate();
         }
         self
@@ -68,62 +68,64 @@ impl QueuedForward {
     /// Records that the stanza is queued again and may have been partly processed. Its timeout resumes.
     pub fn mark_requeued(&mut self) {
         match &mut self.forward {
-            Forward::Broadcast(broadcast) if !broadcast.stanza.flags.has(Flags::TO_ACCOUNTS) => {}
-            Forward::Single(RoutedStanza { stanza, .. }) | Forward::Broadcast(Broadcast { stanza, .. }) => {
+            ForwardItem::Broadcast(broadcast) if !broadcast.stanza.flags.has(Flags::TO_ACCOUNTS) => {}
+            ForwardItem::Single(RoutedStanza { stanza, .. }) | ForwardItem::Broadcast(Broadcast { stanza, .. }) => {
                 Arc::make_mut(stanza).flags.set(Flags::MAYBE_APPLIED);
             }
         }
-        self.queued_at = clock::instant();
+        self.queued_at = clock::monotonic_now();
     }
 }
 
 #[derive(Debug)]
-pub enum Forward {
+pub enum ForwardItem {
     Single(RoutedStanza),
     Broadcast(Broadcast),
 }
 
-impl Forward {
+impl ForwardItem {
     /// The sender and the recipient account. Stanzas with the same pair must stay in order.
     fn sender_and_recipient(&self) -> Option<(Jid, BareJid)> {
         match self {
-            Forward::Single(RoutedStanza { stanza, .. }) => Some((stanza.from.clone()?, stanza.to.as_ref()?.to_bare())),
-            Forward::Broadcast(_) => None,
+            ForwardItem::Single(RoutedStanza { stanza, .. }) => {
+                Some((stanza.from.clone()?, stanza.to.as_ref()?.to_bare()))
+            }
+            ForwardItem::Broadcast(_) => None,
         }
     }
 
     fn is_broadcast_message(&self) -> bool {
         match self {
-            Forward::Single(_) => false,
-            Forward::Broadcast(broadcast) => matches!(broadcast.stanza.kind, StanzaType::Message(_)),
+            ForwardItem::Single(_) => false,
+            ForwardItem::Broadcast(broadcast) => matches!(broadcast.stanza.kind, StanzaType::Message(_)),
         }
     }
 
     pub fn guard(&self) -> &AckGuard {
         match self {
-            Forward::Single(routed) => &routed.guard,
-            Forward::Broadcast(broadcast) => &broadcast.guard,
+            ForwardItem::Single(routed) => &routed.guard,
+            ForwardItem::Broadcast(broadcast) => &broadcast.guard,
         }
     }
 
     pub fn into_guard(self) -> AckGuard {
         match self {
-            Forward::Single(routed) => routed.guard,
-            Forward::Broadcast(broadcast) => broadcast.guard,
+            ForwardItem::Single(routed) => routed.guard,
+            ForwardItem::Broadcast(broadcast) => broadcast.guard,
         }
     }
 
-    pub fn done(self) {
-        self.into_guard().done();
+    pub fn mark_done(self) {
+        self.into_guard().mark_done();
     }
 
     /// Bounces a stanza, or drops a broadcast, which some recipients may have already.
     pub fn fail(self, router: &Arc<RouterCore>, error: &StanzaError) {
         match self {
-            Forward::Single(routed) => router.fail(routed, error),
-            Forward::Broadcast(broadcast) => {
+            ForwardItem::Single(routed) => router.fail_stanza(routed, error),
+            ForwardItem::Broadcast(broadcast) => {
                 tracing::warn!(%error, recipients = broadcast.recipients.len(), "broadcast dropped for some recipients; check `vesta ctl cluster status`");
-                broadcast.guard.done();
+                broadcast.guard.mark_done();
             }
         }
     }
@@ -133,8 +135,8 @@ impl Forward {
 pub fn take_overdue_guards(lane: &mut Lane<QueuedForward>, now: Instant) -> Vec<AckGuard> {
     let late = lane.unsent_mut().filter(|it| it.has_waited(STANZA_TIMEOUT, now));
     let guards = late.filter_map(|it| match &mut it.forward {
-        Forward::Broadcast(broadcast) => Some(std::mem::take(&mut broadcast.guard)),
-        Forward::Single(_) => None,
+        ForwardItem::Broadcast(broadcast) => Some(std::mem::take(&mut broadcast.guard)),
+        ForwardItem::Single(_) => None,
     });
     guards.filter(AckGuard::is_awaited).collect()
 }
@@ -174,7 +176,7 @@ mod tests {
         let mut stanza = Envelope::new(StanzaType::Message(MessageType::Chat));
         (stanza.from, stanza.to) = (jid(&format!("{name}@example.com/phone")), jid("juliet@example.com"));
         stanza.id = Some(id.into());
-        QueuedForward::new(Forward::Single(RoutedStanza {
+        QueuedForward::new(ForwardItem::Single(RoutedStanza {
             stanza: Arc::new(stanza),
             ingress: None,
             guard: AckGuard::none(),
@@ -183,8 +185,8 @@ mod tests {
 
     fn ids(pending: Vec<QueuedForward>) -> Vec<String> {
         let id = |it: &QueuedForward| match &it.forward {
-            Forward::Single(routed) => routed.stanza.id.as_deref().unwrap_or_default().to_owned(),
-            Forward::Broadcast(_) => panic!("unexpected broadcast"),
+            ForwardItem::Single(routed) => routed.stanza.id.as_deref().unwrap_or_default().to_owned(),
+            ForwardItem::Broadcast(_) => panic!("unexpected broadcast"),
         };
         pending.iter().map(id).collect()
     }
@@ -198,7 +200,7 @@ mod tests {
         for refused in [1, 2, 4] {
             lane.mark_refused(refused);
         }
-        let now = clock::instant();
+        let now = clock::monotonic_now();
         assert_eq!(ids(take_expired(&mut lane, now, false)), [""; 0]);
         let late = now + STANZA_TIMEOUT;
         assert_eq!(ids(take_expired(&mut lane, late, false)), ["a", "b"], "Romeo's second stanza is still in flight");
@@ -212,8 +214,8 @@ mod tests {
     fn room_broadcast_carries_its_leaders_term() {
         let stanza = Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Unavailable)));
         let broadcast = Broadcast { stanza, recipients: Arc::default(), guard: AckGuard::none(), term: Term(7) };
-        let forward = QueuedForward::new(Forward::Broadcast(broadcast)).copy_with_guard(AckGuard::none());
-        assert!(matches!(forward, Forward::Broadcast(Broadcast { term: Term(7), .. })), "{forward:?}");
+        let forward = QueuedForward::new(ForwardItem::Broadcast(broadcast)).copy_with_guard(AckGuard::none());
+        assert!(matches!(forward, ForwardItem::Broadcast(Broadcast { term: Term(7), .. })), "{forward:?}");
     }
 
     /// P7: room messages get the longer timeout only while they fit into the lanes and into a client's outbox.
@@ -221,23 +223,23 @@ mod tests {
     fn room_messages_stay_queued_longer_than_other_stanzas() {
         let room_broadcast = |kind| {
             let (stanza, recipients, guard) = (Arc::new(Envelope::new(kind)), Arc::default(), AckGuard::none());
-            QueuedForward::new(Forward::Broadcast(Broadcast { stanza, recipients, guard, term: Term(1) }))
+            QueuedForward::new(ForwardItem::Broadcast(Broadcast { stanza, recipients, guard, term: Term(1) }))
         };
         let groupchat = || room_broadcast(StanzaType::Message(MessageType::Groupchat));
         let mut lane = Lane::default();
         lane.push(groupchat());
         lane.push(message_from("romeo", "1"));
-        let late = clock::instant() + STANZA_TIMEOUT;
+        let late = clock::monotonic_now() + STANZA_TIMEOUT;
         assert_eq!(ids(take_expired(&mut lane, late, false)), ["1"]);
         assert_eq!(take_expired(&mut lane, late, true).len(), 1);
         lane.push(groupchat());
-        assert_eq!(take_expired(&mut lane, clock::instant() + BROADCAST_TIMEOUT, false).len(), 1);
+        assert_eq!(take_expired(&mut lane, clock::monotonic_now() + BROADCAST_TIMEOUT, false).len(), 1);
         lane.push(room_broadcast(StanzaType::Presence(PresenceType::Unavailable)));
         (0..=BROADCASTS_PER_SHARD_MAX).for_each(|_| lane.push(groupchat()));
         assert_eq!(
-            take_expired(&mut lane, clock::instant() + STANZA_TIMEOUT, false).len(),
+            take_expired(&mut lane, clock::monotonic_now() + STANZA_TIMEOUT, false).len(),
             BROADCASTS_PER_SHARD_MAX + 1
         );
-        assert_eq!(lane.pending(), 1, "the unavailable presence stays queued");
+        assert_eq!(lane.pending_count(), 1, "the unavailable presence stays queued");
     }
 }

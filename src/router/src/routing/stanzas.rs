@@ -10,21 +10,21 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{DedupKey, Envelope, Flags, Jid, PresenceType, StanzaError, StanzaType};
 
-use super::{AckGuard, Broadcast, Forward, MessageId, RoutedStanza, RouterCore, with_duplicate_flag};
+use super::{AckGuard, Broadcast, ForwardItem, MessageId, RoutedStanza, RouterCore, with_duplicate_flag};
 
 impl RouterCore {
     /// Routes a stanza to the shard of its `to` address, or bounces it if it cannot be routed.
     pub fn route(self: &Arc<Self>, routed: RoutedStanza) {
         if routed.stanza.to.is_none() {
             tracing::error!(kind = ?routed.stanza.kind, "dropped a stanza that has no recipient address; report this bug");
-            return routed.guard.done();
+            return routed.guard.mark_done();
         }
         let Some(to) = self.engine().recipient(&routed.stanza) else {
-            return self.fail(routed, &Condition::RemoteServerNotFound.into());
+            return self.fail_stanza(routed, &Condition::RemoteServerNotFound.into());
         };
         self.metrics.count_routed_stanza();
-        let shard = shard_of(to.bare_str(), self.shards());
-        self.send(shard, Forward::Single(routed));
+        let shard = shard_of(to.bare_str(), self.shard_count());
+        self.send_to_shard(shard, ForwardItem::Single(routed));
     }
 
     /// Routes a stanza that a plug-in or a rule has made. Nobody retransmits it if this router fails.
@@ -40,17 +40,17 @@ impl RouterCore {
         }
     }
 
-    fn send(self: &Arc<Self>, shard: ShardId, forward: Forward) {
+    fn send_to_shard(self: &Arc<Self>, shard: ShardId, forward: ForwardItem) {
         // Queued stanzas go first (P3). An ending leadership still accepts stanzas, so that they stay ordered after the events that it
         // forwards to its successor.
         let leader = if self.lanes.is_idle(shard) { self.local_leader(shard, false) } else { None };
-        let Some(leader) = leader else { return self.forward(shard, forward) };
+        let Some(leader) = leader else { return self.queue_forward(shard, forward) };
         // A single process never has to forward.
         let forward =
             if self.config.is_single_node() { Ok(forward) } else { self.lanes.try_send_local(&*leader, forward) };
         match forward {
             Ok(forward) => drop(leader.submit_forward(forward)),
-            Err(forward) => self.forward(shard, forward),
+            Err(forward) => self.queue_forward(shard, forward),
         }
     }
 
@@ -61,7 +61,7 @@ impl RouterCore {
         let mut by_shard: HashMap<ShardId, Vec<Jid>> = HashMap::default();
         for to in to {
             if self.engine().routes().is_local(to.domain()) {
-                by_shard.entry(shard_of(to.bare_str(), self.shards())).or_default().push(to.clone());
+                by_shard.entry(shard_of(to.bare_str(), self.shard_count())).or_default().push(to.clone());
             } else {
                 // Other servers and components take no broadcasts, so each of their recipients gets a separate stanza.
                 let stanza = Arc::new(Envelope::clone(stanza).with_to(to.clone()));
@@ -71,14 +71,14 @@ impl RouterCore {
         for (shard, recipients) in by_shard {
             self.metrics.count_routed_stanza();
             let (stanza, recipients, guard) = (stanza.clone(), recipients.into(), guard.clone());
-            self.send(shard, Forward::Broadcast(Broadcast { stanza, recipients, guard, term }));
+            self.send_to_shard(shard, ForwardItem::Broadcast(Broadcast { stanza, recipients, guard, term }));
         }
-        guard.done();
+        guard.mark_done();
     }
 
     /// The deduplication key by which the recipient's session recognises a retransmitted frame. A single process needs none.
     pub fn dedup_key(&self, IngressId { session, sequence, .. }: IngressId) -> Option<DedupKey> {
-        let sender = || session.number.wrapping_mul(self.shards().into()).wrapping_add(session.shard.0.into());
+        let sender = || session.number.wrapping_mul(self.shard_count().into()).wrapping_add(session.shard.0.into());
         (!self.config.is_single_node()).then(|| DedupKey { sender: sender(), sequence: sequence.0, origin: 0 })
     }
 
@@ -100,11 +100,11 @@ impl RouterCore {
     pub fn requeue_unconfirmed(self: &Arc<Self>, shard: ShardId, stanza: Arc<Envelope>, guard: AckGuard) {
         match guard.session_ingress_id() {
             // A broadcast is not requeued: a client that missed it finds it in the sending room's archive.
-            Some(_) if MessageId::of_account_message(&stanza).is_none() => guard.done(),
+            Some(_) if MessageId::from_account_message(&stanza).is_none() => guard.mark_done(),
             Some(ingress) => {
-                self.forward(
+                self.queue_forward(
                     shard,
-                    Forward::Single(RoutedStanza {
+                    ForwardItem::Single(RoutedStanza {
                         stanza: with_duplicate_flag(stanza),
                         ingress: Some(ingress),
                         guard,
@@ -116,7 +116,7 @@ impl RouterCore {
     }
 
     /// Queues a stanza or broadcast in its shard's lane.
-    pub fn forward(self: &Arc<Self>, shard: ShardId, forward: Forward) {
+    pub fn queue_forward(self: &Arc<Self>, shard: ShardId, forward: ForwardItem) {
         if let Err(forward) = self.lanes.push(shard, forward) {
             let busy = StanzaError::new(Condition::ResourceConstraint)
                 .with_text("The server is too busy to route this stanza. Try again later.");
@@ -125,14 +125,14 @@ impl RouterCore {
     }
 
     /// Bounces a stanza that cannot be routed. The error becomes the response to the client's frame, if there is one.
-    pub fn fail(self: &Arc<Self>, RoutedStanza { stanza, ingress, guard }: RoutedStanza, error: &StanzaError) {
+    pub fn fail_stanza(self: &Arc<Self>, RoutedStanza { stanza, ingress, guard }: RoutedStanza, error: &StanzaError) {
         if guard.has_origin_leader_ended() {
             return;
         }
         guard.record_error(error.condition);
         // A probe that the server generated needs no error reply.
         if ingress.is_none() && stanza.kind == StanzaType::Presence(PresenceType::Probe) {
-            return guard.done();
+            return guard.mark_done();
         }
         let is_deferred = |answer: Envelope| {
             // A stanza without an ingress id is not from the frame's client, but from another sender such as a room.
@@ -144,7 +144,7 @@ impl RouterCore {
             true => self.metrics.count_bounced_stanza(),
             false => self.bounce(&stanza, error),
         }
-        guard.done();
+        guard.mark_done();
     }
 
     /// Answers a stanza with an error, unless it is a response itself.

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use vesta_wire::ShardId;
-use vesta_wire::administration::{AccountAction, AccountCommand, Administration, AdministrationError, Outcome};
-use vesta_wire::attach::{OLDEST_VERSION, ToManager, ToRouter};
+use vesta_wire::administration::{AccountAction, AccountCommand, Administration, AdministrationError, CommandOutcome};
+use vesta_wire::attach::{OLDEST_SUPPORTED_VERSION, ToManager, ToRouter};
 use vesta_wire::cluster::ClusterAcceptor;
 use vesta_wire::forward::ToOwner;
 use vesta_wire::{ManagerName, NodeId};
@@ -12,71 +12,71 @@ use vesta_xmpp::element::Element;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, IqType, Secret, StanzaType};
 
-use super::manager::Manager;
-use super::world::{ROUTER_NAMES, World, eventually};
+use super::manager::FakeManager;
+use super::test_cluster::{ROUTER_NAMES, TestCluster, await_with_timeout};
 use crate::administration::RouterAdministration;
-use crate::{Acceptor, Router};
+use crate::{LinkAcceptor, Router};
 
-fn administration(world: &World, router: &str) -> RouterAdministration {
-    RouterAdministration { router: world.router(router), database_description: Arc::new(String::new) }
+fn administration(cluster: &TestCluster, router: &str) -> RouterAdministration {
+    RouterAdministration { router: cluster.router(router), database_description: Arc::new(String::new) }
 }
 
 async fn administer(
-    world: &World,
+    cluster: &TestCluster,
     router: &str,
     account: &BareJid,
     action: AccountAction,
-) -> Result<Outcome, AdministrationError> {
+) -> Result<CommandOutcome, AdministrationError> {
     let command = AccountCommand { account: account.clone(), action };
-    Administration::administer(&administration(world, router), command).await
+    Administration::run_account_command(&administration(cluster, router), command).await
 }
 
 #[tokio::test(start_paused = true)]
 async fn admin_command_reaches_the_account_leader_from_any_router() {
-    let world = World::three_routers().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let account = world.account_led_by(ROUTER_NAMES[2]).await;
+    let cluster = TestCluster::three_routers().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let account = cluster.account_led_by(ROUTER_NAMES[2]).await;
     let session = manager.bind_available(&account, "phone").await;
     for router in ROUTER_NAMES {
-        let sessions = administration(&world, router).sessions(None, 10).await.expect("a list");
+        let sessions = administration(&cluster, router).sessions(None, 10).await.expect("a list");
         assert_eq!(sessions.iter().map(|row| row.jid.as_str()).collect::<Vec<_>>(), [manager.jid(session).as_str()]);
     }
     let create = AccountAction::Create { password: Secret::from("secret") };
-    assert_eq!(administer(&world, ROUTER_NAMES[0], &account, create).await, Err(AdministrationError::Exists));
+    assert_eq!(administer(&cluster, ROUTER_NAMES[0], &account, create).await, Err(AdministrationError::Exists));
     let close = || AccountAction::CloseSessions { resource: Some("phone".into()) };
-    assert_eq!(administer(&world, ROUTER_NAMES[1], &account, close()).await, Ok(Outcome::Done));
+    assert_eq!(administer(&cluster, ROUTER_NAMES[1], &account, close()).await, Ok(CommandOutcome::Done));
     assert_eq!(manager.wait_closed(session).await, StreamCondition::UndefinedCondition);
-    let not_found = administer(&world, ROUTER_NAMES[0], &account, close()).await;
+    let not_found = administer(&cluster, ROUTER_NAMES[0], &account, close()).await;
     assert!(matches!(not_found, Err(AdministrationError::NotFound(_))), "{not_found:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_command_waits_for_the_next_leader_of_its_account() {
-    let world = World::three_routers().await;
-    let _manager = Manager::attach(&world, "cm-1").await;
-    let account = world.account_led_by(ROUTER_NAMES[2]).await;
-    world.kill(ROUTER_NAMES[2]);
-    assert_eq!(administer(&world, ROUTER_NAMES[0], &account, AccountAction::Remove).await, Ok(Outcome::Done));
+    let cluster = TestCluster::three_routers().await;
+    let _manager = FakeManager::attach(&cluster, "cm-1").await;
+    let account = cluster.account_led_by(ROUTER_NAMES[2]).await;
+    cluster.kill(ROUTER_NAMES[2]);
+    assert_eq!(administer(&cluster, ROUTER_NAMES[0], &account, AccountAction::Remove).await, Ok(CommandOutcome::Done));
 }
 
 #[tokio::test(start_paused = true)]
 async fn admin_command_times_out_without_a_leader() {
-    let world = World::three_routers().await;
-    let _manager = Manager::attach(&world, "cm-1").await;
-    let account = world.account_led_by(ROUTER_NAMES[2]).await;
-    world.kill(ROUTER_NAMES[1]);
-    world.kill(ROUTER_NAMES[2]);
-    let refused = administer(&world, ROUTER_NAMES[0], &account, AccountAction::Remove).await;
+    let cluster = TestCluster::three_routers().await;
+    let _manager = FakeManager::attach(&cluster, "cm-1").await;
+    let account = cluster.account_led_by(ROUTER_NAMES[2]).await;
+    cluster.kill(ROUTER_NAMES[1]);
+    cluster.kill(ROUTER_NAMES[2]);
+    let refused = administer(&cluster, ROUTER_NAMES[0], &account, AccountAction::Remove).await;
     assert_eq!(refused, Err(AdministrationError::NoLeader));
 }
 
 /// XEP-0077: registration happens before authentication.
 #[tokio::test(start_paused = true)]
 async fn a_registration_reaches_the_leader_of_the_account() {
-    let world = World::three_routers().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = TestCluster::three_routers().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     for router in ROUTER_NAMES {
-        let account = world.account_led_by(router).await;
+        let account = cluster.account_led_by(router).await;
         let stanza = Arc::new(Envelope::iq(IqType::Get, "reg", Some(&Element::new("jabber:iq:register", "query"))));
         let register = |request| ToRouter::Register { request, account: account.clone(), stanza: stanza.clone() };
         let reply = manager.request(&account, register).await;
@@ -88,43 +88,43 @@ async fn a_registration_reaches_the_leader_of_the_account() {
 /// A router that is still starting must not be mistaken for one with an empty disk.
 #[tokio::test(start_paused = true)]
 async fn router_does_not_identify_itself_before_reading_its_disk() {
-    let world = World::single_router().await;
-    let node = world.new_node("padua");
-    let acceptor = Acceptor(node.router.clone());
+    let cluster = TestCluster::single_router().await;
+    let node = cluster.new_node("padua");
+    let acceptor = LinkAcceptor(node.router.clone());
     let identity = tokio::time::timeout(std::time::Duration::from_secs(60), acceptor.identify()).await;
     assert!(identity.is_err());
     node.router.set_membership(None);
-    assert_eq!(eventually("an answer", acceptor.identify()).await.member, None);
+    assert_eq!(await_with_timeout("an answer", acceptor.identify()).await.membership, None);
 }
 
 /// D3: terms restart in each new cluster, so the database needs the generation to tell them apart.
 #[tokio::test(start_paused = true)]
 async fn new_cluster_on_the_same_database_uses_a_higher_generation() {
-    let world = World::single_router().await;
-    let router = world.router(ROUTER_NAMES[0]);
-    eventually("the cluster is bootstrapped", router.wait_until_bootstrapped()).await;
+    let cluster = TestCluster::single_router().await;
+    let router = cluster.router(ROUTER_NAMES[0]);
+    await_with_timeout("the cluster is bootstrapped", router.wait_until_bootstrapped()).await;
     let generation = |router: &Router| {
-        let meta = router.meta().expect("the router is in a cluster");
+        let meta = router.meta_group().expect("the router is in a cluster");
         meta.read(|machine| machine.0.placement(ShardId(0)).expect("a shard").generation)
     };
     let first = generation(&router);
-    world.router(ROUTER_NAMES[0]).stop().await;
-    world.start(ROUTER_NAMES[0]).await.expect("the cluster is bootstrapped again");
-    let router = world.router(ROUTER_NAMES[0]);
-    eventually("the cluster is bootstrapped", router.wait_until_bootstrapped()).await;
+    cluster.router(ROUTER_NAMES[0]).stop().await;
+    cluster.start(ROUTER_NAMES[0]).await.expect("the cluster is bootstrapped again");
+    let router = cluster.router(ROUTER_NAMES[0]);
+    await_with_timeout("the cluster is bootstrapped", router.wait_until_bootstrapped()).await;
     assert!(first > 0 && generation(&router) > first);
 }
 
 /// The frames of a version that is too old may have a different meaning by now.
 #[tokio::test(start_paused = true)]
 async fn peer_with_too_old_protocol_version_is_refused() {
-    let world = World::three_routers().await;
-    let version = OLDEST_VERSION - 1;
-    let mut manager = world.network.attach("cm-old", ROUTER_NAMES[0]).expect("the router is reachable");
+    let cluster = TestCluster::three_routers().await;
+    let version = OLDEST_SUPPORTED_VERSION - 1;
+    let mut manager = cluster.network.open_manager_link("cm-old", ROUTER_NAMES[0]).expect("the router is reachable");
     let name = ManagerName { name: "cm-old".into(), incarnation: 1 };
     manager.sender.send(ToRouter::Hello { manager: name, version }).await.expect("a new link has capacity");
-    assert!(eventually("the manager's link ends", manager.receiver.recv()).await.is_none());
-    let mut router = world.network.forward("sr-old", ROUTER_NAMES[0]).expect("the router is reachable");
+    assert!(await_with_timeout("the manager's link ends", manager.receiver.recv()).await.is_none());
+    let mut router = cluster.network.open_forward_link("sr-old", ROUTER_NAMES[0]).expect("the router is reachable");
     router.sender.send(ToOwner::Hello { node: NodeId(9), version }).await.expect("a new link has capacity");
-    assert!(eventually("the router's link ends", router.receiver.recv()).await.is_none());
+    assert!(await_with_timeout("the router's link ends", router.receiver.recv()).await.is_none());
 }

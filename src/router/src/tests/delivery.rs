@@ -7,24 +7,24 @@ use vesta_engine::Store;
 use vesta_engine::store::Fence;
 use vesta_modules::xep0160_offline::OfflineMessages;
 use vesta_wire::SessionId;
-use vesta_wire::attach::Digest;
+use vesta_wire::attach::ResumptionDigest;
 use vesta_xmpp::{BareJid, Envelope, StanzaType};
 
-use super::manager::{Manager, chat};
-use super::world::{ROUTER_NAMES, World, shard};
+use super::manager::{FakeManager, chat_message_xml};
+use super::test_cluster::{ROUTER_NAMES, TestCluster, shard_of_account};
 
 #[tokio::test(start_paused = true)]
 async fn message_between_routers_is_delivered_once_and_then_accepted() {
-    let world = World::three_routers().await;
-    let mut one = Manager::attach(&world, "cm-1").await;
-    let mut other = Manager::attach(&world, "cm-2").await;
+    let cluster = TestCluster::three_routers().await;
+    let mut one = FakeManager::attach(&cluster, "cm-1").await;
+    let mut other = FakeManager::attach(&cluster, "cm-2").await;
     for (from, to) in [(0, 1), (1, 2), (2, 2)] {
-        let sender = world.account_led_by(ROUTER_NAMES[from]).await;
-        let recipient = world.accounts_led_by(ROUTER_NAMES[to]).await.pop().expect("an account");
+        let sender = cluster.account_led_by(ROUTER_NAMES[from]).await;
+        let recipient = cluster.accounts_led_by(ROUTER_NAMES[to]).await.pop().expect("an account");
         let sending = one.bind_as(&sender, None).await;
         let receiving = other.bind_available(&recipient, "phone").await;
-        one.send_xml(sending, &chat(&recipient, "hello"));
-        assert_eq!(other.next_ids(receiving, 1).await, ["hello"]);
+        one.send_xml(sending, &chat_message_xml(&recipient, "hello"));
+        assert_eq!(other.next_stanza_ids(receiving, 1).await, ["hello"]);
         one.wait_all_accepted(sending).await;
         other.assert_no_stanzas(receiving).await;
         other.close_stream(receiving);
@@ -34,21 +34,21 @@ async fn message_between_routers_is_delivered_once_and_then_accepted() {
 /// P3: stanzas queued for a link that breaks repeatedly are retransmitted in order and deduplicated.
 #[tokio::test(start_paused = true)]
 async fn stanzas_arrive_once_and_in_order_while_router_links_break() {
-    let world = World::three_routers().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let sender = world.account_led_by(ROUTER_NAMES[0]).await;
-    let recipient = world.account_led_by(ROUTER_NAMES[1]).await;
+    let cluster = TestCluster::three_routers().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let sender = cluster.account_led_by(ROUTER_NAMES[0]).await;
+    let recipient = cluster.account_led_by(ROUTER_NAMES[1]).await;
     let sending = manager.bind_as(&sender, None).await;
     let receiving = manager.bind_available(&recipient, "phone").await;
     let ids: Vec<String> = (0..100).map(|number| number.to_string()).collect();
     for (number, id) in ids.iter().enumerate() {
-        manager.send_xml(sending, &chat(&recipient, id));
+        manager.send_xml(sending, &chat_message_xml(&recipient, id));
         if number % 30 == 10 {
-            world.network.break_links(ROUTER_NAMES[1]);
+            cluster.network.break_links(ROUTER_NAMES[1]);
         }
         tokio::task::yield_now().await;
     }
-    assert_eq!(manager.next_ids(receiving, ids.len()).await, ids);
+    assert_eq!(manager.next_stanza_ids(receiving, ids.len()).await, ids);
     manager.wait_all_accepted(sending).await;
     manager.assert_no_stanzas(receiving).await;
 }
@@ -56,13 +56,13 @@ async fn stanzas_arrive_once_and_in_order_while_router_links_break() {
 /// RFC 6121 §8.5.2.2.1, RFC 6120 §10.5.3: a stanza to an unknown account or an unserved domain bounces, from any shard.
 #[tokio::test(start_paused = true)]
 async fn undeliverable_stanza_bounces_with_an_error() {
-    let world = World::three_routers().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let sender = world.account_led_by(ROUTER_NAMES[0]).await;
+    let cluster = TestCluster::three_routers().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let sender = cluster.account_led_by(ROUTER_NAMES[0]).await;
     let sending = manager.bind_as(&sender, None).await;
     for to in ["nobody1@example.com", "nobody2@example.com", "nobody3@example.com", "romeo@elsewhere.example"] {
         let to = vesta_xmpp::BareJid::parse(to).expect("a JID");
-        manager.send_xml(sending, &chat(&to, "anybody"));
+        manager.send_xml(sending, &chat_message_xml(&to, "anybody"));
         let answer = manager.next_stanza(sending).await;
         assert!(answer.kind.is_error() && answer.id.as_deref() == Some("anybody"));
     }
@@ -75,31 +75,31 @@ fn is_message(stanza: &Envelope) -> bool {
 
 /// Juliet's account, with 300 large offline messages from one sender.
 struct BacklogFixture {
-    manager: Manager,
+    manager: FakeManager,
     sender_session: SessionId,
     recipient: BareJid,
-    ids: Vec<String>,
-    world: World,
+    message_ids: Vec<String>,
+    cluster: TestCluster,
 }
 
 impl BacklogFixture {
     async fn new() -> Self {
-        let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
-        let mut manager = Manager::attach(&world, "cm-1").await;
+        let cluster = TestCluster::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
+        let mut manager = FakeManager::attach(&cluster, "cm-1").await;
         let (sender, recipient) =
-            (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
+            (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
         let sender_session = manager.bind_as(&sender, None).await;
         let large = format!("<subject>{}</subject></message>", "x".repeat(40_000));
-        let ids: Vec<_> = (0..300).map(|number| number.to_string()).collect();
-        for id in &ids {
-            manager.send_xml(sender_session, &chat(&recipient, id).replace("</message>", &large));
+        let message_ids: Vec<_> = (0..300).map(|number| number.to_string()).collect();
+        for id in &message_ids {
+            manager.send_xml(sender_session, &chat_message_xml(&recipient, id).replace("</message>", &large));
         }
         manager.wait_all_accepted(sender_session).await;
-        Self { manager, sender_session, recipient, ids, world }
+        Self { manager, sender_session, recipient, message_ids, cluster }
     }
 
     /// Binds a session with stream management that becomes available and acknowledges nothing.
-    async fn connect(&mut self, resource: &str, digest: Digest) -> SessionId {
+    async fn connect(&mut self, resource: &str, digest: ResumptionDigest) -> SessionId {
         let session = self.manager.bind_as(&self.recipient, Some(resource)).await;
         self.manager.enable_resumption(session, digest).await;
         self.manager.send_xml(session, "<presence/>");
@@ -110,7 +110,7 @@ impl BacklogFixture {
     /// Reads and acknowledges batches until the session has received all messages.
     async fn read_all(&mut self, session: SessionId) -> Vec<String> {
         let mut received = Vec::new();
-        while received.len() < self.ids.len() {
+        while received.len() < self.message_ids.len() {
             let batch = self.manager.take_inbox(session);
             assert!(!batch.is_empty() && batch.len() < 100, "{} at once, after {}", batch.len(), received.len());
             let messages = batch.into_iter().filter(|stanza| matches!(stanza.kind, StanzaType::Message(_)));
@@ -126,11 +126,11 @@ impl BacklogFixture {
 #[tokio::test(start_paused = true)]
 async fn offline_messages_are_flushed_as_fast_as_the_client_reads() {
     let mut it = BacklogFixture::new().await;
-    let receiving = it.connect("phone", Digest([7; 32])).await;
-    it.ids.push("meanwhile".into());
-    it.manager.send_xml(it.sender_session, &chat(&it.recipient, "meanwhile"));
+    let receiving = it.connect("phone", ResumptionDigest([7; 32])).await;
+    it.message_ids.push("meanwhile".into());
+    it.manager.send_xml(it.sender_session, &chat_message_xml(&it.recipient, "meanwhile"));
     it.manager.process_frames_until_idle(Duration::from_secs(1)).await;
-    assert_eq!(it.read_all(receiving).await, it.ids);
+    assert_eq!(it.read_all(receiving).await, it.message_ids);
     it.manager.wait_all_accepted(it.sender_session).await;
     it.manager.assert_no_stanzas(receiving).await;
 }
@@ -140,51 +140,51 @@ async fn offline_messages_are_flushed_as_fast_as_the_client_reads() {
 #[tokio::test(start_paused = true)]
 async fn offline_flush_continues_under_the_next_leader() {
     let mut it = BacklogFixture::new().await;
-    let receiving = it.connect("phone", Digest([7; 32])).await;
-    it.world.kill(ROUTER_NAMES[1]);
-    it.manager.wait_for_new_leader(shard(&it.recipient), ROUTER_NAMES[1]).await;
+    let receiving = it.connect("phone", ResumptionDigest([7; 32])).await;
+    it.cluster.kill(ROUTER_NAMES[1]);
+    it.manager.wait_for_new_leader(shard_of_account(&it.recipient), ROUTER_NAMES[1]).await;
     it.manager.process_frames_until_idle(Duration::from_secs(1)).await;
-    assert_eq!(it.read_all(receiving).await, it.ids);
+    assert_eq!(it.read_all(receiving).await, it.message_ids);
     it.manager.assert_no_stanzas(receiving).await;
 }
 
 /// Juliet's phone, which is not available yet and has 100 offline messages.
-struct PhoneFixture {
-    manager: Manager,
+struct OfflinePhoneFixture {
+    manager: FakeManager,
     session: SessionId,
     recipient: BareJid,
-    ids: Vec<String>,
-    world: World,
+    message_ids: Vec<String>,
+    cluster: TestCluster,
 }
 
-impl PhoneFixture {
+impl OfflinePhoneFixture {
     async fn with_negative_priority() -> Self {
-        let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
-        let mut manager = Manager::attach(&world, "cm-1").await;
+        let cluster = TestCluster::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
+        let mut manager = FakeManager::attach(&cluster, "cm-1").await;
         let (sender, recipient) =
-            (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
+            (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
         let sending = manager.bind_as(&sender, None).await;
         let session = manager.bind_as(&recipient, Some("phone")).await;
         manager.send_xml(session, "<presence><priority>-1</priority></presence>");
         manager.wait_all_accepted(session).await;
-        let ids: Vec<_> = (0..100).map(|number| number.to_string()).collect();
-        ids.iter().for_each(|id| manager.send_xml(sending, &chat(&recipient, id)));
+        let message_ids: Vec<_> = (0..100).map(|number| number.to_string()).collect();
+        message_ids.iter().for_each(|id| manager.send_xml(sending, &chat_message_xml(&recipient, id)));
         manager.wait_all_accepted(sending).await;
-        Self { manager, session, recipient, ids, world }
+        Self { manager, session, recipient, message_ids, cluster }
     }
 
     /// Makes the phone available and kills its shard's leader during the flush. Each message must arrive once, in order.
     async fn assert_flush_survives_leader_kill(mut self) {
         self.manager.send_xml(self.session, "<presence/>");
         self.manager.process_frames_until_idle(Duration::from_secs(1)).await;
-        self.world.kill(ROUTER_NAMES[1]);
-        self.manager.wait_for_new_leader(shard(&self.recipient), ROUTER_NAMES[1]).await;
+        self.cluster.kill(ROUTER_NAMES[1]);
+        self.manager.wait_for_new_leader(shard_of_account(&self.recipient), ROUTER_NAMES[1]).await;
         self.manager.set_drop_deliveries(false);
         self.assert_receives_all().await;
     }
 
     async fn assert_receives_all(&mut self) {
-        for id in &self.ids {
+        for id in &self.message_ids {
             assert_eq!(self.manager.receive_until(self.session, is_message).await.id.as_deref(), Some(id.as_str()));
         }
         self.manager.assert_only_presence(self.session).await;
@@ -194,24 +194,24 @@ impl PhoneFixture {
 /// P2: the message store has not recorded which offline messages were flushed.
 #[tokio::test(start_paused = true)]
 async fn flushed_offline_messages_still_in_the_store_are_not_duplicated() {
-    let it = PhoneFixture::with_negative_priority().await;
+    let it = OfflinePhoneFixture::with_negative_priority().await;
     // The store now refuses the leader's writes.
     let fence = it
-        .world
+        .cluster
         .router(ROUTER_NAMES[1])
-        .active_shard_leader(shard(&it.recipient))
+        .active_shard_leader(shard_of_account(&it.recipient))
         .expect("the router leads the shard")
         .state
         .fence;
     let successor = Fence { term: fence.term + 1, ..fence };
-    it.world.store.log_state(successor, &it.recipient, 1).await.expect("the store accepts the newer fence");
+    it.cluster.store.log_state(successor, &it.recipient, 1).await.expect("the store accepts the newer fence");
     it.assert_flush_survives_leader_kill().await;
 }
 
 /// P1: the flushed messages have not left the leader when it dies.
 #[tokio::test(start_paused = true)]
 async fn flushed_but_undelivered_offline_messages_survive_leader_failure() {
-    let mut it = PhoneFixture::with_negative_priority().await;
+    let mut it = OfflinePhoneFixture::with_negative_priority().await;
     it.manager.set_drop_deliveries(true);
     it.assert_flush_survives_leader_kill().await;
 }
@@ -220,14 +220,17 @@ async fn flushed_but_undelivered_offline_messages_survive_leader_failure() {
 /// the rest.
 #[tokio::test(start_paused = true)]
 async fn offline_message_for_one_device_is_kept_until_that_device_has_it() {
-    let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
-    let mut first = Manager::attach(&world, "cm-1").await;
-    let mut second = Manager::attach(&world, "cm-2").await;
+    let cluster = TestCluster::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
+    let mut first = FakeManager::attach(&cluster, "cm-1").await;
+    let mut second = FakeManager::attach(&cluster, "cm-2").await;
     let (sender, recipient) =
-        (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
+        (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
     let sending = first.bind_as(&sender, None).await;
-    first.send_xml(sending, &chat(&recipient, "1"));
-    first.send_xml(sending, &chat(&recipient, "2").replace(recipient.as_str(), &format!("{recipient}/desktop")));
+    first.send_xml(sending, &chat_message_xml(&recipient, "1"));
+    first.send_xml(
+        sending,
+        &chat_message_xml(&recipient, "2").replace(recipient.as_str(), &format!("{recipient}/desktop")),
+    );
     first.wait_all_accepted(sending).await;
     let desktop = second.bind_as(&recipient, Some("desktop")).await;
 
@@ -237,10 +240,10 @@ async fn offline_message_for_one_device_is_kept_until_that_device_has_it() {
     assert_eq!(first.receive_until(phone, is_message).await.id.as_deref(), Some("1"));
     first.process_frames_until_idle(Duration::from_secs(1)).await;
     second.process_frames_until_idle(Duration::from_secs(1)).await;
-    world.kill(ROUTER_NAMES[1]);
+    cluster.kill(ROUTER_NAMES[1]);
     second.set_drop_deliveries(false);
     for manager in [&mut first, &mut second] {
-        manager.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[1]).await;
+        manager.wait_for_new_leader(shard_of_account(&recipient), ROUTER_NAMES[1]).await;
         manager.process_frames_until_idle(Duration::from_secs(1)).await;
     }
     assert_eq!(second.receive_until(desktop, is_message).await.id.as_deref(), Some("2"));
@@ -251,15 +254,15 @@ async fn offline_message_for_one_device_is_kept_until_that_device_has_it() {
 /// The desktop's manager is slow to send receipts. Meanwhile the phone gets all offline messages, and new ones too.
 #[tokio::test(start_paused = true)]
 async fn slow_device_does_not_block_the_offline_flush_to_another() {
-    let world = World::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
-    let mut first = Manager::attach(&world, "cm-1").await;
-    let mut second = Manager::attach(&world, "cm-2").await;
+    let cluster = TestCluster::with_modules(vec![Arc::new(OfflineMessages::new(&Default::default()))]).await;
+    let mut first = FakeManager::attach(&cluster, "cm-1").await;
+    let mut second = FakeManager::attach(&cluster, "cm-2").await;
     let (sender, recipient) =
-        (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
+        (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
     let sending = first.bind_as(&sender, None).await;
     // More than one flush batch.
     let mut ids: Vec<_> = (0..100).map(|number| number.to_string()).collect();
-    ids.iter().for_each(|id| first.send_xml(sending, &chat(&recipient, id)));
+    ids.iter().for_each(|id| first.send_xml(sending, &chat_message_xml(&recipient, id)));
     first.wait_all_accepted(sending).await;
 
     second.withhold_receipts();
@@ -269,7 +272,7 @@ async fn slow_device_does_not_block_the_offline_flush_to_another() {
     let phone = first.bind_as(&recipient, Some("phone")).await;
     first.send_xml(phone, "<presence/>");
     ids.push("now".into());
-    first.send_xml(sending, &chat(&recipient, "now"));
+    first.send_xml(sending, &chat_message_xml(&recipient, "now"));
     for id in &ids {
         assert_eq!(first.receive_until(phone, is_message).await.id.as_deref(), Some(id.as_str()));
     }
@@ -285,31 +288,31 @@ async fn slow_device_does_not_block_the_offline_flush_to_another() {
 /// P1: the store fails during the flush, and no later stanza triggers a retry.
 #[tokio::test(start_paused = true)]
 async fn offline_flush_continues_when_the_store_recovers() {
-    let mut it = PhoneFixture::with_negative_priority().await;
-    it.world.store.set_unavailable(true);
+    let mut it = OfflinePhoneFixture::with_negative_priority().await;
+    it.cluster.store.set_unavailable(true);
     it.manager.send_xml(it.session, "<presence/>");
     it.manager.process_frames_until_idle(Duration::from_secs(2)).await;
-    it.world.store.set_unavailable(false);
+    it.cluster.store.set_unavailable(false);
     it.assert_receives_all().await;
 }
 
 /// P7: messages in flight to an overloaded manager are not read from the store again.
 #[tokio::test(start_paused = true)]
 async fn in_flight_offline_messages_are_not_reread_from_the_store() {
-    let mut it = PhoneFixture::with_negative_priority().await;
+    let mut it = OfflinePhoneFixture::with_negative_priority().await;
     it.manager.set_drop_deliveries(true);
     it.manager.send_xml(it.session, "<presence/>");
     it.manager.process_frames_until_idle(Duration::from_secs(1)).await;
-    assert!(it.world.store.take_calls().contains(&"log_page"));
+    assert!(it.cluster.store.take_calls().contains(&"log_page"));
     it.manager.process_frames_until_idle(Duration::from_secs(2)).await;
-    assert!(!it.world.store.take_calls().contains(&"log_page"));
+    assert!(!it.cluster.store.take_calls().contains(&"log_page"));
 }
 
 /// P7: the cost of a message to an offline account does not grow with the number of earlier ones.
 #[tokio::test(start_paused = true)]
 async fn store_state_of_an_offline_account_is_read_once() {
     let it = BacklogFixture::new().await;
-    let store_calls = it.world.store.take_calls();
+    let store_calls = it.cluster.store.take_calls();
     // Once for the recipient and once for the sender.
     assert!(store_calls.iter().filter(|call| **call == "log_state").count() <= 2, "{store_calls:?}");
 }
@@ -318,10 +321,10 @@ async fn store_state_of_an_offline_account_is_read_once() {
 #[tokio::test(start_paused = true)]
 async fn offline_flush_restarts_from_the_beginning_for_the_next_device() {
     let mut it = BacklogFixture::new().await;
-    let phone = it.connect("phone", Digest([7; 32])).await;
+    let phone = it.connect("phone", ResumptionDigest([7; 32])).await;
     it.manager.lose_connection(phone);
     it.manager.process_frames_until_idle(Duration::from_secs(1)).await;
-    let desktop = it.connect("desktop", Digest([8; 32])).await;
-    assert_eq!(it.read_all(desktop).await, it.ids);
+    let desktop = it.connect("desktop", ResumptionDigest([8; 32])).await;
+    assert_eq!(it.read_all(desktop).await, it.message_ids);
     it.manager.assert_no_stanzas(desktop).await;
 }

@@ -7,27 +7,27 @@ use std::time::Duration;
 use vesta_engine::module::Module;
 use vesta_modules::{xep0160_offline, xep0280_carbons};
 use vesta_wire::SessionId;
-use vesta_wire::attach::Digest;
+use vesta_wire::attach::ResumptionDigest;
 use vesta_xmpp::{BareJid, Envelope, StanzaType};
 
-use super::manager::{Manager, chat};
-use super::resumption::DIGEST;
-use super::world::{ROUTER_NAMES, World, shard};
+use super::manager::{FakeManager, chat_message_xml};
+use super::resumption::SECRET_DIGEST;
+use super::test_cluster::{ROUTER_NAMES, TestCluster, shard_of_account};
 
 /// Sets up Juliet with offline messages but no archive. Her phone has lost its connection before receiving the messages `ids`.
-async fn setup_unacked_phone(ids: &[&str]) -> (Manager, BareJid, SessionId, SessionId) {
+async fn setup_unacked_phone(ids: &[&str]) -> (FakeManager, BareJid, SessionId, SessionId) {
     let offline = xep0160_offline::OfflineMessages::new(&xep0160_offline::Config::default());
-    let world = World::with_modules(vec![Arc::new(offline)]).await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let juliet = world.account_led_by(ROUTER_NAMES[0]).await;
-    let romeo = world.account_led_by(ROUTER_NAMES[1]).await;
+    let cluster = TestCluster::with_modules(vec![Arc::new(offline)]).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let juliet = cluster.account_led_by(ROUTER_NAMES[0]).await;
+    let romeo = cluster.account_led_by(ROUTER_NAMES[1]).await;
     let sender_session = manager.bind_as(&romeo, Some("orchard")).await;
     let phone = manager.bind_available(&juliet, "phone").await;
-    manager.enable_resumption(phone, DIGEST).await;
+    manager.enable_resumption(phone, SECRET_DIGEST).await;
     for id in ids {
-        manager.send_xml(sender_session, &chat(&juliet, id));
+        manager.send_xml(sender_session, &chat_message_xml(&juliet, id));
     }
-    assert_eq!(manager.next_ids(phone, ids.len()).await, ids);
+    assert_eq!(manager.next_stanza_ids(phone, ids.len()).await, ids);
     (manager, juliet, sender_session, phone)
 }
 
@@ -40,11 +40,11 @@ fn is_message(stanza: &Envelope) -> bool {
 async fn messages_held_only_by_a_detached_session_also_go_to_the_next_device() {
     let (mut manager, juliet, sender_session, phone) = setup_unacked_phone(&["1"]).await;
     manager.lose_connection(phone);
-    manager.send_xml(sender_session, &chat(&juliet, "2"));
+    manager.send_xml(sender_session, &chat_message_xml(&juliet, "2"));
     manager.wait_all_accepted(sender_session).await;
     let laptop = manager.bind_as(&juliet, Some("laptop")).await;
     manager.send_xml(laptop, "<presence/>");
-    manager.send_xml(sender_session, &chat(&juliet, "3"));
+    manager.send_xml(sender_session, &chat_message_xml(&juliet, "3"));
     for id in ["1", "2", "3"] {
         assert_eq!(manager.receive_until(laptop, is_message).await.id.as_deref(), Some(id));
     }
@@ -66,11 +66,11 @@ async fn messages_held_only_by_an_expired_session_go_to_newer_sessions() {
 }
 
 /// Juliet's phone and tablet both use stream management. A message for them reaches their managers, but not the clients.
-async fn setup_two_devices() -> (Manager, BareJid, [SessionId; 2]) {
+async fn setup_two_devices() -> (FakeManager, BareJid, [SessionId; 2]) {
     let (mut manager, juliet, sender_session, phone) = setup_unacked_phone(&[]).await;
     let tablet = manager.bind_available(&juliet, "tablet").await;
-    manager.enable_resumption(tablet, Digest([8; 32])).await;
-    manager.send_xml(sender_session, &chat(&juliet, "1"));
+    manager.enable_resumption(tablet, ResumptionDigest([8; 32])).await;
+    manager.send_xml(sender_session, &chat_message_xml(&juliet, "1"));
     for device in [phone, tablet] {
         manager.receive_until(device, is_message).await;
     }
@@ -108,9 +108,10 @@ async fn message_held_by_two_expired_sessions_reaches_a_newer_session_once() {
 async fn message_to_a_vanished_resource_reaches_each_other_device_once() {
     let (mut manager, juliet, sender_session, phone) = setup_unacked_phone(&[]).await;
     let tablet = manager.bind_available(&juliet, "tablet").await;
-    manager.enable_resumption(tablet, Digest([8; 32])).await;
+    manager.enable_resumption(tablet, ResumptionDigest([8; 32])).await;
     let vanished_resource = juliet.with_resource("gone").expect("a JID");
-    manager.send_xml(sender_session, &chat(&juliet, "1").replace(juliet.as_str(), vanished_resource.as_str()));
+    manager
+        .send_xml(sender_session, &chat_message_xml(&juliet, "1").replace(juliet.as_str(), vanished_resource.as_str()));
     for device in [phone, tablet] {
         manager.receive_until(device, is_message).await;
     }
@@ -133,12 +134,12 @@ async fn message_shared_with_another_device_reaches_the_resumed_session_once() {
     manager.lose_connection(phone);
     manager.process_frames_until_idle(Duration::from_secs(1)).await;
     let laptop = manager.bind_as(&juliet, Some("laptop")).await;
-    manager.enable_resumption(laptop, Digest([8; 32])).await;
+    manager.enable_resumption(laptop, ResumptionDigest([8; 32])).await;
     manager.send_xml(laptop, "<presence/>");
     manager.receive_until(laptop, is_message).await;
     manager.close_stream(laptop);
     manager.wait_all_accepted(laptop).await;
-    let (phone, _) = manager.resume(&juliet, phone.number, DIGEST, 0).await.expect("the session is there");
+    let (phone, _) = manager.resume(&juliet, phone.number, SECRET_DIGEST, 0).await.expect("the session is there");
     manager.receive_until(phone, is_message).await;
     manager.assert_only_presence(phone).await;
 }
@@ -148,17 +149,18 @@ async fn message_shared_with_another_device_reaches_the_resumed_session_once() {
 #[tokio::test(start_paused = true)]
 async fn offline_flush_continues_when_a_detached_session_resumes() {
     let offline = xep0160_offline::OfflineMessages::new(&xep0160_offline::Config::default());
-    let world = World::with_modules(vec![Arc::new(offline)]).await;
-    let mut first = Manager::attach(&world, "cm-1").await;
-    let mut second = Manager::attach(&world, "cm-2").await;
-    let (juliet, romeo) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
+    let cluster = TestCluster::with_modules(vec![Arc::new(offline)]).await;
+    let mut first = FakeManager::attach(&cluster, "cm-1").await;
+    let mut second = FakeManager::attach(&cluster, "cm-2").await;
+    let (juliet, romeo) =
+        (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
     let sender_session = second.bind_as(&romeo, None).await;
     // More than one flush batch.
     let ids: Vec<_> = (0..40).map(|number| number.to_string()).collect();
-    ids.iter().for_each(|id| second.send_xml(sender_session, &chat(&juliet, id)));
+    ids.iter().for_each(|id| second.send_xml(sender_session, &chat_message_xml(&juliet, id)));
     second.wait_all_accepted(sender_session).await;
     let phone = first.bind_as(&juliet, Some("phone")).await;
-    first.enable_resumption(phone, DIGEST).await;
+    first.enable_resumption(phone, SECRET_DIGEST).await;
     // Until the first batch is confirmed, the session gets no more.
     first.withhold_receipts();
     first.send_xml(phone, "<presence/>");
@@ -167,10 +169,10 @@ async fn offline_flush_continues_when_a_detached_session_resumes() {
     first.process_frames_until_idle(Duration::from_secs(1)).await;
     first.release_receipts();
     first.process_frames_until_idle(Duration::from_secs(1)).await;
-    let leader = world.router(ROUTER_NAMES[0]).active_shard_leader(phone.shard).expect("the router leads the shard");
+    let leader = cluster.router(ROUTER_NAMES[0]).active_shard_leader(phone.shard).expect("the router leads the shard");
     assert!(leader.is_flush_deferred(&juliet), "the flush is deferred, not polled");
 
-    let (phone, _) = second.resume(&juliet, phone.number, DIGEST, 0).await.expect("the session is there");
+    let (phone, _) = second.resume(&juliet, phone.number, SECRET_DIGEST, 0).await.expect("the session is there");
     for id in &ids {
         assert_eq!(second.receive_until(phone, is_message).await.id.as_deref(), Some(id.as_str()));
     }
@@ -182,30 +184,31 @@ fn archive_module() -> Arc<dyn Module> {
 }
 
 /// Kills the leader of an account's shard, and waits until the new leader has learned of all sessions.
-async fn replace_leader(world: &World, manager: &mut Manager, account: &BareJid) {
-    world.kill(ROUTER_NAMES[1]);
-    manager.wait_for_new_leader(shard(account), ROUTER_NAMES[1]).await;
+async fn replace_leader(cluster: &TestCluster, manager: &mut FakeManager, account: &BareJid) {
+    cluster.kill(ROUTER_NAMES[1]);
+    manager.wait_for_new_leader(shard_of_account(account), ROUTER_NAMES[1]).await;
     manager.process_frames_until_idle(Duration::from_secs(1)).await;
 }
 
 /// Juliet's phone is detached with `messages` messages that her desktop was also sent. The new leader does not know that the desktop has
 /// them.
-async fn setup_detached_phone_and_desktop(messages: usize) -> (Manager, SessionId) {
+async fn setup_detached_phone_and_desktop(messages: usize) -> (FakeManager, SessionId) {
     let offline = xep0160_offline::OfflineMessages::new(&Default::default());
-    let world = World::with_modules(vec![Arc::new(offline), archive_module()]).await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = TestCluster::with_modules(vec![Arc::new(offline), archive_module()]).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let (sender, recipient) =
-        (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
+        (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
     let sender_session = manager.bind_as(&sender, None).await;
     let phone = manager.bind_available(&recipient, "phone").await;
-    manager.enable_resumption(phone, DIGEST).await;
+    manager.enable_resumption(phone, SECRET_DIGEST).await;
     let desktop = manager.bind_available(&recipient, "desktop").await;
-    (1..=messages).for_each(|number| manager.send_xml(sender_session, &chat(&recipient, &number.to_string())));
+    (1..=messages)
+        .for_each(|number| manager.send_xml(sender_session, &chat_message_xml(&recipient, &number.to_string())));
     let last = messages.to_string();
     manager.receive_until(desktop, |stanza| stanza.id.as_deref() == Some(&*last)).await;
     manager.lose_connection(phone);
     manager.process_frames_until_idle(Duration::from_secs(1)).await;
-    replace_leader(&world, &mut manager, &recipient).await;
+    replace_leader(&cluster, &mut manager, &recipient).await;
     (manager, desktop)
 }
 
@@ -227,38 +230,38 @@ async fn raising_priority_does_not_redeliver_messages_of_a_detached_session() {
 }
 
 /// Juliet's phone has lost its connection while holding an offline message that is not archived. Her desktop has declined messages so far.
-struct DetachedPhone {
-    world: World,
-    manager: Manager,
+struct DetachedPhoneFixture {
+    cluster: TestCluster,
+    manager: FakeManager,
     sender_session: SessionId,
     juliet: BareJid,
-    desktop: SessionId,
+    desktop_session: SessionId,
 }
 
-impl DetachedPhone {
+impl DetachedPhoneFixture {
     async fn with_module(module: Arc<dyn Module>) -> Self {
         let offline = xep0160_offline::OfflineMessages::new(&Default::default());
-        let world = World::with_modules(vec![Arc::new(offline), module]).await;
-        let mut manager = Manager::attach(&world, "cm-1").await;
+        let cluster = TestCluster::with_modules(vec![Arc::new(offline), module]).await;
+        let mut manager = FakeManager::attach(&cluster, "cm-1").await;
         let (romeo, juliet) =
-            (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
+            (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
         let sender_session = manager.bind_as(&romeo, None).await;
-        let desktop = manager.bind_as(&juliet, Some("desktop")).await;
-        manager.enable_resumption(desktop, DIGEST).await;
-        manager.send_xml(desktop, "<iq type='set' id='copies'><enable xmlns='urn:xmpp:carbons:2'/></iq>");
-        manager.send_xml(desktop, "<presence><priority>-1</priority></presence>");
-        manager.wait_all_accepted(desktop).await;
+        let desktop_session = manager.bind_as(&juliet, Some("desktop")).await;
+        manager.enable_resumption(desktop_session, SECRET_DIGEST).await;
+        manager.send_xml(desktop_session, "<iq type='set' id='copies'><enable xmlns='urn:xmpp:carbons:2'/></iq>");
+        manager.send_xml(desktop_session, "<presence><priority>-1</priority></presence>");
+        manager.wait_all_accepted(desktop_session).await;
         let hint = "<no-permanent-store xmlns='urn:xmpp:hints'/></message>";
-        manager.send_xml(sender_session, &chat(&juliet, "waited").replace("</message>", hint));
+        manager.send_xml(sender_session, &chat_message_xml(&juliet, "waited").replace("</message>", hint));
         manager.wait_all_accepted(sender_session).await;
         let phone = manager.bind_as(&juliet, Some("phone")).await;
-        manager.enable_resumption(phone, DIGEST).await;
+        manager.enable_resumption(phone, SECRET_DIGEST).await;
         manager.send_xml(phone, "<presence/>");
         manager.receive_until(phone, is_offline_message).await;
         manager.process_frames_until_idle(Duration::from_secs(1)).await;
         manager.lose_connection(phone);
         manager.process_frames_until_idle(Duration::from_secs(1)).await;
-        Self { world, manager, sender_session, juliet, desktop }
+        Self { cluster, manager, sender_session, juliet, desktop_session }
     }
 }
 
@@ -269,13 +272,13 @@ fn is_offline_message(stanza: &Envelope) -> bool {
 /// P1: the desktop's manager has a carbon that its client never receives. A new leader must not count that as delivery of the message.
 #[tokio::test(start_paused = true)]
 async fn message_with_only_an_unacked_carbon_returns_to_offline_storage() {
-    let mut it = DetachedPhone::with_module(Arc::new(xep0280_carbons::Carbons)).await;
-    replace_leader(&it.world, &mut it.manager, &it.juliet).await;
-    it.manager.send_xml(it.desktop, "<presence/>");
+    let mut it = DetachedPhoneFixture::with_module(Arc::new(xep0280_carbons::Carbons)).await;
+    replace_leader(&it.cluster, &mut it.manager, &it.juliet).await;
+    it.manager.send_xml(it.desktop_session, "<presence/>");
     // Longer than the phone's resumption timeout.
     it.manager.process_frames_until_idle(Duration::from_secs(400)).await;
-    it.manager.close_stream(it.desktop);
-    it.manager.wait_all_accepted(it.desktop).await;
+    it.manager.close_stream(it.desktop_session);
+    it.manager.wait_all_accepted(it.desktop_session).await;
     let laptop = it.manager.bind_as(&it.juliet, Some("laptop")).await;
     it.manager.send_xml(laptop, "<presence/>");
     it.manager.receive_until(laptop, is_offline_message).await;
@@ -284,29 +287,29 @@ async fn message_with_only_an_unacked_carbon_returns_to_offline_storage() {
 /// P1, F11: a new leader cannot query the store for more offline messages. It still delivers the messages that only the phone holds.
 #[tokio::test(start_paused = true)]
 async fn messages_of_a_detached_session_are_shared_while_the_store_is_unavailable() {
-    let mut it = DetachedPhone::with_module(archive_module()).await;
-    replace_leader(&it.world, &mut it.manager, &it.juliet).await;
+    let mut it = DetachedPhoneFixture::with_module(archive_module()).await;
+    replace_leader(&it.cluster, &mut it.manager, &it.juliet).await;
     // The roster is read with the first presence.
-    it.manager.send_xml(it.desktop, "<presence><priority>-1</priority></presence>");
-    it.manager.wait_all_accepted(it.desktop).await;
-    it.world.store.set_unavailable(true);
-    it.manager.send_xml(it.desktop, "<presence/>");
+    it.manager.send_xml(it.desktop_session, "<presence><priority>-1</priority></presence>");
+    it.manager.wait_all_accepted(it.desktop_session).await;
+    it.cluster.store.set_unavailable(true);
+    it.manager.send_xml(it.desktop_session, "<presence/>");
     // The message must arrive before the phone's resumption timeout expires.
     it.manager.process_frames_until_idle(Duration::from_secs(60)).await;
-    assert!(it.manager.take_inbox(it.desktop).iter().any(is_offline_message));
+    assert!(it.manager.take_inbox(it.desktop_session).iter().any(is_offline_message));
 }
 
 /// P1: a new leader must not count the message as delivered just because the desktop has received much newer ones addressed only to it.
 #[tokio::test(start_paused = true)]
 async fn undelivered_message_reaches_a_session_that_received_many_newer_ones() {
-    let mut it = DetachedPhone::with_module(archive_module()).await;
-    let desktop = it.manager.jid(it.desktop).to_string();
+    let mut it = DetachedPhoneFixture::with_module(archive_module()).await;
+    let desktop = it.manager.jid(it.desktop_session).to_string();
     for number in 1..=40 {
-        let message = chat(&it.juliet, &number.to_string()).replace(it.juliet.as_str(), &desktop);
+        let message = chat_message_xml(&it.juliet, &number.to_string()).replace(it.juliet.as_str(), &desktop);
         it.manager.send_xml(it.sender_session, &message);
     }
-    it.manager.receive_until(it.desktop, |stanza| stanza.id.as_deref() == Some("40")).await;
-    replace_leader(&it.world, &mut it.manager, &it.juliet).await;
-    it.manager.send_xml(it.desktop, "<presence/>");
-    it.manager.receive_until(it.desktop, is_offline_message).await;
+    it.manager.receive_until(it.desktop_session, |stanza| stanza.id.as_deref() == Some("40")).await;
+    replace_leader(&it.cluster, &mut it.manager, &it.juliet).await;
+    it.manager.send_xml(it.desktop_session, "<presence/>");
+    it.manager.receive_until(it.desktop_session, is_offline_message).await;
 }

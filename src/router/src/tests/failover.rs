@@ -3,24 +3,24 @@
 use std::time::Duration;
 use vesta_telemetry::Trace;
 
-use vesta_wire::attach::{Digest, ToManager, ToRouter};
+use vesta_wire::attach::{ResumptionDigest, ToManager, ToRouter};
 use vesta_wire::cluster::ShardChange;
 use vesta_wire::{Sequence, ShardId, StreamId};
-use vesta_xmpp::sasl::Question;
+use vesta_xmpp::sasl::CredentialQuery;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, PresenceType, Secret, StanzaType};
 
-use super::manager::{Manager, chat, to_xml};
+use super::manager::{FakeManager, chat_message_xml, to_xml};
+use super::test_cluster::{ROUTER_NAMES, SHARD_COUNT, TestCluster, await_with_timeout, shard_of_account};
 use super::user_pair::UserPair;
-use super::world::{ROUTER_NAMES, SHARDS, World, eventually, shard};
-use crate::cluster::shards::{change_shard, hand_over, set_active};
+use crate::cluster::shards::{change_shard, set_leader_active, transfer_all_leaderships};
 
 fn message_ids(count: usize) -> Vec<String> {
     (0..count).map(|number| number.to_string()).collect()
 }
 
 /// A message that is not stored.
-fn headline(to: &BareJid, id: &str) -> String {
+fn headline_xml(to: &BareJid, id: &str) -> String {
     format!("<message type='headline' id='{id}' to='{to}'/>")
 }
 
@@ -28,36 +28,36 @@ fn headline(to: &BareJid, id: &str) -> String {
 /// deduplicates them.
 #[tokio::test(start_paused = true)]
 async fn stanzas_arrive_once_and_in_order_when_sender_leader_is_killed() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
     let ids = message_ids(60);
     for id in &ids[..30] {
-        first.send_xml(sender_session, &chat(&recipient, id));
+        first.send_xml(sender_session, &chat_message_xml(&recipient, id));
     }
-    second.next_ids(recipient_session, 10).await;
-    world.kill(ROUTER_NAMES[0]);
+    second.next_stanza_ids(recipient_session, 10).await;
+    cluster.kill(ROUTER_NAMES[0]);
     for id in &ids[30..] {
-        first.send_xml(sender_session, &chat(&recipient, id));
+        first.send_xml(sender_session, &chat_message_xml(&recipient, id));
     }
     second.process_frames_during("all to be accepted", first.wait_all_accepted(sender_session)).await;
-    assert_eq!(second.next_ids(recipient_session, 50).await, ids[10..]);
+    assert_eq!(second.next_stanza_ids(recipient_session, 50).await, ids[10..]);
     second.assert_no_stanzas(recipient_session).await;
 }
 
 /// P5: the recipient's session continues under a new leader.
 #[tokio::test(start_paused = true)]
 async fn unaccepted_stanzas_arrive_in_order_when_recipient_leader_is_killed() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
-    first.send_xml(sender_session, &chat(&recipient, "before"));
-    assert_eq!(second.next_ids(recipient_session, 1).await, ["before"]);
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "before"));
+    assert_eq!(second.next_stanza_ids(recipient_session, 1).await, ["before"]);
     first.wait_all_accepted(sender_session).await;
-    world.kill(ROUTER_NAMES[1]);
+    cluster.kill(ROUTER_NAMES[1]);
     let ids = message_ids(20);
     for id in &ids {
-        first.send_xml(sender_session, &chat(&recipient, id));
+        first.send_xml(sender_session, &chat_message_xml(&recipient, id));
     }
-    assert_eq!(second.next_ids(recipient_session, ids.len()).await, ids);
+    assert_eq!(second.next_stanza_ids(recipient_session, ids.len()).await, ids);
     first.wait_all_accepted(sender_session).await;
     second.assert_no_stanzas(recipient_session).await;
 }
@@ -65,19 +65,20 @@ async fn unaccepted_stanzas_arrive_in_order_when_recipient_leader_is_killed() {
 /// P3: leaderships are transferred back and forth while stanzas are in flight.
 #[tokio::test(start_paused = true)]
 async fn order_is_kept_during_leadership_transfers() {
-    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } =
+    let UserPair { cluster, mut manager, sender_session, recipient, recipient_session, .. } =
         UserPair::on_one_manager(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
     let ids = message_ids(90);
     for (round, part) in ids.chunks(30).enumerate() {
-        let leader = eventually("a leader", manager.wait_for_new_leader(shard(&recipient), "")).await;
+        let leader =
+            await_with_timeout("a leader", manager.wait_for_new_leader(shard_of_account(&recipient), "")).await;
         for id in &part[..15] {
-            manager.send_xml(sender_session, &chat(&recipient, id));
+            manager.send_xml(sender_session, &chat_message_xml(&recipient, id));
         }
-        hand_over(&world.router(leader)).await;
+        transfer_all_leaderships(&cluster.router(leader)).await;
         for id in &part[15..] {
-            manager.send_xml(sender_session, &chat(&recipient, id));
+            manager.send_xml(sender_session, &chat_message_xml(&recipient, id));
         }
-        assert_eq!(manager.next_ids(recipient_session, 30).await, *part, "round {round}");
+        assert_eq!(manager.next_stanza_ids(recipient_session, 30).await, *part, "round {round}");
     }
     manager.wait_all_accepted(sender_session).await;
     manager.assert_no_stanzas(recipient_session).await;
@@ -86,34 +87,34 @@ async fn order_is_kept_during_leadership_transfers() {
 /// P1: the recipient's manager must not learn of the next leader before it has received the previous leader's deliveries.
 #[tokio::test(start_paused = true)]
 async fn deliveries_arrive_before_leadership_is_transferred() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
-    world.network.set_slow_link("cm-2", ROUTER_NAMES[1]);
+    cluster.network.set_slow_link("cm-2", ROUTER_NAMES[1]);
     let ids = message_ids(5);
     for id in &ids {
-        first.send_xml(sender_session, &headline(&recipient, id));
+        first.send_xml(sender_session, &headline_xml(&recipient, id));
     }
     // By then the stanzas are on the delayed link.
     first.process_frames_until_idle(Duration::from_millis(5)).await;
-    let router = world.router(ROUTER_NAMES[1]);
-    second.process_frames_during("another leader", hand_over(&router)).await;
-    assert_eq!(second.next_ids(recipient_session, ids.len()).await, ids);
+    let router = cluster.router(ROUTER_NAMES[1]);
+    second.process_frames_during("another leader", transfer_all_leaderships(&router)).await;
+    assert_eq!(second.next_stanza_ids(recipient_session, ids.len()).await, ids);
     second.assert_no_stanzas(recipient_session).await;
 }
 
 /// P1: a leader's deliveries also arrive before its shard moves to other routers.
 #[tokio::test(start_paused = true)]
 async fn deliveries_arrive_before_the_shard_moves_to_other_routers() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
-    world.network.set_slow_link("cm-2", ROUTER_NAMES[1]);
+    cluster.network.set_slow_link("cm-2", ROUTER_NAMES[1]);
     let ids = message_ids(5);
     for id in &ids {
-        first.send_xml(sender_session, &headline(&recipient, id));
+        first.send_xml(sender_session, &headline_xml(&recipient, id));
     }
     // By then the stanzas are on the delayed link.
     first.process_frames_until_idle(Duration::from_millis(5)).await;
-    let (shard, router) = (shard(&recipient), world.router(ROUTER_NAMES[1]));
+    let (shard, router) = (shard_of_account(&recipient), cluster.router(ROUTER_NAMES[1]));
     let voters = router.other_routers();
     let moved = async {
         while router.active_shard_leader(shard).is_some() {
@@ -122,27 +123,27 @@ async fn deliveries_arrive_before_the_shard_moves_to_other_routers() {
         }
     };
     second.process_frames_during("the shard to have moved", moved).await;
-    assert_eq!(second.next_ids(recipient_session, ids.len()).await, ids);
+    assert_eq!(second.next_stanza_ids(recipient_session, ids.len()).await, ids);
     second.assert_no_stanzas(recipient_session).await;
 }
 
 /// A rolling upgrade: the stopping router first transfers all its leaderships.
 #[tokio::test(start_paused = true)]
 async fn graceful_router_shutdown_loses_no_stanzas() {
-    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } =
+    let UserPair { cluster, mut manager, sender_session, recipient, recipient_session, .. } =
         UserPair::on_one_router(ROUTER_NAMES[0]).await;
     let ids = message_ids(60);
     for id in &ids[..30] {
-        manager.send_xml(sender_session, &chat(&recipient, id));
+        manager.send_xml(sender_session, &chat_message_xml(&recipient, id));
     }
-    let verona = world.router(ROUTER_NAMES[0]);
-    hand_over(&verona).await;
+    let verona = cluster.router(ROUTER_NAMES[0]);
+    transfer_all_leaderships(&verona).await;
     for id in &ids[30..] {
-        manager.send_xml(sender_session, &chat(&recipient, id));
+        manager.send_xml(sender_session, &chat_message_xml(&recipient, id));
     }
     verona.stop().await;
-    world.kill(ROUTER_NAMES[0]);
-    assert_eq!(manager.next_ids(recipient_session, ids.len()).await, ids);
+    cluster.kill(ROUTER_NAMES[0]);
+    assert_eq!(manager.next_stanza_ids(recipient_session, ids.len()).await, ids);
     manager.wait_all_accepted(sender_session).await;
     manager.assert_no_stanzas(recipient_session).await;
 }
@@ -150,17 +151,17 @@ async fn graceful_router_shutdown_loses_no_stanzas() {
 /// RFC 6121 §4.5: presence survives the loss of a router, and so does the obligation to send unavailable presence later.
 #[tokio::test(start_paused = true)]
 async fn leader_failure_causes_no_presence_flap_and_unavailable_is_sent_later() {
-    let world = World::three_routers().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let juliet = world.account_led_by(ROUTER_NAMES[0]).await;
-    let romeo = world.account_led_by(ROUTER_NAMES[1]).await;
-    world.subscribe_mutually(&juliet, &romeo).await;
+    let cluster = TestCluster::three_routers().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let juliet = cluster.account_led_by(ROUTER_NAMES[0]).await;
+    let romeo = cluster.account_led_by(ROUTER_NAMES[1]).await;
+    cluster.subscribe_mutually(&juliet, &romeo).await;
     let contact = manager.bind_available(&romeo, "orchard").await;
     let session = manager.bind_available(&juliet, "balcony").await;
     let balcony = manager.jid(session).to_string();
     manager.receive_until(contact, |stanza| stanza.from.as_ref().is_some_and(|from| from.as_str() == balcony)).await;
-    world.kill(ROUTER_NAMES[0]);
-    manager.wait_for_new_leader(shard(&juliet), ROUTER_NAMES[0]).await;
+    cluster.kill(ROUTER_NAMES[0]);
+    manager.wait_for_new_leader(shard_of_account(&juliet), ROUTER_NAMES[0]).await;
     manager.assert_no_stanzas(contact).await;
     manager.close_stream(session);
     manager.wait_all_accepted(session).await;
@@ -171,10 +172,10 @@ async fn leader_failure_causes_no_presence_flap_and_unavailable_is_sent_later() 
 
 #[tokio::test(start_paused = true)]
 async fn a_bind_that_finds_no_leader_succeeds_with_the_next_one() {
-    let world = World::three_routers().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let account = world.account_led_by(ROUTER_NAMES[2]).await;
-    world.kill(ROUTER_NAMES[2]);
+    let cluster = TestCluster::three_routers().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let account = cluster.account_led_by(ROUTER_NAMES[2]).await;
+    cluster.kill(ROUTER_NAMES[2]);
     let session = manager.bind_as(&account, Some("phone")).await;
     assert_eq!(manager.jid(session).resource(), "phone");
 }
@@ -183,15 +184,15 @@ async fn a_bind_that_finds_no_leader_succeeds_with_the_next_one() {
 /// until a quorum is back under any leader.
 #[tokio::test(start_paused = true)]
 async fn traffic_waits_without_quorum_and_continues_when_it_returns() {
-    let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } =
+    let UserPair { cluster, mut manager, sender, sender_session, recipient, recipient_session } =
         UserPair::on_one_router(ROUTER_NAMES[0]).await;
-    let verona = world.router(ROUTER_NAMES[0]);
+    let verona = cluster.router(ROUTER_NAMES[0]);
     for name in &ROUTER_NAMES[1..] {
-        world.network.partition(name);
+        cluster.network.partition(name);
     }
-    eventually("verona notices that it has no quorum", async {
-        while verona.active_shard_leader(shard(&sender)).is_some()
-            || verona.active_shard_leader(shard(&recipient)).is_some()
+    await_with_timeout("verona notices that it has no quorum", async {
+        while verona.active_shard_leader(shard_of_account(&sender)).is_some()
+            || verona.active_shard_leader(shard_of_account(&recipient)).is_some()
         {
             manager.process_frames_until_idle(Duration::from_millis(100)).await;
         }
@@ -207,18 +208,18 @@ async fn traffic_waits_without_quorum_and_continues_when_it_returns() {
         trace: Trace::NONE,
     };
     assert!(matches!(manager.request_once(&sender, bind).await, Some(ToManager::NotLeader { .. })));
-    let question = Question::Password { account: sender.clone(), password: Secret::from("secret") };
+    let question = CredentialQuery::Password { account: sender.clone(), password: Secret::from("secret") };
     let ask = |request| ToRouter::Ask { request, question: question.clone(), trace: Trace::NONE };
     assert!(matches!(manager.request_once(&sender, ask).await, Some(ToManager::NotLeader { .. })));
-    manager.send_xml(sender_session, &chat(&recipient, "waiting"));
+    manager.send_xml(sender_session, &chat_message_xml(&recipient, "waiting"));
     manager.assert_no_stanzas(recipient_session).await;
     assert_eq!(manager.unaccepted_count(sender_session), 1);
 
     for name in &ROUTER_NAMES[1..] {
-        world.network.heal(name);
+        cluster.network.heal(name);
     }
-    manager.link_all();
-    assert_eq!(manager.next_ids(recipient_session, 1).await, ["waiting"]);
+    manager.connect_to_all_routers();
+    assert_eq!(manager.next_stanza_ids(recipient_session, 1).await, ["waiting"]);
     manager.wait_all_accepted(sender_session).await;
     manager.bind_as(&sender, Some("again")).await;
 }
@@ -226,23 +227,27 @@ async fn traffic_waits_without_quorum_and_continues_when_it_returns() {
 /// P3: a suspended leader does not fail its stanzas in flight. Otherwise the next leader would process them again, after later stanzas.
 #[tokio::test(start_paused = true)]
 async fn in_flight_stanzas_keep_their_order_across_quorum_loss() {
-    let UserPair { world, mut manager, sender, sender_session, recipient, recipient_session } =
+    let UserPair { cluster, mut manager, sender, sender_session, recipient, recipient_session } =
         UserPair::on_one_router(ROUTER_NAMES[0]).await;
-    let verona = world.router(ROUTER_NAMES[0]);
+    let verona = cluster.router(ROUTER_NAMES[0]);
     let set_leader_active = |account: &BareJid, is_active| {
-        set_active(&verona, &verona.any_shard_leader(shard(account)).expect("the router leads the shard"), is_active)
+        set_leader_active(
+            &verona,
+            &verona.shard_leader_in_any_phase(shard_of_account(account)).expect("the router leads the shard"),
+            is_active,
+        )
     };
     set_leader_active(&recipient, false);
-    manager.send_xml(sender_session, &chat(&recipient, "1"));
+    manager.send_xml(sender_session, &chat_message_xml(&recipient, "1"));
     manager.process_frames_until_idle(Duration::from_secs(5)).await;
     set_leader_active(&sender, false);
-    manager.send_xml(sender_session, &chat(&recipient, "2"));
+    manager.send_xml(sender_session, &chat_message_xml(&recipient, "2"));
     manager.process_frames_until_idle(Duration::from_secs(60)).await;
     assert_eq!(manager.unaccepted_count(sender_session), 2);
     set_leader_active(&sender, true);
     manager.process_frames_until_idle(Duration::from_secs(5)).await;
     set_leader_active(&recipient, true);
-    assert_eq!(manager.next_ids(recipient_session, 2).await, ["1", "2"]);
+    assert_eq!(manager.next_stanza_ids(recipient_session, 2).await, ["1", "2"]);
     manager.wait_all_accepted(sender_session).await;
     manager.assert_no_stanzas(sender_session).await;
 }
@@ -251,30 +256,30 @@ async fn in_flight_stanzas_keep_their_order_across_quorum_loss() {
 /// lost.
 #[tokio::test(start_paused = true)]
 async fn leader_regaining_quorum_in_the_same_term_continues_without_loss() {
-    let world = World::single_router().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let accounts = world.accounts_led_by(ROUTER_NAMES[0]).await;
+    let cluster = TestCluster::single_router().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let accounts = cluster.accounts_led_by(ROUTER_NAMES[0]).await;
     let sending = manager.bind_as(&accounts[0], None).await;
     let receiving = manager.bind_available(&accounts[1], "phone").await;
-    let verona = world.router(ROUTER_NAMES[0]);
+    let verona = cluster.router(ROUTER_NAMES[0]);
     let set_leader_active = |is_active| {
         for shard_leader in verona.all_shard_leaders() {
-            set_active(&verona, &shard_leader, is_active);
+            set_leader_active(&verona, &shard_leader, is_active);
         }
     };
     for round in ["a", "b"] {
         set_leader_active(false);
-        manager.send_xml(sending, &chat(&accounts[1], round));
+        manager.send_xml(sending, &chat_message_xml(&accounts[1], round));
         manager.assert_no_stanzas(receiving).await;
         assert_eq!(manager.unaccepted_count(sending), 1);
         set_leader_active(true);
-        assert_eq!(manager.next_ids(receiving, 1).await, [round]);
+        assert_eq!(manager.next_stanza_ids(receiving, 1).await, [round]);
         manager.wait_all_accepted(sending).await;
     }
     manager.process_frames_until_idle(Duration::from_secs(40)).await;
-    manager.send_xml(sending, &chat(&accounts[1], "later"));
-    assert_eq!(manager.next_ids(receiving, 1).await, ["later"]);
-    assert_eq!(manager.times_announced(), 0);
+    manager.send_xml(sending, &chat_message_xml(&accounts[1], "later"));
+    assert_eq!(manager.next_stanza_ids(receiving, 1).await, ["later"]);
+    assert_eq!(manager.announcements_sent(), 0);
 }
 
 /// F7: a router behind a one-way or full partition starts no election that it can't win, and deposes no leader when it returns.
@@ -282,27 +287,27 @@ async fn leader_regaining_quorum_in_the_same_term_continues_without_loss() {
 async fn partitioned_router_causes_no_elections() {
     /// Allows for the rebalancing of leaderships after it returns. Repeated elections would have used about twenty terms by then.
     const EXTRA_TERMS_MAX: u64 = 5;
-    let terms = |world: &World| -> Vec<u64> {
-        let term = |shard| world.active_leaders(ShardId(shard)).first().expect("the shard has a leader").1.0;
-        (0..SHARDS).map(term).collect()
+    let terms = |cluster: &TestCluster| -> Vec<u64> {
+        let term = |shard| cluster.active_leaders(ShardId(shard)).first().expect("the shard has a leader").1.0;
+        (0..SHARD_COUNT).map(term).collect()
     };
     for is_one_way in [true, false] {
-        let world = World::three_routers().await;
+        let cluster = TestCluster::three_routers().await;
         match is_one_way {
-            true => world.network.drop_outgoing(ROUTER_NAMES[0]),
-            false => world.network.partition(ROUTER_NAMES[0]),
+            true => cluster.network.drop_outgoing(ROUTER_NAMES[0]),
+            false => cluster.network.partition(ROUTER_NAMES[0]),
         }
         // Wait until the other routers lead all shards and have balanced them.
         tokio::time::sleep(Duration::from_secs(30)).await;
-        let terms_while_partitioned = terms(&world);
+        let terms_while_partitioned = terms(&cluster);
         tokio::time::sleep(Duration::from_secs(60)).await;
-        assert_eq!(terms(&world), terms_while_partitioned, "mute: {is_one_way}");
+        assert_eq!(terms(&cluster), terms_while_partitioned, "mute: {is_one_way}");
         match is_one_way {
-            true => world.network.restore_outgoing(ROUTER_NAMES[0]),
-            false => world.network.heal(ROUTER_NAMES[0]),
+            true => cluster.network.restore_outgoing(ROUTER_NAMES[0]),
+            false => cluster.network.heal(ROUTER_NAMES[0]),
         }
-        eventually("placement has converged", world.wait_until_settled()).await;
-        let after = terms(&world);
+        await_with_timeout("placement has converged", cluster.wait_until_converged()).await;
+        let after = terms(&cluster);
         let is_stable =
             terms_while_partitioned.iter().zip(&after).all(|(before, now)| *now <= before + EXTRA_TERMS_MAX);
         assert!(is_stable, "mute: {is_one_way}: {terms_while_partitioned:?} have become {after:?}");
@@ -312,42 +317,42 @@ async fn partitioned_router_causes_no_elections() {
 /// RFC 6120 §8.3.3.18: `wait`, `resource-constraint`.
 #[tokio::test(start_paused = true)]
 async fn stanza_for_a_shard_without_quorum_eventually_bounces() {
-    let world = World::three_routers().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let sender = world.account_led_by(ROUTER_NAMES[0]).await;
-    let recipient = world.account_led_by(ROUTER_NAMES[1]).await;
+    let cluster = TestCluster::three_routers().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let sender = cluster.account_led_by(ROUTER_NAMES[0]).await;
+    let recipient = cluster.account_led_by(ROUTER_NAMES[1]).await;
     let sending = manager.bind_available(&sender, "phone").await;
     // The recipient's shard has no acting leader, and the sender's leader is not told, as if the shard had other voters.
-    let verona = world.router(ROUTER_NAMES[0]);
-    let lost = shard(&recipient);
-    let padua = world.router(ROUTER_NAMES[1]);
+    let verona = cluster.router(ROUTER_NAMES[0]);
+    let lost = shard_of_account(&recipient);
+    let padua = cluster.router(ROUTER_NAMES[1]);
     padua.set_leader_active(lost, false);
-    padua.any_shard_leader(lost).expect("the router leads the shard").suspend();
-    manager.send_xml(sending, &chat(&recipient, "lost"));
+    padua.shard_leader_in_any_phase(lost).expect("the router leads the shard").suspend();
+    manager.send_xml(sending, &chat_message_xml(&recipient, "lost"));
     let answer = manager.next_stanza(sending).await;
     let error = answer.to_element().expect("readable");
     let error = error.child(vesta_xmpp::ns::CLIENT, "error").expect("an error");
     assert_eq!(error.attribute("type"), Some("wait"));
     assert!(error.child(vesta_xmpp::ns::STANZA_ERRORS, Condition::ResourceConstraint.name()).is_some());
     manager.wait_all_accepted(sending).await;
-    assert!(verona.active_shard_leader(shard(&sender)).is_some());
+    assert!(verona.active_shard_leader(shard_of_account(&sender)).is_some());
 }
 
 /// P4: a stored message is accepted once its recipient's manager has it. Here the leader dies before its delivery reaches the manager.
 #[tokio::test(start_paused = true)]
 async fn a_message_that_only_the_leader_had_is_delivered_by_the_next_one() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;
     second.set_drop_deliveries(true);
-    first.send_xml(sender_session, &chat(&recipient, "log-1"));
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "log-1"));
     second.process_frames_until_idle(Duration::from_secs(1)).await;
     first.process_frames_until_idle(Duration::from_secs(1)).await;
     assert_eq!(first.unaccepted_count(sender_session), 1, "only the leader has the message");
 
-    world.kill(ROUTER_NAMES[0]);
-    second.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]).await;
+    cluster.kill(ROUTER_NAMES[0]);
+    second.wait_for_new_leader(shard_of_account(&recipient), ROUTER_NAMES[0]).await;
     second.set_drop_deliveries(false);
-    let (ids, ()) = tokio::join!(second.next_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
+    let (ids, ()) = tokio::join!(second.next_stanza_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
     assert_eq!(ids, ["log-1"]);
     second.assert_no_stanzas(recipient_session).await;
 }
@@ -355,26 +360,26 @@ async fn a_message_that_only_the_leader_had_is_delivered_by_the_next_one() {
 /// P4: a message is not accepted while the manager refuses it because it knows of a newer leader than the sending one.
 #[tokio::test(start_paused = true)]
 async fn message_refused_by_a_manager_is_accepted_only_after_delivery() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;
-    second.learn_next_term(shard(&recipient));
-    first.send_xml(sender_session, &chat(&recipient, "log-1"));
+    second.learn_next_term(shard_of_account(&recipient));
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "log-1"));
     second.process_frames_until_idle(Duration::from_secs(1)).await;
     first.process_frames_until_idle(Duration::from_secs(1)).await;
     assert_eq!(first.unaccepted_count(sender_session), 1, "only the leader has the message");
 
-    world.kill(ROUTER_NAMES[0]);
-    let (ids, ()) = tokio::join!(second.next_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
+    cluster.kill(ROUTER_NAMES[0]);
+    let (ids, ()) = tokio::join!(second.next_stanza_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
     assert_eq!(ids, ["log-1"]);
     second.assert_no_stanzas(recipient_session).await;
 }
 
 /// Transfers a shard's leadership to the router `successor`.
-async fn transfer_leadership(world: &World, shard: ShardId, successor: &str) {
-    let leader = Some(world.router(successor).node());
-    eventually("the successor leads the shard", async {
-        while world.leader(shard) != Some(successor) {
-            if let Some(router) = world.leader(shard).map(|name| world.router(name))
+async fn transfer_leadership(cluster: &TestCluster, shard: ShardId, successor: &str) {
+    let leader = Some(cluster.router(successor).node_id());
+    await_with_timeout("the successor leads the shard", async {
+        while cluster.leader(shard) != Some(successor) {
+            if let Some(router) = cluster.leader(shard).map(|name| cluster.router(name))
                 && let Some(shard_leader) = router.active_shard_leader(shard)
             {
                 let voters = shard_leader.state.group.membership().members;
@@ -392,21 +397,22 @@ async fn transfer_leadership(world: &World, shard: ShardId, successor: &str) {
 #[tokio::test(start_paused = true)]
 async fn undelivered_message_is_redelivered_when_its_router_regains_leadership() {
     for is_link_lost in [false, true] {
-        let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+        let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
             UserPair::on_separate_managers(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;
-        let shard = shard(&recipient);
-        first.send_xml(sender_session, &chat(&recipient, "log-1"));
+        let shard = shard_of_account(&recipient);
+        first.send_xml(sender_session, &chat_message_xml(&recipient, "log-1"));
         first.process_frames_until_idle(Duration::from_secs(1)).await;
         // The recipient's manager is slow, and learns of the next leader before it processes the message.
         second.learn_next_term(shard);
         for successor in [ROUTER_NAMES[2], ROUTER_NAMES[0]] {
-            transfer_leadership(&world, shard, successor).await;
+            transfer_leadership(&cluster, shard, successor).await;
         }
         if is_link_lost {
-            world.network.break_links("cm-2");
+            cluster.network.break_links("cm-2");
             first.process_frames_until_idle(Duration::from_secs(1)).await;
         }
-        let (ids, ()) = tokio::join!(second.next_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
+        let (ids, ()) =
+            tokio::join!(second.next_stanza_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
         assert_eq!(ids, ["log-1"]);
         second.assert_no_stanzas(recipient_session).await;
     }
@@ -415,17 +421,17 @@ async fn undelivered_message_is_redelivered_when_its_router_regains_leadership()
 /// P2: a session does not get a message again that its manager already has, even if the leader died before acking it.
 #[tokio::test(start_paused = true)]
 async fn next_leader_does_not_duplicate_a_delivered_message() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;
     second.withhold_receipts();
-    first.send_xml(sender_session, &chat(&recipient, "log-1"));
-    assert_eq!(second.next_ids(recipient_session, 1).await, ["log-1"]);
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "log-1"));
+    assert_eq!(second.next_stanza_ids(recipient_session, 1).await, ["log-1"]);
     first.process_frames_until_idle(Duration::from_secs(1)).await;
     assert_eq!(first.unaccepted_count(sender_session), 1, "the receipt is withheld");
 
-    world.kill(ROUTER_NAMES[0]);
+    cluster.kill(ROUTER_NAMES[0]);
     let (_, ()) = tokio::join!(
-        second.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]),
+        second.wait_for_new_leader(shard_of_account(&recipient), ROUTER_NAMES[0]),
         first.wait_all_accepted(sender_session)
     );
     second.assert_no_stanzas(recipient_session).await;
@@ -434,21 +440,21 @@ async fn next_leader_does_not_duplicate_a_delivered_message() {
 /// P2: a partitioned leader that returns and learns that it was deposed does not cause a duplicate either.
 #[tokio::test(start_paused = true)]
 async fn deposed_partitioned_leader_does_not_duplicate_a_delivered_message() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;
     // The leader does not learn that the message has arrived.
     second.stop_reading(recipient_session);
-    first.send_xml(sender_session, &chat(&recipient, "log-1"));
-    assert_eq!(second.next_ids(recipient_session, 1).await, ["log-1"]);
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "log-1"));
+    assert_eq!(second.next_stanza_ids(recipient_session, 1).await, ["log-1"]);
 
-    let verona = world.router(ROUTER_NAMES[0]);
-    world.network.partition(ROUTER_NAMES[0]);
+    let verona = cluster.router(ROUTER_NAMES[0]);
+    cluster.network.partition(ROUTER_NAMES[0]);
     let (_, ()) = tokio::join!(
-        second.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]),
+        second.wait_for_new_leader(shard_of_account(&recipient), ROUTER_NAMES[0]),
         first.wait_all_accepted(sender_session)
     );
-    world.network.heal(ROUTER_NAMES[0]);
-    while verona.active_shard_leader(shard(&recipient)).is_some() {
+    cluster.network.heal(ROUTER_NAMES[0]);
+    while verona.active_shard_leader(shard_of_account(&recipient)).is_some() {
         second.process_frames_until_idle(Duration::from_secs(1)).await;
     }
     second.assert_no_stanzas(recipient_session).await;
@@ -457,19 +463,19 @@ async fn deposed_partitioned_leader_does_not_duplicate_a_delivered_message() {
 /// P1, P4: a message for a session whose manager is disconnected is not accepted yet. The next leader delivers it, in order.
 #[tokio::test(start_paused = true)]
 async fn message_for_a_disconnected_manager_is_accepted_only_after_delivery() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;
-    world.network.partition("cm-2");
-    first.send_xml(sender_session, &chat(&recipient, "log-1"));
+    cluster.network.partition("cm-2");
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "log-1"));
     first.process_frames_until_idle(Duration::from_secs(1)).await;
     assert_eq!(first.unaccepted_count(sender_session), 1, "only the leader has the message");
 
-    world.kill(ROUTER_NAMES[0]);
-    first.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]).await;
-    first.send_xml(sender_session, &chat(&recipient, "log-2"));
+    cluster.kill(ROUTER_NAMES[0]);
+    first.wait_for_new_leader(shard_of_account(&recipient), ROUTER_NAMES[0]).await;
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "log-2"));
     first.process_frames_until_idle(Duration::from_secs(1)).await;
-    world.network.heal("cm-2");
-    let (ids, ()) = tokio::join!(second.next_ids(recipient_session, 2), first.wait_all_accepted(sender_session));
+    cluster.network.heal("cm-2");
+    let (ids, ()) = tokio::join!(second.next_stanza_ids(recipient_session, 2), first.wait_all_accepted(sender_session));
     assert_eq!(ids, ["log-1", "log-2"]);
     second.assert_no_stanzas(recipient_session).await;
 }
@@ -477,20 +483,20 @@ async fn message_for_a_disconnected_manager_is_accepted_only_after_delivery() {
 /// P1: a message that waits for a manager is also not accepted when it is retransmitted after a leader change in the sender's shard.
 #[tokio::test(start_paused = true)]
 async fn retransmitted_message_is_not_accepted_while_its_manager_is_disconnected() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;
-    world.network.partition("cm-2");
-    first.send_xml(sender_session, &chat(&recipient, "log-1"));
+    cluster.network.partition("cm-2");
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "log-1"));
     first.process_frames_until_idle(Duration::from_secs(1)).await;
-    hand_over(&world.router(ROUTER_NAMES[1])).await;
+    transfer_all_leaderships(&cluster.router(ROUTER_NAMES[1])).await;
     first.wait_for_new_leader(sender_session.shard, ROUTER_NAMES[1]).await;
     first.process_frames_until_idle(Duration::from_secs(1)).await;
     assert_eq!(first.unaccepted_count(sender_session), 1, "only the leader has the message");
 
-    world.kill(ROUTER_NAMES[0]);
-    first.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]).await;
-    world.network.heal("cm-2");
-    let (ids, ()) = tokio::join!(second.next_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
+    cluster.kill(ROUTER_NAMES[0]);
+    first.wait_for_new_leader(shard_of_account(&recipient), ROUTER_NAMES[0]).await;
+    cluster.network.heal("cm-2");
+    let (ids, ()) = tokio::join!(second.next_stanza_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
     assert_eq!(ids, ["log-1"]);
     second.assert_no_stanzas(recipient_session).await;
 }
@@ -500,15 +506,17 @@ async fn retransmitted_message_is_not_accepted_while_its_manager_is_disconnected
 async fn permanently_lost_manager_does_not_block_senders() {
     let (UserPair { manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;
-    second.enable_resumption(recipient_session, Digest([7; 32])).await;
+    second.enable_resumption(recipient_session, ResumptionDigest([7; 32])).await;
     drop(second);
-    first.send_xml(sender_session, &chat(&recipient, "log-1"));
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "log-1"));
     first.wait_all_accepted(sender_session).await;
-    first.send_xml(sender_session, &chat(&recipient, "log-2"));
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "log-2"));
     first.wait_all_accepted(sender_session).await;
-    let (session, _) =
-        first.resume(&recipient, recipient_session.number, Digest([7; 32]), 0).await.expect("the session is resumable");
-    assert_eq!(first.next_ids(session, 2).await, ["log-1", "log-2"]);
+    let (session, _) = first
+        .resume(&recipient, recipient_session.number, ResumptionDigest([7; 32]), 0)
+        .await
+        .expect("the session is resumable");
+    assert_eq!(first.next_stanza_ids(session, 2).await, ["log-1", "log-2"]);
     first.assert_no_stanzas(session).await;
 }
 
@@ -516,22 +524,23 @@ async fn permanently_lost_manager_does_not_block_senders() {
 /// only the messages recorded as pending for the session.
 #[tokio::test(start_paused = true)]
 async fn next_leader_redelivers_only_stored_messages_pending_for_the_session() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[1], ROUTER_NAMES[0]).await;
-    second.enable_resumption(recipient_session, Digest([7; 32])).await;
+    second.enable_resumption(recipient_session, ResumptionDigest([7; 32])).await;
     drop(second);
-    first.send_xml(sender_session, &chat(&recipient, "log-1"));
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "log-1"));
     first.wait_all_accepted(sender_session).await;
-    world.store_message(&recipient, 5_000_000_000_000).await;
-    world.kill(ROUTER_NAMES[0]);
-    let leader = world.router(first.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[0]).await);
+    cluster.store_message(&recipient, 5_000_000_000_000).await;
+    cluster.kill(ROUTER_NAMES[0]);
+    let leader = cluster.router(first.wait_for_new_leader(shard_of_account(&recipient), ROUTER_NAMES[0]).await);
     let pending = || {
-        let shard_leader = leader.active_shard_leader(shard(&recipient))?;
-        let key =
-            shard_leader.state.read(|state| state.by_number(recipient_session.number).map(|it| it.session.key))?;
+        let shard_leader = leader.active_shard_leader(shard_of_account(&recipient))?;
+        let key = shard_leader
+            .state
+            .read(|state| state.record_by_number(recipient_session.number).map(|it| it.session.key))?;
         Some(shard_leader.delivery.undelivered_ids(key, Sequence(0))).filter(|pending| !pending.is_empty())
     };
-    eventually("the message store is read", async {
+    await_with_timeout("the message store is read", async {
         while pending().is_none() {
             first.process_frames_until_idle(Duration::from_millis(100)).await;
         }
@@ -543,15 +552,15 @@ async fn next_leader_redelivers_only_stored_messages_pending_for_the_session() {
 /// A leader that has started a transfer accepts no new work, so the transfer must finish even if its requester is gone.
 #[tokio::test(start_paused = true)]
 async fn leadership_transfer_completes_after_its_requester_is_gone() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
         UserPair::on_separate_managers(ROUTER_NAMES[0], ROUTER_NAMES[1]).await;
-    let router = world.router(ROUTER_NAMES[1]);
-    let shard_leader = router.active_shard_leader(shard(&recipient)).expect("the router leads the shard");
+    let router = cluster.router(ROUTER_NAMES[1]);
+    let shard_leader = router.active_shard_leader(shard_of_account(&recipient)).expect("the router leads the shard");
     let voters = shard_leader.state.group.membership().members;
-    let leader = voters.iter().map(|voter| voter.node).find(|node| *node != router.node());
+    let leader = voters.iter().map(|voter| voter.node).find(|node| *node != router.node_id());
     // The manager sends no receipt, so the transfer has to wait.
     second.set_drop_deliveries(true);
-    first.send_xml(sender_session, &chat(&recipient, "last"));
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "last"));
     first.process_frames_until_idle(Duration::from_millis(100)).await;
     let transfer = change_shard(&router, ShardChange { shard: shard_leader.shard, voters, leader });
     assert!(
@@ -559,7 +568,7 @@ async fn leadership_transfer_completes_after_its_requester_is_gone() {
         "the transfer waits for pending receipts"
     );
     second.set_drop_deliveries(false);
-    second.wait_for_new_leader(shard(&recipient), ROUTER_NAMES[1]).await;
-    first.send_xml(sender_session, &chat(&recipient, "next"));
-    assert_eq!(second.next_ids(recipient_session, 2).await, ["last", "next"]);
+    second.wait_for_new_leader(shard_of_account(&recipient), ROUTER_NAMES[1]).await;
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "next"));
+    assert_eq!(second.next_stanza_ids(recipient_session, 2).await, ["last", "next"]);
 }

@@ -5,62 +5,70 @@ use std::sync::Arc;
 use vesta_telemetry::Trace;
 
 use vesta_wire::NodeId;
-use vesta_wire::attach::VERSION;
+use vesta_wire::attach::PROTOCOL_VERSION;
 use vesta_wire::forward::{FromOwner, IngressId, ToOwner};
 use vesta_wire::link::ForwardLink;
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::{BareJid, Envelope, FullJid, Jid, MessageType, PresenceType, StanzaType};
 
-use super::manager::Manager;
-use super::world::{ROUTER_NAMES, SHARDS, World, eventually, shard};
-use crate::routing::lanes::PENDING_MAX;
-use crate::routing::queued::Forward;
+use super::manager::FakeManager;
+use super::test_cluster::{ROUTER_NAMES, SHARD_COUNT, TestCluster, await_with_timeout, shard_of_account};
+use crate::routing::lanes::PENDING_STANZAS_MAX;
+use crate::routing::queued::ForwardItem;
 use crate::routing::{AckGuard, RoutedStanza};
-use crate::shard::leader::QUEUED_MAX;
+use crate::shard::leader::QUEUED_EVENTS_PER_SENDER_MAX;
 
 /// A fake router that forwards to Verona.
 struct FakeRouter {
     link: ForwardLink,
     recipient: BareJid,
     /// Answers that arrived in one frame with an earlier answer.
-    answers: VecDeque<(u64, bool)>,
+    buffered_answers: VecDeque<(u64, bool)>,
 }
 
 impl FakeRouter {
-    async fn connect(world: &World, recipient: &BareJid) -> Self {
-        let link = world.network.forward("elsewhere", ROUTER_NAMES[0]).expect("Verona is there");
-        link.sender.send(ToOwner::Hello { node: NodeId(99), version: VERSION }).await.expect("the link is up");
-        Self { link, recipient: recipient.clone(), answers: VecDeque::new() }
+    async fn connect(cluster: &TestCluster, recipient: &BareJid) -> Self {
+        let link = cluster.network.open_forward_link("elsewhere", ROUTER_NAMES[0]).expect("Verona is there");
+        link.sender.send(ToOwner::Hello { node: NodeId(99), version: PROTOCOL_VERSION }).await.expect("the link is up");
+        Self { link, recipient: recipient.clone(), buffered_answers: VecDeque::new() }
     }
 
-    async fn send(&self, number: u64, id: &str, is_restart: bool) {
+    async fn send(&self, request_number: u64, id: &str, starts_retransmission: bool) {
         let mut stanza = Envelope::new(StanzaType::Message(MessageType::Chat)).with_to(self.recipient.clone());
         stanza.id = Some(id.into());
         let session = SessionId { shard: ShardId(0), number: 1 };
         let sequence = Sequence(id.bytes().map(u64::from).sum());
-        let ingress = Some(IngressId { session, epoch: Epoch(1), sequence, part: 0 });
-        let shard = shard(&self.recipient);
+        let ingress = Some(IngressId { session, epoch: Epoch(1), sequence, stanza_index: 0 });
+        let shard = shard_of_account(&self.recipient);
         let (stanza, recipients, term) = (Arc::new(stanza), Vec::new(), Term(0));
-        let frame =
-            ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace: Trace::NONE };
+        let frame = ToOwner::Stanza {
+            request_number,
+            shard,
+            ingress,
+            starts_retransmission,
+            stanza,
+            recipients,
+            term,
+            trace: Trace::NONE,
+        };
         self.link.sender.send(frame).await.expect("the link is up");
     }
 
     /// Sends a session an occupant's presence, first from the room's new leader and then from its previous one.
-    async fn send_reordered_presence(&self, world: &World, recipient: &FullJid) {
-        let at = shard(&self.recipient);
+    async fn send_reordered_presence(&self, cluster: &TestCluster, recipient: &FullJid) {
+        let at = shard_of_account(&self.recipient);
         let room = |number: u32| BareJid::parse(&format!("coven{number}@rooms.example.com")).expect("a JID");
-        let room = (0..).map(room).find(|room| shard(room) != at).expect("a room in another shard");
+        let room = (0..).map(room).find(|room| shard_of_account(room) != at).expect("a room in another shard");
         let occupant = room.with_resource("firstwitch").expect("a nick");
-        let Term(known) = world.router(ROUTER_NAMES[0]).leader(shard(&room)).term;
+        let Term(known) = cluster.router(ROUTER_NAMES[0]).leader(shard_of_account(&room)).term;
         for (number, id, term) in [(1, "new", known + 1), (2, "old", known)] {
             let mut stanza = Envelope::new(StanzaType::Presence(PresenceType::Available)).with_from(occupant.clone());
             stanza.id = Some(id.into());
             let frame = ToOwner::Stanza {
-                number,
+                request_number: number,
                 shard: at,
                 ingress: None,
-                is_restart: false,
+                starts_retransmission: false,
                 stanza: Arc::new(stanza),
                 recipients: vec![recipient.clone().into()],
                 term: Term(term),
@@ -73,12 +81,16 @@ impl FakeRouter {
     /// The number of the next answer, and whether it is a refusal.
     async fn next_answer(&mut self) -> (u64, bool) {
         loop {
-            if let Some(answer) = self.answers.pop_front() {
+            if let Some(answer) = self.buffered_answers.pop_front() {
                 return answer;
             }
-            match eventually("an answer", self.link.receiver.recv()).await {
-                Some(FromOwner::Done { numbers }) => self.answers.extend(numbers.map(|number| (number, false))),
-                Some(FromOwner::NotLeader { number, .. }) => self.answers.push_back((number, true)),
+            match await_with_timeout("an answer", self.link.receiver.recv()).await {
+                Some(FromOwner::Done { request_numbers }) => {
+                    self.buffered_answers.extend(request_numbers.map(|request_number| (request_number, false)))
+                }
+                Some(FromOwner::NotLeader { request_number, .. }) => {
+                    self.buffered_answers.push_back((request_number, true))
+                }
                 other => panic!("{other:?}"),
             }
         }
@@ -88,38 +100,38 @@ impl FakeRouter {
 /// P3: the receiver leads again before it sees the second frame; that must not overtake the first.
 #[tokio::test(start_paused = true)]
 async fn frames_after_a_refusal_are_refused_until_the_sender_retransmits() {
-    let world = World::single_router().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let recipient = world.account_led_by(ROUTER_NAMES[0]).await;
+    let cluster = TestCluster::single_router().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let recipient = cluster.account_led_by(ROUTER_NAMES[0]).await;
     let receiving = manager.bind_available(&recipient, "phone").await;
-    let mut sender = FakeRouter::connect(&world, &recipient).await;
-    let verona = world.router(ROUTER_NAMES[0]);
-    verona.set_leader_active(shard(&recipient), false);
+    let mut sender = FakeRouter::connect(&cluster, &recipient).await;
+    let verona = cluster.router(ROUTER_NAMES[0]);
+    verona.set_leader_active(shard_of_account(&recipient), false);
     sender.send(1, "a", false).await;
     assert_eq!(sender.next_answer().await, (1, true));
-    verona.set_leader_active(shard(&recipient), true);
+    verona.set_leader_active(shard_of_account(&recipient), true);
     sender.send(2, "b", false).await;
     assert_eq!(sender.next_answer().await, (2, true));
     sender.send(3, "a", true).await;
     sender.send(4, "b", false).await;
     assert_eq!((sender.next_answer().await, sender.next_answer().await), ((3, false), (4, false)));
-    assert_eq!(manager.next_ids(receiving, 2).await, ["a", "b"]);
+    assert_eq!(manager.next_stanza_ids(receiving, 2).await, ["a", "b"]);
     manager.assert_no_stanzas(receiving).await;
 }
 
 /// P2: the first link breaks before the sending router gets its ack, so that router retransmits over a new link.
 #[tokio::test(start_paused = true)]
 async fn stanza_retransmitted_over_another_link_is_deduplicated() {
-    let world = World::single_router().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let recipient = world.account_led_by(ROUTER_NAMES[0]).await;
+    let cluster = TestCluster::single_router().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let recipient = cluster.account_led_by(ROUTER_NAMES[0]).await;
     let receiving = manager.bind_available(&recipient, "phone").await;
     for _ in 0..2 {
-        let mut sender = FakeRouter::connect(&world, &recipient).await;
+        let mut sender = FakeRouter::connect(&cluster, &recipient).await;
         sender.send(1, "once", false).await;
         assert_eq!(sender.next_answer().await, (1, false));
     }
-    assert_eq!(manager.next_ids(receiving, 1).await, ["once"]);
+    assert_eq!(manager.next_stanza_ids(receiving, 1).await, ["once"]);
     manager.assert_no_stanzas(receiving).await;
 }
 
@@ -127,71 +139,78 @@ async fn stanza_retransmitted_over_another_link_is_deduplicated() {
 /// with that leader, after the client was told that the message was handled.
 #[tokio::test(start_paused = true)]
 async fn full_account_queue_is_reported_to_the_forwarding_router() {
-    let world = World::single_router().await;
-    let recipient = world.account_led_by(ROUTER_NAMES[0]).await;
-    let mut sender = FakeRouter::connect(&world, &recipient).await;
-    world.router(ROUTER_NAMES[0]).active_shard_leader(shard(&recipient)).expect("the router leads the shard").suspend();
-    let too_many = QUEUED_MAX as u64 + 1;
+    let cluster = TestCluster::single_router().await;
+    let recipient = cluster.account_led_by(ROUTER_NAMES[0]).await;
+    let mut sender = FakeRouter::connect(&cluster, &recipient).await;
+    cluster
+        .router(ROUTER_NAMES[0])
+        .active_shard_leader(shard_of_account(&recipient))
+        .expect("the router leads the shard")
+        .suspend();
+    let too_many = QUEUED_EVENTS_PER_SENDER_MAX as u64 + 1;
     for number in 1..=too_many {
         sender.send(number, "delayed", false).await;
     }
-    let answer = eventually("an answer", sender.link.receiver.recv()).await;
-    assert!(matches!(answer, Some(FromOwner::Failed { number, .. }) if number == too_many), "{answer:?}");
+    let answer = await_with_timeout("an answer", sender.link.receiver.recv()).await;
+    assert!(
+        matches!(answer, Some(FromOwner::Failed { request_number: number, .. }) if number == too_many),
+        "{answer:?}"
+    );
 }
 
 /// P3: a router that sends a room's presence is the room's leader, even if it has not been announced yet. Presence from the previous
 /// leader is then stale.
 #[tokio::test(start_paused = true)]
 async fn presence_from_new_room_leader_makes_old_leader_presence_stale() {
-    let world = World::single_router().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let recipient = world.account_led_by(ROUTER_NAMES[0]).await;
+    let cluster = TestCluster::single_router().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let recipient = cluster.account_led_by(ROUTER_NAMES[0]).await;
     let receiving = manager.bind_as(&recipient, Some("phone")).await;
-    let sender = FakeRouter::connect(&world, &recipient).await;
-    sender.send_reordered_presence(&world, manager.jid(receiving)).await;
-    assert_eq!(manager.next_ids(receiving, 1).await, ["new"]);
+    let sender = FakeRouter::connect(&cluster, &recipient).await;
+    sender.send_reordered_presence(&cluster, manager.jid(receiving)).await;
+    assert_eq!(manager.next_stanza_ids(receiving, 1).await, ["new"]);
     manager.assert_no_stanzas(receiving).await;
 }
 
 /// P7: if the queues are too full to query the room again, its stale presence is delivered. It is usually still correct.
 #[tokio::test(start_paused = true)]
 async fn stale_room_presence_is_delivered_when_the_room_cannot_be_queried() {
-    let world = World::single_router().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let recipient = world.account_led_by(ROUTER_NAMES[0]).await;
+    let cluster = TestCluster::single_router().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let recipient = cluster.account_led_by(ROUTER_NAMES[0]).await;
     let receiving = manager.bind_as(&recipient, Some("phone")).await;
-    let sender = FakeRouter::connect(&world, &recipient).await;
-    let (verona, other_shard) = (world.router(ROUTER_NAMES[0]), ShardId((receiving.shard.0 + 1) % SHARDS));
+    let sender = FakeRouter::connect(&cluster, &recipient).await;
+    let (verona, other_shard) = (cluster.router(ROUTER_NAMES[0]), ShardId((receiving.shard.0 + 1) % SHARD_COUNT));
     verona.set_leader_active(other_shard, false);
     let user = |number: usize| Jid::parse(&format!("witch{number}@example.com/broom")).expect("a JID");
-    for number in 0..=PENDING_MAX / 4 {
+    for number in 0..=PENDING_STANZAS_MAX / 4 {
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe));
         let arrived = RoutedStanza { stanza: Arc::new(probe), ingress: None, guard: AckGuard::none() };
-        verona.lanes.push(other_shard, Forward::Single(arrived)).expect("the lanes have capacity");
+        verona.lanes.push(other_shard, ForwardItem::Single(arrived)).expect("the lanes have capacity");
         verona.lanes.defer_probe(user(number), recipient.clone().into());
     }
-    sender.send_reordered_presence(&world, manager.jid(receiving)).await;
-    assert_eq!(manager.next_ids(receiving, 2).await, ["new", "old"]);
+    sender.send_reordered_presence(&cluster, manager.jid(receiving)).await;
+    assert_eq!(manager.next_stanza_ids(receiving, 2).await, ["new", "old"]);
 }
 
 /// A leader that is still applying earlier entries reports no leader. The sender must keep the leader that it knows for that term.
 #[tokio::test(start_paused = true)]
 async fn refusal_without_leader_hint_does_not_clear_the_known_leader() {
-    let world = World::three_routers().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let sender = world.account_led_by(ROUTER_NAMES[0]).await;
-    let recipient = world.account_led_by(ROUTER_NAMES[1]).await;
+    let cluster = TestCluster::three_routers().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let sender = cluster.account_led_by(ROUTER_NAMES[0]).await;
+    let recipient = cluster.account_led_by(ROUTER_NAMES[1]).await;
     let sending = manager.bind_as(&sender, None).await;
     let receiving = manager.bind_available(&recipient, "phone").await;
-    let (verona, padua) = (world.router(ROUTER_NAMES[0]), world.router(ROUTER_NAMES[1]));
-    let known = verona.leader(shard(&recipient));
+    let (verona, padua) = (cluster.router(ROUTER_NAMES[0]), cluster.router(ROUTER_NAMES[1]));
+    let known = verona.leader(shard_of_account(&recipient));
     verona.learn_leader(vesta_wire::attach::Leader { node: None, ..known });
-    assert_eq!(verona.leader(shard(&recipient)), known);
-    padua.set_leader_active(shard(&recipient), false);
-    manager.send_xml(sending, &super::manager::chat(&recipient, "delayed"));
+    assert_eq!(verona.leader(shard_of_account(&recipient)), known);
+    padua.set_leader_active(shard_of_account(&recipient), false);
+    manager.send_xml(sending, &super::manager::chat_message_xml(&recipient, "delayed"));
     manager.assert_no_stanzas(receiving).await;
-    padua.set_leader_active(shard(&recipient), true);
-    assert_eq!(manager.next_ids(receiving, 1).await, ["delayed"]);
+    padua.set_leader_active(shard_of_account(&recipient), true);
+    assert_eq!(manager.next_stanza_ids(receiving, 1).await, ["delayed"]);
     manager.wait_all_accepted(sending).await;
 }
 
@@ -199,23 +218,24 @@ async fn refusal_without_leader_hint_does_not_clear_the_known_leader() {
 /// are complete.
 #[tokio::test(start_paused = true)]
 async fn request_is_answered_after_its_effects_reach_other_shards() {
-    let world = World::three_routers().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let (owner, contact) = (world.account_led_by(ROUTER_NAMES[0]).await, world.account_led_by(ROUTER_NAMES[1]).await);
-    world.subscribe_mutually(&owner, &contact).await;
+    let cluster = TestCluster::three_routers().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (owner, contact) =
+        (cluster.account_led_by(ROUTER_NAMES[0]).await, cluster.account_led_by(ROUTER_NAMES[1]).await);
+    cluster.subscribe_mutually(&owner, &contact).await;
     let owner_session = manager.bind_as(&owner, None).await;
     let contact_session = manager.bind_available(&contact, "phone").await;
     manager.send_xml(contact_session, "<iq type='get' id='interested'><query xmlns='jabber:iq:roster'/></iq>");
     manager.receive_until(contact_session, |stanza| stanza.id.as_deref() == Some("interested")).await;
-    let padua = world.router(ROUTER_NAMES[1]);
-    padua.set_leader_active(shard(&contact), false);
+    let padua = cluster.router(ROUTER_NAMES[1]);
+    padua.set_leader_active(shard_of_account(&contact), false);
     let item = format!("<item jid='{contact}' subscription='remove'/>");
     manager.send_xml(
         owner_session,
         &format!("<iq type='set' id='remove'><query xmlns='jabber:iq:roster'>{item}</query></iq>"),
     );
     manager.assert_no_stanzas(owner_session).await;
-    padua.set_leader_active(shard(&contact), true);
+    padua.set_leader_active(shard_of_account(&contact), true);
     let is_unsubscribe = |stanza: &Envelope| stanza.kind == StanzaType::Presence(PresenceType::Unsubscribe);
     manager.receive_until(contact_session, is_unsubscribe).await;
     assert_eq!(manager.next_stanza(owner_session).await.id.as_deref(), Some("remove"));

@@ -13,8 +13,8 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 use vesta_wire::attach::{
-    BoundSession, Digest, EndReason, Inbound, Leader, RequestId, Resumable, ResumedSession, ToManager, ToRouter,
-    VERSION,
+    BoundSession, EndReason, InboundEvent, Leader, PROTOCOL_VERSION, RequestId, ResumedSession, ResumptionDigest,
+    ResumptionParameters, ToManager, ToRouter,
 };
 use vesta_wire::high_water::{HighWaterMarks, ReceivedMessages};
 use vesta_wire::{ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term};
@@ -22,17 +22,19 @@ use vesta_xmpp::management::Refusal;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, FullJid, StanzaType, ns};
 
-use super::world::{EXTRA_ROUTERS, Network, ROUTER_NAMES, SHARDS, World, eventually, shard};
+use super::test_cluster::{
+    EXTRA_ROUTERS, Network, ROUTER_NAMES, SHARD_COUNT, TestCluster, await_with_timeout, shard_of_account,
+};
 
 /// A connection manager, linked to every router.
-pub(super) struct Manager {
+pub(super) struct FakeManager {
     name: ManagerName,
     network: Arc<Network>,
     links: HashMap<&'static str, mpsc::Sender<ToRouter>>,
     frames: mpsc::Receiver<(&'static str, Option<ToManager>)>,
     frames_sender: mpsc::Sender<(&'static str, Option<ToManager>)>,
     leaders: HashMap<ShardId, Leader>,
-    nodes: HashMap<NodeId, &'static str>,
+    router_names_by_node: HashMap<NodeId, &'static str>,
     sessions: HashMap<SessionId, Session>,
     replies: HashMap<RequestId, ToManager>,
     last_request_id: u64,
@@ -55,10 +57,10 @@ pub(super) struct Manager {
 
 /// The manager's state of one session.
 pub(super) struct Session {
-    bound: BoundSession,
+    bound_session: BoundSession,
     stream: StreamId,
     /// The frames that were sent and not accepted yet. They follow `last_accepted_sequence`.
-    unaccepted_events: VecDeque<Inbound>,
+    unaccepted_events: VecDeque<InboundEvent>,
     last_accepted_sequence: u64,
     last_received_sequence: u64,
     received_messages: ReceivedMessages,
@@ -76,9 +78,9 @@ pub(super) struct Session {
 }
 
 impl Session {
-    fn new(bound: BoundSession, stream: StreamId) -> Self {
+    fn new(bound_session: BoundSession, stream: StreamId) -> Self {
         Self {
-            bound,
+            bound_session,
             stream,
             unaccepted_events: VecDeque::new(),
             last_accepted_sequence: 0,
@@ -100,27 +102,27 @@ impl Session {
     }
 }
 
-impl Manager {
+impl FakeManager {
     /// Creates a manager, links it to every reachable router, and waits until it knows the leader of every shard.
-    pub(super) async fn attach(world: &World, name: &str) -> Self {
-        let mut manager = Self::unlinked(world, name);
-        manager.link_all();
+    pub(super) async fn attach(cluster: &TestCluster, name: &str) -> Self {
+        let mut manager = Self::without_links(cluster, name);
+        manager.connect_to_all_routers();
         manager.wait_for_leaders().await;
         manager
     }
 
-    fn unlinked(world: &World, name: &str) -> Self {
+    fn without_links(cluster: &TestCluster, name: &str) -> Self {
         static NEXT_INCARNATION: AtomicU64 = AtomicU64::new(1);
         let incarnation = NEXT_INCARNATION.fetch_add(1, Ordering::Relaxed);
         let (frames_sender, frames) = mpsc::channel(1024);
         Self {
             name: ManagerName { name: name.into(), incarnation },
-            network: world.network.clone(),
+            network: cluster.network.clone(),
             links: HashMap::new(),
             frames,
             frames_sender,
             leaders: HashMap::new(),
-            nodes: HashMap::new(),
+            router_names_by_node: HashMap::new(),
             sessions: HashMap::new(),
             replies: HashMap::new(),
             last_request_id: 0,
@@ -137,13 +139,13 @@ impl Manager {
     }
 
     /// Links to every router that can be reached and is not linked.
-    pub(super) fn link_all(&mut self) {
+    pub(super) fn connect_to_all_routers(&mut self) {
         for router in ROUTER_NAMES.into_iter().chain(EXTRA_ROUTERS) {
             if self.links.contains_key(router) {
                 continue;
             }
-            let Ok(mut link) = self.network.attach(&self.name.name, router) else { continue };
-            let hello = ToRouter::Hello { manager: self.name.clone(), version: VERSION };
+            let Ok(mut link) = self.network.open_manager_link(&self.name.name, router) else { continue };
+            let hello = ToRouter::Hello { manager: self.name.clone(), version: PROTOCOL_VERSION };
             link.sender.try_send(hello).expect("a new link has capacity");
             self.links.insert(router, link.sender);
             let frames = self.frames_sender.clone();
@@ -161,7 +163,7 @@ impl Manager {
     /// Processes frames until `event` completes.
     pub(super) async fn process_frames_during<T>(&mut self, description: &str, event: impl Future<Output = T>) -> T {
         let mut event = std::pin::pin!(event);
-        eventually(description, async {
+        await_with_timeout(description, async {
             loop {
                 tokio::select! {
                     value = &mut event => return value,
@@ -174,10 +176,10 @@ impl Manager {
 
     /// Waits until the leaders of all shards are known and linked.
     pub(super) async fn wait_for_leaders(&mut self) {
-        eventually("all shards have leaders", async {
-            while (0..SHARDS).any(|shard| self.link_to(ShardId(shard)).is_none()) {
+        await_with_timeout("all shards have leaders", async {
+            while (0..SHARD_COUNT).any(|shard| self.link_to(ShardId(shard)).is_none()) {
                 // An unreachable router may be back.
-                self.link_all();
+                self.connect_to_all_routers();
                 let _ = tokio::time::timeout(RETRY_INTERVAL, self.process_frame()).await;
             }
         })
@@ -186,7 +188,7 @@ impl Manager {
 
     /// Waits until another router leads a shard.
     pub(super) async fn wait_for_new_leader(&mut self, shard: ShardId, old: &str) -> &'static str {
-        eventually("the shard has another leader", async {
+        await_with_timeout("the shard has another leader", async {
             loop {
                 match self.leader(shard) {
                     Some(leader) if leader != old => return leader,
@@ -199,7 +201,7 @@ impl Manager {
 
     /// The leader of a shard, as far as the manager knows.
     pub(super) fn leader(&self, shard: ShardId) -> Option<&'static str> {
-        self.nodes.get(&self.leaders.get(&shard)?.node?).copied()
+        self.router_names_by_node.get(&self.leaders.get(&shard)?.node?).copied()
     }
 
     fn link_to(&self, shard: ShardId) -> Option<&mpsc::Sender<ToRouter>> {
@@ -224,7 +226,7 @@ impl Manager {
                 }
                 () = tokio::time::sleep_until(self.relink_at) => {
                     self.relink_at = Instant::now() + RETRY_INTERVAL;
-                    self.link_all();
+                    self.connect_to_all_routers();
                 }
             }
         };
@@ -244,11 +246,11 @@ impl Manager {
 
     /// Sends a request to the leader of an account's shard until it is answered.
     pub(super) async fn request(&mut self, account: &BareJid, frame: impl Fn(RequestId) -> ToRouter) -> ToManager {
-        eventually("an answer", async {
+        await_with_timeout("an answer", async {
             loop {
                 match self.request_once(account, &frame).await {
                     Some(ToManager::NotLeader { .. }) | None => {
-                        self.link_all();
+                        self.connect_to_all_routers();
                         self.process_frames_until_idle(RETRY_INTERVAL).await;
                     }
                     Some(reply) => return reply,
@@ -265,7 +267,7 @@ impl Manager {
         frame: impl Fn(RequestId) -> ToRouter,
     ) -> Option<ToManager> {
         let request = self.next_request_id();
-        let link = self.link_to(shard(account))?.clone();
+        let link = self.link_to(shard_of_account(account))?.clone();
         link.try_send(frame(request)).ok()?;
         while !self.replies.contains_key(&request) {
             if link.is_closed() {
@@ -318,17 +320,29 @@ impl Manager {
     }
 
     /// Enables resumption for a session, and waits until the router knows. From then on its client acknowledges only through
-    /// [`Manager::acknowledge`].
-    pub(super) async fn enable_resumption(&mut self, id: SessionId, digest: Digest) {
+    /// [`FakeManager::acknowledge`].
+    pub(super) async fn enable_resumption(&mut self, id: SessionId, digest: ResumptionDigest) {
         self.enable_resumption_with_timeout(id, digest, 300).await;
     }
 
-    /// Like [`Manager::enable_resumption`], with a resumption timeout of `seconds`.
-    pub(super) async fn enable_resumption_with_timeout(&mut self, id: SessionId, digest: Digest, seconds: u32) {
+    /// Like [`FakeManager::enable_resumption`], with a resumption timeout of `seconds`.
+    pub(super) async fn enable_resumption_with_timeout(
+        &mut self,
+        id: SessionId,
+        secret_digest: ResumptionDigest,
+        seconds: u32,
+    ) {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.unacked_queue = Some(VecDeque::new());
-        let sent_before = Sequence(session.last_received_sequence);
-        self.submit(id, Inbound::Resumable(Resumable { digest, seconds, sent_before }));
+        let sent_before_enable = Sequence(session.last_received_sequence);
+        self.submit(
+            id,
+            InboundEvent::Resumable(ResumptionParameters {
+                secret_digest,
+                timeout_seconds: seconds,
+                sent_before_enable,
+            }),
+        );
         self.wait_all_accepted(id).await;
     }
 
@@ -336,7 +350,7 @@ impl Manager {
     pub(super) fn acknowledge(&mut self, id: SessionId, count: usize) {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.unacked_queue.as_mut().expect("stream management is enabled").drain(..count);
-        let (epoch, sequence) = (session.bound.epoch, Sequence(session.last_delivered_sequence()));
+        let (epoch, sequence) = (session.bound_session.epoch, Sequence(session.last_delivered_sequence()));
         self.send(id.shard, ToRouter::Delivered { session: id, epoch, sequence });
     }
 
@@ -355,7 +369,7 @@ impl Manager {
     pub(super) fn lose_connection(&mut self, id: SessionId) {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.is_detached = true;
-        let epoch = session.bound.epoch;
+        let epoch = session.bound_session.epoch;
         self.send(id.shard, ToRouter::Detached { session: id, epoch });
     }
 
@@ -363,9 +377,9 @@ impl Manager {
     pub(super) async fn resume(
         &mut self,
         account: &BareJid,
-        session: u64,
-        digest: Digest,
-        handled: u32,
+        session_number: u64,
+        secret_digest: ResumptionDigest,
+        handled_count: u32,
     ) -> Result<(SessionId, u64), Refusal> {
         self.last_stream_id += 1;
         let stream = StreamId(self.last_stream_id);
@@ -373,35 +387,35 @@ impl Manager {
         let resume_frame = |request| {
             let account = account.clone();
             ToRouter::Resume {
-                login: Default::default(),
-                generation: None,
+                login_description: Default::default(),
+                credential_generation: None,
                 request,
                 account,
-                session,
-                digest,
-                handled,
+                session_number,
+                secret_digest,
+                handled_count,
                 stream,
             }
         };
         let reply = self.request(&account.clone(), resume_frame).await;
         let ToManager::Resumed { result, .. } = reply else { panic!("neither resumed nor refused: {reply:?}") };
         let resumed = result?;
-        let id = resumed.bound.session;
+        let id = resumed.bound_session.session;
         // The frames that followed the answer have already been processed.
-        let session = self.sessions.get_mut(&id).expect("inserted when the answer arrived");
-        session.stream = stream;
+        let session_number = self.sessions.get_mut(&id).expect("inserted when the answer arrived");
+        session_number.stream = stream;
         self.announce_if_leader_changed(id);
-        Ok((id, resumed.accepted.0 - resumed.received_before.0))
+        Ok((id, resumed.last_accepted.0 - resumed.received_before_enable.0))
     }
 
     fn insert_resumed(&mut self, resumed: &ResumedSession) {
-        let mut session = Session::new(resumed.bound.clone(), StreamId(self.last_stream_id));
-        session.last_accepted_sequence = resumed.accepted.0;
-        session.last_received_sequence = resumed.delivered.0;
+        let mut session = Session::new(resumed.bound_session.clone(), StreamId(self.last_stream_id));
+        session.last_accepted_sequence = resumed.last_accepted.0;
+        session.last_received_sequence = resumed.last_delivered.0;
         session.received_messages = resumed.received_messages.clone();
         session.high_water_marks = resumed.high_water_marks.clone();
         session.unacked_queue = Some(VecDeque::new());
-        self.sessions.insert(resumed.bound.session, session);
+        self.sessions.insert(resumed.bound_session.session, session);
     }
 
     /// Binds a resource and sends its initial presence. Discards the stanzas received up to the echo of that presence.
@@ -420,7 +434,7 @@ impl Manager {
 
     /// A session's address.
     pub(super) fn jid(&self, id: SessionId) -> &FullJid {
-        &self.sessions[&id].bound.jid
+        &self.sessions[&id].bound_session.jid
     }
 
     /// Sets whether stanzas sent to this manager are dropped.
@@ -456,19 +470,19 @@ impl Manager {
     pub(super) fn send_xml(&mut self, id: SessionId, xml: &str) {
         let mut stanza = parse_stanza(xml);
         stanza.from = Some(self.jid(id).clone().into());
-        self.submit(id, Inbound::Stanza(Arc::new(stanza), Trace::NONE));
+        self.submit(id, InboundEvent::Stanza(Arc::new(stanza), Trace::NONE));
     }
 
     /// Closes a session's stream from the client's side.
     pub(super) fn close_stream(&mut self, id: SessionId) {
-        self.submit(id, Inbound::Ended(EndReason::Closed));
+        self.submit(id, InboundEvent::Ended(EndReason::Closed));
     }
 
-    fn submit(&mut self, id: SessionId, event: Inbound) {
+    fn submit(&mut self, id: SessionId, event: InboundEvent) {
         let session = self.sessions.get_mut(&id).expect("a session");
         session.unaccepted_events.push_back(event.clone());
         let sequence = Sequence(session.last_accepted_sequence + session.unaccepted_events.len() as u64);
-        let epoch = session.bound.epoch;
+        let epoch = session.bound_session.epoch;
         if session.announced_term.is_none() {
             self.send(id.shard, ToRouter::Inbound { session: id, epoch, sequence, event });
         }
@@ -476,7 +490,7 @@ impl Manager {
 
     /// The next stanza that the session receives.
     pub(super) async fn next_stanza(&mut self, id: SessionId) -> Envelope {
-        eventually("a stanza", async {
+        await_with_timeout("a stanza", async {
             loop {
                 if let Some(stanza) = self.sessions.get_mut(&id).expect("a session").inbox.pop_front() {
                     return stanza;
@@ -498,7 +512,7 @@ impl Manager {
     }
 
     /// The ids of the next messages that the session receives.
-    pub(super) async fn next_ids(&mut self, id: SessionId, count: usize) -> Vec<String> {
+    pub(super) async fn next_stanza_ids(&mut self, id: SessionId, count: usize) -> Vec<String> {
         let mut ids = Vec::new();
         while ids.len() < count {
             let stanza = self.next_stanza(id).await;
@@ -509,7 +523,7 @@ impl Manager {
 
     /// Waits until everything that the session has sent is accepted.
     pub(super) async fn wait_all_accepted(&mut self, id: SessionId) {
-        eventually("everything is accepted", async {
+        await_with_timeout("everything is accepted", async {
             while !self.sessions[&id].unaccepted_events.is_empty() {
                 self.process_frame().await;
             }
@@ -519,7 +533,7 @@ impl Manager {
 
     /// Waits until the session's stream is closed by the router.
     pub(super) async fn wait_closed(&mut self, id: SessionId) -> StreamCondition {
-        eventually("the stream is closed", async {
+        await_with_timeout("the stream is closed", async {
             loop {
                 if let Some(condition) = self.sessions[&id].close_condition {
                     return condition;
@@ -556,7 +570,7 @@ impl Manager {
     }
 
     /// How many announcements were sent.
-    pub(super) fn times_announced(&self) -> u64 {
+    pub(super) fn announcements_sent(&self) -> u64 {
         self.announcements_sent
     }
 
@@ -583,6 +597,6 @@ pub(super) fn to_xml(stanza: &Envelope) -> String {
 }
 
 /// A chat message.
-pub(super) fn chat(to: &BareJid, id: &str) -> String {
+pub(super) fn chat_message_xml(to: &BareJid, id: &str) -> String {
     format!("<message to='{to}' id='{id}' type='chat'><body>{id}</body></message>")
 }

@@ -3,7 +3,7 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | [`world`] | the fixture: routers, their store, and the links between them |
+//! | [`test_cluster`] | the fixture: routers, their store, and the links between them |
 //! | [`manager`] | fake connection managers |
 //! | [`user_pair`] | a sender and a recipient |
 //! | [`module`] | a module that records undeliverable messages and panics on request |
@@ -41,6 +41,6 @@ mod rooms;
 mod scaling;
 mod sessions;
 mod simulation;
+mod test_cluster;
 mod unstored;
 mod user_pair;
-mod world;

@@ -48,7 +48,7 @@ impl Module for TestModule {
         hooks.inbound_message(Order::Records, self.clone());
         hooks.message_delivered(Order::Copies, self.clone());
         hooks.registration(self.clone());
-        hooks.archive_retention(ARCHIVE_RETENTION_MS);
+        hooks.set_archive_retention(ARCHIVE_RETENTION_MS);
         hooks.iq_get(PANIC_NAMESPACE, "query", Scope::OwnAccount, self);
     }
 }

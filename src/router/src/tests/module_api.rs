@@ -9,9 +9,9 @@ use vesta_engine::module::{Module, Spec};
 use vesta_engine::{DeliveryClass, Slot};
 use vesta_xmpp::{Envelope, MessageType, StanzaType};
 
-use super::manager::Manager;
-use super::resumption::DIGEST;
-use super::world::{ROUTER_NAMES, World};
+use super::manager::FakeManager;
+use super::resumption::SECRET_DIGEST;
+use super::test_cluster::{ROUTER_NAMES, TestCluster};
 
 /// Appends each activity event of a session to a slot, and sends the list to the account one second later.
 struct ActivityRecorder;
@@ -37,7 +37,9 @@ impl Hook<SessionActivity> for ActivityRecorder {
         let before = session.slots.get(ACTIVITY_SLOT).cloned().unwrap_or_default();
         let list = [&before, format!("{activity:?}").as_bytes()].concat();
         context.set_slot(session, ACTIVITY_SLOT, Some(list.into())).await.expect("the shard commits");
-        context.after(Duration::from_secs(1), Arc::new(ActivityRecorder)).map_or_else(Flow::Reject, |()| Flow::Continue)
+        context
+            .call_after(Duration::from_secs(1), Arc::new(ActivityRecorder))
+            .map_or_else(Flow::Reject, |()| Flow::Continue)
     }
 }
 
@@ -54,19 +56,19 @@ impl Hook<Timer> for ActivityRecorder {
 
 #[tokio::test(start_paused = true)]
 async fn module_sees_detach_and_resume_and_its_slot_survives_a_leader_change() {
-    let world = World::with_modules(vec![Arc::new(ActivityRecorder)]).await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let juliet = world.account_led_by(ROUTER_NAMES[0]).await;
+    let cluster = TestCluster::with_modules(vec![Arc::new(ActivityRecorder)]).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let juliet = cluster.account_led_by(ROUTER_NAMES[0]).await;
     let (phone, desktop) =
         (manager.bind_available(&juliet, "phone").await, manager.bind_available(&juliet, "desktop").await);
     let is_report = |stanza: &Envelope| stanza.kind == StanzaType::Message(MessageType::Headline);
-    manager.enable_resumption(phone, DIGEST).await;
+    manager.enable_resumption(phone, SECRET_DIGEST).await;
     manager.lose_connection(phone);
     assert_eq!(manager.receive_until(desktop, is_report).await.id.as_deref(), Some("Detached"));
 
-    world.kill(ROUTER_NAMES[0]);
+    cluster.kill(ROUTER_NAMES[0]);
     manager.wait_for_new_leader(phone.shard, ROUTER_NAMES[0]).await;
-    manager.resume(&juliet, phone.number, DIGEST, 0).await.expect("the session is there");
+    manager.resume(&juliet, phone.number, SECRET_DIGEST, 0).await.expect("the session is there");
     // The manager also announces the session to the new leader, which counts as a resumption.
     assert_eq!(manager.receive_until(desktop, is_report).await.id.as_deref(), Some("DetachedResumedResumed"));
 }

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 use vesta_telemetry::Trace;
 
-use vesta_modules::xep0045_muc::Rooms;
-use vesta_wire::attach::VERSION;
+use vesta_modules::xep0045_muc::MucService;
+use vesta_wire::attach::PROTOCOL_VERSION;
 use vesta_wire::forward::{IngressId, ToOwner};
 use vesta_wire::link::ForwardLink;
 use vesta_wire::{Epoch, NodeId, Sequence, SessionId, Term};
 use vesta_xmpp::{BareJid, Envelope, Flags, Jid, MessageType, PresenceType, StanzaType};
 
-use super::manager::{Manager, to_xml};
+use super::manager::{FakeManager, to_xml};
 use super::rooms::{configure_room, join_room};
-use super::world::{ROUTER_NAMES, World, shard};
+use super::test_cluster::{ROUTER_NAMES, TestCluster, shard_of_account};
 
 /// Long enough for every frame to arrive.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -22,8 +22,8 @@ const MUC_JOIN_PAYLOAD: &str = "<x xmlns='http://jabber.org/protocol/muc'/>";
 
 /// One router with a room, its owner, and a guest. The test plays a second router and forwards stanzas in any order.
 struct RoomFixture {
-    world: World,
-    manager: Manager,
+    cluster: TestCluster,
+    manager: FakeManager,
     room: BareJid,
     owner: SessionId,
     guest: SessionId,
@@ -33,19 +33,20 @@ struct RoomFixture {
 
 impl RoomFixture {
     async fn new() -> Self {
-        let world =
-            World::single_router_with(vec![Arc::new(Rooms::new(&Default::default(), &Default::default()))]).await;
-        let mut manager = Manager::attach(&world, "cm-1").await;
-        let accounts = world.accounts_led_by(ROUTER_NAMES[0]).await;
+        let cluster =
+            TestCluster::single_router_with(vec![Arc::new(MucService::new(&Default::default(), &Default::default()))])
+                .await;
+        let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+        let accounts = cluster.accounts_led_by(ROUTER_NAMES[0]).await;
         let (owner, guest) =
             (manager.bind_available(&accounts[0], "pc").await, manager.bind_available(&accounts[1], "pc").await);
         let room = |number: u32| BareJid::parse(&format!("room{number}@rooms.example.com")).expect("a JID");
-        let room = (0..).map(room).find(|room| shard(room) != guest.shard).expect("a room in another shard");
+        let room = (0..).map(room).find(|room| shard_of_account(room) != guest.shard).expect("a room in another shard");
         join_room(&mut manager, owner, &room).await;
         configure_room(&mut manager, owner, &room, "").await;
-        let link = world.network.forward("elsewhere", ROUTER_NAMES[0]).expect("the router is up");
-        link.sender.send(ToOwner::Hello { node: NodeId(99), version: VERSION }).await.expect("the link is up");
-        Self { world, manager, room, owner, guest, link, frames_sent: 0 }
+        let link = cluster.network.open_forward_link("elsewhere", ROUTER_NAMES[0]).expect("the router is up");
+        link.sender.send(ToOwner::Hello { node: NodeId(99), version: PROTOCOL_VERSION }).await.expect("the link is up");
+        Self { cluster, manager, room, owner, guest, link, frames_sent: 0 }
     }
 
     fn guest_occupant_jid(&self) -> Jid {
@@ -60,13 +61,13 @@ impl RoomFixture {
         let mut stanza = stanza.with_from(self.manager.jid(self.guest).clone()).with_to(self.guest_occupant_jid());
         stanza.kind = StanzaType::Presence(kind);
         stanza.flags.set(flags);
-        let ingress = IngressId { session: self.guest, epoch: Epoch(1), sequence: Sequence(sequence), part: 0 };
+        let ingress = IngressId { session: self.guest, epoch: Epoch(1), sequence: Sequence(sequence), stanza_index: 0 };
         self.frames_sent += 1;
         let frame = ToOwner::Stanza {
-            number: self.frames_sent,
-            shard: shard(&self.room),
+            request_number: self.frames_sent,
+            shard: shard_of_account(&self.room),
             ingress: Some(ingress),
-            is_restart: false,
+            starts_retransmission: false,
             stanza: Arc::new(stanza),
             recipients: Vec::new(),
             term: Term(0),
@@ -109,12 +110,12 @@ async fn retransmitted_leave_of_a_removed_occupant_is_broadcast() {
 async fn stale_join_does_not_undo_a_leave_delayed_by_the_archive() {
     let mut fixture = RoomFixture::new().await;
     fixture.forward_guest_presence(9, PresenceType::Available, Flags::default()).await;
-    fixture.world.store.hold();
+    fixture.cluster.store.pause_writes();
     let message = format!("<message type='groupchat' to='{}'><body>!</body></message>", fixture.room);
     fixture.manager.send_xml(fixture.owner, &message);
     fixture.manager.process_frames_until_idle(IDLE_TIMEOUT).await;
     fixture.forward_guest_presence(11, PresenceType::Unavailable, Flags::default()).await;
-    fixture.world.store.release();
+    fixture.cluster.store.resume_writes();
     fixture.manager.receive_until(fixture.owner, |it| it.kind == StanzaType::Message(MessageType::Groupchat)).await;
     fixture.forward_guest_presence(10, PresenceType::Available, Flags::MAYBE_APPLIED).await;
     assert_eq!(fixture.last_presence_of_guest(fixture.owner), Some(StanzaType::Presence(PresenceType::Unavailable)));
@@ -123,23 +124,23 @@ async fn stale_join_does_not_undo_a_leave_delayed_by_the_archive() {
 /// The request's frame must stay unacknowledged while only the old leader holds the answer.
 #[tokio::test(start_paused = true)]
 async fn iq_answer_survives_a_broken_link_followed_by_a_leader_change() {
-    let world = World::with_modules(Vec::new()).await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let session = manager.bind_available(&world.account_led_by(ROUTER_NAMES[0]).await, "pc").await;
+    let cluster = TestCluster::with_modules(Vec::new()).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let session = manager.bind_available(&cluster.account_led_by(ROUTER_NAMES[0]).await, "pc").await;
     manager.wait_all_accepted(session).await;
     // The write ends after the link is cut.
-    world.store.set_latency(|| tokio::time::sleep(Duration::from_millis(140)));
+    cluster.store.set_latency(|| tokio::time::sleep(Duration::from_millis(140)));
     let item = "<query xmlns='jabber:iq:roster'><item jid='nurse@example.com'/></query>";
     manager.send_xml(session, &format!("<iq type='set' id='add'>{item}</iq>"));
     manager.process_frames_until_idle(Duration::from_millis(200)).await;
-    world.network.partition("cm-1");
+    cluster.network.partition("cm-1");
     manager.process_frames_until_idle(Duration::from_millis(50)).await;
     tokio::time::sleep(Duration::from_millis(100)).await;
     // The manager links again and learns which frames are done, but the answer is lost on its way.
     manager.set_drop_deliveries(true);
-    world.network.heal("cm-1");
+    cluster.network.heal("cm-1");
     manager.process_frames_until_idle(IDLE_TIMEOUT).await;
-    world.kill(ROUTER_NAMES[0]);
+    cluster.kill(ROUTER_NAMES[0]);
     manager.process_frames_until_idle(Duration::from_millis(50)).await;
     manager.set_drop_deliveries(false);
     let answer = manager.receive_until(session, |it| it.id.as_deref() == Some("add")).await;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
 use vesta_engine::Store;
-use vesta_modules::xep0045_muc::Rooms;
+use vesta_modules::xep0045_muc::MucService;
 use vesta_modules::xep0313_archive;
 use vesta_wire::SessionId;
 use vesta_wire::ids::shard_of;
@@ -15,16 +15,16 @@ use vesta_xmpp::payload::muc::status::Status;
 use vesta_xmpp::payload::muc::user::User;
 use vesta_xmpp::{BareJid, Envelope, FullJid, MessageType, PresenceType, StanzaType};
 
-use super::manager::{Manager, to_xml};
-use super::resumption::DIGEST;
-use super::world::{ROUTER_NAMES, SHARDS, World, eventually, shard};
-use crate::cluster::shards::{hand_over, set_active};
+use super::manager::{FakeManager, to_xml};
+use super::resumption::SECRET_DIGEST;
+use super::test_cluster::{ROUTER_NAMES, SHARD_COUNT, TestCluster, await_with_timeout, shard_of_account};
+use crate::cluster::shards::{set_leader_active, transfer_all_leaderships};
 
 /// A room with one occupant per test account, spread over two connection managers.
 struct RoomFixture {
-    world: World,
+    cluster: TestCluster,
     room: BareJid,
-    managers: [Manager; 2],
+    managers: [FakeManager; 2],
     /// Each occupant's manager index, session and count of sent messages.
     occupants: Vec<(usize, SessionId, usize)>,
 }
@@ -33,16 +33,16 @@ impl RoomFixture {
     /// Sets up a room whose shard the first router, Verona, leads. The occupants' accounts are spread over all three routers.
     async fn new() -> Self {
         let modules: Vec<Arc<dyn vesta_engine::module::Module>> =
-            vec![Arc::new(Rooms::new(&Default::default(), &Default::default()))];
-        let world = World::with_modules(modules).await;
-        let managers = [Manager::attach(&world, "cm-1").await, Manager::attach(&world, "cm-2").await];
+            vec![Arc::new(MucService::new(&Default::default(), &Default::default()))];
+        let cluster = TestCluster::with_modules(modules).await;
+        let managers = [FakeManager::attach(&cluster, "cm-1").await, FakeManager::attach(&cluster, "cm-2").await];
         let jid = |number: u32| BareJid::parse(&format!("room{number}@rooms.example.com")).expect("a JID");
         let is_led_by_first_router =
-            |room: &BareJid| world.leader(shard_of(room.as_str(), SHARDS)) == Some(ROUTER_NAMES[0]);
+            |room: &BareJid| cluster.leader(shard_of(room.as_str(), SHARD_COUNT)) == Some(ROUTER_NAMES[0]);
         let room = (0..1000).map(jid).find(is_led_by_first_router).expect("Verona leads a shard");
-        let mut fixture = Self { world, room, managers, occupants: Vec::new() };
+        let mut fixture = Self { cluster, room, managers, occupants: Vec::new() };
         for name in ROUTER_NAMES {
-            for account in fixture.world.accounts_led_by(name).await {
+            for account in fixture.cluster.accounts_led_by(name).await {
                 fixture.join_room(&account).await;
             }
         }
@@ -96,10 +96,10 @@ impl RoomFixture {
     }
 
     /// The number of fan-out copies sent over links in the whole cluster.
-    fn fan_out_copies(&self) -> u64 {
+    fn fan_out_copy_count(&self) -> u64 {
         let of_router = |name| {
             let (mut registry, mut text) = (Registry::default(), String::new());
-            self.world.router(name).metrics.register(&mut registry);
+            self.cluster.router(name).metrics.register(&mut registry);
             encode(&mut text, &registry).expect("writing to a string cannot fail");
             let value = text.lines().find_map(|line| line.strip_prefix("vesta_router_stanzas_spread_copies_total "));
             value.and_then(|value| value.parse::<u64>().ok()).expect("the metric exists")
@@ -128,7 +128,7 @@ impl RoomFixture {
     /// Asserts that every occupant received every message once, all in the same order and in each sender's order, and that nobody was seen
     /// to leave.
     async fn assert_delivered(mut self) {
-        eventually("everything is accepted", async {
+        await_with_timeout("everything is accepted", async {
             while self.unaccepted_count() > 0 {
                 self.process_frames_until_idle().await;
             }
@@ -158,7 +158,7 @@ impl RoomFixture {
 }
 
 /// Makes a session join a room, creating the room if necessary.
-pub(super) async fn join_room(manager: &mut Manager, session: SessionId, room: &BareJid) {
+pub(super) async fn join_room(manager: &mut FakeManager, session: SessionId, room: &BareJid) {
     let nick = manager.jid(session).local().expect("a localpart");
     let join = "<x xmlns='http://jabber.org/protocol/muc'/>";
     let presence = format!("<presence to='{room}/{nick}'>{join}</presence>");
@@ -167,7 +167,7 @@ pub(super) async fn join_room(manager: &mut Manager, session: SessionId, room: &
 }
 
 /// Submits the room's configuration form with these fields, as the room's creator.
-pub(super) async fn configure_room(manager: &mut Manager, session: SessionId, room: &BareJid, fields: &str) {
+pub(super) async fn configure_room(manager: &mut FakeManager, session: SessionId, room: &BareJid, fields: &str) {
     let form = format!("<x xmlns='jabber:x:data' type='submit'>{fields}</x>");
     let query = format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{form}</query>");
     manager.send_xml(session, &format!("<iq type='set' id='c' to='{room}'>{query}</iq>"));
@@ -188,7 +188,7 @@ async fn room_messages_arrive_once_and_in_one_order_when_the_leader_is_killed() 
             manager.process_frame().await;
         }
     }
-    fixture.world.kill(ROUTER_NAMES[0]);
+    fixture.cluster.kill(ROUTER_NAMES[0]);
     fixture.send_from_all(5);
     fixture.assert_delivered().await;
 }
@@ -198,7 +198,7 @@ async fn room_traffic_continues_during_leadership_transfer() {
     let mut fixture = RoomFixture::new().await;
     for name in [ROUTER_NAMES[0], ROUTER_NAMES[1]] {
         fixture.send_from_all(5);
-        hand_over(&fixture.world.router(name)).await;
+        transfer_all_leaderships(&fixture.cluster.router(name)).await;
         fixture.send_from_all(5);
     }
     fixture.assert_delivered().await;
@@ -208,14 +208,14 @@ async fn room_traffic_continues_during_leadership_transfer() {
 #[tokio::test(start_paused = true)]
 async fn room_message_refused_by_a_manager_is_delivered_by_the_next_leader() {
     let mut fixture = RoomFixture::new().await;
-    let leader = |shard| fixture.world.leader(shard);
+    let leader = |shard| fixture.cluster.leader(shard);
     let at_padua = fixture.occupants.iter().filter(|(_, session, _)| leader(session.shard) == Some(ROUTER_NAMES[1]));
     for (manager_index, session, _) in at_padua {
         fixture.managers[*manager_index].learn_next_term(session.shard);
     }
     fixture.send_from_all(2);
     fixture.process_frames_until_idle().await;
-    fixture.world.kill(ROUTER_NAMES[1]);
+    fixture.cluster.kill(ROUTER_NAMES[1]);
     fixture.assert_delivered().await;
 }
 
@@ -223,11 +223,11 @@ async fn room_message_refused_by_a_manager_is_delivered_by_the_next_leader() {
 #[tokio::test(start_paused = true)]
 async fn room_message_for_an_unreachable_manager_is_delivered_by_the_next_leader() {
     let mut fixture = RoomFixture::new().await;
-    fixture.world.network.partition("cm-1");
+    fixture.cluster.network.partition("cm-1");
     fixture.send_from_all(2);
     fixture.process_frames_until_idle().await;
-    fixture.world.kill(ROUTER_NAMES[1]);
-    fixture.world.network.heal("cm-1");
+    fixture.cluster.kill(ROUTER_NAMES[1]);
+    fixture.cluster.network.heal("cm-1");
     fixture.assert_delivered().await;
 }
 
@@ -236,21 +236,21 @@ async fn room_message_for_an_unreachable_manager_is_delivered_by_the_next_leader
 async fn room_messages_wait_for_leaderless_occupant_shards() {
     let mut fixture = RoomFixture::new().await;
     fixture.process_frames_until_idle().await;
-    let padua = fixture.world.router(ROUTER_NAMES[1]);
+    let padua = fixture.cluster.router(ROUTER_NAMES[1]);
     let leaderships = padua.all_shard_leaders();
-    leaderships.iter().for_each(|shard_leader| set_active(&padua, shard_leader, false));
+    leaderships.iter().for_each(|shard_leader| set_leader_active(&padua, shard_leader, false));
     // Verona leads the first occupant's shard, as it does the room's.
     let (manager_index, session, sent) = &mut fixture.occupants[0];
     let xml = format!("<message type='groupchat' id='0-{sent}' to='{}'><body>!</body></message>", fixture.room);
     fixture.managers[*manager_index].send_xml(*session, &xml);
     *sent += 1;
-    eventually("the sender's message is accepted", async {
+    await_with_timeout("the sender's message is accepted", async {
         while fixture.unaccepted_count() > 0 {
             fixture.process_frames_until_idle().await;
         }
     })
     .await;
-    leaderships.iter().for_each(|shard_leader| set_active(&padua, shard_leader, true));
+    leaderships.iter().for_each(|shard_leader| set_leader_active(&padua, shard_leader, true));
     fixture.assert_delivered().await;
 }
 
@@ -260,22 +260,22 @@ async fn stale_occupant_presence_from_an_old_leader_is_not_delivered() {
     let mut fixture = RoomFixture::new().await;
     fixture.process_frames_until_idle().await;
     // Verona cannot deliver to the occupants on Padua.
-    let padua = fixture.world.router(ROUTER_NAMES[1]);
+    let padua = fixture.cluster.router(ROUTER_NAMES[1]);
     let leaderships = padua.all_shard_leaders();
-    leaderships.iter().for_each(|shard_leader| set_active(&padua, shard_leader, false));
+    leaderships.iter().for_each(|shard_leader| set_leader_active(&padua, shard_leader, false));
     fixture.set_show(0, "away");
     fixture.process_frames_until_idle().await;
-    fixture.world.network.partition(ROUTER_NAMES[0]);
-    leaderships.iter().for_each(|shard_leader| set_active(&padua, shard_leader, true));
+    fixture.cluster.network.partition(ROUTER_NAMES[0]);
+    leaderships.iter().for_each(|shard_leader| set_leader_active(&padua, shard_leader, true));
     fixture.set_show(0, "dnd");
-    eventually("the next leader broadcasts the presence", async {
+    await_with_timeout("the next leader broadcasts the presence", async {
         while fixture.unaccepted_count() > 0 {
             fixture.process_frames_until_idle().await;
         }
     })
     .await;
     fixture.process_frames_until_idle().await;
-    fixture.world.network.heal(ROUTER_NAMES[0]);
+    fixture.cluster.network.heal(ROUTER_NAMES[0]);
     fixture.process_frames_until_idle().await;
     fixture.assert_all_received_presence(0, "dnd");
 }
@@ -285,11 +285,11 @@ async fn stale_occupant_presence_from_an_old_leader_is_not_delivered() {
 async fn undelivered_occupant_presence_survives_a_leader_change() {
     let mut fixture = RoomFixture::new().await;
     fixture.process_frames_until_idle().await;
-    fixture.world.network.partition("cm-1");
+    fixture.cluster.network.partition("cm-1");
     fixture.set_show(1, "away");
     fixture.managers[1].process_frames_until_idle(Duration::from_millis(200)).await;
-    hand_over(&fixture.world.router(ROUTER_NAMES[1])).await;
-    fixture.world.network.heal("cm-1");
+    transfer_all_leaderships(&fixture.cluster.router(ROUTER_NAMES[1])).await;
+    fixture.cluster.network.heal("cm-1");
     fixture.process_frames_until_idle().await;
     fixture.assert_all_received_presence(1, "away");
 }
@@ -301,20 +301,20 @@ async fn room_message_crosses_each_link_once() {
     fixture.process_frames_until_idle().await;
     // One copy from the room's leader to each other router that leads occupants, and one from each router to each of its occupants'
     // managers.
-    let leader = |shard| fixture.world.leader(shard).expect("every shard has a leader");
+    let leader = |shard| fixture.cluster.leader(shard).expect("every shard has a leader");
     let links: HashSet<_> =
         fixture.occupants.iter().map(|(manager_index, session, _)| (leader(session.shard), *manager_index)).collect();
     let mut routers: HashSet<_> = links.iter().map(|(router, _)| *router).collect();
-    routers.remove(leader(shard(&fixture.room)));
+    routers.remove(leader(shard_of_account(&fixture.room)));
     let link_count = routers.len() as u64 + links.len() as u64;
     for messages in [1, 3] {
-        let before = fixture.fan_out_copies();
+        let before = fixture.fan_out_copy_count();
         let (manager_index, session, _) = fixture.occupants[0];
         let message = format!("<message type='groupchat' to='{}'><body>!</body></message>", fixture.room);
         (0..messages).for_each(|_| fixture.managers[manager_index].send_xml(session, &message));
         fixture.process_frames_until_idle().await;
         // Copies are counted by the stanza's memory address, so two stanzas may be counted as one.
-        let fan_out_copies = fixture.fan_out_copies() - before;
+        let fan_out_copies = fixture.fan_out_copy_count() - before;
         assert!(
             (1..=messages * link_count).contains(&fan_out_copies),
             "{fan_out_copies} copies of {messages} went over {link_count} links"
@@ -326,12 +326,12 @@ async fn room_message_crosses_each_link_once() {
 #[tokio::test(start_paused = true)]
 async fn expired_room_archive_messages_are_pruned() {
     let archive = xep0313_archive::Config { retention_days: 1, ..xep0313_archive::Config::default() };
-    let world = World::with_modules(vec![Arc::new(Rooms::new(&Default::default(), &archive))]).await;
+    let cluster = TestCluster::with_modules(vec![Arc::new(MucService::new(&Default::default(), &archive))]).await;
     let room = BareJid::parse("coven@rooms.example.com").expect("a JID");
-    world.create_account(&room).await;
-    world.store_message(&room, 1).await;
-    eventually("the old message is gone", async {
-        while !world.store.stored_messages(&room).is_empty() {
+    cluster.create_account(&room).await;
+    cluster.store_message(&room, 1).await;
+    await_with_timeout("the old message is gone", async {
+        while !cluster.store.stored_messages(&room).is_empty() {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
     })
@@ -341,9 +341,11 @@ async fn expired_room_archive_messages_are_pruned() {
 /// A single process loses all room occupancy when it exits.
 #[tokio::test(start_paused = true)]
 async fn temporary_room_is_destroyed_after_a_full_cluster_restart() {
-    let world = World::single_router_with(vec![Arc::new(Rooms::new(&Default::default(), &Default::default()))]).await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let session = manager.bind_available(&world.account_led_by(ROUTER_NAMES[0]).await, "phone").await;
+    let cluster =
+        TestCluster::single_router_with(vec![Arc::new(MucService::new(&Default::default(), &Default::default()))])
+            .await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let session = manager.bind_available(&cluster.account_led_by(ROUTER_NAMES[0]).await, "phone").await;
     let [coven, heath] = ["coven", "heath"].map(|name| BareJid::parse(&format!("{name}@rooms.example.com")));
     let (coven, heath) = (coven.expect("a JID"), heath.expect("a JID"));
     for (room, persistent) in [(&coven, 0), (&heath, 1)] {
@@ -351,15 +353,15 @@ async fn temporary_room_is_destroyed_after_a_full_cluster_restart() {
         let field = format!("<field var='muc#roomconfig_persistentroom'><value>{persistent}</value></field>");
         configure_room(&mut manager, session, room, &field).await;
     }
-    world.kill(ROUTER_NAMES[0]);
-    world.start(ROUTER_NAMES[0]).await.expect("the router restarts");
-    eventually("the temporary room is destroyed", async {
-        while world.store.account_exists(&coven).await != Ok(false) {
+    cluster.kill(ROUTER_NAMES[0]);
+    cluster.start(ROUTER_NAMES[0]).await.expect("the router restarts");
+    await_with_timeout("the temporary room is destroyed", async {
+        while cluster.store.account_exists(&coven).await != Ok(false) {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
     })
     .await;
-    assert_eq!(world.store.account_exists(&heath).await, Ok(true));
+    assert_eq!(cluster.store.account_exists(&heath).await, Ok(true));
 }
 
 /// P5: the next leader knows the occupants and treats none of them as gone.
@@ -368,7 +370,7 @@ async fn occupied_temporary_room_survives_a_leader_change() {
     let mut fixture = RoomFixture::new().await;
     // A join that is not yet complete would be processed again.
     fixture.process_frames_until_idle().await;
-    fixture.world.kill(ROUTER_NAMES[0]);
+    fixture.cluster.kill(ROUTER_NAMES[0]);
     let [one, other] = &mut fixture.managers;
     let one_minute = || tokio::time::sleep(Duration::from_secs(60));
     tokio::join!(
@@ -384,8 +386,8 @@ async fn occupied_temporary_room_survives_a_leader_change() {
 async fn retransmitted_room_message_is_not_acked_while_first_copy_is_in_flight() {
     let mut fixture = RoomFixture::new().await;
     fixture.process_frames_until_idle().await;
-    let account = fixture.world.account_led_by(ROUTER_NAMES[2]).await;
-    let mut third = Manager::attach(&fixture.world, "cm-3").await;
+    let account = fixture.cluster.account_led_by(ROUTER_NAMES[2]).await;
+    let mut third = FakeManager::attach(&fixture.cluster, "cm-3").await;
     let session = third.bind_available(&account, "tablet").await;
     join_room(&mut third, session, &fixture.room).await;
     tokio::join!(fixture.process_frames_until_idle(), third.process_frames_until_idle(Duration::from_secs(1)));
@@ -394,8 +396,8 @@ async fn retransmitted_room_message_is_not_acked_while_first_copy_is_in_flight()
     fixture.managers[manager_index]
         .send_xml(sender, &format!("<message type='groupchat' to='{}'><body>!</body></message>", fixture.room));
     fixture.process_frames_until_idle().await;
-    fixture.world.kill(ROUTER_NAMES[0]);
-    fixture.managers[manager_index].wait_for_new_leader(shard(&fixture.room), ROUTER_NAMES[0]).await;
+    fixture.cluster.kill(ROUTER_NAMES[0]);
+    fixture.managers[manager_index].wait_for_new_leader(shard_of_account(&fixture.room), ROUTER_NAMES[0]).await;
     fixture.process_frames_until_idle().await;
     assert_eq!(fixture.unaccepted_count(), 1);
 }
@@ -407,16 +409,16 @@ async fn resumed_occupant_misses_no_messages_when_its_leader_is_killed() {
     fixture.process_frames_until_idle().await;
     let (manager_index, session, _) = fixture.occupants.pop().expect("an occupant");
     let account = fixture.managers[manager_index].jid(session).to_bare();
-    fixture.managers[manager_index].enable_resumption(session, DIGEST).await;
-    let mut third = Manager::attach(&fixture.world, "cm-3").await;
-    third.resume(&account, session.number, DIGEST, 0).await.expect("the session is resumable");
+    fixture.managers[manager_index].enable_resumption(session, SECRET_DIGEST).await;
+    let mut third = FakeManager::attach(&fixture.cluster, "cm-3").await;
+    third.resume(&account, session.number, SECRET_DIGEST, 0).await.expect("the session is resumable");
     third.set_drop_deliveries(true);
     fixture.send_from_all(1);
     tokio::join!(fixture.process_frames_until_idle(), third.process_frames_until_idle(Duration::from_secs(1)));
 
-    fixture.world.kill(ROUTER_NAMES[2]);
+    fixture.cluster.kill(ROUTER_NAMES[2]);
     third.set_drop_deliveries(false);
-    let mut received = third.next_ids(session, fixture.occupants.len()).await;
+    let mut received = third.next_stanza_ids(session, fixture.occupants.len()).await;
     received.sort();
     assert_eq!(received, (0..fixture.occupants.len()).map(|number| format!("{number}-0")).collect::<Vec<_>>());
 }
@@ -431,7 +433,7 @@ async fn lost_session_leaves_the_room() {
     for (manager_index, session, _) in &fixture.occupants {
         let unavailable = fixture.managers[*manager_index].receive_until(*session, is_unavailable).await;
         assert_eq!(unavailable.from.as_ref().and_then(|from| from.resource()), nick.local());
-        let user = User::of(&unavailable.to_element().expect("XML")).expect("a room's presence");
+        let user = User::from_stanza(&unavailable.to_element().expect("XML")).expect("a room's presence");
         assert!(!user.statuses.contains(&Status::OwnPresence));
     }
 }

@@ -3,72 +3,74 @@
 use std::time::Duration;
 
 use vesta_engine::Store;
-use vesta_wire::administration::{ClusterCommand, Outcome};
-use vesta_wire::attach::VERSION;
+use vesta_wire::administration::{ClusterCommand, CommandOutcome};
+use vesta_wire::attach::PROTOCOL_VERSION;
 use vesta_wire::cluster::{Admission, AdmitRequest, ClusterAcceptor};
 use vesta_wire::{NodeId, ShardId};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, PresenceType, Secret, StanzaType};
 
-use super::manager::{Manager, chat};
+use super::manager::{FakeManager, chat_message_xml};
+use super::test_cluster::{
+    EXTRA_ROUTERS, ROUTER_NAMES, SHARD_COUNT, TestCluster, await_with_timeout, decommission_command, shard_of_account,
+};
 use super::user_pair::UserPair;
-use super::world::{EXTRA_ROUTERS, ROUTER_NAMES, SHARDS, World, decommission, eventually, shard};
-use crate::Acceptor;
-use crate::meta::plan::REPLICAS;
+use crate::LinkAcceptor;
+use crate::meta::plan::REPLICAS_PER_SHARD;
 use crate::meta::propose;
 use crate::meta::state::{BOOTSTRAP_NODE, MetaCommand, MetaState};
 
 /// The state of `meta` on one of the running routers.
-fn meta_state(world: &World) -> MetaState {
-    let routers = world.live_routers();
-    routers[0].meta().expect("the router is in the cluster").read(|machine| machine.0.clone())
+fn meta_state(cluster: &TestCluster) -> MetaState {
+    let routers = cluster.live_routers();
+    routers[0].meta_group().expect("the router is in the cluster").read(|machine| machine.0.clone())
 }
 
-fn assert_balanced(world: &World, routers: usize) {
-    let state = meta_state(world);
+fn assert_balanced(cluster: &TestCluster, routers: usize) {
+    let state = meta_state(cluster);
     assert_eq!(state.routers().count(), routers);
     let load = |node: NodeId| state.placements().filter(|(_, it)| it.voters.contains(&node)).count();
     let loads: Vec<_> = state.routers().map(|router| load(router.node)).collect();
-    assert_eq!(loads.iter().sum::<usize>(), SHARDS as usize * REPLICAS.min(routers));
+    assert_eq!(loads.iter().sum::<usize>(), SHARD_COUNT as usize * REPLICAS_PER_SHARD.min(routers));
     assert!(loads.iter().max() <= loads.iter().min().map(|least| least + 1).as_ref(), "{loads:?}");
 }
 
 /// An account in the given shard.
 fn account_in_shard(shard_number: u32) -> BareJid {
     let mut accounts = (0..).map(|it| BareJid::parse(&format!("user{it}@example.com")).expect("a JID"));
-    accounts.find(|account| shard(account) == ShardId(shard_number)).expect("an account in that shard")
+    accounts.find(|account| shard_of_account(account) == ShardId(shard_number)).expect("an account in that shard")
 }
 
 /// P1, P2, P3, P5: rebalancing is invisible to clients.
 #[tokio::test(start_paused = true)]
 async fn stanzas_arrive_once_and_in_order_while_routers_join_and_leave() {
-    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } =
+    let UserPair { cluster, mut manager, sender_session, recipient, recipient_session, .. } =
         UserPair::on_one_router(ROUTER_NAMES[0]).await;
     let mut sent = 0;
-    let mut send_next = |manager: &mut Manager| {
+    let mut send_next = |manager: &mut FakeManager| {
         sent += 1;
-        manager.send_xml(sender_session, &chat(&recipient, &sent.to_string()));
+        manager.send_xml(sender_session, &chat_message_xml(&recipient, &sent.to_string()));
     };
     for name in EXTRA_ROUTERS {
         send_next(&mut manager);
-        world.start(name).await.expect("the router joins");
+        cluster.start(name).await.expect("the router joins");
         send_next(&mut manager);
     }
-    manager.process_frames_during("the shards are rebalanced", world.wait_until_settled()).await;
-    assert_balanced(&world, 5);
+    manager.process_frames_during("the shards are rebalanced", cluster.wait_until_converged()).await;
+    assert_balanced(&cluster, 5);
     for name in [ROUTER_NAMES[0], EXTRA_ROUTERS[1]] {
         send_next(&mut manager);
-        assert_eq!(world.run_cluster_command(decommission(name)).await, Ok(Outcome::Done));
-        let leaving = world.router(name);
+        assert_eq!(cluster.run_cluster_command(decommission_command(name)).await, Ok(CommandOutcome::Done));
+        let leaving = cluster.router(name);
         manager.process_frames_during("the router is removed", leaving.cancel.cancelled()).await;
         assert!(leaving.is_removed());
-        world.kill(name);
+        cluster.kill(name);
         send_next(&mut manager);
     }
-    manager.process_frames_during("the shards are rebalanced again", world.wait_until_settled()).await;
-    assert_balanced(&world, 3);
+    manager.process_frames_during("the shards are rebalanced again", cluster.wait_until_converged()).await;
+    assert_balanced(&cluster, 3);
     let ids: Vec<_> = (1..=sent).map(|id| id.to_string()).collect();
-    assert_eq!(manager.next_ids(recipient_session, ids.len()).await, ids);
+    assert_eq!(manager.next_stanza_ids(recipient_session, ids.len()).await, ids);
     manager.wait_all_accepted(sender_session).await;
     manager.assert_no_stanzas(recipient_session).await;
 }
@@ -76,111 +78,111 @@ async fn stanzas_arrive_once_and_in_order_while_routers_join_and_leave() {
 /// F7: a router that forgets a shard's leader must find it again without an election, or rebalancing would stall.
 #[tokio::test(start_paused = true)]
 async fn router_rediscovers_a_leader_without_an_election() {
-    let world = World::three_routers().await;
+    let cluster = TestCluster::three_routers().await;
     for name in EXTRA_ROUTERS {
-        world.start(name).await.expect("the router joins");
+        cluster.start(name).await.expect("the router joins");
     }
-    eventually("the shards are rebalanced", world.wait_until_settled()).await;
+    await_with_timeout("the shards are rebalanced", cluster.wait_until_converged()).await;
     // Wait until all leader updates have been sent.
     tokio::time::sleep(Duration::from_secs(5)).await;
-    let router = world.router(ROUTER_NAMES[0]);
-    let remote_shard = (0..SHARDS)
+    let router = cluster.router(ROUTER_NAMES[0]);
+    let remote_shard = (0..SHARD_COUNT)
         .map(ShardId)
-        .find(|shard| router.group(*shard).is_none())
+        .find(|shard| router.shard_group(*shard).is_none())
         .expect("the router lacks a replica of some shard");
     let leader = router.leader(remote_shard);
     router.forget_leader(leader.node.expect("the leader is known"));
-    assert!(!world.is_settled());
-    eventually("the leader is known again", world.wait_until_settled()).await;
+    assert!(!cluster.has_converged());
+    await_with_timeout("the leader is known again", cluster.wait_until_converged()).await;
     assert_eq!(router.leader(remote_shard), leader);
 }
 
 /// D1: a router that loses its disk loses its node id. That includes the bootstrap router, which must not bootstrap a second cluster.
 #[tokio::test(start_paused = true)]
 async fn router_that_lost_its_disk_rejoins_under_a_new_node_id() {
-    let world = World::three_routers().await;
-    let cluster = meta_state(&world).cluster();
-    let before = world.router(ROUTER_NAMES[0]).node();
-    world.kill(ROUTER_NAMES[0]);
-    world.start(ROUTER_NAMES[0]).await.expect("the router joins");
-    eventually("the cluster has settled", world.wait_until_settled()).await;
-    let state = meta_state(&world);
-    assert_eq!(state.cluster(), cluster);
-    assert!(state.was_removed(before) && world.router(ROUTER_NAMES[0]).node() > before);
-    assert_balanced(&world, 3);
+    let cluster = TestCluster::three_routers().await;
+    let cluster_status = meta_state(&cluster).cluster();
+    let before = cluster.router(ROUTER_NAMES[0]).node_id();
+    cluster.kill(ROUTER_NAMES[0]);
+    cluster.start(ROUTER_NAMES[0]).await.expect("the router joins");
+    await_with_timeout("the cluster_status has settled", cluster.wait_until_converged()).await;
+    let state = meta_state(&cluster);
+    assert_eq!(state.cluster(), cluster_status);
+    assert!(state.was_removed(before) && cluster.router(ROUTER_NAMES[0]).node_id() > before);
+    assert_balanced(&cluster, 3);
 }
 
 /// A router without the join token cannot get around it by claiming to be a member.
 #[tokio::test(start_paused = true)]
 async fn router_with_a_false_membership_claim_is_refused() {
-    let world = World::three_routers().await;
+    let cluster = TestCluster::three_routers().await;
     let claim = |node, disk_id| AdmitRequest {
         name: "intruder".into(),
         address: "nowhere".into(),
         disk_id,
         token: Secret::new([]),
         zone: String::new(),
-        member: meta_state(&world).cluster().map(|cluster| (cluster, node)),
-        version: VERSION,
+        membership: meta_state(&cluster).cluster().map(|cluster| (cluster_status, node)),
+        version: PROTOCOL_VERSION,
     };
-    for router in world.live_routers() {
+    for router in cluster.live_routers() {
         for node in [BOOTSTRAP_NODE, NodeId(u64::MAX)] {
-            let answer = Acceptor(router.clone()).admit(claim(node, 99)).await;
+            let answer = LinkAcceptor(router.clone()).admit(claim(node, 99)).await;
             assert!(!matches!(answer, Admission::Admitted { .. }), "{answer:?}");
         }
     }
-    assert_eq!(meta_state(&world).routers().count(), 3);
+    assert_eq!(meta_state(&cluster).routers().count(), 3);
 }
 
 #[tokio::test(start_paused = true)]
 async fn shrinking_cluster_removes_the_last_routers_and_admits_no_more() {
-    let world = World::three_routers().await;
-    assert_eq!(world.run_cluster_command(ClusterCommand::Resize { size: Some(2) }).await, Ok(Outcome::Done));
-    eventually("one router is removed", async {
-        while world.live_routers().len() > 2 {
+    let cluster = TestCluster::three_routers().await;
+    assert_eq!(cluster.run_cluster_command(ClusterCommand::Resize { size: Some(2) }).await, Ok(CommandOutcome::Done));
+    await_with_timeout("one router is removed", async {
+        while cluster.live_routers().len() > 2 {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     })
     .await;
-    eventually("the cluster has settled", world.wait_until_settled()).await;
-    assert_balanced(&world, 2);
-    let joining = tokio::time::timeout(Duration::from_secs(60), world.start(EXTRA_ROUTERS[0])).await;
+    await_with_timeout("the cluster has settled", cluster.wait_until_converged()).await;
+    assert_balanced(&cluster, 2);
+    let joining = tokio::time::timeout(Duration::from_secs(60), cluster.start(EXTRA_ROUTERS[0])).await;
     assert!(joining.is_err(), "the extra router is not admitted: {joining:?}");
 }
 
 /// P1, P2, P3, P5: the shards recover from the state of one surviving voter. Clients notice only a delay.
 #[tokio::test(start_paused = true)]
 async fn shard_without_quorum_recovers_from_one_surviving_voter() {
-    let world = World::three_routers().await;
+    let cluster = TestCluster::three_routers().await;
     for name in EXTRA_ROUTERS {
-        world.start(name).await.expect("the router joins");
+        cluster.start(name).await.expect("the router joins");
     }
-    eventually("the shards are rebalanced", world.wait_until_settled()).await;
-    let before = meta_state(&world);
+    await_with_timeout("the shards are rebalanced", cluster.wait_until_converged()).await;
+    let before = meta_state(&cluster);
     let (sender, recipient) = (account_in_shard(1), account_in_shard(0));
-    world.subscribe_mutually(&sender, &recipient).await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    cluster.subscribe_mutually(&sender, &recipient).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let (sending, receiving) =
         (manager.bind_available(&sender, "desk").await, manager.bind_available(&recipient, "phone").await);
     // Drain their presence stanzas.
     manager.process_frames_until_idle(Duration::from_secs(5)).await;
     drop((manager.take_inbox(sending), manager.take_inbox(receiving)));
-    manager.send_xml(sending, &chat(&recipient, "before"));
-    assert_eq!(manager.next_ids(receiving, 1).await, ["before"]);
+    manager.send_xml(sending, &chat_message_xml(&recipient, "before"));
+    assert_eq!(manager.next_stanza_ids(receiving, 1).await, ["before"]);
 
     // Kill two of five routers: `meta` keeps its quorum, but some shards lose theirs.
     let lost = &before.placement(ShardId(0)).expect("a shard").voters[..2];
     let names: Vec<_> = lost.iter().map(|node| before.router(*node).expect("a router").name.clone()).collect();
-    names.iter().for_each(|name| world.kill(name));
-    manager.send_xml(sending, &chat(&recipient, "meanwhile"));
-    manager.process_frames_during("the cluster has settled", world.wait_until_settled()).await;
-    let after = meta_state(&world);
+    names.iter().for_each(|name| cluster.kill(name));
+    manager.send_xml(sending, &chat_message_xml(&recipient, "meanwhile"));
+    manager.process_frames_during("the cluster has settled", cluster.wait_until_converged()).await;
+    let after = meta_state(&cluster);
     let generation = |state: &MetaState| state.placement(ShardId(0)).expect("a shard").generation;
     assert!(generation(&after) > generation(&before));
-    manager.send_xml(sending, &chat(&recipient, "after"));
-    assert_eq!(manager.next_ids(receiving, 2).await, ["meanwhile", "after"]);
-    manager.send_xml(receiving, &chat(&sender, "answer"));
-    assert_eq!(manager.next_ids(sending, 1).await, ["answer"]);
+    manager.send_xml(sending, &chat_message_xml(&recipient, "after"));
+    assert_eq!(manager.next_stanza_ids(receiving, 2).await, ["meanwhile", "after"]);
+    manager.send_xml(receiving, &chat_message_xml(&sender, "answer"));
+    assert_eq!(manager.next_stanza_ids(sending, 1).await, ["answer"]);
     // Longer than the timeout for unannounced sessions.
     manager.process_frames_until_idle(Duration::from_secs(45)).await;
     for session in [sending, receiving] {
@@ -194,15 +196,15 @@ async fn shard_without_quorum_recovers_from_one_surviving_voter() {
 /// RFC 6121 §4.5.2: only the connection managers still know the lost sessions, and none of those may keep appearing online to contacts.
 #[tokio::test(start_paused = true)]
 async fn contacts_get_unavailable_presence_when_a_shard_loses_all_voters() {
-    let world = World::three_routers().await;
-    world.start(EXTRA_ROUTERS[0]).await.expect("the router joins");
-    eventually("the shards are rebalanced", world.wait_until_settled()).await;
+    let cluster = TestCluster::three_routers().await;
+    cluster.start(EXTRA_ROUTERS[0]).await.expect("the router joins");
+    await_with_timeout("the shards are rebalanced", cluster.wait_until_converged()).await;
     let (juliet, romeo) = (account_in_shard(0), account_in_shard(1));
-    world.subscribe_mutually(&juliet, &romeo).await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    cluster.subscribe_mutually(&juliet, &romeo).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let (balcony, orchard) =
         (manager.bind_available(&juliet, "balcony").await, manager.bind_available(&romeo, "orchard").await);
-    recover_without_replica(&world, balcony.shard).await;
+    recover_without_replica(&cluster, balcony.shard).await;
     let unavailable =
         manager.receive_until(orchard, |it| it.kind == StanzaType::Presence(PresenceType::Unavailable)).await;
     assert_eq!(unavailable.from.map(|from| from.to_string()), Some(manager.jid(balcony).to_string()));
@@ -214,36 +216,40 @@ const FAULT_DELAYS_MS: std::ops::Range<u64> = 0..20;
 
 /// Starts a cluster with disks and two online accounts in its first two shards. Every router knows both sessions.
 async fn cluster_with_disks() -> UserPair {
-    let world = World::with_disks(&ROUTER_NAMES, Vec::new()).await;
+    let cluster = TestCluster::with_disks(&ROUTER_NAMES, Vec::new()).await;
     let (sender, recipient) = (account_in_shard(1), account_in_shard(0));
-    world.subscribe_mutually(&sender, &recipient).await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    cluster.subscribe_mutually(&sender, &recipient).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let (sender_session, recipient_session) =
         (manager.bind_available(&sender, "desk").await, manager.bind_available(&recipient, "phone").await);
     manager.process_frames_until_idle(Duration::from_secs(5)).await;
-    UserPair { world, manager, sender, sender_session, recipient, recipient_session }
+    UserPair { cluster, manager, sender, sender_session, recipient, recipient_session }
 }
 
 /// P4: the router that recovers a shard from its own replica may restart at any moment. Its disk must still hold the shard's state.
 #[tokio::test(start_paused = true)]
 async fn router_restart_during_quorum_recovery_loses_no_sessions() {
-    let UserPair { world, mut manager, sender_session, recipient, recipient_session, .. } = cluster_with_disks().await;
+    let UserPair { cluster, mut manager, sender_session, recipient, recipient_session, .. } =
+        cluster_with_disks().await;
     for delay_ms in FAULT_DELAYS_MS.step_by(4) {
         let survivor = ROUTER_NAMES[delay_ms as usize % ROUTER_NAMES.len()];
-        recover_shard(&world, ShardId(0), world.router(survivor).node()).await;
+        recover_shard(&cluster, ShardId(0), cluster.router(survivor).node_id()).await;
         // A commit is persisted only with later entries, so append some. The router then sees the commit on restart.
         for _ in 0..2 {
-            commit_to_meta(&world, &MetaCommand::Resize(None)).await;
+            commit_to_meta(&cluster, &MetaCommand::Resize(None)).await;
         }
         tokio::time::sleep(Duration::from_millis(delay_ms)).await;
-        world.crash(survivor);
-        manager.process_frames_during("the router restarts", world.start(survivor)).await.expect("the router rejoins");
-        manager.process_frames_during("the cluster has settled", world.wait_until_settled()).await;
+        cluster.crash(survivor);
+        manager
+            .process_frames_during("the router restarts", cluster.start(survivor))
+            .await
+            .expect("the router rejoins");
+        manager.process_frames_during("the cluster has settled", cluster.wait_until_converged()).await;
         // Longer than the timeout for unannounced sessions.
         manager.process_frames_until_idle(Duration::from_secs(45)).await;
         assert_eq!(manager.close_condition(recipient_session), None, "restarted after {delay_ms} ms");
         let id = delay_ms.to_string();
-        manager.send_xml(sender_session, &chat(&recipient, &id));
+        manager.send_xml(sender_session, &chat_message_xml(&recipient, &id));
         manager.receive_until(recipient_session, |stanza| stanza.id.as_deref() == Some(id.as_str())).await;
     }
     assert_eq!(manager.close_condition(sender_session), None);
@@ -252,13 +258,13 @@ async fn router_restart_during_quorum_recovery_loses_no_sessions() {
 /// P4: no session is lost if a second quorum recovery is ordered, whether or not the first has started.
 #[tokio::test(start_paused = true)]
 async fn two_consecutive_quorum_recoveries_lose_no_sessions() {
-    let UserPair { world, mut manager, recipient_session, .. } = cluster_with_disks().await;
+    let UserPair { cluster, mut manager, recipient_session, .. } = cluster_with_disks().await;
     for delay_ms in FAULT_DELAYS_MS.step_by(4) {
         for _ in 0..2 {
-            recover_shard(&world, ShardId(0), world.router(ROUTER_NAMES[1]).node()).await;
+            recover_shard(&cluster, ShardId(0), cluster.router(ROUTER_NAMES[1]).node_id()).await;
             tokio::time::sleep(Duration::from_millis(delay_ms)).await;
         }
-        manager.process_frames_during("the cluster has settled", world.wait_until_settled()).await;
+        manager.process_frames_during("the cluster has settled", cluster.wait_until_converged()).await;
         // Longer than the timeout for unannounced sessions.
         manager.process_frames_until_idle(Duration::from_secs(45)).await;
         assert_eq!(manager.close_condition(recipient_session), None, "recovered again after {delay_ms} ms");
@@ -272,47 +278,47 @@ async fn quorum_recovery_on_a_slow_disk_loses_no_sessions() {
     const SYNC_DELAY: Duration = Duration::from_millis(5_500);
     /// Several proposal timeouts, but too short to trigger another quorum recovery.
     const SLOWDOWN_DURATION: Duration = Duration::from_secs(40);
-    let UserPair { world, mut manager, recipient_session, .. } = cluster_with_disks().await;
-    let leads_meta = |name: &str| world.router(name).meta().is_some_and(|meta| meta.is_leader_now());
+    let UserPair { cluster, mut manager, recipient_session, .. } = cluster_with_disks().await;
+    let leads_meta = |name: &str| cluster.router(name).meta_group().is_some_and(|meta| meta.is_leader_now());
     let name = ROUTER_NAMES.into_iter().find(|name| !leads_meta(name)).expect("a router does not lead `meta`");
-    let router = world.router(name);
-    let group = || router.group(ShardId(0)).map(|group| group.id());
+    let router = cluster.router(name);
+    let group = || router.shard_group(ShardId(0)).map(|group| group.id());
     let before = group();
-    recover_shard(&world, ShardId(0), router.node()).await;
-    eventually("the new Raft group exists", async {
+    recover_shard(&cluster, ShardId(0), router.node_id()).await;
+    await_with_timeout("the new Raft group exists", async {
         while group().is_none() || group() == before {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     })
     .await;
-    world.disk(name).set_sync_latency(Some(SYNC_DELAY));
+    cluster.disk(name).set_sync_latency(Some(SYNC_DELAY));
     manager.process_frames_during("some time has passed", tokio::time::sleep(SLOWDOWN_DURATION)).await;
-    world.disk(name).set_sync_latency(None);
-    manager.process_frames_during("the cluster has settled", world.wait_until_settled()).await;
+    cluster.disk(name).set_sync_latency(None);
+    manager.process_frames_during("the cluster has settled", cluster.wait_until_converged()).await;
     // Longer than the timeout for unannounced sessions.
     manager.process_frames_until_idle(Duration::from_secs(45)).await;
     assert_eq!(manager.close_condition(recipient_session), None);
 }
 
 /// Orders quorum recovery of a shard on a router without a replica, as happens when all voters are lost.
-async fn recover_without_replica(world: &World, shard: ShardId) {
-    let state = meta_state(world);
+async fn recover_without_replica(cluster: &TestCluster, shard: ShardId) {
+    let state = meta_state(cluster);
     let voters = &state.placement(shard).expect("a shard").voters;
     let on = state.routers().map(|it| it.node).find(|node| !voters.contains(node)).expect("another router");
-    recover_shard(world, shard, on).await;
+    recover_shard(cluster, shard, on).await;
 }
 
 /// Orders quorum recovery of a shard on the router `on`.
-async fn recover_shard(world: &World, shard: ShardId, on: NodeId) {
-    let generation = world.store.next_generation().await.expect("the store works");
-    commit_to_meta(world, &MetaCommand::Recover { shard, generation, on }).await;
+async fn recover_shard(cluster: &TestCluster, shard: ShardId, on: NodeId) {
+    let generation = cluster.store.next_generation().await.expect("the store works");
+    commit_to_meta(cluster, &MetaCommand::Recover { shard, generation, recovering_node: on }).await;
 }
 
 /// Commits a command to `meta`.
-async fn commit_to_meta(world: &World, command: &MetaCommand) {
-    for router in world.live_routers() {
+async fn commit_to_meta(cluster: &TestCluster, command: &MetaCommand) {
+    for router in cluster.live_routers() {
         // Only the leader of `meta` succeeds.
-        if propose(router.meta().expect("the router is in the cluster"), command).await.is_ok() {
+        if propose(router.meta_group().expect("the router is in the cluster"), command).await.is_ok() {
             return;
         }
     }

@@ -5,21 +5,21 @@ use std::time::Duration;
 use vesta_telemetry::Trace;
 
 use vesta_engine::SessionKey;
-use vesta_wire::administration::{AccountAction, AccountCommand, Administration, Outcome};
+use vesta_wire::administration::{AccountAction, AccountCommand, Administration, CommandOutcome};
 use vesta_wire::attach::{EndReason, ToManager, ToRouter};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
-use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
+use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery, SaslCondition};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, IqType, Jid, MessageType, PresenceType, Secret, StanzaType};
 
-use super::manager::{Manager, chat};
+use super::manager::{FakeManager, chat_message_xml};
 use super::module::PANIC_NAMESPACE;
-use super::world::{ROUTER_NAMES, World, shard};
+use super::test_cluster::{ROUTER_NAMES, TestCluster, shard_of_account};
 use crate::administration::RouterAdministration;
 use crate::routing::{AckGuard, RoutedStanza};
-use crate::shard::delivery::{Arrival, STANZAS_MAX, Unconfirmed};
-use crate::shard::leader::{QUEUED_MAX, ShardLeader, Work};
+use crate::shard::delivery::{FrameArrival, OUTBOX_STANZAS_MAX, UnconfirmedStanza};
+use crate::shard::leader::{AccountEvent, QUEUED_EVENTS_PER_SENDER_MAX, ShardLeader};
 use crate::shard::state::Command;
 
 const FIRST_ROUTER: &str = ROUTER_NAMES[0];
@@ -33,15 +33,15 @@ fn romeo() -> BareJid {
 }
 
 /// One router with the accounts of Juliet and Romeo. Only an account that exists can bind a resource.
-async fn world_with_accounts() -> World {
-    let world = World::single_router().await;
-    world.create_account(&juliet()).await;
-    world.create_account(&romeo()).await;
-    world
+async fn cluster_with_accounts() -> TestCluster {
+    let cluster = TestCluster::single_router().await;
+    cluster.create_account(&juliet()).await;
+    cluster.create_account(&romeo()).await;
+    cluster
 }
 
 /// Waits for unavailable presence from `sender`.
-async fn wait_for_unavailable(manager: &mut Manager, session: SessionId, sender: &str) {
+async fn wait_for_unavailable(manager: &mut FakeManager, session: SessionId, sender: &str) {
     manager
         .receive_until(session, |stanza| {
             stanza.kind == StanzaType::Presence(PresenceType::Unavailable)
@@ -53,43 +53,44 @@ async fn wait_for_unavailable(manager: &mut Manager, session: SessionId, sender:
 /// A shard's temporary loss of quorum, or a leadership transfer, causes no error for clients.
 #[tokio::test(start_paused = true)]
 async fn request_that_needs_a_commit_waits_for_quorum() {
-    let world = World::three_routers().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let account = world.account_led_by(FIRST_ROUTER).await;
+    let cluster = TestCluster::three_routers().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let account = cluster.account_led_by(FIRST_ROUTER).await;
     let session = manager.bind_as(&account, None).await;
-    ROUTER_NAMES[1..].iter().for_each(|name| world.network.partition(name));
+    ROUTER_NAMES[1..].iter().for_each(|name| cluster.network.partition(name));
     manager.send_xml(session, "<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>");
     // Longer than the proposal timeout.
     manager.process_frames_until_idle(Duration::from_secs(6)).await;
     manager.assert_no_stanzas(session).await;
-    ROUTER_NAMES[1..].iter().for_each(|name| world.network.heal(name));
-    manager.link_all();
+    ROUTER_NAMES[1..].iter().for_each(|name| cluster.network.heal(name));
+    manager.connect_to_all_routers();
     assert_eq!(manager.next_stanza(session).await.kind, StanzaType::Iq(IqType::Result));
 }
 
 /// The leader of the account's shard checks a PLAIN password (RFC 4616, T14).
 #[tokio::test(start_paused = true)]
 async fn a_login_is_answered_by_the_leader_of_the_account() {
-    let world = World::single_router().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = TestCluster::single_router().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let administration = RouterAdministration {
-        router: world.router(FIRST_ROUTER),
+        router: cluster.router(FIRST_ROUTER),
         database_description: std::sync::Arc::new(String::new),
     };
     let action = AccountAction::Create { password: Secret::from("secret") };
-    let created = Administration::administer(&administration, AccountCommand { account: juliet(), action }).await;
-    assert_eq!(created, Ok(Outcome::Done));
+    let created =
+        Administration::run_account_command(&administration, AccountCommand { account: juliet(), action }).await;
+    assert_eq!(created, Ok(CommandOutcome::Done));
     for (account, password, is_correct) in
         [(juliet(), "secret", true), (juliet(), "secrets", false), (romeo(), "secret", false)]
     {
-        let question = Question::Password { account: account.clone(), password: Secret::from(password) };
+        let question = CredentialQuery::Password { account: account.clone(), password: Secret::from(password) };
         let reply = manager
             .request(&account, |request| ToRouter::Ask { request, question: question.clone(), trace: Trace::NONE })
             .await;
         let ToManager::Answered { answer, .. } = reply else { panic!("{reply:?}") };
         match answer {
-            Answer::Accepted { .. } => assert!(is_correct),
-            Answer::Denied(SaslCondition::NotAuthorized) => assert!(!is_correct),
+            CredentialAnswer::Accepted { .. } => assert!(is_correct),
+            CredentialAnswer::Denied(SaslCondition::NotAuthorized) => assert!(!is_correct),
             other => panic!("{other:?}"),
         }
     }
@@ -98,8 +99,8 @@ async fn a_login_is_answered_by_the_leader_of_the_account() {
 /// Resource binding with a server-generated and with a client-chosen resource (RFC 6120 §7.6, §7.7).
 #[tokio::test(start_paused = true)]
 async fn bind_uses_the_requested_resource_or_generates_one() {
-    let world = world_with_accounts().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = cluster_with_accounts().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let balcony = manager.bind("juliet@example.com/balcony").await;
     assert_eq!(manager.jid(balcony).as_str(), "juliet@example.com/balcony");
     let other = manager.bind_as(&juliet(), None).await;
@@ -109,8 +110,8 @@ async fn bind_uses_the_requested_resource_or_generates_one() {
 
 #[tokio::test(start_paused = true)]
 async fn repeated_bind_on_a_stream_returns_the_same_session() {
-    let world = world_with_accounts().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = cluster_with_accounts().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let first = manager.bind_stream(&juliet(), None, StreamId(77)).await;
     let jid = manager.jid(first).clone();
     let again = manager.bind_stream(&juliet(), None, StreamId(77)).await;
@@ -120,17 +121,17 @@ async fn repeated_bind_on_a_stream_returns_the_same_session() {
 /// RFC 6120 §7.7.2.2: the newest stream wins. RFC 6121 §4.5: the contacts see the older one leave.
 #[tokio::test(start_paused = true)]
 async fn resource_conflict_closes_the_older_stream_on_any_manager() {
-    let world = World::single_router().await;
-    world.subscribe_mutually(&juliet(), &romeo()).await;
-    let mut one = Manager::attach(&world, "cm-1").await;
-    let mut other = Manager::attach(&world, "cm-2").await;
+    let cluster = TestCluster::single_router().await;
+    cluster.subscribe_mutually(&juliet(), &romeo()).await;
+    let mut one = FakeManager::attach(&cluster, "cm-1").await;
+    let mut other = FakeManager::attach(&cluster, "cm-2").await;
     let contact = other.bind_available(&romeo(), "orchard").await;
     let older = one.bind_available(&juliet(), "balcony").await;
     let newer = other.bind("juliet@example.com/balcony").await;
     assert_eq!(one.wait_closed(older).await, StreamCondition::Conflict);
     wait_for_unavailable(&mut other, contact, "juliet@example.com/balcony").await;
-    one.send_xml(older, &chat(&romeo(), "too-late"));
-    other.send_xml(newer, &chat(&romeo(), "in-time"));
+    one.send_xml(older, &chat_message_xml(&romeo(), "too-late"));
+    other.send_xml(newer, &chat_message_xml(&romeo(), "in-time"));
     other.receive_until(contact, |stanza| stanza.id.as_deref() == Some("in-time")).await;
     other.assert_no_stanzas(contact).await;
 }
@@ -138,9 +139,9 @@ async fn resource_conflict_closes_the_older_stream_on_any_manager() {
 /// RFC 6121 §4.5.2: the server broadcasts unavailable presence for a client that disconnects.
 #[tokio::test(start_paused = true)]
 async fn client_disconnect_is_acked_and_contacts_get_unavailable_presence() {
-    let world = World::single_router().await;
-    world.subscribe_mutually(&juliet(), &romeo()).await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = TestCluster::single_router().await;
+    cluster.subscribe_mutually(&juliet(), &romeo()).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let contact = manager.bind_available(&romeo(), "orchard").await;
     let session = manager.bind_available(&juliet(), "balcony").await;
     manager.close_stream(session);
@@ -150,20 +151,23 @@ async fn client_disconnect_is_acked_and_contacts_get_unavailable_presence() {
 
 /// The ack guard of a session's first inbound frame, for the stanzas that the frame causes.
 fn first_frame_guard(leader: &Arc<ShardLeader>, session: SessionId) -> AckGuard {
-    let frame = IngressId { session, epoch: Epoch(1), sequence: Sequence(1), part: 0 };
-    assert_eq!(leader.delivery.register_frame(session.number, frame.epoch, frame.sequence, None), Some(Arrival::Next));
+    let frame = IngressId { session, epoch: Epoch(1), sequence: Sequence(1), stanza_index: 0 };
+    assert_eq!(
+        leader.delivery.register_frame(session.number, frame.epoch, frame.sequence, None),
+        Some(FrameArrival::Next)
+    );
     AckGuard::for_session(leader, frame, Trace::NONE)
 }
 
 /// P7: a room looks up its occupants just before one of them leaves. The sender must not wait forever for that occupant.
 #[tokio::test(start_paused = true)]
 async fn sender_does_not_wait_for_an_ended_recipient_session() {
-    let world = world_with_accounts().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = cluster_with_accounts().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let sending = manager.bind("romeo@example.com/orchard").await;
     let leaving = manager.bind("juliet@example.com/balcony").await;
     let leader = |session: SessionId| {
-        world.router(FIRST_ROUTER).active_shard_leader(session.shard).expect("the router leads the shard")
+        cluster.router(FIRST_ROUTER).active_shard_leader(session.shard).expect("the router leads the shard")
     };
     let key = |session: SessionId| SessionKey { number: session.number, epoch: 1 };
     manager.close_stream(leaving);
@@ -174,19 +178,19 @@ async fn sender_does_not_wait_for_an_ended_recipient_session() {
     let room = Jid::parse("coven@rooms.example.com").expect("a JID");
     let message = Envelope { logged: 7, ..Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room) };
     leader(leaving).delivery.deliver(&[key(leaving)], &Arc::new(message), &guard);
-    guard.done();
-    assert_eq!(sender_leader.delivery.settled_counts(key(sending)), None);
+    guard.mark_done();
+    assert_eq!(sender_leader.delivery.sequences_if_drained(key(sending)), None);
     manager.process_frames_until_idle(Duration::from_secs(3)).await;
-    assert!(sender_leader.delivery.settled_counts(key(sending)).is_some());
+    assert!(sender_leader.delivery.sequences_if_drained(key(sending)).is_some());
 }
 
 /// When a room relays a message to an unreachable recipient, the error goes to the room, not to the original sender.
 #[tokio::test(start_paused = true)]
 async fn error_for_a_relayed_message_does_not_go_to_the_original_sender() {
-    let world = world_with_accounts().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = cluster_with_accounts().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let sending = manager.bind("romeo@example.com/orchard").await;
-    let first_router = world.router(FIRST_ROUTER);
+    let first_router = cluster.router(FIRST_ROUTER);
     let guard = first_frame_guard(
         &first_router.active_shard_leader(sending.shard).expect("the router leads the shard"),
         sending,
@@ -203,39 +207,40 @@ async fn error_for_a_relayed_message_does_not_go_to_the_original_sender() {
 /// the frame has been acked.
 #[tokio::test(start_paused = true)]
 async fn full_queue_error_reaches_the_sender_before_its_frame_is_acked() {
-    let world = World::three_routers().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
-    let accounts = world.accounts_led_by(FIRST_ROUTER).await;
+    let cluster = TestCluster::three_routers().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let accounts = cluster.accounts_led_by(FIRST_ROUTER).await;
     let sending = manager.bind_as(&accounts[0], None).await;
-    let first_router = world.router(FIRST_ROUTER);
-    let leaders =
-        [0, 1].map(|at| first_router.active_shard_leader(shard(&accounts[at])).expect("the router leads the shard"));
+    let first_router = cluster.router(FIRST_ROUTER);
+    let leaders = [0, 1].map(|at| {
+        first_router.active_shard_leader(shard_of_account(&accounts[at])).expect("the router leads the shard")
+    });
     let guard = first_frame_guard(&leaders[0], sending);
     // Suspend both shards, so that their events stay queued.
     leaders.iter().for_each(ShardLeader::suspend);
     let message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(manager.jid(sending).clone());
     let stanza = Arc::new(message.with_to(accounts[1].clone()));
-    for _ in 0..QUEUED_MAX {
+    for _ in 0..QUEUED_EVENTS_PER_SENDER_MAX {
         first_router.route(RoutedStanza { stanza: stanza.clone(), ingress: None, guard: AckGuard::none() });
     }
-    let frame = IngressId { session: sending, epoch: Epoch(1), sequence: Sequence(1), part: 0 };
+    let frame = IngressId { session: sending, epoch: Epoch(1), sequence: Sequence(1), stanza_index: 0 };
     first_router.route(RoutedStanza { stanza, ingress: Some(frame), guard });
     assert!(manager.next_stanza(sending).await.kind.is_error());
 }
 
 #[tokio::test(start_paused = true)]
 async fn lost_manager_sessions_end_after_the_grace_period_and_contacts_are_notified() {
-    let world = World::single_router().await;
-    world.subscribe_mutually(&juliet(), &romeo()).await;
-    let mut contact_manager = Manager::attach(&world, "cm-1").await;
+    let cluster = TestCluster::single_router().await;
+    cluster.subscribe_mutually(&juliet(), &romeo()).await;
+    let mut contact_manager = FakeManager::attach(&cluster, "cm-1").await;
     let contact = contact_manager.bind_available(&romeo(), "orchard").await;
-    let mut lost = Manager::attach(&world, "cm-2").await;
+    let mut lost = FakeManager::attach(&cluster, "cm-2").await;
     lost.bind_available(&juliet(), "balcony").await;
-    world.network.partition("cm-2");
+    cluster.network.partition("cm-2");
     wait_for_unavailable(&mut contact_manager, contact, "juliet@example.com/balcony").await;
-    world.network.heal("cm-2");
+    cluster.network.heal("cm-2");
     // Only the manager's links were down. On reconnecting, it learns that its sessions have ended and closes their streams.
-    lost.link_all();
+    lost.connect_to_all_routers();
     let session = lost.sessions().remove(0);
     assert_eq!(lost.wait_closed(session).await, StreamCondition::Reset);
 }
@@ -243,62 +248,66 @@ async fn lost_manager_sessions_end_after_the_grace_period_and_contacts_are_notif
 /// The periodic sweep for lost sessions reads the replicated state, where a session appears before its manager knows of it.
 #[tokio::test(start_paused = true)]
 async fn sweep_does_not_end_a_session_that_is_still_binding() {
-    let world = world_with_accounts().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = cluster_with_accounts().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let session = manager.bind_available(&juliet(), "balcony").await;
-    let shard_leader = world.router(FIRST_ROUTER).active_shard_leader(session.shard).expect("the only router leads");
+    let shard_leader = cluster.router(FIRST_ROUTER).active_shard_leader(session.shard).expect("the only router leads");
     let record = shard_leader.state.read(|state| state.all_records().next().cloned()).expect("the session is bound");
     let key = record.session.key;
-    let sweep_event =
-        Work::StreamEnded { session: key.number, epoch: Epoch(key.epoch), reason: EndReason::Lost, reported_by: None };
+    let sweep_event = AccountEvent::StreamEnded {
+        session_number: key.number,
+        epoch: Epoch(key.epoch),
+        reason: EndReason::Lost,
+        reported_by: None,
+    };
     assert!(shard_leader.submit(&juliet(), sweep_event).is_ok());
-    manager.send_xml(session, &chat(&juliet(), "to-myself"));
+    manager.send_xml(session, &chat_message_xml(&juliet(), "to-myself"));
     manager.receive_until(session, |stanza| stanza.id.as_deref() == Some("to-myself")).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn sessions_survive_if_their_manager_reconnects_in_time() {
-    let world = world_with_accounts().await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = cluster_with_accounts().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let balcony = manager.bind_available(&juliet(), "balcony").await;
     let orchard = manager.bind_available(&romeo(), "orchard").await;
     for id in ["a", "b", "c"] {
-        world.network.break_links("cm-1");
-        manager.send_xml(orchard, &chat(&juliet(), id));
+        cluster.network.break_links("cm-1");
+        manager.send_xml(orchard, &chat_message_xml(&juliet(), id));
     }
-    assert_eq!(manager.next_ids(balcony, 3).await, ["a", "b", "c"]);
+    assert_eq!(manager.next_stanza_ids(balcony, 3).await, ["a", "b", "c"]);
     manager.wait_all_accepted(orchard).await;
     manager.assert_no_stanzas(balcony).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn manager_restart_ends_its_old_sessions_immediately() {
-    let world = World::single_router().await;
-    world.subscribe_mutually(&juliet(), &romeo()).await;
-    let mut contact_manager = Manager::attach(&world, "cm-1").await;
+    let cluster = TestCluster::single_router().await;
+    cluster.subscribe_mutually(&juliet(), &romeo()).await;
+    let mut contact_manager = FakeManager::attach(&cluster, "cm-1").await;
     let contact = contact_manager.bind_available(&romeo(), "orchard").await;
-    let mut old = Manager::attach(&world, "cm-2").await;
+    let mut old = FakeManager::attach(&cluster, "cm-2").await;
     old.bind_available(&juliet(), "balcony").await;
     let start = tokio::time::Instant::now();
-    world.network.break_links("cm-2");
-    let _new = Manager::attach(&world, "cm-2").await;
+    cluster.network.break_links("cm-2");
+    let _new = FakeManager::attach(&cluster, "cm-2").await;
     wait_for_unavailable(&mut contact_manager, contact, "juliet@example.com/balcony").await;
-    assert!(start.elapsed() < super::world::MANAGER_GRACE);
+    assert!(start.elapsed() < super::test_cluster::MANAGER_GRACE_PERIOD);
 }
 
 /// P7: the client's session ends, and none of its undelivered stanzas are lost.
 #[tokio::test(start_paused = true)]
 async fn full_outbox_ends_the_session_and_reroutes_its_undelivered_stanzas() {
-    let world = world_with_accounts().await;
-    world.create_account(&juliet()).await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = cluster_with_accounts().await;
+    cluster.create_account(&juliet()).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let balcony = manager.bind_available(&juliet(), "balcony").await;
     let orchard = manager.bind("romeo@example.com/orchard").await;
     manager.wait_all_accepted(balcony).await;
     manager.stop_reading(balcony);
-    let ids: Vec<String> = (0..=STANZAS_MAX + 10).map(|number| number.to_string()).collect();
+    let ids: Vec<String> = (0..=OUTBOX_STANZAS_MAX + 10).map(|number| number.to_string()).collect();
     for id in &ids {
-        manager.send_xml(orchard, &chat(&juliet(), id));
+        manager.send_xml(orchard, &chat_message_xml(&juliet(), id));
         // Like a real manager, limit the unaccepted frames to a window.
         if manager.unaccepted_count(orchard) > 200 {
             manager.wait_all_accepted(orchard).await;
@@ -307,24 +316,25 @@ async fn full_outbox_ends_the_session_and_reroutes_its_undelivered_stanzas() {
     assert_eq!(manager.wait_closed(balcony).await, StreamCondition::ResourceConstraint);
     manager.wait_all_accepted(orchard).await;
     manager.process_frames_until_idle(Duration::from_secs(2)).await;
-    assert_eq!(world.module.undelivered_ids(), ids);
+    assert_eq!(cluster.module.undelivered_ids(), ids);
 }
 
 /// A leader ended a session and died before notifying anyone, or its proposal was applied after it had timed out.
 #[tokio::test(start_paused = true)]
 async fn contacts_get_unavailable_presence_after_an_unannounced_session_end() {
-    let world = World::single_router().await;
-    world.subscribe_mutually(&juliet(), &romeo()).await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = TestCluster::single_router().await;
+    cluster.subscribe_mutually(&juliet(), &romeo()).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let contact = manager.bind_available(&romeo(), "orchard").await;
     let session = manager.bind_available(&juliet(), "balcony").await;
-    let shard_leader = world.router(FIRST_ROUTER).active_shard_leader(shard(&juliet())).expect("the only router leads");
+    let shard_leader =
+        cluster.router(FIRST_ROUTER).active_shard_leader(shard_of_account(&juliet())).expect("the only router leads");
     let key = SessionKey { number: session.number, epoch: 1 };
     shard_leader.state.group.propose(Command::End { key }.encode()).await.expect("applied");
     wait_for_unavailable(&mut manager, contact, "juliet@example.com/balcony").await;
     manager.assert_no_stanzas(contact).await;
     assert_eq!(
-        shard_leader.state.read(|state| state.all_departed().count()),
+        shard_leader.state.read(|state| state.all_departed_sessions().count()),
         0,
         "the ended session is then removed from the state"
     );
@@ -334,19 +344,20 @@ async fn contacts_get_unavailable_presence_after_an_unannounced_session_end() {
 /// message must not be lost.
 #[tokio::test(start_paused = true)]
 async fn message_held_by_two_sessions_that_end_together_reaches_a_later_session() {
-    let world = world_with_accounts().await;
-    world.create_account(&juliet()).await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = cluster_with_accounts().await;
+    cluster.create_account(&juliet()).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let sending = manager.bind("romeo@example.com/orchard").await;
     let devices = [manager.bind_available(&juliet(), "phone").await, manager.bind_available(&juliet(), "tablet").await];
     let is_message = |stanza: &Envelope| stanza.id.as_deref() == Some("1");
     devices.into_iter().for_each(|device| manager.stop_reading(device));
-    manager.send_xml(sending, &chat(&juliet(), "1"));
+    manager.send_xml(sending, &chat_message_xml(&juliet(), "1"));
     for device in devices {
         manager.receive_until(device, is_message).await;
     }
     let laptop = manager.bind_available(&juliet(), "laptop").await;
-    let shard_leader = world.router(FIRST_ROUTER).active_shard_leader(shard(&juliet())).expect("the only router leads");
+    let shard_leader =
+        cluster.router(FIRST_ROUTER).active_shard_leader(shard_of_account(&juliet())).expect("the only router leads");
     let key = SessionKey { number: devices[0].number, epoch: 1 };
     shard_leader.state.group.propose(Command::End { key }.encode()).await.expect("applied");
     manager.close_stream(devices[1]);
@@ -357,22 +368,23 @@ async fn message_held_by_two_sessions_that_end_together_reaches_a_later_session(
 /// P2: when a session ends after its leader's term, that leader forwards to the new leader only the stanzas that no other session has.
 #[tokio::test(start_paused = true)]
 async fn stanza_held_by_another_session_is_not_forwarded_to_the_new_leader() {
-    let world = World::single_router().await;
-    world.create_account(&juliet()).await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = TestCluster::single_router().await;
+    cluster.create_account(&juliet()).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let session = manager.bind_available(&juliet(), "balcony").await;
-    let shard_leader = world.router(FIRST_ROUTER).active_shard_leader(session.shard).expect("the only router leads");
+    let shard_leader = cluster.router(FIRST_ROUTER).active_shard_leader(session.shard).expect("the only router leads");
     let key = SessionKey { number: session.number, epoch: 1 };
-    let undelivered = [("another's", 1), ("its own", 0)].map(|(id, other_holders)| {
+    let undelivered = [("another's", 1), ("its own", 0)].map(|(id, other_recipient_count)| {
         let message = Envelope::new(StanzaType::Message(MessageType::Chat)).with_from(romeo()).with_to(juliet());
-        Unconfirmed {
+        UnconfirmedStanza {
             stanza: Arc::new(Envelope { id: Some(id.into()), ..message }),
             guard: AckGuard::none(),
-            other_holders,
+            other_recipient_count,
         }
     });
     let ended = shard_leader.state.session(key).expect("the session is bound");
-    shard_leader.forward_to_next_leader(Work::SessionDeparted { session: ended, undelivered: undelivered.into() });
+    shard_leader
+        .forward_to_next_leader(AccountEvent::SessionDeparted { session: ended, undelivered: undelivered.into() });
     let is_message = |stanza: &Envelope| matches!(stanza.kind, StanzaType::Message(_));
     assert_eq!(manager.receive_until(session, is_message).await.id.as_deref(), Some("its own"));
     manager.assert_only_presence(session).await;
@@ -380,9 +392,9 @@ async fn stanza_held_by_another_session_is_not_forwarded_to_the_new_leader() {
 
 #[tokio::test(start_paused = true)]
 async fn handler_panic_fails_only_its_own_event() {
-    let world = World::single_router().await;
-    world.create_account(&juliet()).await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = TestCluster::single_router().await;
+    cluster.create_account(&juliet()).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let session = manager.bind("juliet@example.com/balcony").await;
     manager.send_xml(session, &format!("<iq type='get' id='bug'><query xmlns='{PANIC_NAMESPACE}'/></iq>"));
     manager.send_xml(session, "<presence/>");
@@ -395,21 +407,22 @@ async fn handler_panic_fails_only_its_own_event() {
 /// T20: the stream is closed even if its manager's link to the router is down at the time.
 #[tokio::test(start_paused = true)]
 async fn session_closed_while_its_manager_is_disconnected_closes_on_reconnect() {
-    let world = World::single_router().await;
-    world.create_account(&juliet()).await;
-    let mut manager = Manager::attach(&world, "cm-1").await;
+    let cluster = TestCluster::single_router().await;
+    cluster.create_account(&juliet()).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
     let session = manager.bind_available(&juliet(), "balcony").await;
-    world.network.partition("cm-1");
+    cluster.network.partition("cm-1");
     manager.process_frames_until_idle(Duration::from_secs(1)).await;
     let administration = RouterAdministration {
-        router: world.router(FIRST_ROUTER),
+        router: cluster.router(FIRST_ROUTER),
         database_description: std::sync::Arc::new(String::new),
     };
     let action = AccountAction::CloseSessions { resource: None };
-    let closed = Administration::administer(&administration, AccountCommand { account: juliet(), action }).await;
-    assert_eq!(closed, Ok(Outcome::Done));
-    world.network.heal("cm-1");
-    manager.link_all();
+    let closed =
+        Administration::run_account_command(&administration, AccountCommand { account: juliet(), action }).await;
+    assert_eq!(closed, Ok(CommandOutcome::Done));
+    cluster.network.heal("cm-1");
+    manager.connect_to_all_routers();
     // The stream closes either immediately or when it is announced. The error depends on which comes first.
     manager.wait_closed(session).await;
 }

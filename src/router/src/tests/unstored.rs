@@ -3,78 +3,78 @@
 use std::time::Duration;
 
 use vesta_wire::SessionId;
-use vesta_wire::attach::Digest;
+use vesta_wire::attach::ResumptionDigest;
 
-use super::manager::{Manager, chat};
+use super::manager::{FakeManager, chat_message_xml};
+use super::test_cluster::{ROUTER_NAMES, TestCluster, await_with_timeout};
 use super::user_pair::UserPair;
-use super::world::{ROUTER_NAMES, World, eventually};
 
-const DIGEST: Digest = Digest([7; 32]);
+const SECRET_DIGEST: ResumptionDigest = ResumptionDigest([7; 32]);
 const ONE_SECOND: Duration = Duration::from_secs(1);
 /// The initial leaders of the recipient's shard and of the sender's shard.
 const RECIPIENT_LEADER: &str = ROUTER_NAMES[0];
 const SENDER_LEADER: &str = ROUTER_NAMES[1];
 
-async fn set_up() -> (UserPair, Manager) {
+async fn set_up_user_pair() -> (UserPair, FakeManager) {
     UserPair::on_separate_managers(SENDER_LEADER, RECIPIENT_LEADER).await
 }
 
 #[tokio::test(start_paused = true)]
 async fn message_held_only_by_the_leader_stays_unacked_and_arrives_after_failover() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
-        set_up().await;
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+        set_up_user_pair().await;
     second.withhold_receipts();
-    first.send_xml(sender_session, &chat(&recipient, "delivered"));
-    assert_eq!(second.next_ids(recipient_session, 1).await, ["delivered"]);
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "delivered"));
+    assert_eq!(second.next_stanza_ids(recipient_session, 1).await, ["delivered"]);
     second.set_drop_deliveries(true);
-    first.send_xml(sender_session, &chat(&recipient, "dropped"));
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "dropped"));
     tokio::join!(second.process_frames_until_idle(ONE_SECOND), first.process_frames_until_idle(ONE_SECOND));
     assert_eq!(first.unaccepted_count(sender_session), 2, "the leader has a receipt for neither message");
 
-    world.kill(RECIPIENT_LEADER);
+    cluster.kill(RECIPIENT_LEADER);
     second.wait_for_new_leader(recipient_session.shard, RECIPIENT_LEADER).await;
     second.set_drop_deliveries(false);
     second.release_receipts();
-    let (ids, ()) = tokio::join!(second.next_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
+    let (ids, ()) = tokio::join!(second.next_stanza_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
     assert_eq!(ids, ["dropped"]);
     second.assert_no_stanzas(recipient_session).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn message_resent_in_another_session_is_deduplicated_after_failover() {
-    let (UserPair { world, manager: mut first, sender, sender_session, recipient, recipient_session }, mut second) =
-        set_up().await;
+    let (UserPair { cluster, manager: mut first, sender, sender_session, recipient, recipient_session }, mut second) =
+        set_up_user_pair().await;
     let content = "<body>Hist!</body><origin-id xmlns='urn:xmpp:sid:0' id='1'/>";
     let message = format!("<message type='chat' id='1' to='{recipient}'>{content}</message>");
     first.send_xml(sender_session, &message);
-    tokio::join!(second.next_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
+    tokio::join!(second.next_stanza_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
 
-    world.kill(RECIPIENT_LEADER);
+    cluster.kill(RECIPIENT_LEADER);
     let successor = first.bind_as(&sender, None).await;
     first.send_xml(successor, &message);
-    first.send_xml(successor, &chat(&recipient, "2"));
-    assert_eq!(second.next_ids(recipient_session, 1).await, ["2"]);
+    first.send_xml(successor, &chat_message_xml(&recipient, "2"));
+    assert_eq!(second.next_stanza_ids(recipient_session, 1).await, ["2"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn message_acked_after_losing_the_recipient_manager_survives_leader_failure() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
-        set_up().await;
-    second.enable_resumption(recipient_session, DIGEST).await;
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+        set_up_user_pair().await;
+    second.enable_resumption(recipient_session, SECRET_DIGEST).await;
     drop(second);
     for id in ["1", "log-2", "3"] {
-        first.send_xml(sender_session, &chat(&recipient, id));
+        first.send_xml(sender_session, &chat_message_xml(&recipient, id));
         first.wait_all_accepted(sender_session).await;
     }
-    assert_eq!(replicated_unacked_count(&world, recipient_session), 3);
+    assert_eq!(replicated_unacked_count(&cluster, recipient_session), 3);
 
-    world.kill(RECIPIENT_LEADER);
+    cluster.kill(RECIPIENT_LEADER);
     let (session, _) =
-        first.resume(&recipient, recipient_session.number, DIGEST, 0).await.expect("the session is resumable");
-    assert_eq!(first.next_ids(session, 3).await, ["1", "log-2", "3"]);
+        first.resume(&recipient, recipient_session.number, SECRET_DIGEST, 0).await.expect("the session is resumable");
+    assert_eq!(first.next_stanza_ids(session, 3).await, ["1", "log-2", "3"]);
     first.assert_no_stanzas(session).await;
-    eventually("the shard drops the replicated messages that a manager has received", async {
-        while replicated_unacked_count(&world, session) > 0 {
+    await_with_timeout("the shard drops the replicated messages that a manager has received", async {
+        while replicated_unacked_count(&cluster, session) > 0 {
             first.process_frames_until_idle(ONE_SECOND).await;
         }
     })
@@ -83,19 +83,19 @@ async fn message_acked_after_losing_the_recipient_manager_survives_leader_failur
 
 #[tokio::test(start_paused = true)]
 async fn message_in_transit_during_resumption_on_another_manager_survives_failover() {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
-        set_up().await;
-    second.enable_resumption(recipient_session, DIGEST).await;
-    first.send_xml(sender_session, &chat(&recipient, "1"));
-    tokio::join!(second.next_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+        set_up_user_pair().await;
+    second.enable_resumption(recipient_session, SECRET_DIGEST).await;
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "1"));
+    tokio::join!(second.next_stanza_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
     first.set_drop_deliveries(true);
     let (session, _) =
-        first.resume(&recipient, recipient_session.number, DIGEST, 0).await.expect("the session is resumable");
+        first.resume(&recipient, recipient_session.number, SECRET_DIGEST, 0).await.expect("the session is resumable");
 
-    world.kill(RECIPIENT_LEADER);
+    cluster.kill(RECIPIENT_LEADER);
     first.wait_for_new_leader(session.shard, RECIPIENT_LEADER).await;
     first.set_drop_deliveries(false);
-    assert_eq!(first.next_ids(session, 1).await, ["1"]);
+    assert_eq!(first.next_stanza_ids(session, 1).await, ["1"]);
     first.assert_no_stanzas(session).await;
 }
 
@@ -103,13 +103,13 @@ async fn message_in_transit_during_resumption_on_another_manager_survives_failov
 /// then starts another session and gets a second message before the old leader returns. Returns the ids of the errors that the sender
 /// gets.
 async fn partition_with_unacked_message(manager_dies: bool) -> Vec<String> {
-    let (UserPair { world, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
-        set_up().await;
-    second.enable_resumption(recipient_session, DIGEST).await;
-    first.send_xml(sender_session, &chat(&recipient, "1"));
-    tokio::join!(second.next_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
+    let (UserPair { cluster, manager: mut first, sender_session, recipient, recipient_session, .. }, mut second) =
+        set_up_user_pair().await;
+    second.enable_resumption(recipient_session, SECRET_DIGEST).await;
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "1"));
+    tokio::join!(second.next_stanza_ids(recipient_session, 1), first.wait_all_accepted(sender_session));
 
-    world.network.partition(RECIPIENT_LEADER);
+    cluster.network.partition(RECIPIENT_LEADER);
     let mut second = Some(second).filter(|_| !manager_dies);
     first.wait_for_new_leader(recipient_session.shard, RECIPIENT_LEADER).await;
     if let Some(second) = &mut second {
@@ -118,13 +118,13 @@ async fn partition_with_unacked_message(manager_dies: bool) -> Vec<String> {
         second.process_frames_until_idle(ONE_SECOND).await;
     }
     let session = first.bind_available(&recipient, "phone").await;
-    first.send_xml(sender_session, &chat(&recipient, "2"));
-    assert_eq!(first.next_ids(session, 1).await, ["2"]);
+    first.send_xml(sender_session, &chat_message_xml(&recipient, "2"));
+    assert_eq!(first.next_stanza_ids(session, 1).await, ["2"]);
 
-    world.network.heal(RECIPIENT_LEADER);
-    let run_for_a_minute = async |manager: Option<&mut Manager>| {
+    cluster.network.heal(RECIPIENT_LEADER);
+    let run_for_a_minute = async |manager: Option<&mut FakeManager>| {
         let Some(manager) = manager else { return };
-        manager.link_all();
+        manager.connect_to_all_routers();
         manager.process_frames_during("a minute", tokio::time::sleep(60 * ONE_SECOND)).await;
     };
     tokio::join!(run_for_a_minute(Some(&mut first)), run_for_a_minute(second.as_mut()));
@@ -146,10 +146,10 @@ async fn partitioned_leader_neither_resends_nor_bounces_a_message_a_manager_acke
 }
 
 /// The number of unacked messages that the shard has replicated for a session.
-fn replicated_unacked_count(world: &World, session: SessionId) -> usize {
-    let router = world.router(world.leader(session.shard).unwrap_or(SENDER_LEADER));
-    router.group(session.shard).expect("each router has each shard").read(|machine| {
-        let resumption = machine.0.by_number(session.number).and_then(|record| record.resumption.as_ref());
-        resumption.expect("the session can be resumed").unacked.len()
+fn replicated_unacked_count(cluster: &TestCluster, session: SessionId) -> usize {
+    let router = cluster.router(cluster.leader(session.shard).unwrap_or(SENDER_LEADER));
+    router.shard_group(session.shard).expect("each router has each shard").read(|machine| {
+        let resumption = machine.0.record_by_number(session.number).and_then(|record| record.resumption.as_ref());
+        resumption.expect("the session can be resumed").unacked_messages.len()
     })
 }

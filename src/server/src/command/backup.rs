@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use super::database::{io_failure, no_database_error};
-use super::{Failure, RunArguments, output, runtime};
-use crate::compose::{self, DATABASE};
+use super::{Failure, RunArguments, build_runtime, output};
+use crate::compose::{self, SQLITE_FILE_NAME};
 use crate::config::{environment, load};
 
 /// The options of `vesta backup`.
@@ -27,7 +27,7 @@ impl BackupArguments {
         if !compose::uses_sqlite(&settings)? {
             return Err(Failure::Usage("the database is PostgreSQL; back it up with pg_dump".into()));
         }
-        if !data.join(DATABASE).is_file() {
+        if !data.join(SQLITE_FILE_NAME).is_file() {
             return Err(no_database_error(data));
         }
         if self.destination.exists() && self.destination.read_dir().map_or(true, |mut entries| entries.next().is_some())
@@ -47,12 +47,13 @@ impl BackupArguments {
             .permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700))
             .tempdir_in(parent)
             .map_err(&failed)?;
-        runtime(1)?.block_on(vesta_storage::snapshot(&data.join(DATABASE), &partial.path().join(DATABASE)))?;
-        File::open(partial.path().join(DATABASE)).and_then(|file| file.sync_all()).map_err(&failed)?;
+        build_runtime(1)?
+            .block_on(vesta_storage::snapshot(&data.join(SQLITE_FILE_NAME), &partial.path().join(SQLITE_FILE_NAME)))?;
+        File::open(partial.path().join(SQLITE_FILE_NAME)).and_then(|file| file.sync_all()).map_err(&failed)?;
         // Files are copied after the database. A file is stored before its record, so every file that the snapshot records exists by now.
         let files = settings.files.directory.clone().unwrap_or_else(|| data.join("files"));
         for (from, name) in [(files, "files"), (data.join("certificates"), "certificates")] {
-            copy(&from, &partial.path().join(name)).map_err(io_failure(&from))?;
+            copy_recursively(&from, &partial.path().join(name)).map_err(io_failure(&from))?;
         }
         std::fs::rename(partial.path(), &self.destination)
             .and_then(|()| File::open(parent)?.sync_all())
@@ -62,18 +63,19 @@ impl BackupArguments {
         } else {
             ""
         };
-        output::line(format_args!("The backup is in {}.{note}", self.destination.display()));
+        output::print_line(format_args!("The backup is in {}.{note}", self.destination.display()));
         Ok(())
     }
 }
 
 /// Copies a file or directory, unless it does not exist or the server deletes it meanwhile.
-fn copy(from: &Path, to: &Path) -> io::Result<()> {
+fn copy_recursively(from: &Path, to: &Path) -> io::Result<()> {
     let attempt = || {
         if from.metadata()?.is_dir() {
             std::fs::create_dir(to)?;
-            from.read_dir()?
-                .try_for_each(|entry| entry.and_then(|entry| copy(&entry.path(), &to.join(entry.file_name()))))?;
+            from.read_dir()?.try_for_each(|entry| {
+                entry.and_then(|entry| copy_recursively(&entry.path(), &to.join(entry.file_name())))
+            })?;
         } else {
             std::fs::copy(from, to)?;
         }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use vesta_connection_manager::reputation::{FAILURES_TTL, ReputationStore, Unavailable, network_of};
+use vesta_connection_manager::reputation::{FAILURES_TTL, ReputationStore, StoreUnavailable, network_of};
 
 use super::ctl::Options;
 use super::{Failure, output, parse_period, registry};
@@ -16,7 +16,7 @@ use crate::config::{environment, load, secrets};
 
 /// `vesta ctl ban`.
 #[derive(Debug, Args)]
-pub struct Ban {
+pub struct BanArguments {
     /// Configuration file with `redis.url`. Without one, VESTA_REDIS_URL applies. Without Redis, the server is asked.
     #[arg(long, value_name = "FILE", global = true)]
     config: Option<PathBuf>,
@@ -28,7 +28,7 @@ pub struct Ban {
 enum BanAction {
     /// Refuse new connections from an IPv4 address or IPv6 /64 network. Open connections stay.
     Add {
-        /// IP address.
+        /// The IP address to ban.
         #[arg(value_name = "ADDRESS")]
         network: IpAddr,
         /// Duration of the ban.
@@ -39,37 +39,43 @@ enum BanAction {
     List,
     /// Lift a ban.
     Lift {
-        /// IP address.
+        /// The IP address to unban.
         #[arg(value_name = "ADDRESS")]
         network: IpAddr,
     },
 }
 
-impl Ban {
+impl BanArguments {
     /// Runs the subcommand.
     pub(super) async fn run(&self, options: &Options) -> Result<(), Failure> {
         let settings = load(self.config.as_deref(), environment())?;
-        let Some(credentials) = secrets::redis(&settings)? else { return self.action.call(options).await };
+        let Some(credentials) = secrets::redis_credentials(&settings)? else {
+            return self.action.run_on_server(options).await;
+        };
         let redis = RedisReputation::new(&credentials, "vesta ctl", FAILURES_TTL);
         let redis = redis.map_err(|error| Failure::Usage(format!("redis.url: {error}")))?;
         match &self.action {
             BanAction::Add { network, lasts } => {
                 let network = network_of(*network);
                 redis.ban(network, lasts.0).await.map_err(redis_failure)?;
-                output::line(format_args!("{network} is banned for {}.", String::from(*lasts)));
+                output::print_line(format_args!("{network} is banned for {}.", String::from(*lasts)));
             }
             BanAction::List => {
-                let mut bans: Vec<_> = redis.exchange(&[]).await.map_err(redis_failure)?.bans.into_iter().collect();
+                let mut bans: Vec<_> =
+                    redis.sync_connection_counts(&[]).await.map_err(redis_failure)?.bans.into_iter().collect();
                 bans.sort();
                 for (network, remaining) in bans {
                     let remaining = Duration::from_secs(remaining.as_secs());
-                    output::row([network.to_string().as_str(), &format!("{} left", String::from(Period(remaining)))]);
+                    output::print_row([
+                        network.to_string().as_str(),
+                        &format!("{} left", String::from(Period(remaining))),
+                    ]);
                 }
             }
             BanAction::Lift { network } => {
                 let network = network_of(*network);
                 redis.lift_ban(network).await.map_err(redis_failure)?;
-                output::line(format_args!("{network} is not banned."));
+                output::print_line(format_args!("{network} is not banned."));
             }
         }
         Ok(())
@@ -77,7 +83,7 @@ impl Ban {
 }
 
 impl BanAction {
-    async fn call(&self, options: &Options) -> Result<(), Failure> {
+    async fn run_on_server(&self, options: &Options) -> Result<(), Failure> {
         let (name, pairs) = match self {
             BanAction::Add { network, lasts } => {
                 ("ban.add", vec![("network", network.to_string()), ("duration", format!("{}s", lasts.0.as_secs()))])
@@ -90,6 +96,6 @@ impl BanAction {
     }
 }
 
-fn redis_failure(Unavailable(reason): Unavailable) -> Failure {
+fn redis_failure(StoreUnavailable(reason): StoreUnavailable) -> Failure {
     Failure::Unreachable(format!("Redis does not answer: {reason}"))
 }

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use clap::Args;
 use futures_util::future::select_all;
 use prometheus_client::registry::Registry;
-use vesta_bridges::Bridge;
+use vesta_bridges::BridgeFuture;
 
-use super::{Failure, output, runtime};
+use super::{Failure, build_runtime, output};
 use crate::compose::Roles;
 use crate::config::{ConfigError, Settings, bridges, environment, load};
 use crate::{signals, telemetry};
@@ -40,7 +40,7 @@ impl BridgeArguments {
                     "--registration needs the protocol matrix, and a file with one [[bridges.matrix]]".into(),
                 ));
             }
-            output::text(settings.bridges.matrix[0].registration().map_err(config_error)? + "\n");
+            output::print_text(settings.bridges.matrix[0].registration_file().map_err(config_error)? + "\n");
             return Ok(());
         }
         if let Some(local) = settings.bridges.components().find(|it| bridges::is_local(it)) {
@@ -50,17 +50,17 @@ impl BridgeArguments {
             ))
             .into());
         }
-        let bridges = settings.bridges.prepare(Some(&self.protocol)).map_err(config_error)?;
+        let bridges = settings.bridges.build_bridges(Some(&self.protocol)).map_err(config_error)?;
         if bridges.is_empty() {
             return Err(
                 config_error(format!("{} has no table [[bridges.{}]]", self.config.display(), self.protocol)).into()
             );
         }
-        runtime(settings.threads.max(1))?.block_on(serve(&settings, bridges))
+        build_runtime(settings.threads.max(1))?.block_on(serve(&settings, bridges))
     }
 }
 
-async fn serve(settings: &Settings, bridges: Vec<Bridge>) -> Result<(), Failure> {
+async fn serve(settings: &Settings, bridges: Vec<BridgeFuture>) -> Result<(), Failure> {
     let (telemetry, mut registry) = (telemetry::start(settings, Roles::All)?, Registry::default());
     telemetry::register_process_metrics(&mut registry);
     vesta_bridges::register_metrics(&mut registry);

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use clap::{Subcommand, ValueEnum, value_parser};
-use vesta_wire::tls::{NodeIdentity, Pem, Role, create_ca, issue};
+use vesta_wire::tls::{NodeIdentity, PemCertificateAndKey, Role, create_ca, issue_certificate};
 
 use super::{Failure, output};
 use crate::clock;
@@ -92,8 +92,12 @@ impl CertificatesAction {
                     Some(name) => format!("vesta://{role}/{name}").parse().map_err(|error| refused(&error))?,
                     None => NodeIdentity { role, name: None },
                 };
-                let ca = Pem { certificate: read(&ca.join("authority.pem"))?, key: read(&ca.join("authority.key"))? };
-                let issued = issue(&ca, &identity, validity_period(days)).map_err(|error| refused(&error))?;
+                let ca = PemCertificateAndKey {
+                    certificate: read_text_file(&ca.join("authority.pem"))?,
+                    key: read_text_file(&ca.join("authority.key"))?,
+                };
+                let issued =
+                    issue_certificate(&ca, &identity, validity_period(days)).map_err(|error| refused(&error))?;
                 if !out.join("authority.pem").exists() {
                     create_new_file(&out.join("authority.pem"), &ca.certificate, 0o644)?;
                 }
@@ -110,17 +114,17 @@ fn validity_period(days: u32) -> Range<SystemTime> {
     now - DAY..now + DAY * days
 }
 
-fn read(path: &Path) -> Result<String, Failure> {
+fn read_text_file(path: &Path) -> Result<String, Failure> {
     std::fs::read_to_string(path)
         .map_err(|reason| Failure::Io { what: format!("{} can't be read", path.display()), reason })
 }
 
 /// Writes a key and its certificate, and prints their paths.
-fn write_pem_files(directory: &Path, name: &str, pem: &Pem) -> Result<(), Failure> {
+fn write_pem_files(directory: &Path, name: &str, pem: &PemCertificateAndKey) -> Result<(), Failure> {
     for (extension, content, mode) in [("key", &pem.key, 0o600), ("pem", &pem.certificate, 0o644)] {
         let path = directory.join(format!("{name}.{extension}"));
         create_new_file(&path, content, mode)?;
-        output::line(path.display());
+        output::print_line(path.display());
     }
     Ok(())
 }

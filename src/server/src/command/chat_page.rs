@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 
-use super::{Failure, output, runtime};
+use super::{Failure, build_runtime, output};
 use crate::chat_page::{DEFAULT_DIRECTORY, Release};
 
 #[derive(Debug, Subcommand)]
@@ -26,8 +26,8 @@ impl ChatPageAction {
         let release = Release::pinned();
         let failed = |what: String| move |reason| Failure::Io { what, reason };
         let archive = match archive {
-            Some(path) => Release::read(&path).map_err(failed(format!("cannot read {}", path.display())))?,
-            None => runtime(1)?.block_on(release.download()).map_err(failed(format!(
+            Some(path) => Release::read_archive(&path).map_err(failed(format!("cannot read {}", path.display())))?,
+            None => build_runtime(1)?.block_on(release.download()).map_err(failed(format!(
                 "cannot download {}; fetch it another way and pass it with --archive",
                 release.url
             )))?,
@@ -35,7 +35,11 @@ impl ChatPageAction {
         release
             .install(&archive, &directory)
             .map_err(failed(format!("cannot install into {}", directory.display())))?;
-        output::line(format_args!("Installed Converse.js {} (MPL-2.0) in {}.", release.version, directory.display()));
+        output::print_line(format_args!(
+            "Installed Converse.js {} (MPL-2.0) in {}.",
+            release.version,
+            directory.display()
+        ));
         Ok(())
     }
 }

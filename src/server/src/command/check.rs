@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::Subcommand;
 use vesta_connection_manager::peers::dns::{Resolver, domain_to_ascii};
 
-use super::{Failure, output, runtime};
+use super::{Failure, build_runtime, output};
 use crate::config::peers::service_domains;
 use crate::config::{Settings, environment, load};
 
@@ -25,7 +25,7 @@ impl CheckAction {
     /// Runs the subcommand.
     pub fn run(self) -> Result<(), Failure> {
         let CheckAction::Dns { config } = self;
-        runtime(1)?.block_on(check_dns(&load(config.as_deref(), environment())?))
+        build_runtime(1)?.block_on(check_dns(&load(config.as_deref(), environment())?))
     }
 }
 
@@ -43,7 +43,7 @@ async fn check_dns(settings: &Settings) -> Result<(), Failure> {
             .iter()
             .filter(|it| it.host.as_ref() == Some(&host.domain))
             .map(|it| it.domain.clone());
-        let services = service_domains(&load::modules_of(&settings.modules, host)?, &host.domain);
+        let services = service_domains(&load::host_modules_config(&settings.modules, host)?, &host.domain);
         for domain in [host.domain.clone()].into_iter().chain(services).chain(components) {
             records.extend([
                 ("xmpp-server", domain.clone(), &federation.starttls),
@@ -56,7 +56,7 @@ async fn check_dns(settings: &Settings) -> Result<(), Failure> {
                 .await
                 .map_err(Failure::Unreachable)?;
             missing += usize::from(status == "missing");
-            output::row([status, &format!("_{service}._tcp.{}", domain_to_ascii(&domain)), &detail]);
+            output::print_row([status, &format!("_{service}._tcp.{}", domain_to_ascii(&domain)), &detail]);
         }
     }
     match missing {
@@ -78,7 +78,7 @@ async fn check_srv_record(
         if route.host.is_empty() {
             return Ok(("missing", "the target \".\" says that there is no such service".into()));
         }
-        if resolver.addresses(&route.host).await?.is_empty() {
+        if resolver.resolve_addresses(&route.host).await?.is_empty() {
             return Ok(("missing", format!("add an A or AAAA record for {}", route.host)));
         }
         let note = if route.port == port { String::new() } else { format!(" (must be forwarded to port {port})") };
@@ -88,7 +88,8 @@ async fn check_srv_record(
     let is_default_port = [("xmpp-client", 5222), ("xmpp-server", 5269)].contains(&(service, port));
     Ok(if !found.is_empty() {
         ("ok", found.join(", "))
-    } else if is_default_port && !resolver.addresses(&format!("{}.", domain_to_ascii(domain))).await?.is_empty() {
+    } else if is_default_port && !resolver.resolve_addresses(&format!("{}.", domain_to_ascii(domain))).await?.is_empty()
+    {
         ("ok", format!("not needed, because {domain} has an address and the port is the default"))
     } else {
         (if service.starts_with("xmpps") { "optional" } else { "missing" }, advice)

@@ -32,14 +32,14 @@ pub enum Action {
         /// The router's name.
         router: String,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitOptions,
     },
     /// Set the maximum number of routers. Those with the highest numbers in their names are decommissioned.
     Size {
         /// A number, or `any` for no maximum.
         routers: String,
         #[command(flatten)]
-        wait: Wait,
+        wait: WaitOptions,
     },
     /// Bootstrap the cluster again after permanent loss of quorum. Shows what will be lost and asks for confirmation. Run it on a
     /// router's machine while all routers are stopped.
@@ -52,7 +52,7 @@ pub enum Action {
 
 /// Options of the commands that change the membership.
 #[derive(Debug, Args)]
-pub struct Wait {
+pub struct WaitOptions {
     /// Wait until the cluster has the requested routers, all are ready, and no shard is moving.
     #[arg(long)]
     wait: bool,
@@ -65,11 +65,13 @@ pub struct Wait {
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
         Action::Status { json: false } => print_status(&with_wait_notice(server.cluster_status()).await?),
-        Action::Status { json: true } => output::json(&to_json(&with_wait_notice(server.cluster_status()).await?)),
+        Action::Status { json: true } => {
+            output::print_json(&to_json(&with_wait_notice(server.cluster_status()).await?))
+        }
         Action::Decommission { router, wait } => {
             with_wait_notice(server.run_cluster_command(ClusterCommand::Decommission { router: router.clone() }))
                 .await?;
-            output::line(format_args!(
+            output::print_line(format_args!(
                 "{router} is being relieved of its shards and ends then; `vesta ctl cluster status` shows how far it is."
             ));
             wait.wait_until(server, |status| status.routers.iter().all(|it| it.name != *router)).await?;
@@ -83,8 +85,8 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
             };
             with_wait_notice(server.run_cluster_command(ClusterCommand::Resize { size })).await?;
             match size {
-                Some(size) => output::line(format_args!("The cluster is to have {size} routers at most.")),
-                None => output::line("The cluster takes as many routers as come."),
+                Some(size) => output::print_line(format_args!("The cluster is to have {size} routers at most.")),
+                None => output::print_line("The cluster takes as many routers as come."),
             }
             let has_size = |status: &ClusterStatus| size.is_none_or(|size| status.routers.len() == size as usize);
             wait.wait_until(server, |status| status.max_routers == size && has_size(status)).await?;
@@ -95,7 +97,7 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
     Ok(())
 }
 
-impl Wait {
+impl WaitOptions {
     async fn wait_until(
         &self,
         server: &AdministrationClient,
@@ -112,11 +114,11 @@ impl Wait {
                     "{error}. If this router has been removed, check `cluster status` on another one"
                 ))
             })?;
-            let progress = summary(&status);
+            let progress = format_summary(&status);
             if progress != reported {
-                output::line(&progress);
+                output::print_line(&progress);
             }
-            if is_reached(&status) && status.is_settled() {
+            if is_reached(&status) && status.is_stable() {
                 return Ok(());
             }
             if Instant::now() > deadline {
@@ -131,10 +133,10 @@ impl Wait {
     }
 }
 
-fn summary(status: &ClusterStatus) -> String {
+fn format_summary(status: &ClusterStatus) -> String {
     let size = status.max_routers.map_or_else(String::new, |size| format!(" of at most {size}"));
     let not_ready = status.routers.iter().filter(|router| router.problem.is_some()).count();
-    let state = match (not_ready, status.unsettled_shards) {
+    let state = match (not_ready, status.rebalancing_shards) {
         (0, 0) => "every shard is in its place".to_owned(),
         (0, moving) => format!("{moving} shards are on their way"),
         (not_ready, 0) => format!("{not_ready} not ready"),
@@ -145,23 +147,26 @@ fn summary(status: &ClusterStatus) -> String {
 
 fn print_status(status: &ClusterStatus) {
     let ClusterStatus { cluster, version, feature_level, .. } = status;
-    output::line(format_args!("cluster {cluster} (Vesta {version}, feature level {feature_level})"));
-    output::heading("routers");
-    status.routers.iter().for_each(|router| output::line(format_args!("  {}", router_line(router, status))));
-    output::line(format_args!("  {}", summary(status)));
+    output::print_line(format_args!("cluster {cluster} (Vesta {version}, feature level {feature_level})"));
+    output::print_heading("routers");
+    status
+        .routers
+        .iter()
+        .for_each(|router| output::print_line(format_args!("  {}", format_router_line(router, status))));
+    output::print_line(format_args!("  {}", format_summary(status)));
     for router in &status.routers {
         if let Some(problem) = &router.problem {
-            output::line(format_args!("  {} is not ready: {problem}", router.name));
+            output::print_line(format_args!("  {} is not ready: {problem}", router.name));
         }
     }
-    output::heading("connection managers");
+    output::print_heading("connection managers");
     for manager in &status.managers {
-        output::line(format_args!("  {:<20} {} sessions", manager.name, manager.sessions));
+        output::print_line(format_args!("  {:<20} {} sessions", manager.name, manager.session_count));
     }
-    output::heading("groups");
-    status.groups.iter().for_each(|group| output::line(format_args!("  {}", group_line(group))));
+    output::print_heading("groups");
+    status.groups.iter().for_each(|group| output::print_line(format_args!("  {}", format_group_line(group))));
     let state = if status.database.reachable { "answers" } else { "DOES NOT ANSWER" };
-    output::heading(format_args!("database {state}: {}", status.database.description));
+    output::print_heading(format_args!("database {state}: {}", status.database.description));
 }
 
 /// How many shards a router has a replica of, and how many it leads.
@@ -173,7 +178,7 @@ fn shard_counts(router: &RouterStatus, status: &ClusterStatus) -> (usize, usize)
     )
 }
 
-fn router_line(router: &RouterStatus, status: &ClusterStatus) -> String {
+fn format_router_line(router: &RouterStatus, status: &ClusterStatus) -> String {
     let (replicas, leads) = shard_counts(router, status);
     let state = match (router.reachable, router.is_leaving) {
         (true, false) => "up",
@@ -186,13 +191,13 @@ fn router_line(router: &RouterStatus, status: &ClusterStatus) -> String {
     format!("{name:<20} id {node:<4} {address:<24} {state}{zone}, holds {replicas} shards, leads {leads}")
 }
 
-fn group_line(group: &GroupStatus) -> String {
+fn format_group_line(group: &GroupStatus) -> String {
     let name = group.shard.map_or_else(|| "meta".to_owned(), |shard| format!("shard {shard}"));
     let leader = group.leader.map_or_else(|| "NO LEADER".to_owned(), |node| format!("leader {node}"));
     let list = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
     let next =
         if group.next_voters.is_empty() { String::new() } else { format!(" to become {}", list(&group.next_voters)) };
-    let sessions = group.sessions.map_or_else(String::new, |count| format!(", {count} sessions"));
+    let sessions = group.session_count.map_or_else(String::new, |count| format!(", {count} sessions"));
     format!("{name:<10} {leader} in term {}, voters {}{next}{sessions}", group.term.0, list(&group.voters))
 }
 
@@ -209,17 +214,18 @@ fn to_json(status: &ClusterStatus) -> Value {
     let group = |group: &GroupStatus| {
         json!({
             "shard": group.shard.map(|shard| shard.0), "leader": group.leader.map(|node| node.0), "term": group.term.0,
-            "voters": ids(&group.voters), "next_voters": ids(&group.next_voters), "sessions": group.sessions,
+            "voters": ids(&group.voters), "next_voters": ids(&group.next_voters), "sessions": group.session_count,
         })
     };
-    let managers = status.managers.iter().map(|manager| json!({ "name": manager.name, "sessions": manager.sessions }));
+    let managers =
+        status.managers.iter().map(|manager| json!({ "name": manager.name, "sessions": manager.session_count }));
     json!({
         "cluster": status.cluster,
         "version": status.version,
         "feature_level": status.feature_level,
         "size": status.max_routers,
-        "settled": status.is_settled(),
-        "unsettled_shards": status.unsettled_shards,
+        "settled": status.is_stable(),
+        "unsettled_shards": status.rebalancing_shards,
         "routers": status.routers.iter().map(router).collect::<Vec<_>>(),
         "connection_managers": managers.collect::<Vec<_>>(),
         "meta": status.groups.iter().find(|it| it.shard.is_none()).map(group),

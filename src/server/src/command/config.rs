@@ -29,40 +29,50 @@ impl ConfigAction {
     /// Runs the subcommand.
     pub fn run(self) -> Result<(), Failure> {
         match self {
-            ConfigAction::PrintDefault => output::text(document::default_file()),
+            ConfigAction::PrintDefault => output::print_text(document::default_file()),
             ConfigAction::Check { file, config } => {
                 let file = file.or(config);
                 let settings = load(file.as_deref(), environment())?;
                 check_certificates(&settings)?;
-                secrets::storage(&settings)?;
-                secrets::redis(&settings)?;
-                secrets::openfire(&settings)?;
+                let url = secrets::storage_credentials(&settings)?.url;
+                if url != "sqlite" {
+                    vesta_storage::SqlStore::validate_postgres_url(&url)
+                        .map_err(|error| ConfigError::Invalid { key: "storage.url", reason: error.to_string() })?;
+                }
+                secrets::redis_credentials(&settings)?;
+                secrets::openfire_secret(&settings)?;
                 crate::compose::authentication::policies(
                     &settings,
                     &crate::compose::plugins(&settings, Roles::All, Default::default())?,
                 )?;
                 crate::compose::authentication::client_cas(&settings)?;
-                crate::compose::check_addresses(&settings)?;
+                crate::compose::check_addresses_unique(&settings)?;
                 if settings.components.external.iter().any(|it| it.secret.is_some() || it.secret_file.is_some()) {
-                    secrets::components(&settings)?;
+                    secrets::component_secrets(&settings)?;
                 } else if !settings.components.external.is_empty() {
-                    output::error_line(
+                    output::print_error_line(
                         "vesta: warning: the components have no secrets, so only a connection manager can use this configuration",
                     );
                 }
-                settings.bridges.prepare(None).map_err(|reason| ConfigError::Invalid { key: "bridges", reason })?;
-                crate::compose::trust(&settings)?;
+                settings
+                    .bridges
+                    .build_bridges(None)
+                    .map_err(|reason| ConfigError::Invalid { key: "bridges", reason })?;
+                crate::compose::load_trust_store(&settings)?;
                 secrets::otlp_headers(&settings)?;
                 for host in &settings.hosts {
-                    secrets::complete_modules(&mut crate::config::load::modules_of(&settings.modules, host)?)?;
+                    secrets::load_module_secrets(&mut crate::config::load::host_modules_config(
+                        &settings.modules,
+                        host,
+                    )?)?;
                 }
-                let export = crate::telemetry::Export::resolve(&settings.telemetry, environment())?;
+                let export = crate::telemetry::ExportSettings::resolve(&settings.telemetry, environment())?;
                 for warning in export.warnings.into_iter().chain(settings.console.plaintext_warning()) {
-                    output::error_line(format_args!("vesta: warning: {warning}"));
+                    output::print_error_line(format_args!("vesta: warning: {warning}"));
                 }
                 match file {
-                    Some(file) => output::line(format_args!("{} is good.", file.display())),
-                    None => output::line("No file was given. The defaults and VESTA_… variables are good."),
+                    Some(file) => output::print_line(format_args!("{} is good.", file.display())),
+                    None => output::print_line("No file was given. The defaults and VESTA_… variables are good."),
                 }
             }
         }

@@ -10,9 +10,11 @@ use vesta_wire::grpc::AdministrationClient;
 use vesta_wire::tls::{NodeTls, NodeTlsFiles, Security};
 use vesta_xmpp::{BareJid, Jid, Secret};
 
-use super::ban::Ban;
+use super::ban::BanArguments;
 use super::smoke_test::SmokeTest;
-use super::{DEFAULT_DATA, Failure, cluster, group, invite, output, pubsub, recover, report, room, runtime};
+use super::{
+    DEFAULT_DATA_DIRECTORY, Failure, build_runtime, cluster, group, invite, output, pubsub, recover, report, room,
+};
 
 /// `vesta ctl`.
 #[derive(Debug, Args)]
@@ -31,7 +33,7 @@ pub struct Ctl {
 #[derive(Debug, Args)]
 pub(super) struct Options {
     /// Data directory of a server on this machine, which holds its socket.
-    #[arg(long, default_value = DEFAULT_DATA, value_name = "DIR", global = true)]
+    #[arg(long, default_value = DEFAULT_DATA_DIRECTORY, value_name = "DIR", global = true)]
     data: PathBuf,
     /// Address of a remote router (its `cluster.listen`). Needs --ca, --certificate and --key.
     #[arg(long, value_name = "HOST:PORT", global = true)]
@@ -88,7 +90,7 @@ enum CtlCommand {
         duration: Duration,
     },
     /// Manage banned addresses.
-    Ban(Ban),
+    Ban(BanArguments),
     /// Check the service as a client: log in with two temporary accounts, chat, and resume a session.
     SmokeTest(SmokeTest),
 }
@@ -97,17 +99,17 @@ enum CtlCommand {
 enum UserAction {
     /// Create an account. Prompts for the password, or reads it from standard input.
     Add {
-        /// user@domain
+        /// The account, as user@domain.
         account: String,
     },
     /// Set a new password and close the account's sessions.
     Passwd {
-        /// user@domain
+        /// The account, as user@domain.
         account: String,
     },
     /// Delete an account with all its data, and close its sessions.
     Remove {
-        /// user@domain
+        /// The account, as user@domain.
         account: String,
     },
     /// List the accounts of a domain.
@@ -136,7 +138,7 @@ impl Ctl {
     /// Runs the selected subcommand.
     pub fn run(self) -> Result<(), Failure> {
         let Self { options, subject } = &self;
-        runtime(1)?.block_on(async {
+        build_runtime(1)?.block_on(async {
             match subject {
                 CtlCommand::User(action) => run_user_action(options, action).await,
                 CtlCommand::Session(action) => run_session_action(&options.connect().await?, action).await,
@@ -150,7 +152,7 @@ impl Ctl {
                 }
                 CtlCommand::Cluster(action) => cluster::run(&options.connect().await?, action).await,
                 CtlCommand::SmokeTest(test) => Box::pin(test.run(&options.connect().await?)).await,
-                CtlCommand::Trace { account, duration } => trace(options, account, *duration).await,
+                CtlCommand::Trace { account, duration } => trace_account(options, account, *duration).await,
                 CtlCommand::Ban(ban) => ban.run(options).await,
             }
         })
@@ -170,7 +172,7 @@ impl Options {
             }
             (Some(_), ..) => return Err(Failure::Usage("--address needs --ca, --certificate and --key".into())),
             _ => {
-                let socket = self.data.join(crate::compose::SOCKET);
+                let socket = self.data.join(crate::compose::ADMIN_SOCKET_FILE);
                 if !socket.exists() {
                     return Err(Failure::Unreachable(format!(
                         "no server runs with the data directory {} (there is no {}): start it, or name its directory with \
@@ -202,7 +204,7 @@ pub(super) async fn run_account_action(
     account: BareJid,
     action: AccountAction,
 ) -> Result<(), Failure> {
-    with_wait_notice(server.administer(AccountCommand { account, action })).await?;
+    with_wait_notice(server.run_account_command(AccountCommand { account, action })).await?;
     Ok(())
 }
 
@@ -213,7 +215,9 @@ pub(super) async fn with_wait_notice<T>(mut answer: impl Future<Output = T> + Un
     match tokio::time::timeout(NOTICE_DELAY, &mut answer).await {
         Ok(answer) => answer,
         Err(_) => {
-            output::error_line("vesta: no response yet; the server may be waiting for another node or its database");
+            output::print_error_line(
+                "vesta: no response yet; the server may be waiting for another node or its database",
+            );
             answer.await
         }
     }
@@ -225,33 +229,33 @@ async fn run_user_action(options: &Options, action: &UserAction) -> Result<(), F
             let (account, server) = (parse_account(account)?, options.connect().await?);
             let password = ask_password()?;
             run_account_action(&server, account.clone(), AccountAction::Create { password }).await?;
-            output::line(format_args!("{account} was added."));
+            output::print_line(format_args!("{account} was added."));
         }
         UserAction::Passwd { account } => {
             let (account, server) = (parse_account(account)?, options.connect().await?);
             let password = ask_password()?;
             run_account_action(&server, account.clone(), AccountAction::SetPassword { password }).await?;
-            output::line(format_args!("{account} has a new password; its sessions were ended."));
+            output::print_line(format_args!("{account} has a new password; its sessions were ended."));
         }
         UserAction::Remove { account } => {
             let (account, server) = (parse_account(account)?, options.connect().await?);
             run_account_action(&server, account.clone(), AccountAction::Remove).await?;
-            output::line(format_args!("{account} was removed."));
+            output::print_line(format_args!("{account} was removed."));
         }
         UserAction::List { domain } => list_users(&options.connect().await?, domain).await?,
     }
     Ok(())
 }
 
-async fn trace(options: &Options, account: &str, duration: Duration) -> Result<(), Failure> {
+async fn trace_account(options: &Options, account: &str, duration: Duration) -> Result<(), Failure> {
     if duration > Duration::from_secs(24 * 3600) {
         return Err(Failure::Usage("--for must be one day or less".into()));
     }
-    let (account, seconds) = (parse_account(account)?, duration.as_secs_f64().ceil() as u32);
-    run_account_action(&options.connect().await?, account.clone(), AccountAction::Trace { seconds }).await?;
-    match seconds {
-        0 => output::line(format_args!("Stopped tracing {account}.")),
-        _ => output::line(format_args!(
+    let (account, duration_seconds) = (parse_account(account)?, duration.as_secs_f64().ceil() as u32);
+    run_account_action(&options.connect().await?, account.clone(), AccountAction::Trace { duration_seconds }).await?;
+    match duration_seconds {
+        0 => output::print_line(format_args!("Stopped tracing {account}.")),
+        _ => output::print_line(format_args!(
             "Tracing {account} for {}, if traces are exported. Search for spans with vesta.sampling.reason = on_demand.",
             humantime::format_duration(duration)
         )),
@@ -266,7 +270,7 @@ async fn list_users(server: &AdministrationClient, domain: &str) -> Result<(), F
     loop {
         let rows = with_wait_notice(server.users(domain, after.as_ref(), PAGE_SIZE)).await?;
         for row in &rows {
-            output::line(&row.account);
+            output::print_line(&row.account);
         }
         match rows.last() {
             Some(last) if rows.len() == PAGE_SIZE as usize => after = Some(last.account.clone()),
@@ -289,10 +293,10 @@ async fn run_session_action(server: &AdministrationClient, action: &SessionActio
                     format!("shard {}", row.shard),
                     format!("priority {priority}"),
                 ];
-                output::row(columns.iter().map(String::as_str));
+                output::print_row(columns.iter().map(String::as_str));
             }
             if rows.len() == ROWS_MAX as usize {
-                output::error_line(format_args!("(only the first {ROWS_MAX} are shown)"));
+                output::print_error_line(format_args!("(only the first {ROWS_MAX} are shown)"));
             }
         }
         SessionAction::Close { jid: address } => {
@@ -301,7 +305,7 @@ async fn run_session_action(server: &AdministrationClient, action: &SessionActio
             let resource = address.resource().map(str::to_owned);
             run_account_action(server, parse_account(address.bare_str())?, AccountAction::CloseSessions { resource })
                 .await?;
-            output::line(format_args!("{address} was closed."));
+            output::print_line(format_args!("{address} was closed."));
         }
     }
     Ok(())

@@ -10,12 +10,12 @@ use indicatif::{ProgressBar, ProgressStyle};
 use tokio::runtime::Runtime;
 use vesta_admin::settings::Entry;
 use vesta_engine::{Store, StoreError};
-use vesta_migration::{Host, Progress};
+use vesta_migration::{HostServices, Progress};
 use vesta_storage::SqlStore;
 
-use super::{Failure, RunArguments, runtime};
-use crate::compose::{self, ComposeError, DATABASE, SOCKET};
-use crate::config::load::modules_of;
+use super::{Failure, RunArguments, build_runtime};
+use crate::compose::{self, ADMIN_SOCKET_FILE, ComposeError, SQLITE_FILE_NAME};
+use crate::config::load::host_modules_config;
 use crate::config::{Settings, environment, load};
 
 /// The configured database.
@@ -33,8 +33,8 @@ impl Database {
     }
 
     pub(super) fn open_with(settings: Settings, data: &Path, create_if_missing: bool) -> Result<Self, Failure> {
-        let mut database = Self { store: None, settings, runtime: runtime(1)? };
-        if compose::uses_sqlite(&database.settings)? && !data.join(DATABASE).exists() {
+        let mut database = Self { store: None, settings, runtime: build_runtime(1)? };
+        if compose::uses_sqlite(&database.settings)? && !data.join(SQLITE_FILE_NAME).exists() {
             if !create_if_missing {
                 return Ok(database);
             }
@@ -47,7 +47,8 @@ impl Database {
             store.ping().await?;
             Ok::<_, ComposeError>(Entry::read_all(store).await?)
         })?;
-        database.settings = crate::config::runtime::overlay(&database.settings, &entries).map_err(Failure::Usage)?;
+        database.settings =
+            crate::config::runtime::effective_settings(&database.settings, &entries).map_err(Failure::Usage)?;
         Ok(database)
     }
 
@@ -55,18 +56,19 @@ impl Database {
         self.store.as_deref().ok_or_else(|| no_database_error(data))
     }
 
-    pub(super) fn hosts(&self) -> Result<BTreeMap<String, Host>, Failure> {
+    pub(super) fn hosts(&self) -> Result<BTreeMap<String, HostServices>, Failure> {
         let host = |host: &crate::config::settings::Host| {
-            Ok((host.domain.clone(), host_services(&modules_of(&self.settings.modules, host)?)))
+            Ok((host.domain.clone(), host_services(&host_modules_config(&self.settings.modules, host)?)))
         };
         self.settings.hosts.iter().map(host).collect()
     }
 
     /// Fails if a server is using the database. A server caches accounts, so their data must not be replaced while it runs.
-    pub(super) fn check_unused(&self, data: &Path, advice: &str) -> Result<(), Failure> {
-        let others = self.store.as_ref().map_or(Ok(false), |store| self.runtime.block_on(store.has_other_users()));
+    pub(super) fn check_not_in_use(&self, data: &Path, advice: &str) -> Result<(), Failure> {
+        let others =
+            self.store.as_ref().map_or(Ok(false), |store| self.runtime.block_on(store.is_used_by_other_processes()));
         if others.map_err(|error: StoreError| ComposeError::from(error))?
-            || std::os::unix::net::UnixStream::connect(data.join(SOCKET)).is_ok()
+            || std::os::unix::net::UnixStream::connect(data.join(ADMIN_SOCKET_FILE)).is_ok()
         {
             return Err(Failure::Usage(format!("a server is using this database; {advice}")));
         }
@@ -82,12 +84,15 @@ impl Drop for Database {
     }
 }
 
-pub(super) fn host_services(modules: &vesta_modules::Config) -> Host {
-    Host { rooms: modules.muc.subdomains(), pubsub: modules.pubsub.subdomain.clone() }
+pub(super) fn host_services(modules: &vesta_modules::Config) -> HostServices {
+    HostServices { muc_subdomains: modules.muc.subdomains(), pubsub_subdomain: modules.pubsub.subdomain.clone() }
 }
 
 pub(super) fn no_database_error(data: &Path) -> Failure {
-    Failure::Usage(format!("there is no {}; name the data directory with --data", data.join(DATABASE).display()))
+    Failure::Usage(format!(
+        "there is no {}; name the data directory with --data",
+        data.join(SQLITE_FILE_NAME).display()
+    ))
 }
 
 pub(super) fn io_failure(path: &Path) -> impl Fn(std::io::Error) -> Failure + use<> {
@@ -108,7 +113,7 @@ pub(super) fn read_file(path: &Path, limit: usize) -> Result<Vec<u8>, Failure> {
 pub(super) struct ProgressDisplay {
     bar: ProgressBar,
     /// The last printed progress, in tenths. `None` on a terminal.
-    printed_tenths: Option<AtomicU64>,
+    last_printed_decile: Option<AtomicU64>,
 }
 
 impl ProgressDisplay {
@@ -117,7 +122,7 @@ impl ProgressDisplay {
             .expect("a valid template");
         Self {
             bar: ProgressBar::new(1).with_style(style),
-            printed_tenths: (!std::io::stderr().is_terminal()).then(AtomicU64::default),
+            last_printed_decile: (!std::io::stderr().is_terminal()).then(AtomicU64::default),
         }
     }
 }
@@ -129,11 +134,11 @@ impl Progress for ProgressDisplay {
 
     fn advance(&self, amount: u64) {
         self.bar.inc(amount);
-        let Some(printed) = &self.printed_tenths else { return };
+        let Some(printed) = &self.last_printed_decile else { return };
         let tenths = self.bar.position() * 10 / self.bar.length().unwrap_or(0).max(1);
         if tenths > printed.load(Ordering::Relaxed) && self.bar.elapsed().as_secs() > 0 {
             printed.store(tenths, Ordering::Relaxed);
-            super::output::error_line(format_args!("{}%", tenths.min(10) * 10));
+            super::output::print_error_line(format_args!("{}%", tenths.min(10) * 10));
         }
     }
 }

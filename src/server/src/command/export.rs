@@ -75,11 +75,11 @@ impl ExportArguments {
     }
 
     fn export_account(&self, database: &Database, exporter: &Exporter<'_>, account: &BareJid) -> Result<(), Failure> {
-        let files = compose::files(&database.settings, &self.source.data);
+        let files = compose::open_upload_storage(&database.settings, &self.source.data);
         match write_new_file(&self.output, |out| {
-            personal::export(exporter, vesta_admin::registry::modules(), &files, account, out)
+            personal::export(exporter, vesta_admin::registry::module_declarations(), &files, account, out)
         })? {
-            0 => output::line(format_args!("Exported {account} to {}.", self.output.display())),
+            0 => output::print_line(format_args!("Exported {account} to {}.", self.output.display())),
             count => {
                 return Err(Failure::Unreachable(format!(
                     "{count} files could not be read; missing-files.txt in the archive says why"
@@ -129,7 +129,7 @@ impl ExportArguments {
             write_new_file(&self.output, |out| Exporter::write_document(out, content))?;
         }
         drop(bar);
-        output::line(format_args!(
+        output::print_line(format_args!(
             "Exported {total} accounts of {} to {}.",
             Vec::from_iter(hosts.into_keys()).join(", "),
             self.output.display()

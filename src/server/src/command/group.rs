@@ -9,7 +9,7 @@ use vesta_wire::grpc::AdministrationClient;
 use vesta_xmpp::BareJid;
 
 use super::ctl::parse_account;
-use super::request::{call, list, print_rows};
+use super::request::{call_command, list_all_pages, print_rows};
 use super::{Failure, output};
 
 /// The number of members sent per command, because a command's input is limited to 64 KiB.
@@ -24,19 +24,19 @@ pub enum Action {
         domain: String,
     },
     /// Create an empty group.
-    Create(Group),
+    Create(GroupArguments),
     /// List a group's members.
-    Show(Group),
+    Show(GroupArguments),
     /// Add accounts to a group. They see each other at once.
-    Add(Members),
+    Add(MemberArguments),
     /// Remove accounts from a group.
-    Remove(Members),
+    Remove(MemberArguments),
     /// Delete a group. The accounts stay.
-    Delete(Group),
+    Delete(GroupArguments),
 }
 
 #[derive(Debug, Args)]
-pub struct Group {
+pub struct GroupArguments {
     /// The domain of its members.
     domain: String,
     /// Its name, as rosters show it.
@@ -44,9 +44,9 @@ pub struct Group {
 }
 
 #[derive(Debug, Args)]
-pub struct Members {
+pub struct MemberArguments {
     #[command(flatten)]
-    group: Group,
+    group: GroupArguments,
     /// Accounts, as user or user@domain.
     #[arg(value_name = "ACCOUNT", required_unless_present = "file")]
     accounts: Vec<String>,
@@ -58,24 +58,30 @@ pub struct Members {
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
         Action::List { domain } => {
-            print_rows(&list(server, "group.list", json!({ "domain": domain })).await?, ["name"])
+            print_rows(&list_all_pages(server, "group.list", json!({ "domain": domain })).await?, ["name"])
         }
-        Action::Show(group) => print_rows(&list(server, "group.show", group.input()).await?, ["account"]),
-        Action::Create(group) => print_rows(&[call(server, "group.create", group.input()).await?], ["message"]),
-        Action::Delete(group) => print_rows(&[call(server, "group.delete", group.input()).await?], ["message"]),
-        Action::Add(members) => members.change(server, "group.add").await?,
-        Action::Remove(members) => members.change(server, "group.remove").await?,
+        Action::Show(group) => {
+            print_rows(&list_all_pages(server, "group.show", group.to_command_input()).await?, ["account"])
+        }
+        Action::Create(group) => {
+            print_rows(&[call_command(server, "group.create", group.to_command_input()).await?], ["message"])
+        }
+        Action::Delete(group) => {
+            print_rows(&[call_command(server, "group.delete", group.to_command_input()).await?], ["message"])
+        }
+        Action::Add(members) => members.run_in_batches(server, "group.add").await?,
+        Action::Remove(members) => members.run_in_batches(server, "group.remove").await?,
     }
     Ok(())
 }
 
-impl Group {
-    fn input(&self) -> Value {
+impl GroupArguments {
+    fn to_command_input(&self) -> Value {
         json!({ "domain": self.domain, "name": self.name })
     }
 }
 
-impl Members {
+impl MemberArguments {
     fn accounts(&self) -> Result<Vec<BareJid>, Failure> {
         let account = |text: &str| {
             if text.contains('@') {
@@ -103,14 +109,14 @@ impl Members {
         Ok(accounts)
     }
 
-    async fn change(&self, server: &AdministrationClient, command: &str) -> Result<(), Failure> {
+    async fn run_in_batches(&self, server: &AdministrationClient, command: &str) -> Result<(), Failure> {
         let accounts = self.accounts()?;
         for (number, batch) in accounts.chunks(BATCH_SIZE).enumerate() {
-            let mut input = self.group.input();
+            let mut input = self.group.to_command_input();
             input["accounts"] = batch.iter().map(|account| account.as_str()).collect();
-            call(server, command, input).await.inspect_err(|_| {
+            call_command(server, command, input).await.inspect_err(|_| {
                 if number > 0 {
-                    output::error_line(format_args!(
+                    output::print_error_line(format_args!(
                         "vesta: {} of {} accounts are done; the command can be repeated",
                         number * BATCH_SIZE,
                         accounts.len()
@@ -118,8 +124,8 @@ impl Members {
                 }
             })?;
         }
-        let members = list(server, "group.show", self.group.input()).await?;
-        output::line(format_args!("Members of {:?}: {}", self.group.name, members.len()));
+        let members = list_all_pages(server, "group.show", self.group.to_command_input()).await?;
+        output::print_line(format_args!("Members of {:?}: {}", self.group.name, members.len()));
         Ok(())
     }
 }

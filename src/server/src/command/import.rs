@@ -84,19 +84,19 @@ impl ImportAction {
     pub(super) fn run(self) -> Result<(), Failure> {
         match self {
             Self::Openfire { source, security_xml, domain, write_config, common } => common.import_openfire(
-                &openfire::Source { location: source, security: security_xml, domain },
+                &openfire::Source { location: source, security_xml_path: security_xml, domain },
                 write_config.as_deref(),
             ),
             Self::Xep0227 { paths, common } => {
                 let name = Vec::from_iter(paths.iter().map(|path| absolute_path(path))).join(" ");
                 let (report, ()) =
-                    common.import(&common.open()?, &name, |importer| xep0227::import(importer, &paths))?;
-                common.print(&report, None);
+                    common.import(&common.open_database()?, &name, |importer| xep0227::import(importer, &paths))?;
+                common.print_report(&report, None);
                 Ok(())
             }
             Self::Csv { file, domain, common } => common.import_csv(&file, domain),
             Self::Sqlite { directory, to, common } => {
-                import_sqlite::run(&directory, to, &common).map(|report| common.print(&report, None))
+                import_sqlite::run(&directory, to, &common).map(|report| common.print_report(&report, None))
             }
         }
     }
@@ -107,10 +107,10 @@ fn absolute_path(path: &Path) -> String {
 }
 
 impl ImportOptions {
-    fn open(&self) -> Result<Database, Failure> {
+    fn open_database(&self) -> Result<Database, Failure> {
         let database = Database::open(&self.target, !self.dry_run)?;
         if self.overwrite && !self.dry_run {
-            database.check_unused(
+            database.check_not_in_use(
                 &self.target.data,
                 "stop it for --overwrite. `vesta ctl user import` can change passwords while it runs",
             )?;
@@ -126,12 +126,14 @@ impl ImportOptions {
         read: impl FnOnce(&mut Importer) -> vesta_migration::Result<T>,
     ) -> Result<(Report, T), Failure> {
         let options = Options {
-            source: vesta_xmpp::sasl::encode_base64(&vesta_xmpp::sasl::Hash::Sha256.of(name.as_bytes())[..12]),
+            source_id: vesta_xmpp::sasl::encode_base64(
+                &vesta_xmpp::sasl::Hash::Sha256.compute_digest(name.as_bytes())[..12],
+            ),
             dry_run: self.dry_run,
             overwrite: self.overwrite,
             hosts: database.hosts()?,
-            new_host: host_services(&database.settings.modules),
-            iterations: database.settings.authentication.scram_iterations,
+            new_host_services: host_services(&database.settings.modules),
+            scram_iterations: database.settings.authentication.scram_iterations,
             now: crate::clock::now(),
         };
         let mut importer = Importer::new(
@@ -145,8 +147,8 @@ impl ImportOptions {
             Err(error) => {
                 let report = importer.abort()?;
                 if report.lines().next().is_some() {
-                    self.print(&report, None);
-                    output::error_line(
+                    self.print_report(&report, None);
+                    output::print_error_line(
                         "The import has stopped. Run it again when the cause is fixed; nothing is imported twice.",
                     );
                 }
@@ -155,17 +157,17 @@ impl ImportOptions {
         }
     }
 
-    fn print(&self, report: &Report, configuration: Option<String>) {
+    fn print_report(&self, report: &Report, configuration: Option<String>) {
         if self.json {
             let report = serde_json::json!({ "dry_run": self.dry_run, "report": Vec::from_iter(report.lines()), "configuration": configuration });
-            return output::json(&report);
+            return output::print_json(&report);
         }
-        output::text(report);
+        output::print_text(report);
         if let Some(configuration) = configuration {
-            output::text(format_args!("\n# The matching configuration:\n{configuration}"));
+            output::print_text(format_args!("\n# The matching configuration:\n{configuration}"));
         }
         if self.dry_run {
-            output::heading("# This was a dry run. Nothing was imported.");
+            output::print_heading("# This was a dry run. Nothing was imported.");
         }
     }
 
@@ -179,17 +181,18 @@ impl ImportOptions {
             |(_, rest)| rest.rsplit('@').next().and_then(|location| location.split('?').next()).unwrap_or(rest).into(),
         );
         let (report, configuration) =
-            self.import(&self.open()?, &name, |importer| openfire::import(importer, source))?;
-        self.print(&report, config_file.is_none().then(|| configuration.to_text(false)));
+            self.import(&self.open_database()?, &name, |importer| openfire::import(importer, source))?;
+        self.print_report(&report, config_file.is_none().then(|| configuration.to_text(false)));
         let Some(path) = config_file else { return Ok(()) };
         let file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(path);
         file.and_then(|mut file| file.write_all(configuration.to_text(true).as_bytes())).map_err(io_failure(path))
     }
 
     fn import_csv(&self, file: &Path, domain: Option<String>) -> Result<(), Failure> {
-        let (bytes, database, mut rules) = (read_file(file, users::FILE_BYTES_MAX)?, self.open()?, BTreeMap::new());
+        let (bytes, database, mut rules) =
+            (read_file(file, users::FILE_BYTES_MAX)?, self.open_database()?, BTreeMap::new());
         for host in &database.settings.hosts {
-            let config = Authentication::of(&database.settings, host)?;
+            let config = Authentication::for_host(&database.settings, host)?;
             if config.has(Provider::Internal) {
                 rules.insert(host.domain.as_str(), password_rules(&config)?);
             }
@@ -203,7 +206,7 @@ impl ImportOptions {
             }
             outcome => outcome,
         };
-        self.print(&self.import(&database, &absolute_path(file), read)?.0, None);
+        self.print_report(&self.import(&database, &absolute_path(file), read)?.0, None);
         Ok(())
     }
 }

@@ -13,11 +13,12 @@ use vesta_storage::{CopyError, SqliteCopy};
 use super::Failure;
 use super::database::{Database, ProgressDisplay, io_failure, no_database_error};
 use super::import::ImportOptions;
-use crate::compose::{self, DATABASE, SOCKET};
+use crate::compose::{self, ADMIN_SOCKET_FILE, SQLITE_FILE_NAME};
 use crate::config::{environment, load};
 
 pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions) -> Result<Report, Failure> {
-    let (source, mut settings) = (directory.join(DATABASE), load(common.target.config.as_deref(), environment())?);
+    let (source, mut settings) =
+        (directory.join(SQLITE_FILE_NAME), load(common.target.config.as_deref(), environment())?);
     if !source.is_file() {
         return Err(no_database_error(directory));
     }
@@ -29,15 +30,15 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions)
     }
     let (database, bar, mut report) =
         (Database::open_with(settings, directory, true)?, ProgressDisplay::new(), Report::default());
-    if std::os::unix::net::UnixStream::connect(directory.join(SOCKET)).is_ok() {
-        report.skipped(
+    if std::os::unix::net::UnixStream::connect(directory.join(ADMIN_SOCKET_FILE)).is_ok() {
+        report.record_skipped(
             "changes",
             directory.display(),
             "the single process still runs, and what it stores from now on is not copied",
         );
     }
     if !common.dry_run {
-        database.check_unused(Path::new("/dev/null"), "stop the cluster's routers first")?;
+        database.check_not_in_use(Path::new("/dev/null"), "stop the cluster's routers first")?;
     }
     // Work on a snapshot, so that schema migrations do not change the source database.
     let scratch = tempfile::Builder::new()
@@ -46,10 +47,10 @@ pub(super) fn run(directory: &Path, url: Option<String>, common: &ImportOptions)
         .or_else(|_| tempfile::tempdir())
         .map_err(io_failure(directory))?;
     database.runtime.block_on(async {
-        let snapshot = scratch.path().join(DATABASE);
+        let snapshot = scratch.path().join(SQLITE_FILE_NAME);
         vesta_storage::snapshot(&source, &snapshot).await?;
         let copy = SqliteCopy::open(&snapshot).await?;
-        copy.tables.iter().for_each(|(table, rows)| report.imported(table, *rows as usize));
+        copy.tables.iter().for_each(|(table, rows)| report.record_imported(table, *rows as usize));
         bar.begin(copy.tables.iter().map(|(_, rows)| rows).sum());
         // Files are copied first, because a second run of the command copies the files again, but not the database.
         copy_files(&database, &directory.join("files"), common.dry_run, &mut report).await?;
@@ -74,7 +75,7 @@ async fn copy_files(database: &Database, source: &Path, dry_run: bool, report: &
     }
     let has_target = files.directory.is_some() || files.s3_bucket.is_some();
     let to = (has_target && !dry_run)
-        .then(|| compose::files(&database.settings, source))
+        .then(|| compose::open_upload_storage(&database.settings, source))
         .transpose()
         .map_err(|error| failed(&error))?;
     let mut objects = from.list(None);
@@ -83,8 +84,8 @@ async fn copy_files(database: &Database, source: &Path, dry_run: bool, report: &
             copy_file(&from, to.clone(), &object.location).await.map_err(|error| failed(&error))?;
         }
         match has_target {
-            true => report.imported("uploaded files", 1),
-            false => report.skipped(
+            true => report.record_imported("uploaded files", 1),
+            false => report.record_skipped(
                 "uploaded files",
                 source.display(),
                 "[files] names no storage; copy this directory's content to the cluster's",

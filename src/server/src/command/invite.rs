@@ -4,7 +4,7 @@ use clap::Subcommand;
 use serde_json::json;
 use vesta_wire::grpc::AdministrationClient;
 
-use super::request::{call, list, print_rows};
+use super::request::{call_command, list_all_pages, print_rows};
 use super::{Failure, output};
 
 #[derive(Debug, Subcommand)]
@@ -32,16 +32,19 @@ pub enum Action {
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
         Action::Create { invited } => {
-            print_rows(&[call(server, "invite.create", json!({ "invited": invited })).await?], ["link"])
+            print_rows(&[call_command(server, "invite.create", json!({ "invited": invited })).await?], ["link"])
         }
         Action::List { domain } => {
-            for it in list(server, "invite.list", json!({ "domain": domain })).await? {
+            for it in list_all_pages(server, "invite.list", json!({ "domain": domain })).await? {
                 let text = |name: &str| it[name].as_str().filter(|text| !text.is_empty()).unwrap_or("-");
-                output::row(["id", "expires", "creator", "user_name"].map(text));
+                output::print_row(["id", "expires", "creator", "user_name"].map(text));
             }
         }
         Action::Revoke { domain, id } => {
-            print_rows(&[call(server, "invite.revoke", json!({ "domain": domain, "id": id })).await?], ["message"]);
+            print_rows(
+                &[call_command(server, "invite.revoke", json!({ "domain": domain, "id": id })).await?],
+                ["message"],
+            );
         }
     }
     Ok(())

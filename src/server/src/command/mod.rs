@@ -71,7 +71,7 @@ enum Action {
     /// Install the files of the chat page.
     #[command(subcommand)]
     ChatPage(chat_page::ChatPageAction),
-    /// Create or update the database schema, and exit. Servers also do this at start-up if their database role may.
+    /// Create or update the database schema, and exit. Servers also do this at start-up if their database role may change the schema.
     Migrate(RunArguments),
     /// Import users and their data from another server, from a file, or from a single process into a cluster.
     #[command(subcommand)]
@@ -91,7 +91,7 @@ enum Action {
 #[derive(Debug, Args)]
 pub struct RunArguments {
     /// Data directory, for the SQLite database, generated certificates and Raft logs.
-    #[arg(long, default_value = DEFAULT_DATA, value_name = "DIR")]
+    #[arg(long, default_value = DEFAULT_DATA_DIRECTORY, value_name = "DIR")]
     pub data: PathBuf,
     /// Configuration file. Without one, the defaults and VESTA_… variables apply.
     #[arg(long, value_name = "FILE")]
@@ -99,7 +99,7 @@ pub struct RunArguments {
 }
 
 /// The default data directory.
-pub const DEFAULT_DATA: &str = "./vesta-data";
+pub const DEFAULT_DATA_DIRECTORY: &str = "./vesta-data";
 
 /// A command's error, worded for the person who ran the command.
 #[derive(Debug, thiserror::Error)]
@@ -159,7 +159,7 @@ impl Failure {
             _ => false,
         };
         let text = format!("vesta: {self}");
-        if has_layout { output::error_text(text) } else { output::error_line(text) }
+        if has_layout { output::print_error_text(text) } else { output::print_error_line(text) }
     }
 
     /// The exit code: 78 (EX_CONFIG) for configuration errors, 64 (EX_USAGE) for usage errors, otherwise 1.
@@ -178,7 +178,7 @@ impl Failure {
 
 impl Command {
     /// The complete clap definition, including the `vesta ctl` subcommands generated from the registry of administration commands.
-    pub fn interface() -> clap::Command {
+    pub fn clap_definition() -> clap::Command {
         Self::command().name("vesta").mut_subcommand("ctl", registry::add_commands)
     }
 
@@ -187,9 +187,9 @@ impl Command {
     /// # Errors
     /// See [`Failure`].
     pub fn run_from_arguments() -> Result<(), Failure> {
-        let matches = Self::interface().get_matches();
-        match matches.subcommand_matches("ctl").map(registry::select_call).transpose()?.flatten() {
-            Some(call) => runtime(1)?.block_on(call.run()),
+        let matches = Self::clap_definition().get_matches();
+        match matches.subcommand_matches("ctl").map(registry::parse_invocation).transpose()?.flatten() {
+            Some(call) => build_runtime(1)?.block_on(call.run()),
             None => Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).run(),
         }
     }
@@ -212,8 +212,8 @@ impl Command {
             Action::Backup(arguments) => arguments.run(),
             Action::Completions { shell } => {
                 let mut script = Vec::new();
-                clap_complete::generate(shell, &mut Self::interface(), "vesta", &mut script);
-                output::text(String::from_utf8_lossy(&script));
+                clap_complete::generate(shell, &mut Self::clap_definition(), "vesta", &mut script);
+                output::print_text(String::from_utf8_lossy(&script));
                 Ok(())
             }
         }
@@ -222,8 +222,8 @@ impl Command {
 
 fn migrate(arguments: &RunArguments) -> Result<(), Failure> {
     let settings = load(arguments.config.as_deref(), environment())?;
-    runtime(1)?.block_on(crate::compose::migrate(&settings, &arguments.data))?;
-    output::line("The database schema is up to date.");
+    build_runtime(1)?.block_on(crate::compose::migrate(&settings, &arguments.data))?;
+    output::print_line("The database schema is up to date.");
     Ok(())
 }
 
@@ -233,10 +233,14 @@ fn parse_period(text: &str) -> Result<Period, String> {
 }
 
 /// Builds a runtime with `threads` worker threads, or one per core if `threads` is 0.
-fn runtime(threads: u16) -> Result<tokio::runtime::Runtime, Failure> {
+fn build_runtime(threads: u16) -> Result<tokio::runtime::Runtime, Failure> {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     if threads > 0 {
         builder.worker_threads(threads.into());
     }
     builder.enable_all().build().map_err(|reason| Failure::Io { what: "cannot start the async runtime".into(), reason })
 }
+
+/// The former name of [`DEFAULT_DATA_DIRECTORY`].
+#[deprecated(note = "renamed to `DEFAULT_DATA_DIRECTORY`")]
+pub const DEFAULT_DATA: &str = DEFAULT_DATA_DIRECTORY;

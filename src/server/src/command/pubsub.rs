@@ -4,7 +4,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use vesta_wire::grpc::AdministrationClient;
 
-use super::request::{call, format_setting, list, print_rows};
+use super::request::{call_command, format_setting, list_all_pages, print_rows};
 use super::{Failure, output};
 
 #[derive(Debug, Subcommand)]
@@ -15,7 +15,7 @@ pub enum Action {
         service: String,
     },
     /// Show a node's configuration, affiliations and subscriptions.
-    Show(Node),
+    Show(NodeArguments),
     /// Create a node.
     Create(Settings),
     /// Change a node's configuration.
@@ -23,21 +23,21 @@ pub enum Action {
     /// Set a user's affiliation with a node.
     Affiliation {
         #[command(flatten)]
-        node: Node,
-        /// user@domain
+        node: NodeArguments,
+        /// The account, as user@domain.
         account: String,
         /// The new affiliation.
         #[arg(value_parser = ["owner", "publisher", "publish-only", "member", "none", "outcast"])]
         affiliation: String,
     },
     /// Remove all items of a node.
-    Purge(Node),
+    Purge(NodeArguments),
     /// Delete a node with its items and subscriptions.
-    Delete(Node),
+    Delete(NodeArguments),
 }
 
 #[derive(Debug, Args)]
-pub struct Node {
+pub struct NodeArguments {
     /// The service's domain, such as pubsub.example.com.
     service: String,
     /// The node's name.
@@ -48,7 +48,7 @@ pub struct Node {
 #[derive(Debug, Args)]
 pub struct Settings {
     #[command(flatten)]
-    node: Node,
+    node: NodeArguments,
     /// Settings, named as in `show`, such as access_model=whitelist.
     #[arg(value_name = "NAME=VALUE")]
     settings: Vec<String>,
@@ -57,10 +57,10 @@ pub struct Settings {
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     let (node, command, mut input, verb) = match action {
         Action::List { service } => {
-            print_rows(&list(server, "pubsub.list", json!({ "domain": service })).await?, ["node", "title"]);
+            print_rows(&list_all_pages(server, "pubsub.list", json!({ "domain": service })).await?, ["node", "title"]);
             return Ok(());
         }
-        Action::Show(node) => return show(server, json!({ "domain": node.service, "node": node.node })).await,
+        Action::Show(node) => return show_node(server, json!({ "domain": node.service, "node": node.node })).await,
         Action::Create(it) => (&it.node, "pubsub.create", json!({ "settings": it.settings }), "Created"),
         Action::Configure(it) => (&it.node, "pubsub.configure", json!({ "settings": it.settings }), "Configured"),
         Action::Affiliation { node, account, affiliation } => {
@@ -70,16 +70,19 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
         Action::Delete(node) => (node, "pubsub.delete", json!({}), "Deleted"),
     };
     (input["domain"], input["node"]) = (node.service.as_str().into(), node.node.as_str().into());
-    call(server, command, input).await?;
-    output::line(format_args!("{verb} the node {:?}.", node.node));
+    call_command(server, command, input).await?;
+    output::print_line(format_args!("{verb} the node {:?}.", node.node));
     Ok(())
 }
 
-async fn show(server: &AdministrationClient, node: Value) -> Result<(), Failure> {
-    list(server, "pubsub.show", node.clone()).await?.iter().for_each(|it| output::row([format_setting(it).as_str()]));
-    output::heading("affiliations");
-    print_rows(&list(server, "pubsub.affiliations", node.clone()).await?, ["", "affiliation", "member"]);
-    output::heading("subscriptions");
-    print_rows(&list(server, "pubsub.subscriptions", node).await?, ["", "state", "subscriber"]);
+async fn show_node(server: &AdministrationClient, node: Value) -> Result<(), Failure> {
+    list_all_pages(server, "pubsub.show", node.clone())
+        .await?
+        .iter()
+        .for_each(|it| output::print_row([format_setting(it).as_str()]));
+    output::print_heading("affiliations");
+    print_rows(&list_all_pages(server, "pubsub.affiliations", node.clone()).await?, ["", "affiliation", "member"]);
+    output::print_heading("subscriptions");
+    print_rows(&list_all_pages(server, "pubsub.subscriptions", node).await?, ["", "state", "subscriber"]);
     Ok(())
 }

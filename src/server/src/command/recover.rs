@@ -15,7 +15,7 @@ const CONFIRMATION_WORD: &str = "recover";
 /// The connect timeout when checking whether a router is still running.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-const EXPLANATION: &str = "\
+const RECOVERY_EXPLANATION: &str = "\
 The cluster needs a majority of the routers that vote in `meta`. If those routers are only stopped or unreachable, bring them back
 instead, and nothing is lost. If they are permanently lost, this router can bootstrap a new cluster at its next start.
 
@@ -37,8 +37,8 @@ pub async fn run(config: Option<&Path>, data: &Path) -> Result<(), Failure> {
             }
         }
     }
-    output::text(format_args!("{EXPLANATION}\n"));
-    output::heading(format_args!("Type `{CONFIRMATION_WORD}` to go on:"));
+    output::print_text(format_args!("{RECOVERY_EXPLANATION}\n"));
+    output::print_heading(format_args!("Type `{CONFIRMATION_WORD}` to go on:"));
     let mut line = String::new();
     let unreadable = |reason| Failure::Io { what: "the answer can't be read".into(), reason };
     std::io::stdin().lock().read_line(&mut line).map_err(unreadable)?;
@@ -46,6 +46,6 @@ pub async fn run(config: Option<&Path>, data: &Path) -> Result<(), Failure> {
         return Err(Failure::Usage("nothing was changed".into()));
     }
     forget_cluster(&settings, data).await?;
-    output::line("Start this router now: it bootstraps a new cluster. Then start the others.");
+    output::print_line("Start this router now: it bootstraps a new cluster. Then start the others.");
     Ok(())
 }

@@ -16,7 +16,7 @@ use super::{Failure, output};
 /// The prefix of the generated arguments' ids.
 const GENERATED_ID_PREFIX: &str = "input.";
 /// A hidden flag that marks a generated subcommand.
-const GENERATED_MARKER: &str = "generated-command";
+const GENERATED_COMMAND_FLAG: &str = "generated-command";
 /// Maps argument names of the hand-written subcommands to the registry's field names.
 const LEGACY_ARGUMENT_NAMES: [(&str, &str); 4] =
     [("jid", "session"), ("service", "domain"), ("account", "member"), ("lasts", "duration")];
@@ -80,9 +80,15 @@ pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
                 // A password is read from the terminal or from standard input.
                 let fields = command.inputs.iter().filter(|field| field.format != "password" || !field.is_required);
                 let Some(legacy) = subject.find_subcommand(verb) else {
-                    let about = format!("{}. {}", command.title, command.details);
-                    let marker =
-                        Arg::new(GENERATED_MARKER).long(GENERATED_MARKER).hide(true).action(ArgAction::SetTrue);
+                    let about = if command.details.starts_with(&format!("{}s ", command.title)) {
+                        command.details.to_string()
+                    } else {
+                        format!("{}. {}", command.title, command.details)
+                    };
+                    let marker = Arg::new(GENERATED_COMMAND_FLAG)
+                        .long(GENERATED_COMMAND_FLAG)
+                        .hide(true)
+                        .action(ArgAction::SetTrue);
                     let about = about.trim_end_matches(['.', ' ']).to_owned();
                     return subject.subcommand(
                         clap::Command::new(verb).about(about).arg(marker).args(fields.map(argument_for_field)),
@@ -104,14 +110,14 @@ pub(super) fn add_commands(ctl: clap::Command) -> clap::Command {
 }
 
 /// A parsed invocation of a registry command.
-pub(super) struct Call {
+pub(super) struct CommandInvocation {
     options: Options,
     command: &'static Command,
     input: Input,
 }
 
 /// Parses the command line into a call of a registry command. `None` if a hand-written subcommand handles it.
-pub(super) fn select_call(ctl: &ArgMatches) -> Result<Option<Call>, Failure> {
+pub(super) fn parse_invocation(ctl: &ArgMatches) -> Result<Option<CommandInvocation>, Failure> {
     let options = Options::from_arg_matches(ctl).map_err(|error| Failure::Usage(error.to_string()))?;
     let Some((subject, matches)) = ctl.subcommand() else { return Ok(None) };
     let (verb, matches) = matches.subcommand().unwrap_or(("", matches));
@@ -122,8 +128,8 @@ pub(super) fn select_call(ctl: &ArgMatches) -> Result<Option<Call>, Failure> {
     let ids =
         matches.ids().map(|id| id.as_str()).filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine));
     let given: Vec<_> = ids.collect();
-    let is_generated =
-        matches.ids().any(|id| id == GENERATED_MARKER) || given.iter().any(|id| id.starts_with(GENERATED_ID_PREFIX));
+    let is_generated = matches.ids().any(|id| id == GENERATED_COMMAND_FLAG)
+        || given.iter().any(|id| id.starts_with(GENERATED_ID_PREFIX));
     if !is_generated && !options.json {
         return Ok(None);
     }
@@ -137,10 +143,10 @@ pub(super) fn select_call(ctl: &ArgMatches) -> Result<Option<Call>, Failure> {
     {
         pairs.extend(matches.get_raw(id).into_iter().flatten().map(|value| (&field.name, value.to_string_lossy())));
     }
-    Ok(Some(Call { options, command, input: command.input_from_text(pairs) }))
+    Ok(Some(CommandInvocation { options, command, input: command.input_from_text(pairs) }))
 }
 
-impl Call {
+impl CommandInvocation {
     pub(super) async fn run(self) -> Result<(), Failure> {
         run(&self.options, self.command, self.input).await
     }
@@ -167,9 +173,9 @@ pub(super) async fn run(options: &Options, command: &Command, mut input: Input) 
         input.extend(limit.clone());
     }
     let call = async |input: &Input| -> Result<Value, Failure> {
-        let answer = super::request::send(&server, command.name, input.clone()).await?;
+        let answer = super::request::send_command(&server, command.name, input.clone()).await?;
         if let Some(error) = answer.as_ref().err().filter(|_| options.json) {
-            output::json(&json!({ "error": error }));
+            output::print_json(&json!({ "error": error }));
         }
         Ok(answer?)
     };
@@ -184,9 +190,9 @@ pub(super) async fn run(options: &Options, command: &Command, mut input: Input) 
         result["next"] = page["next"].take();
     }
     if options.json {
-        output::json(&result)
+        output::print_json(&result)
     } else {
-        print(command, &result)
+        print_result(command, &result)
     }
     let has_failed = |step: &Value| command.name.ends_with(".test") && step["outcome"] == "failed";
     match result["items"].as_array().is_some_and(|steps| steps.iter().any(has_failed)) {
@@ -195,24 +201,24 @@ pub(super) async fn run(options: &Options, command: &Command, mut input: Input) 
     }
 }
 
-fn print(command: &Command, result: &Value) {
+fn print_result(command: &Command, result: &Value) {
     let names = command.outputs.iter().filter(|field| field.is_column()).map(|field| field.name.as_str());
     let has_several = names.clone().count() > 1;
     let row = |item: &Value| Vec::from_iter(names.clone().map(|name| text_of(&item[name])));
     match result["items"].as_array() {
         Some(items) => {
             if std::io::stdout().is_terminal() {
-                output::row(names.clone());
+                output::print_row(names.clone());
             }
-            items.iter().for_each(|item| output::row(row(item).iter().map(String::as_str)));
+            items.iter().for_each(|item| output::print_row(row(item).iter().map(String::as_str)));
         }
         None => {
             for name in names {
                 // A list continues on the next lines. Those have no tab, so they cannot be mistaken for another field.
                 let items = result[name].as_array().map_or(std::slice::from_ref(&result[name]), Vec::as_slice);
                 let first = items.first().map(text_of).unwrap_or_default();
-                output::row(has_several.then_some(name).into_iter().chain([first.as_str()]));
-                items.iter().skip(1).for_each(|item| output::line(text_of(item)));
+                output::print_row(has_several.then_some(name).into_iter().chain([first.as_str()]));
+                items.iter().skip(1).for_each(|item| output::print_line(text_of(item)));
             }
         }
     }
@@ -222,6 +228,6 @@ fn print(command: &Command, result: &Value) {
 mod tests {
     #[test]
     fn the_generated_interface_is_consistent() {
-        crate::command::Command::interface().debug_assert();
+        crate::command::Command::clap_definition().debug_assert();
     }
 }

@@ -5,7 +5,7 @@ use serde_json::json;
 use vesta_wire::grpc::AdministrationClient;
 
 use super::Failure;
-use super::request::{list, print_rows};
+use super::request::{list_all_pages, print_rows};
 
 #[derive(Debug, Subcommand)]
 pub enum Action {
@@ -17,7 +17,7 @@ pub enum Action {
 }
 
 pub async fn run(server: &AdministrationClient, Action::List { domain }: &Action) -> Result<(), Failure> {
-    let reports = list(server, "report.list", json!({ "domain": domain })).await?;
+    let reports = list_all_pages(server, "report.list", json!({ "domain": domain })).await?;
     print_rows(&reports, ["time", "reported", "reason", "by", "messages", "text"]);
     Ok(())
 }

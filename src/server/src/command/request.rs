@@ -13,34 +13,40 @@ use super::Failure;
 use super::ctl::with_wait_notice;
 
 /// Sends a command to the server. The outer error is a transport failure, and the inner one is the command's own error.
-pub(super) async fn send(
+pub(super) async fn send_command(
     server: &AdministrationClient,
     name: &str,
     input: Input,
 ) -> Result<Result<Value, Error>, Failure> {
     let request = json!(Request { command: name.into(), input }).to_string();
-    serde_json::from_slice(&with_wait_notice(server.call(request.into())).await?)
+    serde_json::from_slice(&with_wait_notice(server.run_json_command(request.into())).await?)
         .map_err(|error| Failure::Unreachable(format!("cannot read the server's answer: {error}")))
 }
 
 /// Runs an administration command with a JSON object as its input, and returns its result.
-pub(super) async fn call(server: &AdministrationClient, name: &str, input: Value) -> Result<Value, Failure> {
+pub(super) async fn call_command(server: &AdministrationClient, name: &str, input: Value) -> Result<Value, Failure> {
     // These subcommands exit with 1, not 64, if a room, group or node has refused a value.
     let is_refusal = |error: &Error| error.detail.split(':').next().and_then(Condition::from_name).is_some();
-    send(server, name, input.as_object().cloned().unwrap_or_default()).await?.map_err(|error| match error.kind {
-        ErrorKind::Invalid if is_refusal(&error) => Failure::Unreachable(error.detail),
-        _ => error.into(),
+    send_command(server, name, input.as_object().cloned().unwrap_or_default()).await?.map_err(|error| {
+        match error.kind {
+            ErrorKind::Invalid if is_refusal(&error) => Failure::Unreachable(error.detail),
+            _ => error.into(),
+        }
     })
 }
 
 /// Runs a list command, and returns the items of all its pages.
-pub(super) async fn list(server: &AdministrationClient, name: &str, mut input: Value) -> Result<Vec<Value>, Failure> {
+pub(super) async fn list_all_pages(
+    server: &AdministrationClient,
+    name: &str,
+    mut input: Value,
+) -> Result<Vec<Value>, Failure> {
     let mut items = Vec::new();
     if command(name)?.input("limit").is_some() {
         input["limit"] = 1000.into();
     }
     loop {
-        let mut page = call(server, name, input.clone()).await?;
+        let mut page = call_command(server, name, input.clone()).await?;
         items.append(page["items"].as_array_mut().unwrap_or(&mut Vec::new()));
         input["cursor"] = page["next"].take();
         if input["cursor"].is_null() {
@@ -52,7 +58,7 @@ pub(super) async fn list(server: &AdministrationClient, name: &str, mut input: V
 /// Prints some fields of each item as a row.
 pub(super) fn print_rows<const N: usize>(items: &[Value], fields: [&str; N]) {
     for item in items {
-        super::output::row(fields.map(|field| text_of(&item[field])).iter().map(String::as_str));
+        super::output::print_row(fields.map(|field| text_of(&item[field])).iter().map(String::as_str));
     }
 }
 

@@ -6,7 +6,7 @@ use vesta_admin::registry::text_of;
 use vesta_admin::{Error, ErrorKind};
 use vesta_wire::grpc::AdministrationClient;
 
-use super::request::{call, format_setting, list, parse_address, print_rows};
+use super::request::{call_command, format_setting, list_all_pages, parse_address, print_rows};
 use super::{Failure, output};
 
 /// The subcommands of `vesta ctl room`.
@@ -19,12 +19,12 @@ pub enum Action {
     },
     /// Show a room's configuration, occupants and affiliations.
     Show {
-        /// room@domain
+        /// The room, as name@rooms.domain.
         room: String,
     },
     /// Create a persistent room.
     Create {
-        /// room@domain
+        /// The room, as name@rooms.domain.
         room: String,
         /// An owner, as user@domain. Can be repeated.
         #[arg(long, required = true, value_name = "ACCOUNT")]
@@ -35,7 +35,7 @@ pub enum Action {
     },
     /// Change a room's configuration.
     Configure {
-        /// room@domain
+        /// The room, as name@rooms.domain.
         room: String,
         /// Settings, named as in `show`, such as membersonly=1.
         #[arg(required = true, value_name = "NAME=VALUE")]
@@ -43,9 +43,9 @@ pub enum Action {
     },
     /// Set a user's affiliation in a room.
     Affiliation {
-        /// room@domain
+        /// The room, as name@rooms.domain.
         room: String,
-        /// user@domain
+        /// The account, as user@domain.
         account: String,
         /// owner, admin, member, none or outcast (banned).
         affiliation: String,
@@ -55,7 +55,7 @@ pub enum Action {
     },
     /// Kick an occupant, who can join again.
     Kick {
-        /// room@domain
+        /// The room, as name@rooms.domain.
         room: String,
         /// The occupant's nickname.
         nick: String,
@@ -65,7 +65,7 @@ pub enum Action {
     },
     /// Destroy a room and its archive.
     Close {
-        /// room@domain
+        /// The room, as name@rooms.domain.
         room: String,
         /// Reason shown to the affected users.
         #[arg(long)]
@@ -81,17 +81,19 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
     match action {
         Action::List { domain } => {
             let (domain, mut rooms) =
-                (parse_address(domain)?, list(server, "room.list", json!({ "domain": domain })).await?);
+                (parse_address(domain)?, list_all_pages(server, "room.list", json!({ "domain": domain })).await?);
             // If the domain is a room service's rather than a host's, list only that service's rooms.
             rooms.retain(|it| {
                 [format!("@{domain}"), format!(".{domain}")].iter().any(|end| text_of(&it["room"]).ends_with(end))
             });
             print_rows(&rooms, ["room", "title"]);
         }
-        Action::Show { room } => show(server, room).await?,
+        Action::Show { room } => show_room(server, room).await?,
         Action::Create { room, owner, settings } => {
             owner.iter().try_for_each(|owner| super::ctl::parse_account(owner).map(drop))?;
-            match call(server, "room.create", json!({ "room": room, "owner": owner, "settings": settings })).await {
+            match call_command(server, "room.create", json!({ "room": room, "owner": owner, "settings": settings }))
+                .await
+            {
                 Err(Failure::Refused(Error { kind: ErrorKind::Conflict, detail }))
                     if detail.ends_with("exists already") =>
                 {
@@ -99,43 +101,44 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
                 }
                 outcome => drop(outcome?),
             }
-            output::line(format_args!("{} was made.", parse_address(room)?));
+            output::print_line(format_args!("{} was made.", parse_address(room)?));
         }
         Action::Configure { room, settings } => {
-            call(server, "room.configure", json!({ "room": room, "settings": settings })).await?;
-            output::line(format_args!("{} was configured.", parse_address(room)?));
+            call_command(server, "room.configure", json!({ "room": room, "settings": settings })).await?;
+            output::print_line(format_args!("{} was configured.", parse_address(room)?));
         }
         Action::Affiliation { room, account, affiliation, reason } => {
             let (member, to) = (parse_address(account)?.to_string(), affiliation.to_ascii_lowercase());
-            call(
+            call_command(
                 server,
                 "room.affiliation",
                 json!({ "room": room, "member": member, "affiliation": to, "reason": reason }),
             )
             .await?;
-            output::line(format_args!("{account} is {affiliation} of {room} from now on."));
+            output::print_line(format_args!("{account} is {affiliation} of {room} from now on."));
         }
         Action::Kick { room, nick, reason } => {
-            call(server, "room.kick", json!({ "room": room, "nick": nick, "reason": reason })).await?;
-            output::line("Done.");
+            call_command(server, "room.kick", json!({ "room": room, "nick": nick, "reason": reason })).await?;
+            output::print_line("Done.");
         }
         Action::Close { room, reason, alternate } => {
-            call(server, "room.close", json!({ "room": room, "reason": reason, "alternate": alternate })).await?;
-            output::line(format_args!("{room} was closed."));
+            call_command(server, "room.close", json!({ "room": room, "reason": reason, "alternate": alternate }))
+                .await?;
+            output::print_line(format_args!("{room} was closed."));
         }
     }
     Ok(())
 }
 
-async fn show(server: &AdministrationClient, room: &str) -> Result<(), Failure> {
-    let settings = match list(server, "room.show", json!({ "room": room, "with_password": true })).await {
+async fn show_room(server: &AdministrationClient, room: &str) -> Result<(), Failure> {
+    let settings = match list_all_pages(server, "room.show", json!({ "room": room, "with_password": true })).await {
         // A server of release 0.1.1 rejects `with_password`, so retry without it.
         Err(Failure::Refused(error)) if error.detail.contains("with_password") => {
-            list(server, "room.show", json!({ "room": room })).await?
+            list_all_pages(server, "room.show", json!({ "room": room })).await?
         }
         settings => settings?,
     };
-    settings.iter().for_each(|it| output::line(format_setting(it)));
+    settings.iter().for_each(|it| output::print_line(format_setting(it)));
     for (heading, command, [rank, first, second], ranks) in [
         ("occupants", "room.occupants", ["role", "nick", "address"], &["moderator", "participant", "visitor"][..]),
         (
@@ -145,11 +148,11 @@ async fn show(server: &AdministrationClient, room: &str) -> Result<(), Failure> 
             &["owner", "admin", "member", "outcast"],
         ),
     ] {
-        output::heading(heading);
-        let entries = list(server, command, json!({ "room": room })).await?;
+        output::print_heading(heading);
+        let entries = list_all_pages(server, command, json!({ "room": room })).await?;
         for name in ranks {
             for it in entries.iter().filter(|it| it[rank] == *name) {
-                output::row([format!("  {name}").as_str(), &text_of(&it[first]), &text_of(&it[second])]);
+                output::print_row([format!("  {name}").as_str(), &text_of(&it[first]), &text_of(&it[second])]);
             }
         }
     }

@@ -11,7 +11,7 @@ use vesta_xmpp::sasl::Mechanism;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Jid, MessageType};
 
-use super::{Failure, runtime};
+use super::{Failure, build_runtime};
 
 /// Servers refuse much larger stanzas.
 const TEXT_BYTES_MAX: u64 = 64 * 1024;
@@ -48,8 +48,9 @@ impl SendArguments {
     pub(super) fn run(self) -> Result<(), Failure> {
         let to = Jid::parse(&self.to)
             .map_err(|error| Failure::Usage(format!("{:?} is not an address: {error}", self.to)))?;
-        let (config, text) = (self.config().map_err(Failure::Usage)?, self.text().map_err(Failure::Usage)?);
-        runtime(1)?.block_on(async {
+        let (config, text) =
+            (self.config().map_err(Failure::Usage)?, self.read_message_text().map_err(Failure::Usage)?);
+        build_runtime(1)?.block_on(async {
             let mut file = None;
             if let Some(path) = &self.file {
                 file = Some(
@@ -95,7 +96,7 @@ impl SendArguments {
     }
 
     /// The message text, from the argument or standard input. Characters that XML does not allow are removed.
-    fn text(&self) -> Result<Option<String>, String> {
+    fn read_message_text(&self) -> Result<Option<String>, String> {
         let mut bytes = self.text.clone().unwrap_or_default().into_bytes();
         if self.text.is_none() && self.file.is_none() {
             std::io::stdin()
@@ -106,7 +107,7 @@ impl SendArguments {
         if bytes.len() as u64 > TEXT_BYTES_MAX {
             return Err("the text is longer than 64 KiB; send it with --file".into());
         }
-        let text = vesta_common::text::for_xml(
+        let text = vesta_common::text::strip_invalid_xml_chars(
             String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').replace("\r\n", "\n").trim_end(),
         );
         if text.is_empty() && self.file.is_none() {

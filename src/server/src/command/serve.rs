@@ -5,7 +5,7 @@ use std::io::Write;
 use tokio::signal::unix::Signal;
 use tokio::task::JoinSet;
 
-use super::{DEFAULT_DATA, Failure, RunArguments, runtime};
+use super::{DEFAULT_DATA_DIRECTORY, Failure, RunArguments, build_runtime};
 use crate::compose::{Node, Roles};
 use crate::config::live::{count_reload, keys_that_need_a_restart};
 use crate::config::{LiveSettings, Settings, environment, load};
@@ -14,7 +14,7 @@ use crate::{signals, telemetry};
 /// Runs a role until a signal ends it.
 pub fn run(arguments: &RunArguments, roles: Roles) -> Result<(), Failure> {
     let settings = load(arguments.config.as_deref(), environment())?;
-    let runtime = runtime(settings.threads)?;
+    let runtime = build_runtime(settings.threads)?;
     let outcome = runtime.block_on(serve(settings, arguments, roles));
     // Abandon the tasks that are still running.
     runtime.shutdown_background();
@@ -28,7 +28,7 @@ async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Re
     let mut telemetry = telemetry::start(&settings, roles)?;
     let live = LiveSettings::new(settings.clone());
     let mut reloading = JoinSet::new();
-    reloading.spawn(telemetry.follow(&live));
+    reloading.spawn(telemetry.watch_settings(&live));
     reloading.spawn(reload_on_sighup(hangups, arguments.config.clone(), live.clone()));
     let is_first_start = !arguments.data.exists();
     tracing::info!(version = env!("CARGO_PKG_VERSION"), ?roles, data = %arguments.data.display(), "Vesta is starting");
@@ -75,10 +75,10 @@ async fn reload_on_sighup(mut hangups: Signal, file: Option<std::path::PathBuf>,
 }
 
 async fn run_until_stopped(node: Node) -> Result<(), Failure> {
-    let failed = node.failed();
+    let failed = node.self_shutdown_token();
     let outcome = tokio::select! {
         () = signals::wait_for_stop() => Ok(()),
-        () = failed.cancelled() => if node.has_left() { Ok(()) } else { Err(Failure::Ended) },
+        () = failed.cancelled() => if node.has_left_cluster() { Ok(()) } else { Err(Failure::Ended) },
     };
     tokio::select! {
         () = node.stop() => tracing::info!("Vesta has stopped"),
@@ -110,14 +110,14 @@ async fn print_startup_info(
     }
     let mut text = if is_first_start { first_start_instructions(settings, arguments) } else { String::new() };
     text.extend(node.console_hint().await);
-    text.extend(chat_hint(settings, arguments, node));
+    text.extend(chat_page_hint(settings, arguments, node));
     // Standard output may be closed or full, so nothing waits for this thread.
     std::thread::spawn(move || std::io::stdout().write_all(text.as_bytes()));
 }
 
 /// The chat page's URL, and the command that installs it if that is still needed.
-fn chat_hint(settings: &Settings, arguments: &RunArguments, node: &Node) -> Option<String> {
-    let (chat, addresses) = (crate::compose::chat(settings, &arguments.data)?, node.manager()?.addresses());
+fn chat_page_hint(settings: &Settings, arguments: &RunArguments, node: &Node) -> Option<String> {
+    let (chat, addresses) = (crate::compose::chat_page_config(settings, &arguments.data)?, node.manager()?.addresses());
     let http = addresses.http.first().map(|address| format!("http://localhost:{}", address.port()));
     let https =
         addresses.https.first().map(|address| format!("https://{}:{}", settings.hosts[0].domain, address.port()));
@@ -132,9 +132,12 @@ fn chat_hint(settings: &Settings, arguments: &RunArguments, node: &Node) -> Opti
 fn first_start_instructions(settings: &Settings, arguments: &RunArguments) -> String {
     let data = &arguments.data;
     let domain = &settings.hosts[0].domain;
-    let option =
-        if data == std::path::Path::new(DEFAULT_DATA) { String::new() } else { format!(" --data {}", data.display()) };
-    let ca = vesta_connection_manager::local_ca_file(&data.join(crate::compose::CERTIFICATES), domain);
+    let option = if data == std::path::Path::new(DEFAULT_DATA_DIRECTORY) {
+        String::new()
+    } else {
+        format!(" --data {}", data.display())
+    };
+    let ca = vesta_connection_manager::local_ca_file(&data.join(crate::compose::CERTIFICATES_DIRECTORY), domain);
     let certificate = match ca.exists() {
         true => format!(
             " and a certificate for {domain}.\nClients can trust its CA, which is valid only for {domain}:\n    {}",

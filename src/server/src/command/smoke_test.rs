@@ -63,7 +63,7 @@ fn random_hex() -> Result<String, Failure> {
 impl SmokeTest {
     /// Creates two accounts, tests with them, and removes them whatever the outcome.
     pub async fn run(&self, server: &AdministrationClient) -> Result<(), Failure> {
-        let (trust, password) = (self.trust()?, random_hex()?);
+        let (trust, password) = (self.load_tls_trust()?, random_hex()?);
         let mut accounts = Vec::new();
         let test = async {
             for _ in 0..2 {
@@ -83,14 +83,14 @@ impl SmokeTest {
             .unwrap_or_else(|elapsed| Err(step_failure("the test", elapsed)));
         for account in accounts {
             if let Err(error) = run_account_action(server, account.clone(), AccountAction::Remove).await {
-                output::error_line(format_args!("vesta: cannot remove the temporary account {account}: {error}"));
+                output::print_error_line(format_args!("vesta: cannot remove the temporary account {account}: {error}"));
                 outcome = outcome.and(Err(error));
             }
         }
-        outcome.inspect(|()| output::line("The smoke test passed."))
+        outcome.inspect(|()| output::print_line("The smoke test passed."))
     }
 
-    fn trust(&self) -> Result<Trust, Failure> {
+    fn load_tls_trust(&self) -> Result<Trust, Failure> {
         let Some(file) = &self.server_certificate else { return Ok(Trust::System) };
         let certificate = CertificateDer::from_pem_file(file);
         let certificate = certificate.map_err(|error| Failure::Usage(format!("{}: {error}", file.display())))?;
@@ -107,8 +107,8 @@ impl SmokeTest {
     ) -> Result<(), Failure> {
         let target = self.server.clone().unwrap_or_else(|| format!("{}:5222", self.domain));
         TcpStream::connect(&target).await.map_err(|error| step_failure(&format!("connecting to {target}"), error))?;
-        let (stable_relay, cuttable_relay) = (Relay::start(&target).await?, Relay::start(&target).await?);
-        let log_in = async |account: &BareJid, relay: &Relay| {
+        let (stable_relay, cuttable_relay) = (TcpRelay::start(&target).await?, TcpRelay::start(&target).await?);
+        let log_in = async |account: &BareJid, relay: &TcpRelay| {
             let config = Config::new(account.as_str(), password).map_err(|error| step_failure("logging in", error))?;
             let config = config.with_server("127.0.0.1", relay.port, Security::StartTls).with_trust(trust.clone());
             let (client, events) =
@@ -128,10 +128,10 @@ impl SmokeTest {
         }
         let managers = (self.manager_of(server, &first).await?, self.manager_of(server, &second).await?);
         let name = |manager: &Option<String>| manager.clone().unwrap_or_else(|| "an unknown connection manager".into());
-        output::line(format_args!("Two accounts logged in, at {} and {}.", name(&managers.0), name(&managers.1)));
+        output::print_line(format_args!("Two accounts logged in, at {} and {}.", name(&managers.0), name(&managers.1)));
         check_message_delivery(&first, &mut second).await?;
         check_message_delivery(&second, &mut first).await?;
-        output::line("Messages arrived in both directions.");
+        output::print_line("Messages arrived in both directions.");
 
         if self.delete_pod {
             let pod = managers
@@ -140,11 +140,11 @@ impl SmokeTest {
             let deleted = async { Api::in_cluster()?.delete_pod(&pod).await };
             deleted.await.map_err(|error| step_failure("deleting a pod", error))?;
         } else {
-            cuttable_relay.cut.notify_waiters();
+            cuttable_relay.disconnect_signal.notify_waiters();
         }
         second.wait_for("resuming a session", |event| matches!(event, Event::Resumed)).await?;
         check_message_delivery(&first, &mut second).await?;
-        output::line("A session was resumed, and received a message.");
+        output::print_line("A session was resumed, and received a message.");
         tokio::join!(first.client.close(), second.client.close());
         Ok(())
     }
@@ -170,7 +170,7 @@ impl User {
             match self.events.next().await {
                 Some(event) if is_wanted(&event) => return Ok(()),
                 Some(Event::Ended { reason, .. }) => return Err(step_failure(step, reason)),
-                Some(Event::NewSession { .. }) | None => return Err(step_failure(step, "the session was lost")),
+                Some(Event::NewSession { .. }) | None => return Err(step_failure(step, "The session was lost.")),
                 Some(_) => {}
             }
         }
@@ -178,19 +178,19 @@ impl User {
 }
 
 /// Forwards a loopback port to the server, so that the test can cut a client's connection.
-struct Relay {
+struct TcpRelay {
     port: u16,
-    cut: Arc<Notify>,
+    disconnect_signal: Arc<Notify>,
     _task: JoinSet<()>,
 }
 
-impl Relay {
+impl TcpRelay {
     async fn start(target: &str) -> Result<Self, Failure> {
         let unusable = |reason| Failure::Io { what: "cannot listen on loopback".into(), reason };
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(unusable)?;
-        let (port, cut, mut task) =
+        let (port, disconnect_signal, mut task) =
             (listener.local_addr().map_err(unusable)?.port(), Arc::new(Notify::new()), JoinSet::new());
-        let (target, cut_signal) = (target.to_owned(), cut.clone());
+        let (target, cut_signal) = (target.to_owned(), disconnect_signal.clone());
         // Relays one connection at a time, which is enough for one client. Errors reach the client as a closed connection.
         task.spawn(async move {
             while let Ok((mut downstream, _)) = listener.accept().await {
@@ -201,6 +201,6 @@ impl Relay {
                 }
             }
         });
-        Ok(Self { port, cut, _task: task })
+        Ok(Self { port, disconnect_signal, _task: task })
     }
 }

@@ -30,16 +30,16 @@ pub(super) async fn start(
         default_domain: file_settings.hosts[0].domain.clone(),
         console_url: console.url.clone(),
         trusted_proxies: file_settings.clients.trusted_proxies.iter().map(|range| range.0).collect(),
-        openfire_secret: secrets::openfire(&file_settings)?,
+        openfire_secret: secrets::openfire_secret(&file_settings)?,
     };
-    let files = super::files(&file_settings, data);
-    let applied = Mutex::new((Vec::new(), file_settings.clone()));
+    let files = super::open_upload_storage(&file_settings, data);
+    let last_applied_settings = Mutex::new((Vec::new(), file_settings.clone()));
     let configuration = RouterConfiguration {
-        limits: super::console::limits(&file_settings),
+        limits: super::console::listener_limits(&file_settings),
         file_settings,
-        applied,
-        live: live.clone(),
-        engines: engines.clone(),
+        last_applied_settings,
+        live_settings: live.clone(),
+        engine_builder: engines.clone(),
         router: running_router.router.clone(),
     };
     let admin = Admin::start(Parts {
@@ -65,49 +65,53 @@ struct RouterConfiguration {
     /// The configuration at start-up.
     file_settings: Arc<Settings>,
     /// The run-time settings rows that were last applied, and the resulting configuration.
-    applied: Mutex<(Vec<Entry>, Arc<Settings>)>,
+    last_applied_settings: Mutex<(Vec<Entry>, Arc<Settings>)>,
     limits: vesta_admin::listener::Limits,
-    live: LiveSettings,
-    engines: EngineBuilder,
+    live_settings: LiveSettings,
+    engine_builder: EngineBuilder,
     router: Arc<Router>,
 }
 
 impl Configuration for RouterConfiguration {
     fn describe(&self, entries: &[Entry], domain: Option<&str>) -> Result<Vec<Setting>, String> {
-        let known = Some(self.applied.lock()).filter(|applied| applied.0 == entries).map(|applied| applied.1.clone());
+        let known = Some(self.last_applied_settings.lock())
+            .filter(|applied| applied.0 == entries)
+            .map(|applied| applied.1.clone());
         let effective = match known {
             Some(effective) => effective,
             None => {
-                let effective = runtime::overlay(&self.file_settings, entries)?;
-                self.engines.build(&effective).map_err(|error| error.to_string())?;
+                let effective = runtime::effective_settings(&self.file_settings, entries)?;
+                self.engine_builder.build(&effective).map_err(|error| error.to_string())?;
                 Arc::new(effective)
             }
         };
-        runtime::describe(&self.file_settings, &effective, entries, domain)
+        runtime::list_settings(&self.file_settings, &effective, entries, domain)
     }
 
     fn check_addresses(&self, before: &[Entry], after: &[Entry]) -> Result<(), String> {
         let collisions = |entries| {
             let engine = self
-                .engines
-                .build(&runtime::overlay(&self.file_settings, entries)?)
+                .engine_builder
+                .build(&runtime::effective_settings(&self.file_settings, entries)?)
                 .map_err(|error| error.to_string())?;
-            Ok::<_, String>(engine.collisions().to_vec())
+            Ok::<_, String>(engine.domain_collisions().to_vec())
         };
         let found = collisions(after)?;
         let known = if found.is_empty() { Vec::new() } else { collisions(before).unwrap_or_default() };
         found.iter().find(|collision| !known.contains(collision)).map_or(Ok(()), |collision| Err(collision.to_string()))
     }
 
-    fn data_owners(&self, entries: &[Entry]) -> Result<BTreeMap<String, String>, String> {
-        let engine =
-            self.engines.build(&runtime::overlay(&self.file_settings, entries)?).map_err(|error| error.to_string())?;
-        Ok(engine.data_owners())
+    fn data_owners_by_domain(&self, entries: &[Entry]) -> Result<BTreeMap<String, String>, String> {
+        let engine = self
+            .engine_builder
+            .build(&runtime::effective_settings(&self.file_settings, entries)?)
+            .map_err(|error| error.to_string())?;
+        Ok(engine.owning_hosts_by_domain())
     }
 
     fn identity(&self, host: &str) -> Option<IdentitySettings> {
-        let effective = self.applied.lock().1.clone();
-        let config = Authentication::of(&effective, effective.hosts.iter().find(|it| it.domain == host)?).ok()?;
+        let effective = self.last_applied_settings.lock().1.clone();
+        let config = Authentication::for_host(&effective, effective.hosts.iter().find(|it| it.domain == host)?).ok()?;
         Some(IdentitySettings { ldap: config.ldap, oidc: config.oidc })
     }
 
@@ -120,15 +124,20 @@ impl Configuration for RouterConfiguration {
     }
 
     fn plugins(&self) -> vesta_plugins::Config {
-        self.applied.lock().1.plugins.clone()
+        self.last_applied_settings.lock().1.plugins.clone()
     }
 
     fn apply(&self, entries: &[Entry]) -> Result<(), String> {
-        let (effective, mut applied) = (runtime::overlay(&self.file_settings, entries)?, self.applied.lock());
+        let (effective, mut applied) =
+            (runtime::effective_settings(&self.file_settings, entries)?, self.last_applied_settings.lock());
         if effective != *applied.1 {
-            let (engine, before) =
-                (self.engines.build(&effective).map_err(|error| error.to_string())?, self.router.engine().clone());
-            for collision in engine.collisions().iter().filter(|collision| !before.collisions().contains(collision)) {
+            let (engine, before) = (
+                self.engine_builder.build(&effective).map_err(|error| error.to_string())?,
+                self.router.engine().clone(),
+            );
+            for collision in
+                engine.domain_collisions().iter().filter(|collision| !before.domain_collisions().contains(collision))
+            {
                 tracing::error!(%collision, "a service is off, because its address has another owner; correct the run-time settings");
             }
             self.router.replace_engine(engine);
@@ -136,10 +145,10 @@ impl Configuration for RouterConfiguration {
             if effective.hosts != applied.1.hosts || effective.modules != applied.1.modules {
                 self.router.clear_caches();
             }
-            self.engines
+            self.engine_builder
                 .hub
                 .retain_queues(|name| effective.plugins.grpc.iter().any(|it| it.enabled && it.name == name));
-            self.live.set_log_level(&effective.telemetry.log);
+            self.live_settings.set_log_level(&effective.telemetry.log);
             tracing::info!(hosts = effective.hosts.len(), "applied the run-time settings");
         }
         *applied = (entries.to_vec(), Arc::new(effective));

@@ -29,7 +29,7 @@ fn config_error_for(key: &'static str) -> impl Fn(String) -> ConfigError {
 pub fn policies(settings: &Settings, plugins: &Arc<Extensions>) -> Result<BTreeMap<String, Policy>, ConfigError> {
     let (mut policies, mut deny_lists) = (BTreeMap::new(), BTreeMap::new());
     for host in &settings.hosts {
-        let config = Authentication::of(settings, host)?;
+        let config = Authentication::for_host(settings, host)?;
         let provider = |provider: &Provider| {
             Ok(match provider {
                 Provider::Internal => login::Provider::Internal,
@@ -106,7 +106,7 @@ fn read_text(path: &Path) -> Result<String, String> {
 pub fn client_cas(settings: &Settings) -> Result<BTreeMap<String, ClientCa>, ConfigError> {
     let mut cas = BTreeMap::new();
     for host in &settings.hosts {
-        let config = Authentication::of(settings, host)?;
+        let config = Authentication::for_host(settings, host)?;
         if let Some(path) = config.client_ca_file.as_ref().filter(|_| config.has(Provider::Certificate)) {
             cas.insert(
                 host.domain.clone(),
@@ -122,10 +122,10 @@ pub fn client_cas(settings: &Settings) -> Result<BTreeMap<String, ClientCa>, Con
 pub(super) fn configure_manager(manager: &mut Config, settings: &Settings, engine: &Engine) -> Result<(), ConfigError> {
     manager.client_cas = client_cas(settings)?;
     for host in &settings.hosts {
-        let config = Authentication::of(settings, host)?;
+        let config = Authentication::for_host(settings, host)?;
         let features = engine.hooks(&host.domain).map_or(&[][..], |hooks| &hooks.bind_features);
-        manager.bind_flags.extend(features.iter().map(|(namespace, slot)| (namespace.to_string(), slot.0)));
-        let login = &mut manager.host_offers.entry(host.domain.clone()).or_default().login;
+        manager.bind2_feature_flags.extend(features.iter().map(|(namespace, slot)| (namespace.to_string(), slot.0)));
+        let login = &mut manager.features_by_host.entry(host.domain.clone()).or_default().login;
         let has_external_passwords = config.has(Provider::Ldap) || config.has(Provider::Plugin);
         login.scram = config.has(Provider::Internal) && !has_external_passwords;
         login.plain = config.has(Provider::Internal) || has_external_passwords;

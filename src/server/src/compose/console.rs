@@ -77,13 +77,13 @@ impl Listeners {
 }
 
 /// The console's limits, taken from the configuration keys of the client listeners.
-pub(super) fn limits(settings: &Settings) -> Limits {
+pub(super) fn listener_limits(settings: &Settings) -> Limits {
     let limits = &settings.limits;
     Limits {
-        exempt: limits.exempt.iter().map(|range| range.0).collect(),
+        exempt_networks: limits.exempt.iter().map(|range| range.0).collect(),
         connections_per_address: limits.connections_per_address,
         connection_rate: super::manager::connection_rate(settings),
-        failed_logins: limits.failed_logins,
+        failed_logins_max: limits.failed_logins,
         handshake_timeout: limits.handshake_timeout.0,
         header_timeout: limits.login_timeout.0,
         tcp_user_timeout: settings.clients.tcp_user_timeout.0,

@@ -22,7 +22,7 @@ use super::{CertificateExpiry, ComposeError};
 use crate::config::{ConfigError, LiveSettings, Settings};
 
 /// How often a router checks the database for a renewed ACME certificate.
-const RENEWAL_INTERVAL: Duration = Duration::from_secs(60);
+const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// The key under which the module `shared_state` stores an entity's value.
 const SHARED_STATE_KEY: &str = "value";
 
@@ -35,11 +35,11 @@ pub(super) type ManagerCertificates = Arc<SetOnce<HttpsCertificates>>;
 pub(super) struct Certificates {
     /// The name that the default certificate is for.
     pub(super) name: String,
-    source: Source,
-    live: LiveSettings,
+    source: CertificateSource,
+    live_settings: LiveSettings,
 }
 
-enum Source {
+enum CertificateSource {
     Manager(ManagerCertificates),
     Console(HttpsCertificates),
     Hosts(HttpsCertificates, TlsConfig),
@@ -92,11 +92,11 @@ impl Certificates {
             (Some(files), _) => {
                 name = files.host.clone();
                 config.certificates = vec![files];
-                Source::Console(
+                CertificateSource::Console(
                     HttpsCertificates::load(&config, std::slice::from_ref(&name)).map_err(console_certificate_error)?,
                 )
             }
-            (None, Some(manager_certificates)) => Source::Manager(manager_certificates.clone()),
+            (None, Some(manager_certificates)) => CertificateSource::Manager(manager_certificates.clone()),
             (None, None) => {
                 let hosts = Vec::from_iter(settings.hosts.iter().map(|host| host.domain.clone()));
                 let certificates = HttpsCertificates::load(&config, &hosts).map_err(|error| ComposeError::Setting {
@@ -106,31 +106,31 @@ impl Certificates {
                          or set console.certificate and console.key"
                     ),
                 })?;
-                Source::Hosts(certificates, config)
+                CertificateSource::Hosts(certificates, config)
             }
         };
-        if let Source::Console(certificates) | Source::Hosts(certificates, _) = &source {
+        if let CertificateSource::Console(certificates) | CertificateSource::Hosts(certificates, _) = &source {
             expiry.watch_console(certificates.clone());
         }
-        Ok(Self { name, source, live: live.clone() })
+        Ok(Self { name, source, live_settings: live.clone() })
     }
 
     /// Spawns the tasks that load renewed certificates and those of new hosts. The tasks end when the router stops.
     pub(super) fn spawn_reloaders(self, running_router: &RunningRouter) -> Arc<SetOnce<HttpsCertificates>> {
-        let settings = self.live.get();
+        let settings = self.live_settings.get();
         let (certificates, hosts) = match self.source {
-            Source::Manager(manager_certificates) => return manager_certificates,
-            Source::Console(certificates) => (certificates, None),
-            Source::Hosts(certificates, config) => (certificates, Some(config)),
+            CertificateSource::Manager(manager_certificates) => return manager_certificates,
+            CertificateSource::Console(certificates) => (certificates, None),
+            CertificateSource::Hosts(certificates, config) => (certificates, Some(config)),
         };
         let (on_hangup, watched) = (certificates.clone(), certificates.clone());
-        running_router.router.spawn(self.live.on_reload(move || on_hangup.reload_changed()));
+        running_router.router.spawn(self.live_settings.on_reload(move || on_hangup.reload_changed()));
         let interval = super::manager::certificate_reload_interval(&settings);
         let mut updater = hosts.map(|config| HostCertificateUpdater {
             config,
             acme: super::web::acme_config(&settings),
             first_host: settings.hosts[0].domain.clone(),
-            installed: HashMap::new(),
+            installed_certificates: HashMap::new(),
             running_router: running_router.clone(),
         });
         running_router.router.spawn(async move {
@@ -164,7 +164,7 @@ struct HostCertificateUpdater {
     /// The first virtual host, whose `shared_state` module stores the ACME certificates.
     first_host: String,
     /// Each host's certificate from ACME, and when the database was last read for it.
-    installed: HashMap<String, (String, Instant)>,
+    installed_certificates: HashMap<String, (String, Instant)>,
     running_router: RunningRouter,
 }
 
@@ -175,7 +175,7 @@ impl HostCertificateUpdater {
         let (updated, config, names) = (certificates.clone(), self.config.clone(), hosts.clone());
         tokio::task::spawn_blocking(move || updated.set_hosts(&config, &names)).await??;
         hosts.retain(|host| self.config.certificates.iter().all(|files| files.host != *host));
-        self.installed.retain(|host, _| hosts.contains(host));
+        self.installed_certificates.retain(|host, _| hosts.contains(host));
         let mut outcome = Ok(());
         for host in hosts {
             // One host's failure must not hold up the others' renewals.
@@ -185,20 +185,22 @@ impl HostCertificateUpdater {
     }
 
     async fn install_from_acme(&mut self, certificates: &HttpsCertificates, host: String) -> Result<(), Error> {
-        let Some(entity) = self.acme.as_ref().and_then(|acme| acme.certificate_entity(&host, &self.first_host)) else {
+        let Some(entity) = self.acme.as_ref().and_then(|acme| acme.certificate_storage_jid(&host, &self.first_host))
+        else {
             return Ok(());
         };
-        if self.installed.get(&host).is_some_and(|(_, read_at)| read_at.elapsed() < RENEWAL_INTERVAL) {
+        if self.installed_certificates.get(&host).is_some_and(|(_, read_at)| read_at.elapsed() < RENEWAL_CHECK_INTERVAL)
+        {
             return Ok(());
         }
         let Some(value) = self.running_router.store.data(&entity, SHARED_STATE_KEY).await? else { return Ok(()) };
         let stored = Element::parse(&value)?.text();
-        if self.installed.get(&host).is_none_or(|(installed, _)| *installed != stored) {
-            let (chain, key) = AcmeConfig::chain_and_key(&stored).ok_or("the stored certificate has no key")?;
+        if self.installed_certificates.get(&host).is_none_or(|(installed, _)| *installed != stored) {
+            let (chain, key) = AcmeConfig::split_chain_and_key(&stored).ok_or("the stored certificate has no key")?;
             certificates.install(&host, chain, key)?;
             tracing::info!(host, "the console uses a certificate from ACME");
         }
-        self.installed.insert(host, (stored, Instant::now()));
+        self.installed_certificates.insert(host, (stored, Instant::now()));
         Ok(())
     }
 }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use vesta_admin::access::ConfiguredAdministrators;
 use vesta_admin::bridges::BridgeReports;
 use vesta_admin::xep0133::ServiceAdministration;
-use vesta_engine::host::Owner;
+use vesta_engine::host::DomainOwner;
 use vesta_engine::module::Module;
 use vesta_engine::{Engine, Host, Timestamp};
-use vesta_plugins::{Extensions, Hub, webhook};
+use vesta_plugins::{Extensions, PluginHub, webhook};
 
 use super::{ComposeError, Roles};
 use crate::config::authentication::{Authentication, Provider};
@@ -20,7 +20,7 @@ pub struct EngineBuilder {
     pub roles: Roles,
     pub service_administration: Arc<ServiceAdministration>,
     pub bridge_reports: Arc<BridgeReports>,
-    pub hub: Arc<Hub>,
+    pub hub: Arc<PluginHub>,
     started_at: Timestamp,
 }
 
@@ -36,7 +36,7 @@ impl EngineBuilder {
     /// As [`EngineBuilder::build`], or two hosts, services or components in the file claim the same address.
     pub fn build_initial(&self, settings: &Settings) -> Result<Arc<Engine>, ComposeError> {
         let engine = self.build(settings)?;
-        check_collisions(settings, &engine)?;
+        check_address_collisions(settings, &engine)?;
         Ok(engine)
     }
 
@@ -49,29 +49,29 @@ impl EngineBuilder {
         let admins = settings.administration.admins.iter().filter_map(|it| vesta_xmpp::BareJid::parse(it).ok());
         let admins = Arc::new(ConfiguredAdministrators(admins.collect()));
         for host in &settings.hosts {
-            let mut config = load::modules_of(&settings.modules, host)?;
+            let mut config = load::host_modules_config(&settings.modules, host)?;
             if config.upload.url.is_empty() {
                 config.upload.url = super::web::upload_url(settings, self.roles, &host.domain).unwrap_or_default();
-                config.upload.plain_url = super::web::plain_upload_url(settings, self.roles, &host.domain);
+                config.upload.plain_url = super::web::plain_http_upload_url(settings, self.roles, &host.domain);
             }
             if self.roles != Roles::ConnectionManager {
-                secrets::complete_modules(&mut config)?;
+                secrets::load_module_secrets(&mut config)?;
             }
-            config.anonymous = Authentication::of(settings, host)?.has(Provider::Anonymous);
-            config.proxy = crate::config::proxy::module(settings);
+            config.anonymous = Authentication::for_host(settings, host)?.has(Provider::Anonymous);
+            config.proxy = crate::config::proxy::module_config(settings);
             config.archive.is_searchable = settings.storage.search_index;
             config.components.external = super::peers::components_of(settings, &host.domain);
-            let mut modules = vesta_modules::all(&config, self.started_at);
+            let mut modules = vesta_modules::enabled_modules(&config, self.started_at);
             // Insert before the entity capabilities module, which must be last because it hashes the features of all others.
             let (host, at) = (Host { domain: host.domain.clone() }, modules.len().saturating_sub(1));
             let server_modules: [Arc<dyn Module>; 5] = [
-                vesta_modules::disabled(&config),
+                vesta_modules::disabled_modules(&config),
                 admins.clone(),
                 self.service_administration.clone(),
                 self.bridge_reports.clone(),
                 plugins.clone(),
             ];
-            modules.splice(at..at, server_modules.into_iter().chain(crate::extension::modules(settings, &host)?));
+            modules.splice(at..at, server_modules.into_iter().chain(crate::extension::load_modules(settings, &host)?));
             hosts.push((host, modules));
         }
         let engine = vesta_engine::engine::Settings {
@@ -86,8 +86,8 @@ impl EngineBuilder {
             peers: super::peers::engine_settings(settings, self.roles)?,
         };
         let mut limits = vesta_engine::engine::Limits::default();
-        limits.stanza_bytes = settings.limits.stanza.0.max(settings.federation.stanza.0) as usize;
-        limits.queue_bytes = settings.federation.queue_size.0;
+        limits.stanza_bytes_max = settings.limits.stanza.0.max(settings.federation.stanza.0) as usize;
+        limits.peer_queue_bytes_max = settings.federation.queue_size.0;
         Ok(Arc::new(Engine::new(engine, hosts).with_limits(limits)))
     }
 }
@@ -96,17 +96,17 @@ impl EngineBuilder {
 ///
 /// # Errors
 /// Two hosts, services or components claim the same address.
-pub fn check_addresses(settings: &Settings) -> Result<(), ComposeError> {
+pub fn check_addresses_unique(settings: &Settings) -> Result<(), ComposeError> {
     EngineBuilder::new(Roles::ConnectionManager).build_initial(settings).map(drop)
 }
 
 /// Rejects address collisions (threat T63). The exception is a host or component that replaces a built-in service at its default
 /// address, as an external upload service does.
-fn check_collisions(settings: &Settings, engine: &Engine) -> Result<(), ConfigError> {
+fn check_address_collisions(settings: &Settings, engine: &Engine) -> Result<(), ConfigError> {
     let defaults = vesta_modules::Config::default();
-    for collision in engine.collisions() {
+    for collision in engine.domain_collisions() {
         let Some(host) = settings.hosts.iter().find(|host| host.domain == collision.host) else { continue };
-        let config = load::modules_of(&settings.modules, host)?;
+        let config = load::host_modules_config(&settings.modules, host)?;
         let renamed =
             [(&config.muc.subdomain, &defaults.muc.subdomain), (&config.pubsub.subdomain, &defaults.pubsub.subdomain)];
         let mut chosen = renamed
@@ -118,7 +118,7 @@ fn check_collisions(settings: &Settings, engine: &Engine) -> Result<(), ConfigEr
             vesta_xmpp::BareJid::parse(&format!("{name}.{}", host.domain))
                 .is_ok_and(|it| it.as_str() == collision.domain)
         });
-        if is_chosen || !matches!(collision.owner, Owner::Host | Owner::Component) {
+        if is_chosen || !matches!(collision.owner, DomainOwner::Host | DomainOwner::Component) {
             return Err(ConfigError::Invalid {
                 key: "modules",
                 reason: format!("{collision}; choose another subdomain"),
@@ -132,7 +132,7 @@ fn check_collisions(settings: &Settings, engine: &Engine) -> Result<(), ConfigEr
 ///
 /// # Errors
 /// An entry, or a file that it names, is unusable.
-pub fn plugins(settings: &Settings, roles: Roles, hub: Arc<Hub>) -> Result<Arc<Extensions>, ConfigError> {
+pub fn plugins(settings: &Settings, roles: Roles, hub: Arc<PluginHub>) -> Result<Arc<Extensions>, ConfigError> {
     let (mut config, invalid) = (settings.plugins.clone(), |reason| ConfigError::Invalid { key: "plugins", reason });
     if roles == Roles::ConnectionManager {
         config = vesta_plugins::Config { grpc: config.grpc, ..Default::default() };

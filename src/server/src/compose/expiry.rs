@@ -15,25 +15,25 @@ type HostExpiryReader = Box<dyn Fn() -> Vec<(String, i64)> + Send + Sync>;
 /// The collector of the certificate expiry metric. Clones share the watched certificates.
 #[derive(Clone, Default)]
 pub struct CertificateExpiry {
-    node: Arc<OnceLock<NodeTls>>,
-    hosts: Arc<OnceLock<HostExpiryReader>>,
-    console: Arc<OnceLock<HttpsCertificates>>,
+    node_tls: Arc<OnceLock<NodeTls>>,
+    host_expiry_reader: Arc<OnceLock<HostExpiryReader>>,
+    console_certificates: Arc<OnceLock<HttpsCertificates>>,
 }
 
 impl CertificateExpiry {
     /// Adds the node's certificate and its CA to the metric.
     pub(super) fn watch_node(&self, tls: &NodeTls) {
-        self.node.get_or_init(|| tls.clone());
+        self.node_tls.get_or_init(|| tls.clone());
     }
 
     /// Adds the virtual hosts' certificates to the metric.
     pub(super) fn watch_hosts(&self, expiries: impl Fn() -> Vec<(String, i64)> + Send + Sync + 'static) {
-        self.hosts.get_or_init(|| Box::new(expiries));
+        self.host_expiry_reader.get_or_init(|| Box::new(expiries));
     }
 
     /// Adds the certificates that only the console uses to the metric.
     pub(super) fn watch_console(&self, certificates: HttpsCertificates) {
-        self.console.get_or_init(|| certificates);
+        self.console_certificates.get_or_init(|| certificates);
     }
 }
 
@@ -50,18 +50,18 @@ impl Collector for CertificateExpiry {
         let mut metric =
             encoder.encode_descriptor("vesta_certificate_expiry_timestamp_seconds", help, None, MetricType::Gauge)?;
         let node = self
-            .node
+            .node_tls
             .get()
             .map(NodeTls::expiry)
             .into_iter()
-            .flat_map(|expiry| [("node", expiry.node), ("ca", expiry.ca)]);
+            .flat_map(|expiry| [("node", expiry.node_expires_at), ("ca", expiry.ca_expires_at)]);
         for (kind, expires) in node.filter_map(|(kind, expires)| Some((kind, expires?))) {
             ConstGauge::new(expires).encode(metric.encode_family(&[("kind", kind)])?)?;
         }
-        for (domain, expires) in self.hosts.get().map(|expiries| expiries()).unwrap_or_default() {
+        for (domain, expires) in self.host_expiry_reader.get().map(|expiries| expiries()).unwrap_or_default() {
             ConstGauge::new(expires).encode(metric.encode_family(&[("kind", "host"), ("domain", &domain)])?)?;
         }
-        for (domain, expires) in self.console.get().map(HttpsCertificates::expiries).unwrap_or_default() {
+        for (domain, expires) in self.console_certificates.get().map(HttpsCertificates::expiries).unwrap_or_default() {
             ConstGauge::new(expires).encode(metric.encode_family(&[("kind", "console"), ("domain", &domain)])?)?;
         }
         Ok(())

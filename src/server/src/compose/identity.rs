@@ -30,7 +30,7 @@ pub fn node_tls_files(settings: &Settings) -> Option<NodeTlsFiles> {
 }
 
 /// How this node authenticates to the others.
-pub fn security(settings: &Settings) -> Result<Security, ComposeError> {
+pub fn cluster_security(settings: &Settings) -> Result<Security, ComposeError> {
     match node_tls_files(settings) {
         Some(files) => Ok(Security::MutualTls(NodeTls::load(files)?)),
         None if settings.cluster.insecure_plain_text => {
@@ -58,7 +58,10 @@ pub async fn router_address(settings: &Settings, name: &str) -> String {
     let Some((host, Ok(port))) = parts.map(|(host, port)| (host, port.parse::<u16>())) else { return address };
     // A name with more labels than `pod.service.namespace[.svc…]` is not the pod's own. It may be a load balancer's.
     let labels: Vec<_> = host.split('.').collect();
-    if !kubernetes::is_pod() || labels[0] != own_host_name || labels.get(3).is_some_and(|label| *label != "svc") {
+    if !kubernetes::is_running_in_pod()
+        || labels[0] != own_host_name
+        || labels.get(3).is_some_and(|label| *label != "svc")
+    {
         return address;
     }
     let is_reachable = |ip: &SocketAddr| !ip.ip().is_loopback() && (ip.is_ipv4() || cluster.listen.is_ipv6());

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use vesta_wire::administration::{AccountCommand, AdministrationError, ClusterCommand, Outcome, SessionRecord};
+use vesta_wire::administration::{AccountCommand, AdministrationError, ClusterCommand, CommandOutcome, SessionRecord};
 use vesta_wire::attach::{Leader, RouterInfo};
-use vesta_wire::cluster::{Admission, AdmitRequest, ClusterDialer, Identity, ShardChange};
+use vesta_wire::cluster::{Admission, AdmitRequest, ClusterDialer, RouterIdentity, ShardChange};
 use vesta_wire::link::{self, AttachAcceptor, AttachDialer, ForwardDialer, ForwardLink, LinkError, ManagerLink};
 use vesta_wire::raft::{
-    AppendReply, AppendRequest, RaftCallError, RaftDialer, SnapshotRequest, TransferRequest, Vote, VoteReply,
+    AppendReply, AppendRequest, LeadershipTransferRequest, RaftCallError, RaftDialer, SnapshotRequest, Vote, VoteReply,
     VoteRequest,
 };
 
@@ -46,10 +46,10 @@ impl RaftDialer for NoPeersDialer {
     async fn vote(&self, to: &RouterInfo, _: VoteRequest) -> Result<VoteReply, RaftCallError> {
         Err(unreachable_error(&to.address).into())
     }
-    async fn snapshot(&self, to: &RouterInfo, _: SnapshotRequest) -> Result<Vote, RaftCallError> {
+    async fn install_snapshot(&self, to: &RouterInfo, _: SnapshotRequest) -> Result<Vote, RaftCallError> {
         Err(unreachable_error(&to.address).into())
     }
-    async fn transfer(&self, to: &RouterInfo, _: TransferRequest) -> Result<(), RaftCallError> {
+    async fn transfer_leadership(&self, to: &RouterInfo, _: LeadershipTransferRequest) -> Result<(), RaftCallError> {
         Err(unreachable_error(&to.address).into())
     }
 }
@@ -66,27 +66,27 @@ impl ClusterDialer for NoPeersDialer {
         &self,
         address: &str,
         _: ShardChange,
-    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
         Err(unreachable_error(address))
     }
     async fn run_cluster_command(
         &self,
         address: &str,
         _: ClusterCommand,
-    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
         Err(unreachable_error(address))
     }
-    async fn identify(&self, address: &str) -> Result<Identity, LinkError> {
+    async fn identify(&self, address: &str) -> Result<RouterIdentity, LinkError> {
         Err(unreachable_error(address))
     }
     async fn admit(&self, address: &str, _: AdmitRequest) -> Result<Admission, LinkError> {
         Err(unreachable_error(address))
     }
-    async fn administer(
+    async fn run_account_command(
         &self,
         address: &str,
         _: AccountCommand,
-    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
         Err(unreachable_error(address))
     }
     async fn sessions(&self, address: &str, _: Option<&str>, _: u32) -> Result<Vec<SessionRecord>, LinkError> {

@@ -15,25 +15,25 @@ use crate::config::Settings;
 use crate::config::secrets::Credentials;
 
 /// The directory in the data directory that holds the certificates that Vesta has issued.
-pub const CERTIFICATES: &str = "certificates";
+pub const CERTIFICATES_DIRECTORY: &str = "certificates";
 
 /// Builds the connection manager's configuration, except for the router addresses.
 pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Config, ComposeError> {
     let hosts: Vec<String> = settings.hosts.iter().map(|host| host.domain.clone()).collect();
     let clients = &settings.clients;
-    let mut config = Config::new(hosts, data.join(CERTIFICATES));
+    let mut config = Config::new(hosts, data.join(CERTIFICATES_DIRECTORY));
     config.name = node_name(settings).into();
     config.trusted_proxies = clients.trusted_proxies.iter().map(|range| range.0).collect();
-    config.starttls = clients.starttls.clone();
-    config.direct_tls = clients.direct_tls.clone();
-    config.bytestreams = if settings.proxy.enabled { settings.proxy.listen.clone() } else { Vec::new() };
+    config.starttls_addresses = clients.starttls.clone();
+    config.direct_tls_addresses = clients.direct_tls.clone();
+    config.bytestream_addresses = if settings.proxy.enabled { settings.proxy.listen.clone() } else { Vec::new() };
     config.acme = super::web::acme_config(settings);
     config.peers = super::peers::manager_config(settings, engine)?;
     config.require_tls = clients.require_tls;
     // The stream feature is per listener. Whether a given host allows registration is checked when the request is handled.
-    config.registration = settings.hosts.iter().any(|host| engine.offers_registration(&host.domain));
+    config.offers_registration = settings.hosts.iter().any(|host| engine.offers_registration(&host.domain));
     for host in &settings.hosts {
-        let offer = config.host_offers.entry(host.domain.clone()).or_default();
+        let offer = config.features_by_host.entry(host.domain.clone()).or_default();
         offer.features = engine.stream_features(&host.domain);
         offer.invitations = engine.accepts_invitations(&host.domain);
     }
@@ -41,9 +41,9 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
     config.tls = tls_config(settings, data);
     config.limits = limits_config(settings);
     config.liveness = LivenessConfig {
-        ping_after: clients.keepalive_interval.0,
-        unacknowledged_max: clients.tcp_user_timeout.0,
-        close_after: clients.idle_timeout.map(|period| period.0),
+        ping_after_idle: clients.keepalive_interval.0,
+        tcp_user_timeout: clients.tcp_user_timeout.0,
+        idle_timeout: clients.idle_timeout.map(|period| period.0),
         ..LivenessConfig::default()
     };
     config.leader_timeout = clients.leader_timeout.0;
@@ -64,7 +64,7 @@ pub fn redis_reputation(credentials: &Credentials, name: &str) -> Result<Arc<Red
 
 /// The connection manager's drain timing.
 pub fn drain_timing(settings: &Settings) -> DrainTiming {
-    DrainTiming { timeout: settings.clients.drain_timeout.0, delay: settings.clients.drain_delay.0 }
+    DrainTiming { timeout: settings.clients.drain_timeout.0, accept_grace_period: settings.clients.drain_delay.0 }
 }
 
 /// The certificate files that the configuration names.
@@ -78,8 +78,12 @@ pub fn host_certificates(settings: &Settings) -> Vec<HostCertificate> {
 
 /// The TLS configuration: the hosts' certificate files, the directory of self-issued certificates, and the reload interval.
 pub(super) fn tls_config(settings: &Settings, data: &Path) -> TlsConfig {
-    let reload_every = certificate_reload_interval(settings);
-    TlsConfig { certificates: host_certificates(settings), directory: data.join(CERTIFICATES), reload_every }
+    let reload_interval = certificate_reload_interval(settings);
+    TlsConfig {
+        certificates: host_certificates(settings),
+        directory: data.join(CERTIFICATES_DIRECTORY),
+        reload_interval,
+    }
 }
 
 pub(super) fn certificate_reload_interval(settings: &Settings) -> Duration {
@@ -105,22 +109,22 @@ fn limits_config(settings: &Settings) -> LimitsConfig {
         authentication_timeout: limits.login_timeout.0,
         handshake_timeout: limits.handshake_timeout.0,
         concurrent_logins_max: limits.concurrent_logins,
-        login_stanzas_per_thread: limits.login_stanzas,
-        login_wait: limits.login_queue_timeout.0,
+        login_stanza_budget_per_thread: limits.login_stanzas,
+        login_wait_max: limits.login_queue_timeout.0,
         login_rate: Rate { per_second: limits.logins_per_second, burst: 10.0 * limits.logins_per_second },
-        memory: Some(limits.memory.0).filter(|bytes| *bytes > 0),
+        memory_bytes_max: Some(limits.memory.0).filter(|bytes| *bytes > 0),
         connections_max,
-        exempt: limits.exempt.iter().map(|range| range.0).collect(),
+        exempt_networks: limits.exempt.iter().map(|range| range.0).collect(),
         connections_per_address: limits.connections_per_address,
         connection_rate: connection_rate(settings),
         stanza_rate: with_double_burst(limits.stanzas_per_second),
         byte_rate: with_double_burst(limits.bytes_per_second.0 as f64),
-        attempts_max: limits.login_attempts,
-        failures_max: limits.failed_logins,
+        auth_attempts_max: limits.login_attempts,
+        auth_failures_before_ban: limits.failed_logins,
         ban_duration: limits.ban_duration.0,
         registrations_per_hour: limits.registrations_per_hour,
         limit_loopback_registrations: limits.limit_loopback_registrations,
-        outgoing_bytes: limits.send_buffer.0 as usize,
+        outgoing_bytes_max: limits.send_buffer.0 as usize,
         ..LimitsConfig::default()
     }
 }

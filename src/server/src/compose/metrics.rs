@@ -10,10 +10,10 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 use vesta_admin::Health;
 use vesta_router::RouterMetrics;
-use vesta_telemetry::{Queue, Queues};
+use vesta_telemetry::{Queue, QueueCollector};
 
 use super::{CertificateExpiry, Roles};
-use crate::config::live::RELOADS;
+use crate::config::live::RELOAD_COUNTER;
 
 /// The parts of a node that metrics are read from.
 #[derive(Clone, Default)]
@@ -35,12 +35,12 @@ impl MetricSources {
         crate::telemetry::register_process_metrics(&mut registry);
         vesta_wire::metrics::register(&mut registry);
         for result in ["success", "failure"] {
-            RELOADS.get_or_create_owned(&[("result", result)]);
+            RELOAD_COUNTER.get_or_create_owned(&[("result", result)]);
         }
         registry.register(
             "vesta_config_reloads",
             "Reloads of the configuration or a secret file, by result",
-            RELOADS.clone(),
+            RELOAD_COUNTER.clone(),
         );
         if roles != Roles::SessionRouter {
             vesta_connection_manager::register(&self.manager, &mut registry);
@@ -56,8 +56,12 @@ impl MetricSources {
             vesta_bridges::register_metrics(&mut registry);
         }
         registry.register_collector(Box::new(self.expiry.clone()));
-        registry.register_collector(Box::new(Queues(queues(roles))));
-        registry.register_collector(Box::new(NodeState { roles, health: self.health.clone(), data: data.into() }));
+        registry.register_collector(Box::new(QueueCollector(queues(roles))));
+        registry.register_collector(Box::new(NodeState {
+            roles,
+            health: self.health.clone(),
+            data_directory: data.into(),
+        }));
         registry
     }
 }
@@ -69,7 +73,7 @@ pub fn queues(roles: Roles) -> Vec<&'static Queue> {
         queues.extend(vesta_connection_manager::metrics::QUEUES);
     }
     if roles != Roles::ConnectionManager {
-        queues.extend(vesta_router::metrics::queues::ALL);
+        queues.extend(vesta_router::metrics::queues::ALL_QUEUES);
         queues.extend(vesta_storage::metrics::QUEUES);
     }
     queues.extend(crate::telemetry::QUEUES);
@@ -79,7 +83,7 @@ pub fn queues(roles: Roles) -> Vec<&'static Queue> {
 struct NodeState {
     roles: Roles,
     health: Health,
-    data: PathBuf,
+    data_directory: PathBuf,
 }
 
 impl fmt::Debug for NodeState {
@@ -105,7 +109,7 @@ impl Collector for NodeState {
         gauge("vesta_ready", "1 if all readiness checks pass, 0 if not.", self.health.report(&[]).0.into())?;
         // A connection manager stores nothing, and a router's directory may not exist yet.
         if self.roles != Roles::ConnectionManager
-            && let Ok(disk) = rustix::fs::statvfs(&self.data)
+            && let Ok(disk) = rustix::fs::statvfs(&self.data_directory)
         {
             gauge(
                 "vesta_disk_free_bytes",

@@ -25,15 +25,25 @@ use std::path::PathBuf;
 
 pub use self::redis::RedisReputation;
 pub use console_tls::check_console_certificate;
-pub use engine::{check_addresses, plugins};
+pub use engine::{check_addresses_unique, plugins};
 pub use expiry::CertificateExpiry;
 pub use identity::{node_name, node_tls_files};
-pub use manager::{CERTIFICATES, host_certificates};
+pub use manager::{CERTIFICATES_DIRECTORY, host_certificates};
 pub use metrics::{MetricSources, queues};
-pub use node::{Node, SOCKET};
+#[allow(deprecated)]
+pub use node::SOCKET;
+pub use node::{ADMIN_SOCKET_FILE, Node};
+pub use peers::load_trust_store;
+#[allow(deprecated)]
 pub use peers::trust;
-pub use router::{DATABASE, forget_cluster, make_directory, migrate, open_store, uses_sqlite};
-pub use web::{chat, files};
+#[allow(deprecated)]
+pub use router::DATABASE;
+pub use router::{SQLITE_FILE_NAME, forget_cluster, make_directory, migrate, open_store, uses_sqlite};
+#[allow(deprecated)]
+pub use web::chat;
+#[allow(deprecated)]
+pub use web::files;
+pub use web::{chat_page_config, open_upload_storage};
 
 /// Why a role cannot start. Every variant needs action by the operator.
 #[derive(Debug, thiserror::Error)]

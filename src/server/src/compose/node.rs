@@ -12,7 +12,7 @@ use vesta_admin::{Admin, Health};
 use vesta_connection_manager::{ConnectionManager, Handle, Metrics};
 use vesta_engine::Engine;
 use vesta_router::cluster::join::{JoinError, join};
-use vesta_router::{Acceptor, Dialers, RouterMetrics};
+use vesta_router::{Dialers, LinkAcceptor, RouterMetrics};
 use vesta_wire::administration::Administration;
 use vesta_wire::grpc::{GrpcDialer, Services, bind_socket, serve, serve_socket};
 use vesta_wire::link::AttachDialer;
@@ -33,18 +33,18 @@ use crate::config::{LiveSettings, Settings, secrets};
 use crate::kubernetes::Api;
 
 /// The name of the administration socket in the data directory.
-pub const SOCKET: &str = "administration.sock";
+pub const ADMIN_SOCKET_FILE: &str = "administration.sock";
 
 /// A running Vesta process with its roles: router, connection manager or both.
 pub struct Node {
     /// The configuration at start-up.
     settings: Arc<Settings>,
-    live: LiveSettings,
-    data: PathBuf,
+    live_settings: LiveSettings,
+    data_directory: PathBuf,
     manager: Option<Handle>,
     router: Option<RunningRouter>,
     statefulset: Option<StatefulSet>,
-    engines: EngineBuilder,
+    engine_builder: EngineBuilder,
     /// The administration layer and the console's URL, if the console listens.
     console: Option<(Arc<Admin>, String)>,
     manager_certificates: ManagerCertificates,
@@ -52,9 +52,9 @@ pub struct Node {
     settings_received: CancellationToken,
     health: Health,
     registry: Arc<Registry>,
-    expiry: CertificateExpiry,
+    certificate_expiry: CertificateExpiry,
     /// Stops the listeners and background tasks.
-    stop: CancellationToken,
+    stop_token: CancellationToken,
     tasks: TaskTracker,
 }
 
@@ -76,7 +76,7 @@ impl Node {
         }
     }
 
-    async fn try_start(live: LiveSettings, data: &Path, roles: Roles) -> Result<Self, ComposeError> {
+    async fn try_start(live_settings: LiveSettings, data: &Path, roles: Roles) -> Result<Self, ComposeError> {
         let sources = MetricSources::default();
         let registry = sources.registry(roles, data);
         let MetricSources { manager: manager_metrics, router: router_metrics, expiry, health } = sources;
@@ -84,20 +84,20 @@ impl Node {
             make_directory(data)?;
         }
         let mut node = Self {
-            settings: live.get(),
-            live,
-            data: data.into(),
+            settings: live_settings.get(),
+            live_settings,
+            data_directory: data.into(),
             manager: None,
             router: None,
             statefulset: None,
-            engines: EngineBuilder::new(roles),
+            engine_builder: EngineBuilder::new(roles),
             console: None,
             manager_certificates: ManagerCertificates::default(),
             settings_received: CancellationToken::new(),
             health,
             registry: Arc::new(registry),
-            expiry,
-            stop: CancellationToken::new(),
+            certificate_expiry: expiry,
+            stop_token: CancellationToken::new(),
             tasks: TaskTracker::new(),
         };
         node.health.set("started", || Some("starting".into()));
@@ -131,10 +131,13 @@ impl Node {
     }
 
     async fn start_all(&mut self, metrics: Metrics, router_metrics: Arc<RouterMetrics>) -> Result<(), ComposeError> {
-        let engine = self.engines.build_initial(&self.settings)?;
-        let bridges =
-            self.settings.bridges.prepare(None).map_err(|reason| ComposeError::Setting { key: "bridges", reason })?;
-        let store = router::open_store(&self.settings, &self.data, true).await?;
+        let engine = self.engine_builder.build_initial(&self.settings)?;
+        let bridges = self
+            .settings
+            .bridges
+            .build_bridges(None)
+            .map_err(|reason| ComposeError::Setting { key: "bridges", reason })?;
+        let store = router::open_store(&self.settings, &self.data_directory, true).await?;
         let dialers = Dialers {
             raft: Arc::new(NoPeersDialer),
             forward: Arc::new(NoPeersDialer),
@@ -145,13 +148,18 @@ impl Node {
             router::build(&self.settings, config, dialers, store, engine.clone(), router_metrics).await?;
         let administration = self.attach_router(&running_router).await?;
         join(running_router.router.clone(), running_router.raft.clone()).await?;
-        self.serve_socket(administration.clone())?;
+        self.serve_admin_socket(administration.clone())?;
         if let Some(address) = self.settings.administration.grpc {
             let services = Services { administration: Some(administration), ..Services::default() };
-            self.serve_grpc(bind("administration.grpc", address).await?, self.security()?, services, &running_router);
+            self.serve_grpc(
+                bind("administration.grpc", address).await?,
+                self.cluster_security()?,
+                services,
+                &running_router,
+            );
         }
-        let dialer = Arc::new(LocalDialer(Arc::new(Acceptor(running_router.router.clone()))));
-        self.start_client_listeners(&engine, None, dialer, metrics)?.ready().await;
+        let dialer = Arc::new(LocalDialer(Arc::new(LinkAcceptor(running_router.router.clone()))));
+        self.start_client_listeners(&engine, None, dialer, metrics)?.wait_until_ready().await;
         self.settings_received.cancelled().await;
         for bridge in bridges {
             self.spawn(async {
@@ -163,19 +171,19 @@ impl Node {
     }
 
     async fn start_router(&mut self, metrics: Arc<RouterMetrics>) -> Result<(), ComposeError> {
-        let security = self.security()?;
-        let config = router::cluster_config(&self.settings, &self.data).await?;
+        let security = self.cluster_security()?;
+        let config = router::cluster_config(&self.settings, &self.data_directory).await?;
         if let Some(name) = self.settings.kubernetes.statefulset.clone() {
             self.statefulset = Some(StatefulSet { api: Api::in_cluster()?, name });
         }
         let listener = bind("cluster.listen", self.settings.cluster.listen).await?;
-        let engine = self.engines.build_initial(&self.settings)?;
-        let store = router::open_store(&self.settings, &self.data, false).await?;
-        let dialer = Arc::new(GrpcDialer::new(security.clone(), self.tasks.clone(), self.stop.clone()));
+        let engine = self.engine_builder.build_initial(&self.settings)?;
+        let store = router::open_store(&self.settings, &self.data_directory, false).await?;
+        let dialer = Arc::new(GrpcDialer::new(security.clone(), self.tasks.clone(), self.stop_token.clone()));
         let dialers = Dialers { raft: dialer.clone(), forward: dialer.clone(), cluster: dialer };
         let running_router = router::build(&self.settings, config, dialers, store, engine, metrics).await?;
         let administration = self.attach_router(&running_router).await?;
-        let acceptor = Arc::new(Acceptor(running_router.router.clone()));
+        let acceptor = Arc::new(LinkAcceptor(running_router.router.clone()));
         let services = Services {
             attach: Some(acceptor.clone()),
             forward: Some(acceptor.clone()),
@@ -184,7 +192,7 @@ impl Node {
             administration: Some(administration.clone()),
         };
         self.serve_grpc(listener, security, services, &running_router);
-        self.serve_socket(administration)?;
+        self.serve_admin_socket(administration)?;
         self.join_cluster(&running_router).await
     }
 
@@ -195,7 +203,7 @@ impl Node {
         match join(running_router.router.clone(), running_router.raft.clone()).await {
             // Exiting would only make a supervisor restart the process in a loop.
             Err(removed @ JoinError::Removed(_)) if !self.settings.cluster.rejoin => {
-                let directory = self.data.join(router::RAFT_DIRECTORY);
+                let directory = self.data_directory.join(router::RAFT_DIRECTORY);
                 let reason =
                     format!("{removed}. To add it again, delete {} or set cluster.rejoin = true", directory.display());
                 tracing::error!("{reason}");
@@ -215,17 +223,31 @@ impl Node {
     /// Attaches a router to this node, and starts its readiness checks and administration layer. Returns the service for `vesta ctl`.
     async fn attach_router(&mut self, running_router: &RunningRouter) -> Result<Arc<dyn Administration>, ComposeError> {
         self.router = Some(running_router.clone());
-        readiness::watch_router(&self.health, running_router);
+        readiness::add_router_checks(&self.health, running_router);
         running_router.router.spawn(vesta_router::sampler::run(running_router.router.clone()));
-        let (store, current) = (running_router.store.clone(), secrets::storage(&self.settings)?);
-        self.spawn(self.live.clone().follow("database credentials", current, secrets::storage, move |new| {
-            store.set_postgres_url(&new.url, new.password.as_deref())
-        }));
-        let console =
-            Listeners::bind(&self.live, &self.data, self.engines.roles, &self.manager_certificates, &self.expiry)
-                .await?;
-        let (admin, url) =
-            administration::start(&self.live, &self.engines, running_router, &self.data, console).await?;
+        let (store, current) = (running_router.store.clone(), secrets::storage_credentials(&self.settings)?);
+        self.spawn(self.live_settings.clone().watch_changes(
+            "database credentials",
+            current,
+            secrets::storage_credentials,
+            move |new| store.set_postgres_url(&new.url, new.password.as_deref()),
+        ));
+        let console = Listeners::bind(
+            &self.live_settings,
+            &self.data_directory,
+            self.engine_builder.roles,
+            &self.manager_certificates,
+            &self.certificate_expiry,
+        )
+        .await?;
+        let (admin, url) = administration::start(
+            &self.live_settings,
+            &self.engine_builder,
+            running_router,
+            &self.data_directory,
+            console,
+        )
+        .await?;
         self.console = url.map(|url| (admin.clone(), url));
         Ok(Arc::new(vesta_admin::grpc::Service(admin)))
     }
@@ -235,9 +257,9 @@ impl Node {
             let reason = "set it to a router's `host:port`, or to a DNS name that resolves to all routers".into();
             return Err(ComposeError::Setting { key: "cluster.join", reason });
         }
-        let dialer = Arc::new(GrpcDialer::new(self.security()?, self.tasks.clone(), self.stop.clone()));
+        let dialer = Arc::new(GrpcDialer::new(self.cluster_security()?, self.tasks.clone(), self.stop_token.clone()));
         let (engine, routers) =
-            (self.engines.build_initial(&self.settings)?, manager::router_addresses(&self.settings));
+            (self.engine_builder.build_initial(&self.settings)?, manager::router_addresses(&self.settings));
         let connections = self.start_client_listeners(&engine, Some(routers), dialer, metrics)?.connection_counter();
         if self.settings.kubernetes.pod_deletion_cost {
             self.spawn(scaling::publish_deletion_cost(Api::in_cluster()?, identity::host_name(), connections));
@@ -253,53 +275,56 @@ impl Node {
         dialer: Arc<dyn AttachDialer>,
         metrics: Metrics,
     ) -> Result<&Handle, ComposeError> {
-        let mut config = manager::config(&self.settings, &self.data, engine)?;
+        let mut config = manager::config(&self.settings, &self.data_directory, engine)?;
         let roles = if routers.is_some() { Roles::ConnectionManager } else { Roles::All };
-        config.web = super::web::config(&self.settings, &self.data, roles)?;
-        config.routers = routers.unwrap_or(config.routers);
-        let credentials = secrets::redis(&self.settings)?;
+        config.web = super::web::config(&self.settings, &self.data_directory, roles)?;
+        config.router_addresses = routers.unwrap_or(config.router_addresses);
+        let credentials = secrets::redis_credentials(&self.settings)?;
         let redis =
             credentials.as_ref().map(|credentials| manager::redis_reputation(credentials, &config.name)).transpose()?;
         if let Some(redis) = redis.clone() {
-            self.spawn(self.live.clone().follow("Redis credentials", credentials, secrets::redis, move |new| {
-                new.as_ref().map_or(Ok(()), |new| redis.set_credentials(new))
-            }));
+            self.spawn(self.live_settings.clone().watch_changes(
+                "Redis credentials",
+                credentials,
+                secrets::redis_credentials,
+                move |new| new.as_ref().map_or(Ok(()), |new| redis.set_credentials(new)),
+            ));
         }
         let handle = ConnectionManager::start(config, dialer, redis.map(|redis| redis as _), metrics.clone())?;
-        readiness::watch_manager(&self.health, &handle, self.settings_received.clone());
+        readiness::add_manager_check(&self.health, &handle, self.settings_received.clone());
         let reporter = Reporter {
             control: handle.control(),
             metrics,
             certificate_expiries: Box::new(handle.certificate_expiries()),
             file_settings: self.settings.clone(),
-            live: self.live.clone(),
-            data: self.data.clone(),
-            engines: self.engines.clone(),
+            live: self.live_settings.clone(),
+            data: self.data_directory.clone(),
+            engines: self.engine_builder.clone(),
             settings_received: self.settings_received.clone(),
         };
         self.spawn(reporter.run());
         self.manager_certificates.set(handle.https_certificates()).expect("a node starts one connection manager");
-        self.expiry.watch_hosts(handle.certificate_expiries());
-        self.spawn(self.live.clone().on_reload(handle.certificate_reloader()));
+        self.certificate_expiry.watch_hosts(handle.certificate_expiries());
+        self.spawn(self.live_settings.clone().on_reload(handle.certificate_reloader()));
         Ok(self.manager.insert(handle))
     }
 
-    fn security(&self) -> Result<Security, ComposeError> {
-        let security = identity::security(&self.settings)?;
+    fn cluster_security(&self) -> Result<Security, ComposeError> {
+        let security = identity::cluster_security(&self.settings)?;
         if let Security::MutualTls(tls) = &security {
-            self.expiry.watch_node(tls);
+            self.certificate_expiry.watch_node(tls);
         }
         Ok(security)
     }
 
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(task));
+        self.tasks.spawn(self.stop_token.clone().run_until_cancelled_owned(task));
     }
 
     async fn serve_http(&self) -> Result<(), ComposeError> {
         let Some(address) = self.settings.administration.http else { return Ok(()) };
         let listener = bind("administration.http", address).await?;
-        let (health, registry, stop) = (self.health.clone(), self.registry.clone(), self.stop.clone());
+        let (health, registry, stop) = (self.health.clone(), self.registry.clone(), self.stop_token.clone());
         self.tasks.spawn(async move {
             if let Err(error) = vesta_admin::serve(listener, health, registry, stop).await {
                 tracing::error!(%error, "the health and metrics listener failed; restart this node");
@@ -315,7 +340,7 @@ impl Node {
         services: Services,
         running_router: &RunningRouter,
     ) {
-        let (stop, failed) = (self.stop.clone(), running_router.router.cancel.clone());
+        let (stop, failed) = (self.stop_token.clone(), running_router.router.cancel.clone());
         self.tasks.spawn(async move {
             if let Err(error) = serve(listener, security, services, stop).await {
                 tracing::error!(%error, "the gRPC listener failed; exiting");
@@ -324,14 +349,14 @@ impl Node {
         });
     }
 
-    fn serve_socket(&self, administration: Arc<dyn Administration>) -> Result<(), ComposeError> {
-        let path = self.data.join(SOCKET);
+    fn serve_admin_socket(&self, administration: Arc<dyn Administration>) -> Result<(), ComposeError> {
+        let path = self.data_directory.join(ADMIN_SOCKET_FILE);
         let listener = bind_socket(&path).map_err(|reason| ComposeError::Listen {
             key: "--data",
             address: path.display().to_string(),
             reason,
         })?;
-        let stop = self.stop.clone();
+        let stop = self.stop_token.clone();
         self.tasks.spawn(async move {
             if let Err(error) = serve_socket(listener, administration, stop).await {
                 tracing::error!(%error, "the administration socket failed; restart this node to use `vesta ctl` here");
@@ -365,12 +390,14 @@ impl Node {
     }
 
     /// Cancelled when the node ends by itself, because of a fatal error or its removal from the cluster.
-    pub fn failed(&self) -> CancellationToken {
-        self.router.as_ref().map_or_else(|| self.stop.clone(), |running_router| running_router.router.cancel.clone())
+    pub fn self_shutdown_token(&self) -> CancellationToken {
+        self.router
+            .as_ref()
+            .map_or_else(|| self.stop_token.clone(), |running_router| running_router.router.cancel.clone())
     }
 
     /// Whether the router has been removed from its cluster.
-    pub fn has_left(&self) -> bool {
+    pub fn has_left_cluster(&self) -> bool {
         self.router.as_ref().is_some_and(|running_router| running_router.router.is_removed())
     }
 
@@ -387,17 +414,17 @@ impl Node {
             }
         }
         if let Some(running_router) = self.router.take() {
-            if running_router.router.meta().is_some() {
+            if running_router.router.meta_group().is_some() {
                 let timeout = self.settings.cluster.decommission_timeout.0;
                 scaling::finish_leaving(&running_router, self.statefulset.as_ref(), timeout).await;
             }
-            vesta_router::cluster::shards::hand_over(&running_router.router).await;
+            vesta_router::cluster::shards::transfer_all_leaderships(&running_router.router).await;
             running_router.router.stop().await;
-            self.stop.cancel();
+            self.stop_token.cancel();
             running_router.raft.stop().await;
             running_router.store.close().await;
         }
-        self.stop.cancel();
+        self.stop_token.cancel();
         self.tasks.close();
         self.tasks.wait().await;
     }
@@ -410,3 +437,7 @@ pub(super) async fn bind(key: &'static str, address: SocketAddr) -> Result<TcpLi
         reason,
     })
 }
+
+/// The former name of [`ADMIN_SOCKET_FILE`].
+#[deprecated(note = "renamed to `ADMIN_SOCKET_FILE`")]
+pub const SOCKET: &str = ADMIN_SOCKET_FILE;

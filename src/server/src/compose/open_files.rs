@@ -3,7 +3,7 @@
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// The number of file descriptors reserved for health checks, links, the database and logs.
-const RESERVED_FILES: u64 = 256;
+const RESERVED_FILE_DESCRIPTORS: u64 = 256;
 /// Linux's default ceiling, for a process whose hard limit is "unlimited".
 const DEFAULT_HARD_LIMIT: u64 = 1 << 20;
 
@@ -21,5 +21,5 @@ pub fn raise_limit() {
 /// The number of client connections that fit within the limit on open files.
 pub fn connections_max() -> usize {
     let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-    usize::try_from(limit - RESERVED_FILES.min(limit / 2)).unwrap_or(usize::MAX)
+    usize::try_from(limit - RESERVED_FILE_DESCRIPTORS.min(limit / 2)).unwrap_or(usize::MAX)
 }

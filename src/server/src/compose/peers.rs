@@ -7,11 +7,11 @@ use vesta_connection_manager::Rate;
 use vesta_connection_manager::peers::{DomainPolicy, ListenerKind, PeersConfig, TrustStore};
 use vesta_engine::engine::PeerSettings;
 use vesta_engine::{DomainFilter, DomainKind, Engine, RouteTable, is_within};
-use vesta_modules::xep0114_components::{Component, grant_messages};
+use vesta_modules::xep0114_components::{Component, permission_announcements};
 use vesta_xmpp::{Envelope, Jid};
 
 use super::Roles;
-use crate::config::peers::{Federation, route};
+use crate::config::peers::{Federation, parse_route};
 use crate::config::{ConfigError, Settings, load, secrets};
 
 pub fn engine_settings(settings: &Settings, roles: Roles) -> Result<PeerSettings, ConfigError> {
@@ -24,7 +24,7 @@ pub fn engine_settings(settings: &Settings, roles: Roles) -> Result<PeerSettings
             Roles::ConnectionManager => {
                 settings.components.external.iter().map(|it| (it.domain.clone(), "".into())).collect()
             }
-            _ => secrets::components(settings)?,
+            _ => secrets::component_secrets(settings)?,
         },
         queue_timeout: federation.queue_timeout.0,
         queue_messages: federation.queue_messages,
@@ -49,7 +49,7 @@ pub fn components_of(settings: &Settings, host: &str) -> Vec<Component> {
 ///
 /// # Errors
 /// A file of `federation.ca` is unusable.
-pub fn trust(settings: &Settings) -> Result<TrustStore, ConfigError> {
+pub fn load_trust_store(settings: &Settings) -> Result<TrustStore, ConfigError> {
     TrustStore::load(&settings.federation.ca)
         .map_err(|error| ConfigError::Invalid { key: "federation.ca", reason: error.to_string() })
 }
@@ -70,29 +70,31 @@ pub fn manager_config(settings: &Settings, engine: &Engine) -> Result<Option<Pee
     }
     let mut greetings = BTreeMap::new();
     for host in &settings.hosts {
-        let mut modules = load::modules_of(&settings.modules, host)?;
+        let mut modules = load::host_modules_config(&settings.modules, host)?;
         modules.components.external = components_of(settings, &host.domain);
         let domains = modules.components.external.iter().map(|it| it.address.to_string());
         greetings.extend(
-            domains.filter_map(|domain| Some((domain.clone(), grant_messages(&modules, &host.domain, &domain)?))),
+            domains.filter_map(|domain| {
+                Some((domain.clone(), permission_announcements(&modules, &host.domain, &domain)?))
+            }),
         );
     }
     let with_double_burst = |per_second: f64| Rate { per_second, burst: 2.0 * per_second };
     Ok(Some(PeersConfig {
         listeners,
-        domains: Arc::new(ConfiguredDomains {
+        domain_policy: Arc::new(ConfiguredDomains {
             routes: engine.routes().clone(),
             federation: federation.clone(),
             greetings,
         }),
-        trust: trust(settings)?,
+        trust_store: load_trust_store(settings)?,
         routes: federation
             .routes
             .iter()
-            .map(|(domain, to)| Ok((domain.clone(), route(to)?)))
+            .map(|(domain, to)| Ok((domain.clone(), parse_route(to)?)))
             .collect::<Result<_, ConfigError>>()?,
-        private_ranges: federation.private_ranges.iter().map(|range| range.0).collect(),
-        stanza_bytes: federation.stanza.0 as usize,
+        allowed_private_ranges: federation.private_ranges.iter().map(|range| range.0).collect(),
+        stanza_bytes_max: federation.stanza.0 as usize,
         stanza_rate: with_double_burst(federation.stanzas_per_second),
         byte_rate: with_double_burst(federation.bytes_per_second.0 as f64),
         idle_timeout: federation.idle_timeout.0,
@@ -121,7 +123,11 @@ impl DomainPolicy for ConfiguredDomains {
             && !is_in(&self.federation.certificate_domains)
     }
 
-    fn greeting(&self, component: &str) -> Option<Vec<Envelope>> {
+    fn component_greeting_stanzas(&self, component: &str) -> Option<Vec<Envelope>> {
         self.greetings.get(component).cloned()
     }
 }
+
+/// The former name of [`load_trust_store`].
+#[deprecated(note = "renamed to `load_trust_store`")]
+pub use load_trust_store as trust;

@@ -15,7 +15,7 @@ use super::router::RunningRouter;
 const DATABASE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Adds a router's readiness checks: `replicas`, `leaders` and `database`.
-pub fn watch_router(health: &Health, running_router: &RunningRouter) {
+pub fn add_router_checks(health: &Health, running_router: &RunningRouter) {
     let router = running_router.router.clone();
     health.set("replicas", move || router.not_ready_reason());
 
@@ -45,8 +45,8 @@ pub fn watch_router(health: &Health, running_router: &RunningRouter) {
 }
 
 /// Adds the connection manager's readiness check, `clients`.
-pub fn watch_manager(health: &Health, manager: &Handle, settings_received: CancellationToken) {
-    let is_ready = manager.readiness();
+pub fn add_manager_check(health: &Health, manager: &Handle, settings_received: CancellationToken) {
+    let is_ready = manager.readiness_check();
     health.set("clients", move || {
         (!is_ready() || !settings_received.is_cancelled())
             .then(|| "draining, or not linked to the shard leaders".into())

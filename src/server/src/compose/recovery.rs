@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use vesta_engine::StoreError;
-use vesta_router::cluster::join::{BOOTSTRAP_MARKER, can_reach_member};
+use vesta_router::cluster::join::{BOOTSTRAP_MARKER_KEY, can_reach_member};
 
 use super::router::RunningRouter;
 use crate::clock;
@@ -16,8 +16,8 @@ use crate::clock;
 const HEARTBEAT_KEY: &str = "cluster-heartbeat";
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// How long the old cluster's heartbeat must stay unchanged before the cluster counts as abandoned.
-const ABANDONED_AFTER: Duration = Duration::from_secs(20);
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const ABANDONED_CLUSTER_TIMEOUT: Duration = Duration::from_secs(20);
+const HEARTBEAT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Writes the heartbeat until the router ends. To be started once the router is a member.
 pub async fn write_heartbeats(running_router: RunningRouter) {
@@ -36,8 +36,8 @@ pub async fn write_heartbeats(running_router: RunningRouter) {
 pub async fn release_abandoned_database(running_router: RunningRouter) {
     let mut unchanged: Option<(ClusterLiveness, Instant)> = None;
     loop {
-        sleep(CHECK_INTERVAL).await;
-        if running_router.router.member().is_some() {
+        sleep(HEARTBEAT_CHECK_INTERVAL).await;
+        if running_router.router.cluster_and_node_id().is_some() {
             return;
         }
         let liveness = match ClusterLiveness::read(&running_router).await {
@@ -49,12 +49,14 @@ pub async fn release_abandoned_database(running_router: RunningRouter) {
             }
         };
         match &unchanged {
-            Some((before, since)) if *before == liveness && since.elapsed() < ABANDONED_AFTER => {}
+            Some((before, since)) if *before == liveness && since.elapsed() < ABANDONED_CLUSTER_TIMEOUT => {}
             Some((before, _)) if *before == liveness => {
                 tracing::warn!("the database's previous cluster is gone; bootstrapping a new one with the stored data");
                 // Delete the marker only if it is unchanged, because another router may have bootstrapped in the meantime.
-                if let Err(error) =
-                    running_router.store.forget_deployment_secret_if(BOOTSTRAP_MARKER, &liveness.bootstrap_marker).await
+                if let Err(error) = running_router
+                    .store
+                    .delete_deployment_secret_if_equal(BOOTSTRAP_MARKER_KEY, &liveness.bootstrap_marker)
+                    .await
                 {
                     tracing::warn!(%error, "cannot release the database; retrying");
                 }
@@ -77,7 +79,7 @@ impl ClusterLiveness {
     async fn read(running_router: &RunningRouter) -> Result<Option<Self>, StoreError> {
         // Ping first. It fails at once during a database outage, whereas reads would retry and make the outage look like a dead cluster.
         vesta_engine::Store::ping(&*running_router.store).await?;
-        let Some(bootstrap_marker) = running_router.store.find_deployment_secret(BOOTSTRAP_MARKER).await? else {
+        let Some(bootstrap_marker) = running_router.store.find_deployment_secret(BOOTSTRAP_MARKER_KEY).await? else {
             return Ok(None);
         };
         Ok(Some(Self {

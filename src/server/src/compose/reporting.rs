@@ -9,9 +9,9 @@ use prometheus_client::encoding::prometheus_protobuf::encode;
 use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 use vesta_admin::nodes::{Directive, Load, Order, REPORT_INTERVAL, Report};
-use vesta_admin::settings::{BAN, Entry};
+use vesta_admin::settings::{BAN_KEY, Entry};
 use vesta_admin::types::now;
-use vesta_connection_manager::{Control, Metrics};
+use vesta_connection_manager::{ManagerControl, Metrics};
 
 use super::engine::EngineBuilder;
 use super::{Roles, manager};
@@ -21,7 +21,7 @@ use crate::config::{LiveSettings, Settings, runtime};
 const STARTUP_REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
 pub struct Reporter {
-    pub control: Control,
+    pub control: ManagerControl,
     pub metrics: Metrics,
     pub certificate_expiries: Box<dyn Fn() -> Vec<(String, i64)> + Send + Sync>,
     /// The configuration at start-up.
@@ -38,18 +38,21 @@ impl Reporter {
         let mut registry = Registry::default();
         vesta_connection_manager::register(&self.metrics, &mut registry);
         let (mut hash, mut entries, mut effective, mut last) =
-            (String::new(), None, (*self.file_settings).clone(), Totals::read(&registry));
+            (String::new(), None, (*self.file_settings).clone(), MetricTotals::read(&registry));
         let mut is_stopping = false;
         loop {
-            let totals = Totals::read(&registry);
+            let totals = MetricTotals::read(&registry);
             let load = Load { sessions: self.metrics.sessions.get().max(0) as u64, ..totals.load_since(&last) };
             last = totals;
-            let answers = self.control.report(serde_json::json!(self.report(load, &hash)).to_string().into()).await;
+            let answers = self
+                .control
+                .report_to_routers(serde_json::json!(self.build_report(load, &hash)).to_string().into())
+                .await;
             let directives: Vec<Directive> =
                 answers.iter().flatten().filter_map(|it| serde_json::from_slice(it).ok()).collect();
             let first = directives.iter().find(|it| !it.settings_hash.is_empty());
             if let Some(Directive { settings_hash, settings: Some(new), .. }) = first {
-                if let Err(error) = self.apply(new, &mut effective) {
+                if let Err(error) = self.apply_settings(new, &mut effective) {
                     tracing::error!(%error, "the run-time settings conflict with this node's configuration; correct them in the console");
                 }
                 self.apply_bans(new, entries.as_deref()).await;
@@ -72,7 +75,7 @@ impl Reporter {
         }
     }
 
-    fn report(&self, load: Load, settings_hash: &str) -> Report {
+    fn build_report(&self, load: Load, settings_hash: &str) -> Report {
         let bans = self
             .control
             .bans()
@@ -89,8 +92,8 @@ impl Reporter {
         }
     }
 
-    fn apply(&self, entries: &[Entry], effective: &mut Settings) -> Result<(), Box<dyn std::error::Error>> {
-        let settings = runtime::overlay(&self.file_settings, entries)?;
+    fn apply_settings(&self, entries: &[Entry], effective: &mut Settings) -> Result<(), Box<dyn std::error::Error>> {
+        let settings = runtime::effective_settings(&self.file_settings, entries)?;
         if settings != *effective {
             let mut config = manager::config(&settings, &self.data, &*self.engines.build(&settings)?)?;
             config.web = super::web::config(&settings, &self.data, self.engines.roles)?;
@@ -103,7 +106,7 @@ impl Reporter {
 
     async fn apply_bans(&self, entries: &[Entry], before: Option<&[Entry]>) {
         for entry in
-            entries.iter().filter(|entry| entry.key == BAN && before.is_none_or(|before| !before.contains(entry)))
+            entries.iter().filter(|entry| entry.key == BAN_KEY && before.is_none_or(|before| !before.contains(entry)))
         {
             let remaining = Duration::from_millis(entry.value.parse::<u64>().unwrap_or(0).saturating_sub(now()));
             // At start-up, a ban that ended long ago must not lift a newer automatic one.
@@ -118,7 +121,7 @@ impl Reporter {
 
 /// The counters that rates are computed from.
 #[derive(Default)]
-struct Totals {
+struct MetricTotals {
     read_at: u64,
     messages: f64,
     logins: f64,
@@ -127,7 +130,7 @@ struct Totals {
     delivery_buckets: BTreeMap<u64, u64>,
 }
 
-impl Totals {
+impl MetricTotals {
     fn read(registry: &Registry) -> Self {
         let mut totals = Self { read_at: now(), ..Self::default() };
         for family in encode(registry).unwrap_or_default() {

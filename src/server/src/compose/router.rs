@@ -7,8 +7,8 @@ use std::time::Duration;
 use parking_lot::RwLock;
 use vesta_engine::Engine;
 use vesta_router::administration::RouterAdministration;
-use vesta_router::cluster::join::stored_name;
-use vesta_router::raft::{RaftHost, RaftSettings, abort};
+use vesta_router::cluster::join::stored_router_name;
+use vesta_router::raft::{RaftHost, RaftSettings, aborting_handler};
 use vesta_router::{Dialers, LogLocation, Router, RouterConfig, RouterMetrics, RouterParts};
 use vesta_storage::{Durability, PostgresOptions, SqlStore};
 
@@ -18,7 +18,7 @@ use crate::config::{Settings, secrets};
 /// The subdirectory of the data directory that holds a router's Raft state.
 pub const RAFT_DIRECTORY: &str = "raft";
 /// The SQLite database in the data directory.
-pub const DATABASE: &str = "vesta.db";
+pub const SQLITE_FILE_NAME: &str = "vesta.db";
 /// The interval between checks of the database's durability settings.
 const DURABILITY_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -37,7 +37,7 @@ pub struct RunningRouter {
 
 /// The URL and options of the PostgreSQL database, or `None` for SQLite.
 fn postgres_options(settings: &Settings) -> Result<Option<(String, PostgresOptions)>, ComposeError> {
-    let secrets::Credentials { url, password } = secrets::storage(settings)?;
+    let secrets::Credentials { url, password } = secrets::storage_credentials(settings)?;
     let options = PostgresOptions {
         password,
         pool_size: settings.storage.pool_size,
@@ -82,7 +82,7 @@ pub async fn open_store(
                       (postgres://user:password@host:5432/database)";
         return Err(ComposeError::Setting { key: "storage.url", reason: reason.into() });
     }
-    Ok(Arc::new(SqlStore::open_sqlite(&data.join(DATABASE)).await?))
+    Ok(Arc::new(SqlStore::open_sqlite(&data.join(SQLITE_FILE_NAME)).await?))
 }
 
 /// Builds a router that has not joined a cluster yet.
@@ -94,14 +94,14 @@ pub async fn build(
     engine: Arc<Engine>,
     metrics: Arc<RouterMetrics>,
 ) -> Result<RunningRouter, ComposeError> {
-    let raft = match &config.log {
-        LogLocation::Memory => RaftHost::in_memory(RaftSettings::standalone(), abort()),
+    let raft = match &config.raft_log_location {
+        LogLocation::Memory => RaftHost::in_memory(RaftSettings::standalone(), aborting_handler()),
         LogLocation::Disk(path) => {
             make_directory(path)?;
-            RaftHost::on_disk(path, RaftSettings::default(), abort())?
+            RaftHost::on_disk(path, RaftSettings::default(), aborting_handler())?
         }
     };
-    if settings.name.is_none() && stored_name(&raft)?.as_deref() == Some(identity::FORMER_DEFAULT_NAME) {
+    if settings.name.is_none() && stored_router_name(&raft)?.as_deref() == Some(identity::FORMER_DEFAULT_NAME) {
         config.name = identity::FORMER_DEFAULT_NAME.into();
         config.address = identity::router_address(settings, &config.name).await;
     }
@@ -125,10 +125,10 @@ pub fn single_process_config(settings: &Settings) -> RouterConfig {
     RouterConfig {
         name: identity::node_name(settings),
         address: String::new(),
-        join: Vec::new(),
+        join_addresses: Vec::new(),
         zone: String::new(),
-        shards: single_process_shard_count(),
-        log: LogLocation::Memory,
+        shard_count: single_process_shard_count(),
+        raft_log_location: LogLocation::Memory,
         manager_grace: settings.cluster.manager_timeout.0,
         hibernation_timeout: settings.clients.push_resume_timeout.0,
         quorum_recovery_after: settings.cluster.shard_recovery_timeout.0,
@@ -153,10 +153,10 @@ pub async fn cluster_config(settings: &Settings, data: &Path) -> Result<RouterCo
     Ok(RouterConfig {
         address: identity::router_address(settings, &name).await,
         name,
-        join: cluster.join.clone(),
+        join_addresses: cluster.join.clone(),
         zone: identity::zone(settings).await?,
-        shards: cluster.shards,
-        log: LogLocation::Disk(data.join(RAFT_DIRECTORY)),
+        shard_count: cluster.shards,
+        raft_log_location: LogLocation::Disk(data.join(RAFT_DIRECTORY)),
         manager_grace: cluster.manager_timeout.0,
         hibernation_timeout: settings.clients.push_resume_timeout.0,
         quorum_recovery_after: cluster.shard_recovery_timeout.0,
@@ -182,7 +182,7 @@ pub fn delete_raft_data(data: &Path) -> Result<(), ComposeError> {
 pub async fn forget_cluster(settings: &Settings, data: &Path) -> Result<(), ComposeError> {
     let store = open_store(settings, data, false).await?;
     delete_raft_data(data)?;
-    store.forget_deployment_secret(vesta_router::cluster::join::BOOTSTRAP_MARKER).await?;
+    store.delete_deployment_secret(vesta_router::cluster::join::BOOTSTRAP_MARKER_KEY).await?;
     store.close().await;
     Ok(())
 }
@@ -191,9 +191,9 @@ pub async fn forget_cluster(settings: &Settings, data: &Path) -> Result<(), Comp
 /// Reports the result in a metric, and logs it when it changes.
 async fn watch_durability(store: Arc<SqlStore>, note: Arc<RwLock<String>>, metrics: Arc<RouterMetrics>) {
     loop {
-        if let Ok(Durability { crash, failover, note: text }) = store.durability_note().await {
-            metrics.set_durable("crash", crash);
-            metrics.set_durable("failover", failover);
+        if let Ok(Durability { crash, failover, note: text }) = store.check_durability().await {
+            metrics.set_database_durability("crash", crash);
+            metrics.set_database_durability("failover", failover);
             if *note.read() != text {
                 if crash {
                     tracing::info!(durability = text, "checked the database's durability settings");
@@ -216,3 +216,7 @@ pub fn make_directory(path: &Path) -> Result<(), ComposeError> {
     let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
     created.map_err(|reason| ComposeError::Directory { path: path.into(), reason })
 }
+
+/// The former name of [`SQLITE_FILE_NAME`].
+#[deprecated(note = "renamed to `SQLITE_FILE_NAME`")]
+pub const DATABASE: &str = SQLITE_FILE_NAME;

@@ -37,10 +37,11 @@ impl StatefulSet {
         let mut last_error = None;
         loop {
             sleep(POLL_INTERVAL).await;
-            let Some(meta) = running_router.router.meta().filter(|meta| meta.is_leader_now()) else { continue };
+            let Some(meta) = running_router.router.meta_group().filter(|meta| meta.is_leader_now()) else { continue };
             let error = match self.ordinals().await {
                 Ok(ordinals)
-                    if ordinals.is_empty() || meta.read(|machine| machine.0.size()) == replica_count(&ordinals) =>
+                    if ordinals.is_empty()
+                        || meta.read(|machine| machine.0.desired_router_count()) == replica_count(&ordinals) =>
                 {
                     None
                 }

@@ -27,19 +27,19 @@ fn listen_addresses(settings: &Settings, roles: Roles) -> (Vec<SocketAddr>, Vec<
 /// # Errors
 /// The S3 secret cannot be read.
 pub fn config(settings: &Settings, data: &Path, roles: Roles) -> Result<WebConfig, ConfigError> {
-    let (http, https, is_default) = listen_addresses(settings, roles);
-    let has_listener = !http.is_empty() || !https.is_empty();
+    let (http_addresses, https_addresses, is_default) = listen_addresses(settings, roles);
+    let has_listener = !http_addresses.is_empty() || !https_addresses.is_empty();
     let Settings { web, files, .. } = settings;
     let storage =
         (has_listener && has_upload_storage(settings, roles)).then(|| upload_storage(settings, data)).transpose()?;
     Ok(WebConfig {
-        optional: if is_default { [&http[..], &https].concat() } else { Vec::new() },
-        http,
-        https,
+        optional_addresses: if is_default { [&http_addresses[..], &https_addresses].concat() } else { Vec::new() },
+        http_addresses,
+        https_addresses,
         public_url: public_url(settings),
         public_ips: web.public_ips.clone(),
-        origins: web.origins.clone(),
-        chat: chat(settings, data),
+        allowed_origins: web.origins.clone(),
+        chat: chat_page_config(settings, data),
         files: storage.map(|storage| FilesConfig { storage, sweep_interval: files.sweep_interval.0 }),
     })
 }
@@ -51,14 +51,14 @@ fn upload_storage(settings: &Settings, data: &Path) -> Result<Storage, ConfigErr
             bucket: bucket.clone(),
             endpoint: files.s3_endpoint.clone(),
             region: files.s3_region.clone(),
-            credentials: secrets::s3(settings)?,
+            credentials: secrets::s3_credentials(settings)?,
         }),
         None => Storage::Directory(files.directory.clone().unwrap_or_else(|| data.join("files"))),
     })
 }
 
 /// Opens the storage of uploaded files for exports, erasure and copies. Fails on a router that lacks bucket access or the directory.
-pub fn files(settings: &Settings, data: &Path) -> vesta_migration::personal::Files {
+pub fn open_upload_storage(settings: &Settings, data: &Path) -> vesta_migration::personal::FileStoreResult {
     match upload_storage(settings, data).map_err(|error| error.to_string())? {
         Storage::S3(S3Config { endpoint: None, region: None, credentials: None, .. }) => {
             Err("this node has no access to the bucket: set files.s3_region or files.s3_endpoint, and its credentials"
@@ -72,7 +72,7 @@ pub fn files(settings: &Settings, data: &Path) -> vesta_migration::personal::Fil
 }
 
 /// The chat page, if it is enabled.
-pub fn chat(settings: &Settings, data: &Path) -> Option<ChatConfig> {
+pub fn chat_page_config(settings: &Settings, data: &Path) -> Option<ChatConfig> {
     let system = || Some(PathBuf::from(SYSTEM_CHAT_DIRECTORY)).filter(|path| path.exists());
     let directory = settings.web.chat_directory.clone().or_else(system).unwrap_or_else(|| data.join("chat"));
     let install_command = match directory.to_string_lossy() {
@@ -99,12 +99,12 @@ pub fn upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<Str
         (Some(url), _) => Some(url.clone()),
         _ if roles != Roles::All => None,
         (None, Some(https)) => Url::parse(&format!("https://{domain}:{}", https.port())).ok().map(Into::into),
-        (None, None) => plain_upload_url(settings, roles, domain),
+        (None, None) => plain_http_upload_url(settings, roles, domain),
     }
 }
 
 /// The upload URL for sessions on the plain HTTP listener. Set only for `vesta serve` on `localhost` without a public URL.
-pub fn plain_upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
+pub fn plain_http_upload_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
     let is_local = roles == Roles::All && domain == "localhost" && settings.web.public_url.is_none();
     listen_addresses(settings, roles)
         .0
@@ -130,7 +130,7 @@ pub fn acme_config(settings: &Settings) -> Option<AcmeConfig> {
     let Settings { acme, web, .. } = settings;
     let hosts = settings.hosts.iter().filter(|host| host.certificate.is_none()).flat_map(|host| {
         // Other servers check the certificates of services and components too.
-        let modules = crate::config::load::modules_of(&settings.modules, host).unwrap_or_default();
+        let modules = crate::config::load::host_modules_config(&settings.modules, host).unwrap_or_default();
         let components =
             super::peers::components_of(settings, &host.domain).into_iter().map(|it| it.address.to_string());
         let others = crate::config::peers::service_domains(&modules, &host.domain).into_iter().chain(components);
@@ -139,13 +139,21 @@ pub fn acme_config(settings: &Settings) -> Option<AcmeConfig> {
     // Without an HTTPS listener, a reverse proxy terminates TLS for `web.public_url` and holds that certificate.
     let needs_web_certificate = web.certificate.is_none() && web.https.as_ref().is_some_and(|https| !https.is_empty());
     acme.enabled.then(|| AcmeConfig {
-        names: hosts.chain(public_url_domain(settings).filter(|_| needs_web_certificate)).collect(),
-        directory: acme.directory.clone(),
+        domain_names: hosts.chain(public_url_domain(settings).filter(|_| needs_web_certificate)).collect(),
+        directory_url: acme.directory.clone(),
         email: acme.email.clone(),
-        ca: acme.ca.clone(),
-        http: acme.http.clone(),
+        ca_file: acme.ca.clone(),
+        challenge_addresses: acme.http.clone(),
     })
 }
+
+/// The former name of [`open_upload_storage`].
+#[deprecated(note = "renamed to `open_upload_storage`")]
+pub use open_upload_storage as files;
+
+/// The former name of [`chat_page_config`].
+#[deprecated(note = "renamed to `chat_page_config`")]
+pub use chat_page_config as chat;
 
 #[cfg(test)]
 mod tests {

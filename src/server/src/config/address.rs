@@ -27,19 +27,19 @@ fn parse<E: Error>(text: &str) -> Result<Address, E> {
 }
 
 /// Deserializes one listen address. "All interfaces" means IPv4 only.
-pub(super) fn one<'de, D: Deserializer<'de>>(deserializer: D) -> Result<SocketAddr, D::Error> {
+pub(super) fn deserialize_one<'de, D: Deserializer<'de>>(deserializer: D) -> Result<SocketAddr, D::Error> {
     Ok(match parse(&String::deserialize(deserializer)?)? {
         Address::Exact(address) => address,
         Address::AllInterfaces(port) => (Ipv4Addr::UNSPECIFIED, port).into(),
     })
 }
 
-pub(super) fn optional<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<SocketAddr>, D::Error> {
-    one(deserializer).map(Some)
+pub(super) fn deserialize_optional<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<SocketAddr>, D::Error> {
+    deserialize_one(deserializer).map(Some)
 }
 
 /// Deserializes a list of listen addresses. "All interfaces" means IPv4 and IPv6.
-pub(super) fn list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<SocketAddr>, D::Error> {
+pub(super) fn deserialize_list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<SocketAddr>, D::Error> {
     let mut addresses = Vec::new();
     for text in Vec::<String>::deserialize(deserializer)? {
         match parse(&text)? {
@@ -53,6 +53,8 @@ pub(super) fn list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Soc
     Ok(addresses)
 }
 
-pub(super) fn optional_list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<SocketAddr>>, D::Error> {
-    list(deserializer).map(Some)
+pub(super) fn deserialize_optional_list<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<Vec<SocketAddr>>, D::Error> {
+    deserialize_list(deserializer).map(Some)
 }

@@ -14,7 +14,7 @@ use super::{ConfigError, Settings};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Authentication {
-    /// Who vouches for users, in the order in which they are asked: `internal` (Vesta's own passwords), `ldap`, `oidc`, `plugin`,
+    /// The authentication providers, in the order in which they are asked: `internal` (Vesta's own passwords), `ldap`, `oidc`, `plugin`,
     /// `certificate` and `anonymous`. With `ldap` or `plugin`, clients send their password by PLAIN instead of SCRAM. `anonymous` must stand alone.
     pub providers: Vec<Provider>,
     /// SCRAM iterations for new passwords, at least 10000. Clients compute them at each login. The same for all hosts.
@@ -22,7 +22,7 @@ pub struct Authentication {
     /// Lets accounts log in that have verifiers for only some SCRAM mechanisms. Anyone can then find out that such an account
     /// exists. `vesta import` sets it when it imports one.
     pub partial_verifiers: bool,
-    /// The fewest characters of a new password.
+    /// The minimum length of a new password, in characters.
     pub password_length_min: usize,
     /// New passwords that are refused, in any letter case.
     pub password_deny_list: Vec<String>,
@@ -87,8 +87,8 @@ impl Default for Authentication {
             password_deny_list: Vec::new(),
             password_deny_list_file: None,
             sasl2: true,
-            token_lifetime: Period::seconds(30 * 24 * 3600),
-            external_token_lifetime: Period::seconds(24 * 3600),
+            token_lifetime: Period::from_secs(30 * 24 * 3600),
+            external_token_lifetime: Period::from_secs(24 * 3600),
             client_ca_file: None,
             tls_version_min: TlsVersion::V12,
             require_channel_binding: false,
@@ -104,7 +104,7 @@ impl Authentication {
     ///
     /// # Errors
     /// The host's `authentication` table is invalid.
-    pub fn of(settings: &Settings, host: &Host) -> Result<Self, ConfigError> {
+    pub fn for_host(settings: &Settings, host: &Host) -> Result<Self, ConfigError> {
         super::load::with_overrides(&settings.authentication, host.authentication.as_ref(), || {
             format!("hosts.authentication of {}", host.domain)
         })

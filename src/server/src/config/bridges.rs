@@ -17,7 +17,7 @@ pub fn is_local(component: &vesta_bridges::ComponentConfig) -> bool {
 }
 
 /// Declares each bridge without a `server` key as an external component. Adds a loopback listener if components have no listener.
-pub(super) fn connect_locally(Settings { bridges, components, hosts, .. }: &mut Settings) {
+pub(super) fn declare_local_bridges(Settings { bridges, components, hosts, .. }: &mut Settings) {
     for component in bridges.components().filter(|it| it.server.is_none()) {
         if components.listen.is_empty() {
             components.listen.push((Ipv4Addr::LOCALHOST, 5275).into());

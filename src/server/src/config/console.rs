@@ -16,10 +16,10 @@ pub struct Console {
     pub enabled: bool,
     /// Listen address for plain HTTP, from this machine or from a proxy with TLS. An address beyond loopback causes a warning. Default:
     /// `127.0.0.1:9090` for `vesta serve`, and none in a cluster.
-    #[serde(deserialize_with = "address::optional")]
+    #[serde(deserialize_with = "address::deserialize_optional")]
     pub http: Option<SocketAddr>,
     /// Listen address for HTTPS, such as `":9443"`. It uses the hosts' certificates unless `certificate` is set. Default: none.
-    #[serde(deserialize_with = "address::optional")]
+    #[serde(deserialize_with = "address::deserialize_optional")]
     pub https: Option<SocketAddr>,
     /// PEM file with a certificate for `https`, followed by its chain. Reloaded when it changes.
     pub certificate: Option<PathBuf>,
@@ -78,7 +78,7 @@ impl Console {
             return Err(ConfigError::Invalid { key, reason: reason.into() });
         }
         let Some(url) = &self.public_url else { return Ok(()) };
-        super::web::base_url("console.public_url", url)?;
+        super::web::parse_base_url("console.public_url", url)?;
         if url.trim_end_matches('/').matches('/').count() > 2 {
             let reason = "the console needs a host name or port of its own, without a path".into();
             return Err(ConfigError::Invalid { key: "console.public_url", reason });

@@ -17,7 +17,7 @@ pub fn default_file() -> String {
     );
     let schema = schema();
     let defaults = defaults();
-    write_table(&mut out, &Node { root: &schema, schema: &schema }, &defaults, "");
+    write_table(&mut out, &SchemaNode { root: &schema, schema: &schema }, &defaults, "");
     out
 }
 
@@ -32,19 +32,19 @@ fn defaults() -> Value {
 
 /// A node of the JSON schema, with the root for resolving references.
 #[derive(Clone, Copy)]
-pub struct Node<'a> {
+pub struct SchemaNode<'a> {
     /// The root schema, which holds the definitions.
     pub root: &'a Value,
     /// This node's schema.
     pub schema: &'a Value,
 }
 
-impl<'a> Node<'a> {
+impl<'a> SchemaNode<'a> {
     /// Follows a `$ref`, and unwraps an optional value to its inner schema.
-    pub fn resolve(self) -> Node<'a> {
+    pub fn resolve(self) -> SchemaNode<'a> {
         if let Some(path) = self.schema.get("$ref").and_then(Value::as_str) {
             let target = self.root.pointer(path.trim_start_matches('#')).unwrap_or(&Value::Null);
-            return Node { root: self.root, schema: target }.resolve();
+            return SchemaNode { root: self.root, schema: target }.resolve();
         }
         for key in ["anyOf", "allOf", "oneOf"] {
             let options = self.schema.get(key).and_then(Value::as_array);
@@ -54,7 +54,7 @@ impl<'a> Node<'a> {
                     .find(|it| it.get("type").and_then(Value::as_str) != Some("null") && it.get("$ref").is_some())
             });
             if let Some(schema) = non_null {
-                return Node { root: self.root, schema }.resolve();
+                return SchemaNode { root: self.root, schema }.resolve();
             }
         }
         self
@@ -66,13 +66,13 @@ impl<'a> Node<'a> {
     }
 
     /// The schema of the field `name`, if this node is a table that has it.
-    pub fn field(self, name: &str) -> Option<Node<'a>> {
-        Some(Node { root: self.root, schema: self.properties()?.get(name)? })
+    pub fn field(self, name: &str) -> Option<SchemaNode<'a>> {
+        Some(SchemaNode { root: self.root, schema: self.properties()?.get(name)? })
     }
 
     /// The schema of an array's elements.
-    pub fn items(self) -> Option<Node<'a>> {
-        Some(Node { root: self.root, schema: self.resolve().schema.get("items")? })
+    pub fn items(self) -> Option<SchemaNode<'a>> {
+        Some(SchemaNode { root: self.root, schema: self.resolve().schema.get("items")? })
     }
 
     /// Whether values of this JSON type are allowed.
@@ -95,7 +95,7 @@ impl<'a> Node<'a> {
     }
 }
 
-fn write_table(out: &mut String, table: &Node, defaults: &Value, path: &str) {
+fn write_table(out: &mut String, table: &SchemaNode, defaults: &Value, path: &str) {
     let Some(properties) = table.properties() else { return };
     let nested = |name: &str| {
         let field = table.field(name);
@@ -123,11 +123,11 @@ fn write_table(out: &mut String, table: &Node, defaults: &Value, path: &str) {
     }
 }
 
-fn is_table_array(field: &Node) -> bool {
+fn is_table_array(field: &SchemaNode) -> bool {
     field.items().is_some_and(|item| item.properties().is_some())
 }
 
-fn write_table_array(out: &mut String, item: &Node, defaults: &Value, path: &str) {
+fn write_table_array(out: &mut String, item: &SchemaNode, defaults: &Value, path: &str) {
     match defaults.as_array().and_then(|values| values.first()) {
         Some(first) => {
             let _ = writeln!(out, "[[{path}]]");
@@ -145,10 +145,10 @@ fn write_table_array(out: &mut String, item: &Node, defaults: &Value, path: &str
 
 fn write_comment(out: &mut String, text: Option<&str>) {
     /// The column at which comments wrap.
-    const WIDTH: usize = 100;
+    const LINE_WIDTH: usize = 100;
     let mut line = String::new();
     for word in text.unwrap_or_default().split_whitespace() {
-        if line.len() + word.len() > WIDTH {
+        if line.len() + word.len() > LINE_WIDTH {
             let _ = writeln!(out, "#{line}");
             line.clear();
         }
@@ -186,6 +186,10 @@ fn to_toml(value: &Value) -> Option<toml::Value> {
     })
 }
 
+/// The former name of [`SchemaNode`].
+#[deprecated(note = "renamed to `SchemaNode`")]
+pub use SchemaNode as Node;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -199,14 +203,14 @@ mod tests {
 
     #[test]
     fn every_key_is_documented() {
-        fn check(node: Node, path: &str) {
+        fn assert_documented(node: SchemaNode, path: &str) {
             for name in node.properties().into_iter().flat_map(Map::keys) {
                 let field = node.field(name).expect("it is listed");
                 assert!(field.description().is_some(), "{path}.{name} has no documentation");
-                check(field, &format!("{path}.{name}"));
+                assert_documented(field, &format!("{path}.{name}"));
             }
         }
         let schema = schema();
-        check(Node { root: &schema, schema: &schema }, "");
+        assert_documented(SchemaNode { root: &schema, schema: &schema }, "");
     }
 }

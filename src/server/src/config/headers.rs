@@ -80,13 +80,13 @@ impl From<Headers> for BTreeMap<String, String> {
 mod tests {
     use super::*;
 
-    fn read(text: &str) -> Result<Headers, String> {
+    fn parse_headers(text: &str) -> Result<Headers, String> {
         toml::from_str(text).map_err(|error: toml::de::Error| error.message().to_owned())
     }
 
     #[test]
     fn header_values_are_redacted_except_in_the_export_request() {
-        let headers = read("x-api-key = 's3cret'").expect("valid");
+        let headers = parse_headers("x-api-key = 's3cret'").expect("valid");
         let metadata = headers.to_metadata();
         assert_eq!(metadata.get("x-api-key").map(AsciiMetadataValue::as_bytes), Some(&b"s3cret"[..]));
         let written = serde_json::to_string(&headers).expect("plain data");
@@ -101,7 +101,7 @@ mod tests {
         for (input, expected) in
             [("'x y' = 's3cret'", "x y"), ("key = \"s3cret\\n\"", "\"key\""), ("key = 53", "\"key\"")]
         {
-            let error = read(input).expect_err(input);
+            let error = parse_headers(input).expect_err(input);
             assert!(error.contains(expected) && !error.contains("s3c") && !error.contains("53"), "{error}");
         }
     }
@@ -109,7 +109,7 @@ mod tests {
     #[test]
     fn file_adds_headers_and_its_errors_show_only_the_line_number() {
         let headers =
-            read("a = '1'").unwrap().with_lines("a=2\r\n\nAuthorization: Basic czM=\n").unwrap().to_metadata();
+            parse_headers("a = '1'").unwrap().with_lines("a=2\r\n\nAuthorization: Basic czM=\n").unwrap().to_metadata();
         assert_eq!(
             ["a", "authorization"].map(|name| headers.get(name).unwrap().to_str().unwrap()),
             ["2", "Basic czM="]

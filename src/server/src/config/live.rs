@@ -15,11 +15,11 @@ use super::{ConfigError, Settings};
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Counts reloads of the configuration and of secrets, by result.
-pub static RELOADS: LazyLock<Family<[(&str, &str); 1], Counter>> = LazyLock::new(Family::default);
+pub static RELOAD_COUNTER: LazyLock<Family<[(&str, &str); 1], Counter>> = LazyLock::new(Family::default);
 
 /// Counts one reload.
 pub fn count_reload(is_ok: bool) {
-    RELOADS.get_or_create(&[("result", if is_ok { "success" } else { "failure" })]).inc();
+    RELOAD_COUNTER.get_or_create(&[("result", if is_ok { "success" } else { "failure" })]).inc();
 }
 
 /// The latest configuration. Clones see the same updates.
@@ -64,7 +64,7 @@ impl LiveSettings {
 
     /// Calls `apply` whenever `read` yields another value than `current`, checking after each reload and every few seconds. If
     /// either fails, the old value stays in use. Never returns.
-    pub async fn follow<T: PartialEq, E: Display>(
+    pub async fn watch_changes<T: PartialEq, E: Display>(
         self,
         description: &'static str,
         mut current: T,
@@ -125,6 +125,10 @@ pub fn keys_that_need_a_restart(running: &Settings, reloaded: &Settings) -> Vec<
     collect_changed_keys(&old, &new, "", &mut keys);
     keys
 }
+
+/// The former name of [`RELOAD_COUNTER`].
+#[deprecated(note = "renamed to `RELOAD_COUNTER`")]
+pub use RELOAD_COUNTER as RELOADS;
 
 #[cfg(test)]
 mod tests {

@@ -7,7 +7,7 @@ use serde_json::Map;
 use vesta_router::router::SHARDS_MAX;
 
 use super::Settings;
-use super::document::{Node, schema};
+use super::document::{SchemaNode, schema};
 use super::normalize::normalize;
 use super::{renamed, variables};
 
@@ -78,7 +78,7 @@ pub fn load(
     environment: impl IntoIterator<Item = (String, String)>,
 ) -> Result<Settings, ConfigError> {
     let schema = schema();
-    let root = Node { root: &schema, schema: &schema };
+    let root = SchemaNode { root: &schema, schema: &schema };
     let mut table = match file {
         Some(path) => {
             let text =
@@ -92,13 +92,13 @@ pub fn load(
     normalize(&mut table, root);
     check_keys(&table, root, "", &origin)?;
     let file_only = Settings::deserialize(toml::Value::Table(table.clone()));
-    variables::apply(&mut table, &key_paths(root), environment)?;
+    variables::apply_environment(&mut table, &key_paths(root), environment)?;
     normalize(&mut table, root);
     let settings: Settings = toml::Value::Table(table.clone()).try_into().map_err(|error: toml::de::Error| {
         let origin = if file_only.is_ok() { "the environment".into() } else { origin.clone() };
         ConfigError::Value { origin, reason: error.to_string() }
     })?;
-    validate(Settings { explicit: super::runtime::Explicit(table), ..settings })
+    validate(Settings { explicit: super::runtime::ExplicitKeys(table), ..settings })
 }
 
 fn syntax_error(path: &Path, text: &str, error: &toml::de::Error) -> ConfigError {
@@ -108,7 +108,7 @@ fn syntax_error(path: &Path, text: &str, error: &toml::de::Error) -> ConfigError
 }
 
 /// Finds the first key that the schema does not know.
-fn check_keys(table: &toml::Table, node: Node, path: &str, origin: &str) -> Result<(), ConfigError> {
+fn check_keys(table: &toml::Table, node: SchemaNode, path: &str, origin: &str) -> Result<(), ConfigError> {
     for (name, value) in table {
         let key_path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
         let Some(field) = node.field(name) else {
@@ -117,13 +117,13 @@ fn check_keys(table: &toml::Table, node: Node, path: &str, origin: &str) -> Resu
             let nearest = closest_name(name, known.map(String::as_str)).map(sibling);
             // The key may be in the wrong table, so search all tables.
             let nearest =
-                nearest.or_else(|| nearest_path(name, &key_paths(Node { root: node.root, schema: node.root })));
+                nearest.or_else(|| nearest_path(name, &key_paths(SchemaNode { root: node.root, schema: node.root })));
             return Err(ConfigError::UnknownKey { origin: origin.into(), key: key_path, nearest });
         };
         match value {
             // A host's module overrides use the schema of the top-level `modules` table.
             toml::Value::Table(table) if key_path == "hosts.modules" => {
-                let root = Node { root: node.root, schema: node.root };
+                let root = SchemaNode { root: node.root, schema: node.root };
                 check_keys(table, root.field("modules").unwrap_or(root), &key_path, origin)?;
             }
             toml::Value::Table(table) if field.properties().is_some() => check_keys(table, field, &key_path, origin)?,
@@ -141,19 +141,19 @@ fn check_keys(table: &toml::Table, node: Node, path: &str, origin: &str) -> Resu
 }
 
 /// The paths of all keys that are not inside arrays.
-pub(super) fn key_paths(root: Node) -> Vec<Vec<String>> {
-    fn collect(node: Node, path: &mut Vec<String>, out: &mut Vec<Vec<String>>) {
+pub(super) fn key_paths(root: SchemaNode) -> Vec<Vec<String>> {
+    fn collect_paths(node: SchemaNode, path: &mut Vec<String>, out: &mut Vec<Vec<String>>) {
         for name in node.properties().into_iter().flat_map(Map::keys) {
             path.push(name.clone());
             match node.field(name).filter(|field| field.properties().is_some()) {
-                Some(field) => collect(field, path, out),
+                Some(field) => collect_paths(field, path, out),
                 None => out.push(path.clone()),
             }
             path.pop();
         }
     }
     let mut out = Vec::new();
-    collect(root, &mut Vec::new(), &mut out);
+    collect_paths(root, &mut Vec::new(), &mut out);
     out
 }
 
@@ -217,19 +217,19 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
             let text = format!("{}: set both `certificate` and `key`, or neither", host.domain);
             return invalid("hosts.certificate", text);
         }
-        let upload = modules_of(&settings.modules, host)?.upload;
+        let upload = host_modules_config(&settings.modules, host)?.upload;
         if !upload.url.is_empty() {
-            super::web::base_url("modules.upload.url", &upload.url)?;
+            super::web::parse_base_url("modules.upload.url", &upload.url)?;
         }
     }
     for host in &settings.hosts {
-        super::authentication::Authentication::of(&settings, host)?.validate(&host.domain)?;
+        super::authentication::Authentication::for_host(&settings, host)?.validate(&host.domain)?;
     }
     super::web::validate(&mut settings)?;
-    super::bridges::connect_locally(&mut settings);
+    super::bridges::declare_local_bridges(&mut settings);
     super::peers::validate(&mut settings)?;
     settings.plugins.validate().map_err(|reason| ConfigError::Invalid { key: "plugins", reason })?;
-    crate::extension::check(&settings)?;
+    crate::extension::validate_config(&settings)?;
     let is_account = |text: &String| vesta_xmpp::BareJid::parse(text).is_ok_and(|jid| jid.local().is_some());
     if let Some(wrong) = settings.administration.admins.iter().find(|text| !is_account(text)) {
         return invalid("administration.admins", format!("{wrong:?} is not an account such as ann@example.com"));
@@ -245,14 +245,18 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
         return invalid("cluster.shards", format!("must be 1 to {SHARDS_MAX}; 64 is recommended"));
     }
     if settings.limits.login_attempts < 2 {
-        return invalid("limits.login_attempts", "at least 2 (RFC 6120 §6.4.5)".into());
+        return invalid("limits.login_attempts", "must be at least 2 (RFC 6120 §6.4.5)".into());
     }
-    let stanzas = [settings.limits.stanza_before_login.0, settings.limits.stanza.0];
-    if stanzas.iter().any(|bytes| !(10_000..=STANZA_BYTES_MAX).contains(bytes)) {
-        return invalid("limits.stanza", "10000 B (RFC 6120 §13.12) to 4 MiB".into());
+    for (key, size) in [
+        ("limits.stanza_before_login", &settings.limits.stanza_before_login),
+        ("limits.stanza", &settings.limits.stanza),
+    ] {
+        if !(10_000..=STANZA_BYTES_MAX).contains(&size.0) {
+            return invalid(key, "must be between 10000 B (RFC 6120 §13.12) and 4 MiB".into());
+        }
     }
     if !(1..=SEND_BUFFER_BYTES_MAX).contains(&settings.limits.send_buffer.0) {
-        return invalid("limits.send_buffer", "1 B to 1 GiB".into());
+        return invalid("limits.send_buffer", "must be between 1 B and 1 GiB".into());
     }
     for (key, rate) in [
         ("limits.bytes_per_second", settings.limits.bytes_per_second.0 as f64),
@@ -271,7 +275,7 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
 ///
 /// # Errors
 /// A value has the wrong type.
-pub fn modules_of(
+pub fn host_modules_config(
     common: &vesta_modules::Config,
     host: &super::settings::Host,
 ) -> Result<vesta_modules::Config, ConfigError> {
@@ -303,6 +307,10 @@ fn merge(base: &mut toml::Table, overrides: &toml::Table) {
         }
     }
 }
+
+/// The former name of [`host_modules_config`].
+#[deprecated(note = "renamed to `host_modules_config`")]
+pub use host_modules_config as modules_of;
 
 #[cfg(test)]
 mod tests {
@@ -345,13 +353,15 @@ mod tests {
         assert_eq!(settings.storage.url, "postgres://localhost/vesta");
         assert_eq!(settings.storage.pool_size, 3);
         assert_eq!(settings.clients.starttls.len(), 1);
-        assert_eq!(settings.clients.drain_timeout, crate::config::quantity::Period::seconds(5));
+        assert_eq!(settings.clients.drain_timeout, crate::config::quantity::Period::from_secs(5));
     }
 
     #[test]
     fn invalid_value_error_names_its_key() {
         let error = load_text("[limits]\nstanza = 'big'", &[]).expect_err("no size");
         assert!(error.contains("limits.stanza") && error.contains("KiB") && !error.contains("environment"), "{error}");
+        let error = load_text("[limits]\nstanza_before_login = '1 B'", &[]).expect_err("too small");
+        assert!(error.contains("limits.stanza_before_login"), "{error}");
         let error = load_text("", &[("VESTA_LIMITS_STANZA", "big")]).expect_err("no size");
         assert!(error.contains("limits.stanza") && error.contains("environment"), "{error}");
         assert!(load_text("[[hosts]]\ndomain = 'a b'", &[]).expect_err("no domain").contains("hosts.domain"));
@@ -391,7 +401,7 @@ mod tests {
             &[],
         )
         .expect("valid");
-        let modules = modules_of(&settings.modules, &settings.hosts[0]).expect("valid");
+        let modules = host_modules_config(&settings.modules, &settings.hosts[0]).expect("valid");
         assert!(modules.registration.enabled && modules.registration.instructions == "Hello");
         assert!(!settings.modules.registration.enabled);
         let error = load_text("[[hosts]]\ndomain = 'a.example'\n[hosts.modules.registratoin]\nenabled = true", &[]);
@@ -447,7 +457,7 @@ mod tests {
 
     #[test]
     fn old_key_names_mean_the_same_as_the_current_ones() {
-        for (table, old, new) in renamed::RENAMED {
+        for (table, old, new) in renamed::RENAMED_KEYS {
             let set = |key: &str, value: &str| load_text(&format!("{table}.{key} = '{value}'"), &[]);
             let value = ["77", "77 s"].into_iter().find(|value| set(new, value).is_ok()).expect(new);
             let variable = format!("VESTA_{table}_{old}").replace('.', "_").to_uppercase();

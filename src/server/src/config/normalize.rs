@@ -3,12 +3,12 @@
 
 use toml::Value;
 
-use super::document::Node;
+use super::document::SchemaNode;
 use super::quantity::Size;
 
 /// Normalizes every value of a table.
-pub(super) fn normalize(table: &mut toml::Table, node: Node) {
-    let root = Node { root: node.root, schema: node.root };
+pub(super) fn normalize(table: &mut toml::Table, node: SchemaNode) {
+    let root = SchemaNode { root: node.root, schema: node.root };
     for (key, value) in table.iter_mut() {
         // A host's `modules` and `authentication` tables use the schema of the top-level ones.
         let parent = if key == "modules" || key == "authentication" { root } else { node };
@@ -18,7 +18,7 @@ pub(super) fn normalize(table: &mut toml::Table, node: Node) {
     }
 }
 
-fn normalize_value(key: &str, value: &mut Value, field: Node) {
+fn normalize_value(key: &str, value: &mut Value, field: SchemaNode) {
     if field.has_type("array") && !value.is_array() {
         *value = Value::Array(match &*value {
             Value::String(text) => {
@@ -49,7 +49,7 @@ fn normalize_value(key: &str, value: &mut Value, field: Node) {
         Value::Integer(number) if field.has_type("string") => *value = Value::String(number.to_string()),
         Value::Float(number) if !field.variants().is_empty() => *value = Value::String(number.to_string()),
         Value::String(text) => {
-            if let Some(converted) = from_text(key, text.trim(), field) {
+            if let Some(converted) = value_from_text(key, text.trim(), field) {
                 *value = converted;
             }
         }
@@ -57,7 +57,7 @@ fn normalize_value(key: &str, value: &mut Value, field: Node) {
     }
 }
 
-fn from_text(key: &str, text: &str, field: Node) -> Option<Value> {
+fn value_from_text(key: &str, text: &str, field: SchemaNode) -> Option<Value> {
     if field.has_type("boolean") {
         text.to_ascii_lowercase().parse().ok().map(Value::Boolean)
     } else if field.has_type("integer") && key.ends_with("bytes_max") {

@@ -20,10 +20,10 @@ use super::{ConfigError, Settings};
 pub struct Federation {
     /// Listen addresses for STARTTLS, usually `[":5269"]`. Federation is off unless this or `direct_tls` is set. Routers need to see
     /// the key too.
-    #[serde(deserialize_with = "address::list")]
+    #[serde(deserialize_with = "address::deserialize_list")]
     pub starttls: Vec<SocketAddr>,
     /// Listen addresses for direct TLS (XEP-0368), usually `[":5270"]`.
-    #[serde(deserialize_with = "address::list")]
+    #[serde(deserialize_with = "address::deserialize_list")]
     pub direct_tls: Vec<SocketAddr>,
     /// If not empty, only these domains and their subdomains are reachable.
     pub allow: Vec<String>,
@@ -77,10 +77,10 @@ impl Default for Federation {
             stanza: Size(512 * 1024),
             stanzas_per_second: 5_000.0,
             bytes_per_second: Size(4 * 1024 * 1024),
-            queue_timeout: Period::seconds(24 * 3600),
+            queue_timeout: Period::from_secs(24 * 3600),
             queue_messages: 100_000,
             queue_size: Size(128 << 20),
-            idle_timeout: Period::seconds(3600),
+            idle_timeout: Period::from_secs(3600),
         }
     }
 }
@@ -97,10 +97,10 @@ impl Federation {
 #[serde(default, deny_unknown_fields)]
 pub struct Components {
     /// Listen addresses without TLS, such as `["127.0.0.1:5275"]`. Keep them private.
-    #[serde(deserialize_with = "address::list")]
+    #[serde(deserialize_with = "address::deserialize_list")]
     pub listen: Vec<SocketAddr>,
     /// Listen addresses for direct TLS.
-    #[serde(deserialize_with = "address::list")]
+    #[serde(deserialize_with = "address::deserialize_list")]
     pub direct_tls: Vec<SocketAddr>,
     /// One table per component. Only routers need its secret.
     pub external: Vec<External>,
@@ -135,7 +135,7 @@ impl std::fmt::Debug for External {
 ///
 /// # Errors
 /// `text` has none of these forms.
-pub fn route(text: &str) -> Result<Route, ConfigError> {
+pub fn parse_route(text: &str) -> Result<Route, ConfigError> {
     let (text, is_direct_tls) = text.trim().strip_prefix("tls://").map_or((text.trim(), false), |rest| (rest, true));
     let url = url::Url::parse(&format!("xmpp://{text}"))
         .ok()
@@ -174,7 +174,7 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
     let routes = federation
         .routes
         .iter()
-        .map(|(domain, to)| route(to).and(Ok((normalize_domain("federation.routes", domain)?, to.clone()))));
+        .map(|(domain, to)| parse_route(to).and(Ok((normalize_domain("federation.routes", domain)?, to.clone()))));
     federation.routes = routes.collect::<Result<_, _>>()?;
     let rules = [
         ("federation.stanza", !(10_000..=4 << 20).contains(&federation.stanza.0), "set 10000 B to 4 MiB"),
@@ -197,7 +197,7 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
     }
     let mut used_domains = BTreeSet::new();
     for host in hosts.iter().filter(|_| !components.external.is_empty()) {
-        let modules = super::load::modules_of(modules, host)?;
+        let modules = super::load::host_modules_config(modules, host)?;
         used_domains.insert(host.domain.clone());
         used_domains.extend(service_domains(&modules, &host.domain));
         used_domains.extend(modules.upload.enabled.then(|| format!("upload.{}", host.domain)));
@@ -230,13 +230,17 @@ pub fn service_domains(modules: &vesta_modules::Config, host: &str) -> Vec<Strin
     rooms.chain(pubsub).map(|subdomain| format!("{subdomain}.{host}")).collect()
 }
 
+/// The former name of [`parse_route`].
+#[deprecated(note = "renamed to `parse_route`")]
+pub use parse_route as route;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn route_accepts_host_port_and_tls_forms() {
-        let read = |text| route(text).map(|it| (it.host, it.port, it.is_direct_tls)).ok();
+        let read = |text| parse_route(text).map(|it| (it.host, it.port, it.is_direct_tls)).ok();
         assert_eq!(read(" gateway "), Some(("gateway".into(), 5269, false)));
         assert_eq!(read("tls://[::1]:443"), Some(("::1".into(), 443, true)));
         assert_eq!(["", "gateway:port", "https://gateway", "a@b"].map(read), [None, None, None, None]);

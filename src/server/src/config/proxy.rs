@@ -16,7 +16,7 @@ pub struct Proxy {
     /// Enables the service `proxy.` at the first virtual host, for the users of all hosts. Set it on all nodes.
     pub enabled: bool,
     /// The connection managers' listen addresses.
-    #[serde(deserialize_with = "address::list")]
+    #[serde(deserialize_with = "address::deserialize_list")]
     pub listen: Vec<SocketAddr>,
     /// The name or IP address at which clients reach them. Default: the first virtual host's domain.
     pub public_host: Option<String>,
@@ -36,7 +36,7 @@ impl Default for Proxy {
 }
 
 /// Builds the configuration of the XEP-0065 module. `None` if the proxy is disabled.
-pub fn module(Settings { proxy, hosts, .. }: &Settings) -> Option<vesta_modules::xep0065_proxy::Config> {
+pub fn module_config(Settings { proxy, hosts, .. }: &Settings) -> Option<vesta_modules::xep0065_proxy::Config> {
     let (domain, port) = (
         hosts[0].domain.clone(),
         proxy.public_port.or(proxy.listen.first().map(SocketAddr::port)).unwrap_or(DEFAULT_PORT),
@@ -47,3 +47,7 @@ pub fn module(Settings { proxy, hosts, .. }: &Settings) -> Option<vesta_modules:
         port,
     })
 }
+
+/// The former name of [`module_config`].
+#[deprecated(note = "renamed to `module_config`")]
+pub use module_config as module;

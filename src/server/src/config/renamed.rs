@@ -3,7 +3,7 @@
 use toml::{Table, Value};
 
 /// Each renamed key: its table, its old name and its current name.
-pub const RENAMED: &[(&str, &str, &str)] = &[
+pub const RENAMED_KEYS: &[(&str, &str, &str)] = &[
     ("storage", "patience", "retry_timeout"),
     ("clients", "certificate_check", "certificate_reload_interval"),
     ("clients", "ping_after", "keepalive_interval"),
@@ -32,7 +32,7 @@ pub const RENAMED: &[(&str, &str, &str)] = &[
 /// # Errors
 /// A key is set under both of its names.
 pub(super) fn rename_keys(root: &mut Table) -> Result<(), String> {
-    for (path, old, new) in RENAMED {
+    for (path, old, new) in RENAMED_KEYS {
         let Some(table) = path.split('.').try_fold(&mut *root, |table, step| table.get_mut(step)?.as_table_mut())
         else {
             continue;
@@ -51,3 +51,7 @@ pub(super) fn rename_keys(root: &mut Table) -> Result<(), String> {
     };
     hosts.iter_mut().filter_map(Value::as_table_mut).try_for_each(rename_keys)
 }
+
+/// The former name of [`RENAMED_KEYS`].
+#[deprecated(note = "renamed to `RENAMED_KEYS`")]
+pub const RENAMED: &[(&str, &str, &str)] = RENAMED_KEYS;

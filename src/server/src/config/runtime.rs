@@ -4,12 +4,12 @@ use std::sync::LazyLock;
 
 use toml::{Table, Value};
 use vesta_admin::registry::text_of;
-use vesta_admin::settings::{Entry, HOST, PLUGIN_LISTS, SECRETS, Setting, Source};
+use vesta_admin::settings::{Entry, HOST_KEY, PLUGIN_LIST_KEYS, SECRET_KEYS, Setting, Source};
 
 use super::Settings;
 use super::authentication::Authentication;
-use super::document::{Node, schema};
-use super::load::{key_paths, modules_of, validate};
+use super::document::{SchemaNode, schema};
+use super::load::{host_modules_config, key_paths, validate};
 use super::normalize::normalize;
 
 /// The keys that can change at run time, but only globally and not per domain.
@@ -38,7 +38,7 @@ static RUNTIME_KEYS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     let describe = |path: Vec<String>| {
         let (key, node) = (path.join("."), path.iter().try_fold(root_schema(), |node, name| node.field(name))?);
         let is_scalar_or_list = !node.has_type("object") && node.items().is_none_or(|item| item.properties().is_none());
-        let is_changeable = SECRETS.contains(&key.as_str())
+        let is_changeable = SECRET_KEYS.contains(&key.as_str())
             || (is_per_host(&key) && !FILE_ONLY_KEY_PARTS.iter().any(|part| key.contains(part)));
         (is_scalar_or_list && (is_changeable || GLOBAL_KEYS.contains(&key.as_str())))
             .then(|| (key, node.description().unwrap_or_default().replace('\n', " ")))
@@ -46,27 +46,27 @@ static RUNTIME_KEYS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     key_paths(root_schema()).into_iter().filter_map(describe).collect()
 });
 
-fn root_schema() -> Node<'static> {
-    Node { root: &CONFIG_SCHEMA, schema: &CONFIG_SCHEMA }
+fn root_schema() -> SchemaNode<'static> {
+    SchemaNode { root: &CONFIG_SCHEMA, schema: &CONFIG_SCHEMA }
 }
 
 /// The keys that the file and the environment set explicitly. Ignored by `PartialEq` and hidden by `Debug`, as they may hold secrets.
 #[derive(Clone, Default)]
-pub struct Explicit(pub(super) Table);
+pub struct ExplicitKeys(pub(super) Table);
 
-impl PartialEq for Explicit {
+impl PartialEq for ExplicitKeys {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-impl std::fmt::Debug for Explicit {
+impl std::fmt::Debug for ExplicitKeys {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str("..")
     }
 }
 
-impl Explicit {
+impl ExplicitKeys {
     /// Whether the file or the environment sets this key.
     pub fn sets(&self, key: &str) -> bool {
         contains_path(&self.0, key)
@@ -113,9 +113,9 @@ fn host_table<'a>(file: &'a Settings, domain: &str) -> Option<&'a Table> {
 ///
 /// # Errors
 /// The result is invalid.
-pub fn overlay(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
+pub fn effective_settings(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
     let added_hosts =
-        entries.iter().filter(|it| it.key == HOST && file.hosts.iter().all(|host| host.domain != it.scope));
+        entries.iter().filter(|it| it.key == HOST_KEY && file.hosts.iter().all(|host| host.domain != it.scope));
     let changes = |scope: &str| {
         Vec::from_iter(
             entries.iter().filter(|it| it.scope == scope && RUNTIME_KEYS.iter().any(|(key, _)| *key == it.key)),
@@ -137,7 +137,7 @@ pub fn overlay(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
         ),
     );
     changes("").iter().for_each(|entry| set_if_missing(&mut table, &entry.key, &entry.value));
-    for entry in entries.iter().filter(|it| PLUGIN_LISTS.contains(&it.key.as_str())) {
+    for entry in entries.iter().filter(|it| PLUGIN_LIST_KEYS.contains(&it.key.as_str())) {
         append_plugin(&mut table, entry)?;
     }
     normalize(&mut table, root_schema());
@@ -147,11 +147,11 @@ pub fn overlay(file: &Settings, entries: &[Entry]) -> Result<Settings, String> {
     validate(Settings { explicit: file.explicit.clone(), ..settings }).map_err(|error| error.to_string())
 }
 
-/// Lists the run-time settings of one domain, or the global ones. `effective` is the [`overlay`] of `file` and `entries`.
+/// Lists the run-time settings of one domain, or the global ones. `effective` is the [`effective_settings`] of `file` and `entries`.
 ///
 /// # Errors
 /// The domain's modules are misconfigured.
-pub fn describe(
+pub fn list_settings(
     file: &Settings,
     effective: &Settings,
     entries: &[Entry],
@@ -163,11 +163,12 @@ pub fn describe(
     });
     if let Some(host) = effective.hosts.iter().find(|host| Some(host.domain.as_str()) == domain) {
         values["authentication"] =
-            serde_json::json!(Authentication::of(effective, host).map_err(|error| error.to_string())?);
-        values["modules"] = serde_json::json!(modules_of(&effective.modules, host).map_err(|error| error.to_string())?);
+            serde_json::json!(Authentication::for_host(effective, host).map_err(|error| error.to_string())?);
+        values["modules"] =
+            serde_json::json!(host_modules_config(&effective.modules, host).map_err(|error| error.to_string())?);
     }
     let value = |key: &str| match key.split('.').fold(&values, |value, name| &value[name]) {
-        serde_json::Value::String(_) if SECRETS.contains(&key) => "(hidden)".into(),
+        serde_json::Value::String(_) if SECRET_KEYS.contains(&key) => "(hidden)".into(),
         list @ serde_json::Value::Array(_) => text_of(list).replace('\n', ", "),
         other => text_of(other),
     };
@@ -196,6 +197,18 @@ pub fn describe(
         .collect())
 }
 
+/// The former name of [`ExplicitKeys`].
+#[deprecated(note = "renamed to `ExplicitKeys`")]
+pub use ExplicitKeys as Explicit;
+
+/// The former name of [`effective_settings`].
+#[deprecated(note = "renamed to `effective_settings`")]
+pub use effective_settings as overlay;
+
+/// The former name of [`list_settings`].
+#[deprecated(note = "renamed to `list_settings`")]
+pub use list_settings as describe;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -209,14 +222,14 @@ mod tests {
         let file = crate::config::load(None, [("VESTA_MODULES_ANNOUNCEMENTS_MOTD".into(), "file".into())]).unwrap();
         let (motd, welcome) = ("modules.announcements.motd", "modules.announcements.welcome");
         let entries = [
-            entry("b.example", HOST, ""),
+            entry("b.example", HOST_KEY, ""),
             entry("b.example", motd, "own"),
             entry("", welcome, "all"),
             entry("b.example", welcome, "own"),
         ];
-        let effective = overlay(&file, &entries).unwrap();
+        let effective = effective_settings(&file, &entries).unwrap();
         let find = |domain, key: &str| {
-            let setting = describe(&file, &effective, &entries, Some(domain))
+            let setting = list_settings(&file, &effective, &entries, Some(domain))
                 .unwrap()
                 .into_iter()
                 .find(|it| it.key == key)
@@ -235,7 +248,8 @@ mod tests {
             entry("", "modules.muc.limits.occupant_list_max", "7"),
             entry("localhost", "modules.muc.limits.rooms_per_account", "9"),
         ];
-        let settings = describe(&file, &overlay(&file, &entries).unwrap(), &entries, Some("localhost")).unwrap();
+        let settings =
+            list_settings(&file, &effective_settings(&file, &entries).unwrap(), &entries, Some("localhost")).unwrap();
         for entry in entries {
             assert_eq!(settings.iter().find(|it| it.key == entry.key).unwrap().value, entry.value);
         }
@@ -243,14 +257,14 @@ mod tests {
 
     #[test]
     fn wrong_values_are_refused_and_secrets_are_not_listed() {
-        let error = overlay(&Settings::default(), &[entry("", "limits.roster_items", "many")]).unwrap_err();
+        let error = effective_settings(&Settings::default(), &[entry("", "limits.roster_items", "many")]).unwrap_err();
         assert!(error.contains("limits.roster_items"), "{error}");
-        assert!(RUNTIME_KEYS.iter().all(|(key, _)| !key.contains("secret") || SECRETS.contains(&key.as_str())));
+        assert!(RUNTIME_KEYS.iter().all(|(key, _)| !key.contains("secret") || SECRET_KEYS.contains(&key.as_str())));
         let (file, rows) = (
             Settings::default(),
-            SECRETS.map(|key| Entry { scope: String::new(), key: key.into(), value: "hush".into(), changed_at: 0 }),
+            SECRET_KEYS.map(|key| Entry { scope: String::new(), key: key.into(), value: "hush".into(), changed_at: 0 }),
         );
-        let listed = describe(&file, &overlay(&file, &rows).unwrap(), &rows, None).unwrap();
+        let listed = list_settings(&file, &effective_settings(&file, &rows).unwrap(), &rows, None).unwrap();
         assert!(!format!("{listed:?}").contains("hush"));
     }
 }

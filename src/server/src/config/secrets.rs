@@ -18,7 +18,7 @@ pub struct Credentials {
 ///
 /// # Errors
 /// A file cannot be read or is empty.
-pub fn storage(settings: &Settings) -> Result<Credentials, ConfigError> {
+pub fn storage_credentials(settings: &Settings) -> Result<Credentials, ConfigError> {
     let storage = &settings.storage;
     let url = read_secret_file("storage.url_file", storage.url_file.as_deref())?;
     Ok(Credentials {
@@ -31,7 +31,7 @@ pub fn storage(settings: &Settings) -> Result<Credentials, ConfigError> {
 ///
 /// # Errors
 /// A file cannot be read or is empty.
-pub fn redis(settings: &Settings) -> Result<Option<Credentials>, ConfigError> {
+pub fn redis_credentials(settings: &Settings) -> Result<Option<Credentials>, ConfigError> {
     let redis = &settings.redis;
     let Some(url) = read_secret_file("redis.url_file", redis.url_file.as_deref())?.or_else(|| redis.url.clone()) else {
         return Ok(None);
@@ -44,7 +44,7 @@ pub fn redis(settings: &Settings) -> Result<Option<Credentials>, ConfigError> {
 ///
 /// # Errors
 /// The file cannot be read or is empty.
-pub fn s3(settings: &Settings) -> Result<Option<(String, vesta_xmpp::Secret)>, ConfigError> {
+pub fn s3_credentials(settings: &Settings) -> Result<Option<(String, vesta_xmpp::Secret)>, ConfigError> {
     let secret = read_secret_file("files.s3_secret_file", settings.files.s3_secret_file.as_deref())?;
     Ok(settings.files.s3_access_key_id.clone().zip(secret.map(|secret| secret.trim().into())))
 }
@@ -53,7 +53,7 @@ pub fn s3(settings: &Settings) -> Result<Option<(String, vesta_xmpp::Secret)>, C
 ///
 /// # Errors
 /// The file cannot be read or is empty.
-pub fn openfire(settings: &Settings) -> Result<Option<vesta_xmpp::Secret>, ConfigError> {
+pub fn openfire_secret(settings: &Settings) -> Result<Option<vesta_xmpp::Secret>, ConfigError> {
     Ok(read_secret_file("console.openfire_secret_file", settings.console.openfire_secret_file.as_deref())?
         .map(|secret| secret.trim().into()))
 }
@@ -62,7 +62,9 @@ pub fn openfire(settings: &Settings) -> Result<Option<vesta_xmpp::Secret>, Confi
 ///
 /// # Errors
 /// A component has no secret or two, or its file cannot be read.
-pub fn components(settings: &Settings) -> Result<std::collections::BTreeMap<String, vesta_xmpp::Secret>, ConfigError> {
+pub fn component_secrets(
+    settings: &Settings,
+) -> Result<std::collections::BTreeMap<String, vesta_xmpp::Secret>, ConfigError> {
     let secret = |component: &super::peers::External| match (
         read_secret_file("components.external.secret_file", component.secret_file.as_deref())?,
         component.secret.clone(),
@@ -92,7 +94,7 @@ pub fn otlp_headers(settings: &Settings) -> Result<Headers, ConfigError> {
 ///
 /// # Errors
 /// A file cannot be read or is empty, or a TURN server has no secret.
-pub fn complete_modules(modules: &mut vesta_modules::Config) -> Result<(), ConfigError> {
+pub fn load_module_secrets(modules: &mut vesta_modules::Config) -> Result<(), ConfigError> {
     const KEY: &str = "modules.external_services.secret_file";
     let turn = &mut modules.external_services;
     if let Some(secret) = read_secret_file(
@@ -114,6 +116,30 @@ pub fn complete_modules(modules: &mut vesta_modules::Config) -> Result<(), Confi
 fn read_secret_file(key: &'static str, path: Option<&Path>) -> Result<Option<String>, ConfigError> {
     path.map(vesta_common::secret::read).transpose().map_err(|reason| ConfigError::Invalid { key, reason })
 }
+
+/// The former name of [`storage_credentials`].
+#[deprecated(note = "renamed to `storage_credentials`")]
+pub use storage_credentials as storage;
+
+/// The former name of [`redis_credentials`].
+#[deprecated(note = "renamed to `redis_credentials`")]
+pub use redis_credentials as redis;
+
+/// The former name of [`s3_credentials`].
+#[deprecated(note = "renamed to `s3_credentials`")]
+pub use s3_credentials as s3;
+
+/// The former name of [`openfire_secret`].
+#[deprecated(note = "renamed to `openfire_secret`")]
+pub use openfire_secret as openfire;
+
+/// The former name of [`component_secrets`].
+#[deprecated(note = "renamed to `component_secrets`")]
+pub use component_secrets as components;
+
+/// The former name of [`load_module_secrets`].
+#[deprecated(note = "renamed to `load_module_secrets`")]
+pub use load_module_secrets as complete_modules;
 
 #[cfg(test)]
 mod tests {

@@ -13,7 +13,7 @@ pub use super::console::Console;
 use super::headers::Headers;
 use super::peers::{Components, Federation};
 use super::quantity::{Period, Size};
-use super::runtime::Explicit;
+use super::runtime::ExplicitKeys;
 use super::web::{Acme, Files, Web};
 
 /// The whole configuration.
@@ -70,7 +70,7 @@ pub struct Settings {
     pub extensions: toml::Table,
     /// The keys that the file and the environment set.
     #[serde(skip)]
-    pub explicit: Explicit,
+    pub explicit: ExplicitKeys,
 }
 
 impl Default for Settings {
@@ -99,7 +99,7 @@ impl Default for Settings {
             plugins: Default::default(),
             bridges: Default::default(),
             extensions: Default::default(),
-            explicit: Explicit::default(),
+            explicit: ExplicitKeys::default(),
         }
     }
 }
@@ -161,8 +161,8 @@ impl Default for Storage {
             url_file: None,
             password_file: None,
             pool_size: 12,
-            connect_timeout: Period::seconds(3),
-            retry_timeout: Period::seconds(30),
+            connect_timeout: Period::from_secs(3),
+            retry_timeout: Period::from_secs(30),
             search_index: false,
             cache_size: Size(256 << 20),
         }
@@ -188,10 +188,10 @@ pub struct Redis {
 #[serde(default, deny_unknown_fields)]
 pub struct Clients {
     /// Listen addresses for STARTTLS. `":5222"` means all IPv4 and IPv6 addresses.
-    #[serde(deserialize_with = "address::list")]
+    #[serde(deserialize_with = "address::deserialize_list")]
     pub starttls: Vec<SocketAddr>,
     /// Listen addresses for direct TLS (XEP-0368).
-    #[serde(deserialize_with = "address::list")]
+    #[serde(deserialize_with = "address::deserialize_list")]
     pub direct_tls: Vec<SocketAddr>,
     /// Address ranges of load balancers that may send a PROXY protocol header (version 1 or 2) or `X-Forwarded-For`, such as
     /// `["10.0.0.0/24"]`. Limits and bans then apply to the client address in the header. Every host in these ranges can claim any address.
@@ -233,16 +233,16 @@ impl Default for Clients {
             direct_tls: both(5223),
             trusted_proxies: Vec::new(),
             require_tls: true,
-            certificate_reload_interval: Period::seconds(5),
-            keepalive_interval: Period::seconds(150),
-            tcp_user_timeout: Period::seconds(60),
-            idle_timeout: Some(Period::seconds(3600)),
-            resume_timeout: Period::seconds(300),
-            push_resume_timeout: Period::seconds(72 * 3_600),
+            certificate_reload_interval: Period::from_secs(5),
+            keepalive_interval: Period::from_secs(150),
+            tcp_user_timeout: Period::from_secs(60),
+            idle_timeout: Some(Period::from_secs(3600)),
+            resume_timeout: Period::from_secs(300),
+            push_resume_timeout: Period::from_secs(72 * 3_600),
             resume_location: None,
-            leader_timeout: Period::seconds(15),
-            drain_timeout: Period::seconds(20),
-            drain_delay: Period::seconds(5),
+            leader_timeout: Period::from_secs(15),
+            drain_timeout: Period::from_secs(20),
+            drain_delay: Period::from_secs(5),
         }
     }
 }
@@ -308,11 +308,11 @@ impl Default for Limits {
             exempt: Vec::new(),
             stanza_before_login: Size(10_000),
             stanza: Size(256 * 1024),
-            login_timeout: Period::seconds(90),
-            handshake_timeout: Period::seconds(60),
+            login_timeout: Period::from_secs(90),
+            handshake_timeout: Period::from_secs(60),
             concurrent_logins: 256,
             login_stanzas: 500,
-            login_queue_timeout: Period::seconds(10),
+            login_queue_timeout: Period::from_secs(10),
             logins_per_second: 2_000.0,
             memory: Size(0),
             connections: 1_000_000,
@@ -322,7 +322,7 @@ impl Default for Limits {
             bytes_per_second: Size(1024 * 1024),
             login_attempts: 5,
             failed_logins: 1_000,
-            ban_duration: Period::seconds(3600),
+            ban_duration: Period::from_secs(3600),
             registrations_per_hour: 5,
             limit_loopback_registrations: false,
             send_buffer: Size(4 * 1024 * 1024),
@@ -336,7 +336,7 @@ impl Default for Limits {
 #[serde(default, deny_unknown_fields)]
 pub struct Cluster {
     /// Where a router listens for connection managers, other routers and `vesta ctl --address`.
-    #[serde(deserialize_with = "address::one")]
+    #[serde(deserialize_with = "address::deserialize_one")]
     pub listen: SocketAddr,
     /// Where nodes look for routers: `host:port` of some routers, or a DNS name that resolves to all of them. A node learns of the
     /// others from the first router that it reaches.
@@ -381,9 +381,9 @@ impl Default for Cluster {
             rejoin: false,
             auto_recover: false,
             shards: 64,
-            manager_timeout: Period::seconds(5),
-            shard_recovery_timeout: Period::seconds(60),
-            decommission_timeout: Period::seconds(540),
+            manager_timeout: Period::from_secs(5),
+            shard_recovery_timeout: Period::from_secs(60),
+            decommission_timeout: Period::from_secs(540),
             ca: None,
             certificate: None,
             key: None,
@@ -412,11 +412,11 @@ pub struct Kubernetes {
 #[serde(default, deny_unknown_fields)]
 pub struct Administration {
     /// Listen address for `/livez`, `/healthz`, `/readyz` and `/metrics`. Plain HTTP without authentication, so keep it private.
-    #[serde(deserialize_with = "address::optional")]
+    #[serde(deserialize_with = "address::deserialize_optional")]
     pub http: Option<SocketAddr>,
     /// Listen address at which `vesta serve` accepts `vesta ctl --address`. Needs `cluster.ca` and a router's `cluster.certificate`
     /// and `cluster.key`. Routers use `cluster.listen` instead.
-    #[serde(deserialize_with = "address::optional")]
+    #[serde(deserialize_with = "address::deserialize_optional")]
     pub grpc: Option<SocketAddr>,
     /// Accounts that administer all domains, over XMPP and in the console. Nobody can register these names, so create
     /// them with `vesta ctl user add`.
@@ -495,9 +495,9 @@ impl Default for Telemetry {
             protocol: None,
             headers: Headers::default(),
             headers_file: None,
-            metrics_interval: Period::seconds(15),
+            metrics_interval: Period::from_secs(15),
             trace_ratio: 0.001,
-            trace_slow_after: Period::seconds(1),
+            trace_slow_after: Period::from_secs(1),
             traces_per_second: 100,
         }
     }

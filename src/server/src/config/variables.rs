@@ -2,9 +2,9 @@
 
 use super::ConfigError;
 use super::load::closest_name;
-use super::renamed::RENAMED;
+use super::renamed::RENAMED_KEYS;
 
-const PREFIX: &str = "VESTA_";
+const VARIABLE_PREFIX: &str = "VESTA_";
 
 /// The process's environment.
 pub fn environment() -> impl Iterator<Item = (String, String)> {
@@ -14,13 +14,14 @@ pub fn environment() -> impl Iterator<Item = (String, String)> {
 
 /// Writes the `VESTA_` variables into `table`. `keys` lists the path of every key. If a renamed key is set under both names, the
 /// current name wins.
-pub(super) fn apply(
+pub(super) fn apply_environment(
     table: &mut toml::Table,
     keys: &[Vec<String>],
     environment: impl IntoIterator<Item = (String, String)>,
 ) -> Result<(), ConfigError> {
-    let is_override =
-        |(name, value): &(String, String)| name.starts_with(PREFIX) && !is_kubernetes_service_variable(name, value);
+    let is_override = |(name, value): &(String, String)| {
+        name.starts_with(VARIABLE_PREFIX) && !is_kubernetes_service_variable(name, value)
+    };
     let mut variables: Vec<_> = environment.into_iter().filter(is_override).collect();
     variables.sort_by_cached_key(|(name, _)| (renamed_variable(name).is_none(), name.clone()));
     for (name, value) in variables {
@@ -30,12 +31,13 @@ pub(super) fn apply(
 }
 
 fn variable_name(path: &str) -> String {
-    format!("{PREFIX}{}", path.replace('.', "_").to_uppercase())
+    format!("{VARIABLE_PREFIX}{}", path.replace('.', "_").to_uppercase())
 }
 
 /// The current name of a variable that was renamed.
 fn renamed_variable(name: &str) -> Option<String> {
-    let (table, _, new) = RENAMED.iter().find(|(table, old, _)| variable_name(&format!("{table}.{old}")) == name)?;
+    let (table, _, new) =
+        RENAMED_KEYS.iter().find(|(table, old, _)| variable_name(&format!("{table}.{old}")) == name)?;
     Some(variable_name(&format!("{table}.{new}")))
 }
 

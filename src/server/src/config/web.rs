@@ -16,10 +16,10 @@ use super::{ConfigError, Settings, address};
 pub struct Web {
     /// Listen addresses for plain HTTP. Clients may send passwords here, so expose it only to a proxy that terminates TLS. Default:
     /// `["127.0.0.1:7070"]` for `vesta serve` unless `https` is set, and none in a cluster.
-    #[serde(deserialize_with = "address::optional_list")]
+    #[serde(deserialize_with = "address::deserialize_optional_list")]
     pub http: Option<Vec<SocketAddr>>,
     /// Listen addresses for HTTPS. Default: `["127.0.0.1:7443"]` for `vesta serve` unless `http` is set, and none in a cluster.
-    #[serde(deserialize_with = "address::optional_list")]
+    #[serde(deserialize_with = "address::deserialize_optional_list")]
     pub https: Option<Vec<SocketAddr>>,
     /// The URL at which clients reach this listener, such as `https://chat.example.com`. Links to uploaded files begin with it.
     /// Default for `vesta serve`: each host's domain with the port of a public `https` address.
@@ -71,7 +71,7 @@ pub struct Files {
 impl Default for Files {
     fn default() -> Self {
         let (directory, s3_bucket, s3_endpoint, s3_region, s3_access_key_id, s3_secret_file) = Default::default();
-        let sweep_interval = Period::seconds(3600);
+        let sweep_interval = Period::from_secs(3600);
         Self { directory, s3_bucket, s3_endpoint, s3_region, s3_access_key_id, s3_secret_file, sweep_interval }
     }
 }
@@ -88,7 +88,7 @@ pub struct Acme {
     /// The contact address of the ACME account.
     pub email: Option<String>,
     /// Listen addresses that answer only HTTP-01 challenges. Port 80 of each name must lead here, or to `web.http`.
-    #[serde(deserialize_with = "address::list")]
+    #[serde(deserialize_with = "address::deserialize_list")]
     pub http: Vec<SocketAddr>,
     /// PEM file with the CA of a private ACME server's own certificate.
     pub ca: Option<PathBuf>,
@@ -110,7 +110,7 @@ impl Default for Acme {
 ///
 /// # Errors
 /// `text` is not such a URL. The error names `key`.
-pub fn base_url(key: &'static str, text: &str) -> Result<Url, ConfigError> {
+pub fn parse_base_url(key: &'static str, text: &str) -> Result<Url, ConfigError> {
     let is_base = |url: &Url| matches!(url.scheme(), "http" | "https") && url.query().or(url.fragment()).is_none();
     Url::parse(text.trim()).ok().filter(is_base).ok_or_else(|| ConfigError::Invalid {
         key,
@@ -122,15 +122,15 @@ pub fn base_url(key: &'static str, text: &str) -> Result<Url, ConfigError> {
 pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
     let Settings { web, files, acme, .. } = settings;
     if let Some(url) = &mut web.public_url {
-        *url = base_url("web.public_url", url)?.into();
+        *url = parse_base_url("web.public_url", url)?.into();
     }
     for origin in web.origins.iter_mut().filter(|origin| *origin != "*") {
-        *origin = base_url("web.origins", origin)?.origin().ascii_serialization();
+        *origin = parse_base_url("web.origins", origin)?.origin().ascii_serialization();
     }
     if let Some(endpoint) = &files.s3_endpoint {
-        base_url("files.s3_endpoint", endpoint)?;
+        parse_base_url("files.s3_endpoint", endpoint)?;
     }
-    base_url("acme.directory", &acme.directory)?;
+    parse_base_url("acme.directory", &acme.directory)?;
     let rules = [
         ("web.certificate", web.certificate.is_some() != web.key.is_some(), "set both web.certificate and web.key"),
         ("web.certificate", web.certificate.is_some() && web.public_url.is_none(), "it needs web.public_url"),
@@ -139,17 +139,25 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
             files.s3_bucket.is_some() && files.directory.is_some(),
             "set either this or files.directory",
         ),
-        ("files.s3_endpoint", files.s3_endpoint.is_some() && files.s3_bucket.is_none(), "it needs files.s3_bucket"),
+        ("files.s3_endpoint", files.s3_endpoint.is_some() && files.s3_bucket.is_none(), "requires files.s3_bucket"),
         (
             "files.s3_secret_file",
             files.s3_access_key_id.is_some() != files.s3_secret_file.is_some(),
             "set both files.s3_access_key_id and files.s3_secret_file",
         ),
-        ("files.sweep_interval", files.sweep_interval.0.as_secs() == 0, "at least one second"),
-        ("acme.enabled", acme.enabled && !settings.modules.shared_state.enabled, "it needs modules.shared_state"),
+        ("files.sweep_interval", files.sweep_interval.0.as_secs() == 0, "must be at least 1 s"),
+        (
+            "acme.enabled",
+            acme.enabled && !settings.modules.shared_state.enabled,
+            "requires modules.shared_state.enabled = true",
+        ),
     ];
     match rules.into_iter().find(|(_, is_broken, _)| *is_broken) {
         Some((key, _, reason)) => Err(ConfigError::Invalid { key, reason: reason.into() }),
         None => Ok(()),
     }
 }
+
+/// The former name of [`parse_base_url`].
+#[deprecated(note = "renamed to `parse_base_url`")]
+pub use parse_base_url as base_url;

@@ -20,7 +20,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 pub struct ApiError(String);
 
 /// Whether this process runs in a pod.
-pub fn is_pod() -> bool {
+pub fn is_running_in_pod() -> bool {
     std::env::var_os("KUBERNETES_SERVICE_HOST").is_some()
 }
 
@@ -28,7 +28,7 @@ pub fn is_pod() -> bool {
 #[derive(Clone)]
 pub struct Api {
     client: Client,
-    base: Url,
+    base_url: Url,
     namespace: String,
 }
 
@@ -39,7 +39,7 @@ impl Api {
             |name| std::env::var(name).map_err(|_| ApiError(format!("{name} is not set, so this is not a pod")));
         let (host, port) = (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
         let host = if host.parse().is_ok_and(|ip: IpAddr| ip.is_ipv6()) { format!("[{host}]") } else { host };
-        let base = Url::parse(&format!("https://{host}:{port}")).map_err(error_with_causes)?;
+        let base_url = Url::parse(&format!("https://{host}:{port}")).map_err(error_with_causes)?;
         let tls = trust::client_config(read_service_account_file("ca.crt")?.as_bytes()).map_err(ApiError)?;
         let client = Client::builder()
             .tls_backend_preconfigured(tls)
@@ -47,7 +47,7 @@ impl Api {
             .timeout(REQUEST_TIMEOUT)
             .build()
             .map_err(error_with_causes)?;
-        Ok(Self { client, base, namespace: read_service_account_file("namespace")?.trim().to_owned() })
+        Ok(Self { client, base_url, namespace: read_service_account_file("namespace")?.trim().to_owned() })
     }
 
     /// The ordinals that a StatefulSet should have pods for. Empty if it is scaled to zero or deleted.
@@ -89,7 +89,7 @@ impl Api {
     }
 
     fn request(&self, method: Method, path: &[&str]) -> Result<RequestBuilder, ApiError> {
-        let mut url = self.base.clone();
+        let mut url = self.base_url.clone();
         url.path_segments_mut().expect("an https URL has a path").pop_if_empty().extend(path);
         // Read the token for each request, because the kubelet rotates it.
         Ok(self.client.request(method, url).bearer_auth(read_service_account_file("token")?.trim()))

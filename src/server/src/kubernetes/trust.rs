@@ -13,24 +13,24 @@ use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, Signatur
 /// A TLS configuration that trusts the certificates in `pem`, and those that they have signed.
 pub(super) fn client_config(pem: &[u8]) -> Result<ClientConfig, String> {
     let unusable = |error: &dyn std::fmt::Display| format!("the service account's ca.crt is unusable: {error}");
-    let trusted: Vec<_> =
+    let trusted_certificates: Vec<_> =
         CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>().map_err(|error| unusable(&error))?;
     let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(trusted.iter().cloned());
+    roots.add_parsable_certificates(trusted_certificates.iter().cloned());
     let chain_verifier = WebPkiServerVerifier::builder(Arc::new(roots)).build().map_err(|error| unusable(&error))?;
     let builder = ClientConfig::builder()
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Verifier { trusted, chain_verifier }));
+        .with_custom_certificate_verifier(Arc::new(ApiServerVerifier { trusted_certificates, chain_verifier }));
     Ok(builder.with_no_client_auth())
 }
 
 #[derive(Debug)]
-struct Verifier {
-    trusted: Vec<CertificateDer<'static>>,
+struct ApiServerVerifier {
+    trusted_certificates: Vec<CertificateDer<'static>>,
     chain_verifier: Arc<WebPkiServerVerifier>,
 }
 
-impl ServerCertVerifier for Verifier {
+impl ServerCertVerifier for ApiServerVerifier {
     fn verify_server_cert(
         &self,
         leaf: &CertificateDer<'_>,
@@ -39,7 +39,7 @@ impl ServerCertVerifier for Verifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if self.trusted.iter().any(|trusted| trusted == leaf) {
+        if self.trusted_certificates.iter().any(|trusted| trusted == leaf) {
             return Ok(ServerCertVerified::assertion());
         }
         self.chain_verifier.verify_server_cert(leaf, intermediates, name, ocsp, now)

@@ -22,7 +22,7 @@ const HTTP_PORT: u16 = 4318;
 
 /// The resolved OTLP export settings for traces, metrics and logs.
 #[derive(Debug)]
-pub struct Export {
+pub struct ExportSettings {
     pub(super) traces: Option<Destination>,
     pub(super) metrics: Option<Destination>,
     pub(super) logs: Option<Destination>,
@@ -44,12 +44,12 @@ pub(super) struct Destination {
     pub(super) headers: Headers,
     pub(super) timeout: Duration,
     pub(super) gzip: bool,
-    pub(super) ca: Option<PathBuf>,
+    pub(super) ca_file: Option<PathBuf>,
     /// A client certificate and its key.
-    pub(super) identity: Option<(PathBuf, PathBuf)>,
+    pub(super) client_certificate_and_key: Option<(PathBuf, PathBuf)>,
 }
 
-impl Export {
+impl ExportSettings {
     /// Combines the `[telemetry]` settings with the `OTEL_*` variables in `environment`.
     ///
     /// # Errors
@@ -60,7 +60,7 @@ impl Export {
     ) -> Result<Self, TelemetryError> {
         let is_set = |(name, value): &(String, String)| name.starts_with("OTEL_") && !value.trim().is_empty();
         let mut variables =
-            Variables { values: environment.into_iter().filter(is_set).collect(), warnings: Vec::new() };
+            OtelVariables { values: environment.into_iter().filter(is_set).collect(), warnings: Vec::new() };
         let invalid = |receiver: &String| TelemetryError::Receiver { receiver: receiver.clone() };
         let configured =
             settings.otlp.as_ref().map(|text| parse_http_url(text).ok_or_else(|| invalid(text))).transpose()?;
@@ -86,9 +86,9 @@ impl Export {
             metrics,
             logs,
             tracer: TracerConfig {
-                ratio: ratio.unwrap_or(0.0),
+                sampling_ratio: ratio.unwrap_or(0.0),
                 slow_threshold: settings.trace_slow_after.0,
-                per_second: settings.traces_per_second,
+                rate_limit_per_second: settings.traces_per_second,
             },
             metrics_interval: interval.unwrap_or(settings.metrics_interval.0).max(Duration::from_secs(1)),
             span_queue_size,
@@ -99,12 +99,12 @@ impl Export {
     }
 }
 
-struct Variables {
+struct OtelVariables {
     values: HashMap<String, String>,
     warnings: Vec<String>,
 }
 
-impl Variables {
+impl OtelVariables {
     /// Parses a variable, or records a warning if it is invalid. The warning omits the value, which may be a secret.
     fn get<T>(&mut self, name: &str, expected: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
         let value = parse(self.values.get(name)?.trim());
@@ -134,7 +134,8 @@ impl Variables {
     ) -> Option<Destination> {
         let (url, protocol) = self.endpoint(signal, configured, protocol)?;
         let mut path = |option| self.exporter_option(signal, option, "a path", |text| Some(PathBuf::from(text)));
-        let (ca, identity) = (path("CERTIFICATE"), path("CLIENT_CERTIFICATE").zip(path("CLIENT_KEY")));
+        let (ca_file, client_certificate_and_key) =
+            (path("CERTIFICATE"), path("CLIENT_CERTIFICATE").zip(path("CLIENT_KEY")));
         Some(Destination {
             url,
             protocol,
@@ -150,8 +151,8 @@ impl Variables {
                 "gzip or none",
                 choice_parser(&[("gzip", true), ("none", false)]),
             ) == Some(true),
-            ca,
-            identity,
+            ca_file,
+            client_certificate_and_key,
         })
     }
 
@@ -230,15 +231,20 @@ fn parse_http_url(text: &str) -> Option<Url> {
     Url::parse(text).ok().filter(|url| ["http", "https"].contains(&url.scheme()))
 }
 
+/// The former name of [`ExportSettings`].
+#[deprecated(note = "renamed to `ExportSettings`")]
+pub type Export = ExportSettings;
+
 #[cfg(test)]
 mod tests {
     use super::OtlpProtocol::{Grpc, Http};
     use super::*;
 
-    fn resolve(otlp: Option<&str>, variables: &str) -> Export {
+    fn resolve(otlp: Option<&str>, variables: &str) -> ExportSettings {
         let pairs = variables.split_whitespace().filter_map(|pair| pair.split_once('='));
         let environment = pairs.map(|(name, value)| (format!("OTEL_{name}"), value.to_owned()));
-        Export::resolve(&Telemetry { otlp: otlp.map(str::to_owned), ..Telemetry::default() }, environment).unwrap()
+        ExportSettings::resolve(&Telemetry { otlp: otlp.map(str::to_owned), ..Telemetry::default() }, environment)
+            .unwrap()
     }
 
     #[test]
@@ -274,8 +280,9 @@ mod tests {
 
     #[test]
     fn sampler_sets_the_ratio_or_turns_spans_off() {
-        let ratio =
-            |variables| Some(resolve(Some("http://file"), variables)).and_then(|it| it.traces.map(|_| it.tracer.ratio));
+        let ratio = |variables| {
+            Some(resolve(Some("http://file"), variables)).and_then(|it| it.traces.map(|_| it.tracer.sampling_ratio))
+        };
         assert_eq!(ratio(""), Some(0.001));
         assert_eq!(ratio("TRACES_SAMPLER=parentbased_always_on"), Some(1.0));
         assert_eq!(ratio("TRACES_SAMPLER=traceidratio TRACES_SAMPLER_ARG=0.25"), Some(0.25));
@@ -296,8 +303,8 @@ mod tests {
     #[test]
     fn invalid_address_in_the_file_is_refused_with_its_key() {
         for wrong in ["127.0.0.1:4317", "collector", "ftp://collector:4317", "http://"] {
-            let error =
-                Export::resolve(&Telemetry { otlp: Some(wrong.into()), ..Telemetry::default() }, []).unwrap_err();
+            let error = ExportSettings::resolve(&Telemetry { otlp: Some(wrong.into()), ..Telemetry::default() }, [])
+                .unwrap_err();
             assert!(error.to_string().starts_with("telemetry.otlp: ") && error.to_string().contains(wrong), "{error}");
         }
     }

@@ -21,35 +21,35 @@ use prometheus_client::registry::Registry;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use super::signal::Signal;
+use super::signal::SignalExportState;
 use super::transport::Connection;
 use crate::clock;
 
 /// The OTLP metrics exporter.
-pub(super) struct MetricsExport {
+pub(super) struct MetricsExporter {
     connection: Connection,
     resource: ResourceAttributesWithSchema,
     registry: Arc<Registry>,
-    signal: Arc<Signal>,
+    signal: Arc<SignalExportState>,
     /// The start time of cumulative counts, in nanoseconds since the Unix epoch.
-    start: u64,
+    start_unix_nanos: u64,
 }
 
 /// The start and end time of all points in one export, in nanoseconds since the Unix epoch.
 #[derive(Clone, Copy, Debug)]
 struct Interval {
-    start: u64,
-    end: u64,
+    start_unix_nanos: u64,
+    end_unix_nanos: u64,
 }
 
-impl MetricsExport {
+impl MetricsExporter {
     pub(super) fn new(
         connection: Connection,
         resource: &opentelemetry_sdk::Resource,
         registry: Arc<Registry>,
-        signal: Arc<Signal>,
+        signal: Arc<SignalExportState>,
     ) -> Self {
-        Self { connection, resource: resource.into(), registry, signal, start: now_unix_nanos() }
+        Self { connection, resource: resource.into(), registry, signal, start_unix_nanos: now_unix_nanos() }
     }
 
     /// Exports immediately, then every `interval`, and once more when `stop` is cancelled.
@@ -74,13 +74,13 @@ impl MetricsExport {
             return self.signal.record_outcome(0, Some("cannot encode the metrics"));
         };
         let points = families.iter().map(|family| family.metric.len()).sum();
-        let interval = Interval { start: self.start, end: now_unix_nanos() };
+        let interval = Interval { start_unix_nanos: self.start_unix_nanos, end_unix_nanos: now_unix_nanos() };
         let metrics = families.into_iter().map(|family| convert_family(family, interval)).collect();
-        let sent = self.connection.export_metrics(self.request(metrics)).await;
+        let sent = self.connection.export_metrics(self.build_request(metrics)).await;
         self.signal.record_outcome(points, sent.err());
     }
 
-    fn request(&self, metrics: Vec<Metric>) -> ExportMetricsServiceRequest {
+    fn build_request(&self, metrics: Vec<Metric>) -> ExportMetricsServiceRequest {
         let scope = InstrumentationScope {
             name: "vesta".into(),
             version: env!("CARGO_PKG_VERSION").into(),
@@ -126,8 +126,8 @@ fn number_point(metric: prometheus::Metric, interval: Interval) -> Option<Number
     let value = counter.or(gauge).or(metric.untyped.map(|untyped| untyped.value))?;
     Some(NumberDataPoint {
         attributes: labels_to_attributes(metric.label),
-        start_time_unix_nano: interval.start,
-        time_unix_nano: interval.end,
+        start_time_unix_nano: interval.start_unix_nanos,
+        time_unix_nano: interval.end_unix_nanos,
         value: Some(number_data_point::Value::AsDouble(value)),
         ..NumberDataPoint::default()
     })
@@ -146,8 +146,8 @@ fn histogram_point(metric: prometheus::Metric, interval: Interval) -> Option<His
     bucket_counts.push(histogram.sample_count.saturating_sub(previous_count));
     Some(HistogramDataPoint {
         attributes: labels_to_attributes(metric.label),
-        start_time_unix_nano: interval.start,
-        time_unix_nano: interval.end,
+        start_time_unix_nano: interval.start_unix_nanos,
+        time_unix_nano: interval.end_unix_nanos,
         count: histogram.sample_count,
         sum: Some(histogram.sample_sum),
         bucket_counts,
@@ -202,17 +202,17 @@ mod tests {
 
     use super::*;
 
-    const INTERVAL: Interval = Interval { start: 1, end: 2 };
+    const INTERVAL: Interval = Interval { start_unix_nanos: 1, end_unix_nanos: 2 };
 
     #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-    struct Reason {
+    struct ReasonLabel {
         reason: &'static str,
     }
 
     fn registry() -> Registry {
         let mut registry = Registry::with_prefix("vesta");
-        let refused = Family::<Reason, Counter>::default();
-        refused.get_or_create(&Reason { reason: "a \"full\" queue\n" }).inc_by(3);
+        let refused = Family::<ReasonLabel, Counter>::default();
+        refused.get_or_create(&ReasonLabel { reason: "a \"full\" queue\n" }).inc_by(3);
         registry.register("refused", "Events refused", refused);
         let sessions: gauge::Gauge = gauge::Gauge::default();
         sessions.set(-2);

@@ -42,8 +42,10 @@ use tracing_subscriber::{Layer, Registry as Spans};
 
 use crate::compose::Roles;
 use crate::config::{ConfigError, LiveSettings, Settings, secrets};
+#[allow(deprecated)]
 pub use environment::Export;
-use otlp::Otlp;
+pub use environment::ExportSettings;
+use otlp::OtlpExporters;
 use process::ProcessCollector;
 use signal::ExportMetrics;
 pub use signal::QUEUES;
@@ -77,10 +79,10 @@ type BoxedLayer = Box<dyn Layer<Spans> + Send + Sync>;
 /// The running telemetry pipelines, kept until the process exits.
 #[derive(Debug)]
 pub struct Telemetry {
-    otlp: Option<Otlp>,
+    otlp: Option<OtlpExporters>,
     log_filters: Vec<logs::FilterHandle>,
     /// Flushes the remaining lines to stderr when dropped.
-    _stderr: Option<WorkerGuard>,
+    _stderr_guard: Option<WorkerGuard>,
 }
 
 /// Starts logging, and OTLP export if a receiver is configured. Must be called within a Tokio runtime.
@@ -89,13 +91,13 @@ pub struct Telemetry {
 /// See [`TelemetryError`].
 pub fn start(settings: &Settings, roles: Roles) -> Result<Telemetry, TelemetryError> {
     let colours = std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    let (writer, guard) = stderr::writer(signal::METRICS.dropped("stderr"));
-    let export = Export::resolve(&settings.telemetry, crate::config::environment())?;
+    let (writer, guard) = stderr::non_blocking_writer(signal::METRICS.dropped_counter("stderr"));
+    let export = ExportSettings::resolve(&settings.telemetry, crate::config::environment())?;
     let (dispatch, telemetry) = build(settings, &export, roles, writer, colours, &signal::METRICS)?;
     // This fails only on a second call in one process (in tests). The first subscriber then stays installed.
     drop(dispatch.try_init());
     export.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
-    Ok(Telemetry { _stderr: Some(guard), ..telemetry })
+    Ok(Telemetry { _stderr_guard: Some(guard), ..telemetry })
 }
 
 /// Checks a value of `telemetry.log`.
@@ -115,7 +117,7 @@ pub fn register_process_metrics(registry: &mut Registry) {
 /// Builds the subscriber and pipelines for [`start`] without installing them globally.
 fn build<W>(
     settings: &Settings,
-    export: &Export,
+    export: &ExportSettings,
     roles: Roles,
     writer: W,
     colours: bool,
@@ -124,7 +126,7 @@ fn build<W>(
 where
     W: for<'writer> MakeWriter<'writer> + Send + Sync + 'static,
 {
-    let otlp = Otlp::new(settings, export, roles, metrics)?;
+    let otlp = OtlpExporters::new(settings, export, roles, metrics)?;
     let settings = &settings.telemetry;
     let stderr = logs::format_layer(settings.format, writer, colours);
     // Each layer has its own filter, so the log level does not affect tracing.
@@ -140,24 +142,28 @@ where
             log_filters.push(handle);
         }
     }
-    Ok((Dispatch::new(tracing_subscriber::registry().with(layers)), Telemetry { otlp, log_filters, _stderr: None }))
+    Ok((
+        Dispatch::new(tracing_subscriber::registry().with(layers)),
+        Telemetry { otlp, log_filters, _stderr_guard: None },
+    ))
 }
 
 impl Telemetry {
     /// A future that applies changes to the log level and the OTLP headers, and never ends.
-    pub fn follow(&self, live: &LiveSettings) -> impl Future<Output = ()> + use<> {
+    pub fn watch_settings(&self, live: &LiveSettings) -> impl Future<Output = ()> + use<> {
         let (filters, source) = (self.log_filters.clone(), live.clone());
         let level = move |_: &Settings| Ok(source.log_level());
-        let levels = live.clone().follow("log level", live.get().telemetry.log.clone(), level, move |directives| {
-            filters.iter().try_for_each(|handle| {
-                handle
-                    .reload(logs::parse_filter(directives).map_err(|error| error.to_string())?)
-                    .map_err(|error| error.to_string())
-            })
-        });
+        let levels =
+            live.clone().watch_changes("log level", live.get().telemetry.log.clone(), level, move |directives| {
+                filters.iter().try_for_each(|handle| {
+                    handle
+                        .reload(logs::parse_filter(directives).map_err(|error| error.to_string())?)
+                        .map_err(|error| error.to_string())
+                })
+            });
         let headers = self.otlp.as_ref().map(|otlp| {
             let (shared, current) = (otlp.headers.clone(), otlp.headers.read().clone());
-            live.clone().follow("OTLP headers", current, secrets::otlp_headers, move |new| {
+            live.clone().watch_changes("OTLP headers", current, secrets::otlp_headers, move |new| {
                 *shared.write() = new.clone();
                 Ok::<_, std::convert::Infallible>(())
             })

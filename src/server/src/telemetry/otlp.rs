@@ -25,9 +25,9 @@ use tracing_subscriber::Layer;
 use tracing_subscriber::filter::{LevelFilter, ParseError, filter_fn};
 use vesta_telemetry::Tracer;
 
-use super::environment::{Destination, Export};
-use super::metrics::MetricsExport;
-use super::signal::{BoundedProcessor, CountingExporter, ExportMetrics, Signal};
+use super::environment::{Destination, ExportSettings};
+use super::metrics::MetricsExporter;
+use super::signal::{BoundedProcessor, CountingExporter, ExportMetrics, SignalExportState};
 use super::spans::SharedProcessor;
 use super::transport::{Connection, SharedHeaders, Transport};
 use super::{BoxedLayer, TelemetryError, logs as log_lines};
@@ -59,23 +59,23 @@ macro_rules! exporter {
 
 /// The export pipelines of traces, metrics and logs. Each exists only if it has a configured destination.
 #[derive(Debug)]
-pub(super) struct Otlp {
+pub(super) struct OtlpExporters {
     pub(super) headers: SharedHeaders,
     resource: Resource,
     spans: Option<SdkTracerProvider>,
     logs: Option<SdkLoggerProvider>,
-    metrics: Option<(Connection, Arc<Signal>)>,
+    metrics: Option<(Connection, Arc<SignalExportState>)>,
     metrics_interval: Duration,
     /// Ends the export of metrics.
     stop: CancellationToken,
     tasks: TaskTracker,
 }
 
-impl Otlp {
+impl OtlpExporters {
     /// Builds the pipelines, if any signal has a destination. Opens no connection yet, but needs a runtime.
     pub(super) fn new(
         settings: &Settings,
-        export: &Export,
+        export: &ExportSettings,
         roles: Roles,
         counters: &ExportMetrics,
     ) -> Result<Option<Self>, TelemetryError> {
@@ -83,11 +83,12 @@ impl Otlp {
             return Ok(None);
         }
         let headers = Arc::new(RwLock::new(secrets::otlp_headers(settings)?));
-        let resource = resource(&node_name(settings), roles, export.service_name.clone());
+        let resource = build_resource(&node_name(settings), roles, export.service_name.clone());
         let connect = |name, destination: &Option<Destination>, limit| {
             let connection = destination.as_ref().map(|it| Connection::new(it, &headers)).transpose()?;
             Ok::<_, TelemetryError>(
-                connection.map(|it| (it.clone(), Signal::new(name, &it.receiver(), limit, counters))),
+                connection
+                    .map(|it| (it.clone(), SignalExportState::new(name, &it.receiver_address(), limit, counters))),
             )
         };
         let (traces, logs) = (
@@ -136,7 +137,7 @@ impl Otlp {
     /// Starts exporting a registry's metrics.
     pub(super) fn export_metrics(&self, registry: Arc<Registry>) {
         if let Some((connection, signal)) = self.metrics.clone() {
-            let export = MetricsExport::new(connection, &self.resource, registry, signal);
+            let export = MetricsExporter::new(connection, &self.resource, registry, signal);
             self.tasks.spawn(export.run(self.metrics_interval, self.stop.clone()));
         }
     }
@@ -159,7 +160,7 @@ impl Otlp {
 }
 
 /// Builds the OpenTelemetry resource from the node's role and name. `OTEL_RESOURCE_ATTRIBUTES` and `OTEL_SERVICE_NAME` override them.
-fn resource(node: &str, roles: Roles, service_name: Option<String>) -> Resource {
+fn build_resource(node: &str, roles: Roles, service_name: Option<String>) -> Resource {
     let service = match roles {
         Roles::All => "vesta",
         Roles::ConnectionManager => "vesta-connection-manager",
@@ -178,18 +179,18 @@ fn resource(node: &str, roles: Roles, service_name: Option<String>) -> Resource 
 /// Builds the span export pipeline, and installs the global [`Tracer`], which sends message and login spans to it.
 fn tracer_provider(
     connection: &Connection,
-    signal: Arc<Signal>,
+    signal: Arc<SignalExportState>,
     resource: &Resource,
-    export: &Export,
+    export: &ExportSettings,
 ) -> Result<SdkTracerProvider, TelemetryError> {
     let exporter = CountingExporter { signal: signal.clone(), exporter: exporter!(SpanExporter, connection)? };
-    let batches = trace::BatchConfigBuilder::default().with_max_queue_size(signal.limit).build();
+    let batches = trace::BatchConfigBuilder::default().with_max_queue_size(signal.queue_limit).build();
     let processor = BatchSpanProcessor::builder(exporter).with_batch_config(batches).build();
     let processor = SharedProcessor::new(BoundedProcessor { signal, processor }, resource);
     let shared = processor.clone();
     Tracer::new(export.tracer, move |span| shared.export(span)).install();
     // Spans of node operations, such as a database migration, are rare, so all of them are sampled.
-    let sampler = if export.tracer.ratio > 0.0 { Sampler::AlwaysOn } else { Sampler::AlwaysOff };
+    let sampler = if export.tracer.sampling_ratio > 0.0 { Sampler::AlwaysOn } else { Sampler::AlwaysOff };
     Ok(SdkTracerProvider::builder()
         .with_resource(resource.clone())
         .with_sampler(sampler)
@@ -199,11 +200,11 @@ fn tracer_provider(
 
 fn logger_provider(
     connection: &Connection,
-    signal: Arc<Signal>,
+    signal: Arc<SignalExportState>,
     resource: &Resource,
 ) -> Result<SdkLoggerProvider, TelemetryError> {
     let exporter = CountingExporter { signal: signal.clone(), exporter: exporter!(LogExporter, connection)? };
-    let batches = logs::BatchConfigBuilder::default().with_max_queue_size(signal.limit).build();
+    let batches = logs::BatchConfigBuilder::default().with_max_queue_size(signal.queue_limit).build();
     let processor = BatchLogProcessor::builder(exporter).with_batch_config(batches).build();
     Ok(SdkLoggerProvider::builder()
         .with_resource(resource.clone())
@@ -220,7 +221,7 @@ mod tests {
     use super::*;
 
     /// Creates a span and waits until it is exported or dropped.
-    async fn send_span(otlp: &Otlp, name: &'static str) -> OTelSdkResult {
+    async fn send_span(otlp: &OtlpExporters, name: &'static str) -> OTelSdkResult {
         let spans = otlp.spans.clone().expect("spans are exported");
         drop(spans.tracer("test").start(name));
         tokio::task::spawn_blocking(move || spans.force_flush()).await.expect("flushed")
@@ -230,8 +231,8 @@ mod tests {
     async fn exporter_reconnects_after_a_collector_outage() {
         let (port, metrics) = (ReservedPort::new(), ExportMetrics::default());
         let settings = settings(&port.address());
-        let export = Export::resolve(&settings.telemetry, []).unwrap();
-        let otlp = Otlp::new(&settings, &export, Roles::All, &metrics).expect("settings").expect("a receiver");
+        let export = ExportSettings::resolve(&settings.telemetry, []).unwrap();
+        let otlp = OtlpExporters::new(&settings, &export, Roles::All, &metrics).expect("settings").expect("a receiver");
         assert!(send_span(&otlp, "lost").await.is_err());
 
         let (sink, _running) = TestReceiver::start(port);

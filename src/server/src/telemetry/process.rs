@@ -21,10 +21,10 @@ pub(super) struct ProcessCollector {
 
 /// The exported fields of `/proc/self/stat`, in seconds.
 #[derive(Debug, PartialEq)]
-struct Stat {
+struct ProcStat {
     cpu_seconds: f64,
     /// The process's start time, relative to boot.
-    start_seconds: f64,
+    start_time_seconds: f64,
 }
 
 impl ProcessCollector {
@@ -37,24 +37,26 @@ impl ProcessCollector {
 impl Collector for ProcessCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let encoder = &mut encoder;
-        let resident = read("/proc/self/status").and_then(|text| resident_bytes(&text));
+        let resident = read_file("/proc/self/status").and_then(|text| resident_bytes(&text));
         encode_gauge(encoder, "process_resident_memory_bytes", "Resident memory.", resident)?;
         let open = fs::read_dir("/proc/self/fd").ok().map(|files| files.count() as u64);
         encode_gauge(encoder, "process_open_fds", "Open files and sockets.", open)?;
-        let limit = read("/proc/self/limits").and_then(|text| open_files_limit(&text));
+        let limit = read_file("/proc/self/limits").and_then(|text| open_files_limit(&text));
         encode_gauge(encoder, "process_max_fds", "Limit on open files and sockets.", limit)?;
-        if let Some(stat) = read("/proc/self/stat").and_then(|text| parse_stat(&text)) {
+        if let Some(stat) = read_file("/proc/self/stat").and_then(|text| parse_stat(&text)) {
             encode_counter(encoder, "process_cpu_seconds", "CPU time used.", stat.cpu_seconds)?;
-            let start_time =
-                read("/proc/stat").and_then(|text| boot_time(&text)).map(|start_time| start_time + stat.start_seconds);
+            let start_time = read_file("/proc/stat")
+                .and_then(|text| boot_time(&text))
+                .map(|start_time| start_time + stat.start_time_seconds);
             encode_gauge(
                 encoder,
                 "process_start_time_seconds",
                 "Start time of the process, in seconds since 1970.",
                 start_time,
             )?;
-            let age =
-                read("/proc/uptime").and_then(|text| first_number(&text)).map(|uptime| uptime - stat.start_seconds);
+            let age = read_file("/proc/uptime")
+                .and_then(|text| first_number(&text))
+                .map(|uptime| uptime - stat.start_time_seconds);
             encode_gauge(encoder, "process_uptime_seconds", "Time since the process started.", age)?;
         }
         self.runtime.as_ref().map_or(Ok(()), |runtime| encode_runtime(encoder, runtime))
@@ -90,40 +92,40 @@ fn encode_counter(encoder: &mut DescriptorEncoder<'_>, name: &str, help: &str, v
 }
 
 /// Reads a `/proc` file. These live in kernel memory, so the read never blocks on a disk.
-fn read(path: &str) -> Option<String> {
+fn read_file(path: &str) -> Option<String> {
     fs::read_to_string(path).ok()
 }
 
 /// Parses the line `VmRSS:      1234 kB` of `/proc/self/status`.
 fn resident_bytes(status: &str) -> Option<u64> {
-    let kibibytes: u64 = line_after(status, "VmRSS:")?.split_whitespace().next()?.parse().ok()?;
+    let kibibytes: u64 = rest_of_line_after(status, "VmRSS:")?.split_whitespace().next()?.parse().ok()?;
     Some(kibibytes * 1024)
 }
 
 /// The soft limit in `Max open files   20000   20000   files` of `/proc/self/limits`. None if there is no limit.
 fn open_files_limit(limits: &str) -> Option<u64> {
-    line_after(limits, "Max open files")?.split_whitespace().next()?.parse().ok()
+    rest_of_line_after(limits, "Max open files")?.split_whitespace().next()?.parse().ok()
 }
 
 /// Parses fields 14 (user time), 15 (system time) and 22 (start time) of `/proc/self/stat`; see proc(5). Field 2 is the process name in
 /// parentheses, which may itself contain spaces and parentheses.
-fn parse_stat(stat: &str) -> Option<Stat> {
+fn parse_stat(stat: &str) -> Option<ProcStat> {
     let (_, after_name) = stat.rsplit_once(')')?;
     let fields: Vec<&str> = after_name.split_whitespace().collect();
     let seconds = |field: usize| Some(fields.get(field - 3)?.parse::<u64>().ok()? as f64 / TICKS_PER_SECOND);
-    Some(Stat { cpu_seconds: seconds(14)? + seconds(15)?, start_seconds: seconds(22)? })
+    Some(ProcStat { cpu_seconds: seconds(14)? + seconds(15)?, start_time_seconds: seconds(22)? })
 }
 
 /// Parses `btime` of `/proc/stat`: the boot time in seconds since the Unix epoch.
 fn boot_time(stat: &str) -> Option<f64> {
-    first_number(line_after(stat, "btime ")?)
+    first_number(rest_of_line_after(stat, "btime ")?)
 }
 
 fn first_number(text: &str) -> Option<f64> {
     text.split_whitespace().next()?.parse().ok()
 }
 
-fn line_after<'text>(text: &'text str, key: &str) -> Option<&'text str> {
+fn rest_of_line_after<'text>(text: &'text str, key: &str) -> Option<&'text str> {
     text.lines().find_map(|line| line.strip_prefix(key))
 }
 
@@ -144,7 +146,10 @@ mod tests {
         assert_eq!(open_files_limit(limits), Some(20_000));
         assert_eq!(open_files_limit("Max open files   unlimited   unlimited   files\n"), None);
         let stat_with_parentheses_in_name = "7 (a) R 1 (b) S 1 7 7 0 -1 0 9 0 0 0 150 50 0 0 20 0 4 0 1234 0 0";
-        assert_eq!(parse_stat(stat_with_parentheses_in_name), Some(Stat { cpu_seconds: 2.0, start_seconds: 12.34 }));
+        assert_eq!(
+            parse_stat(stat_with_parentheses_in_name),
+            Some(ProcStat { cpu_seconds: 2.0, start_time_seconds: 12.34 })
+        );
         assert_eq!(boot_time("cpu 1 2 3\nbtime 1700000000\n"), Some(1_700_000_000.0));
         assert_eq!(parse_stat(""), None);
     }
@@ -157,7 +162,7 @@ mod tests {
         let mut scraped = String::new();
         text::encode(&mut scraped, &registry).expect("encoded");
         let value_of = |name: &str| {
-            let line = line_after(&scraped, &format!("{name} "));
+            let line = rest_of_line_after(&scraped, &format!("{name} "));
             line.and_then(first_number).unwrap_or_else(|| panic!("{name} in {scraped}"))
         };
         assert!(value_of("process_resident_memory_bytes") > 0.0);

@@ -36,8 +36,8 @@ struct SignalLabel {
 /// The export counters of all signals. Clones share the counters.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExportMetrics {
-    exported: Family<SignalLabel, Counter>,
-    dropped: Family<SignalLabel, Counter>,
+    exported_items: Family<SignalLabel, Counter>,
+    dropped_items: Family<SignalLabel, Counter>,
 }
 
 impl ExportMetrics {
@@ -45,83 +45,86 @@ impl ExportMetrics {
     pub(super) fn register(&self, registry: &mut Registry) {
         for signal in ["traces", "metrics", "logs"] {
             // Each series starts at zero, so that its first increase is visible.
-            self.exported.get_or_create_owned(&SignalLabel { signal });
-            self.dropped(signal);
+            self.exported_items.get_or_create_owned(&SignalLabel { signal });
+            self.dropped_counter(signal);
         }
         let registry = registry.sub_registry_with_prefix("vesta_telemetry");
         let exported = "Spans, metric points and log records accepted by the OTLP receiver";
-        registry.register("exported", exported, self.exported.clone());
+        registry.register("exported", exported, self.exported_items.clone());
         let dropped = "Spans, metric points and log records that could not be exported, and log lines dropped while stderr was blocked";
-        registry.register("dropped", dropped, self.dropped.clone());
+        registry.register("dropped", dropped, self.dropped_items.clone());
     }
 
     /// The counter of a signal's dropped items.
-    pub(super) fn dropped(&self, signal: &'static str) -> Counter {
-        self.dropped.get_or_create_owned(&SignalLabel { signal })
+    pub(super) fn dropped_counter(&self, signal: &'static str) -> Counter {
+        self.dropped_items.get_or_create_owned(&SignalLabel { signal })
     }
 }
 
 /// The export state of one OpenTelemetry signal: traces, metrics or logs. It logs once when the receiver fails, and once on recovery.
 #[derive(Debug)]
-pub(super) struct Signal {
+pub(super) struct SignalExportState {
     name: &'static str,
     /// The receiver's address, for log messages.
-    receiver: String,
+    receiver_address: String,
     /// The maximum number of queued items.
-    pub(super) limit: usize,
+    pub(super) queue_limit: usize,
     queue: &'static Queue,
-    queued: AtomicUsize,
+    queued_items: AtomicUsize,
     is_failing: AtomicBool,
-    exported: Counter,
-    dropped: Counter,
+    exported_items: Counter,
+    dropped_items: Counter,
 }
 
-impl Signal {
+impl SignalExportState {
     /// Creates the state of the signal `name`, which is exported to `receiver` and counted in `metrics`.
-    pub(super) fn new(name: &'static str, receiver: &str, limit: usize, metrics: &ExportMetrics) -> Arc<Self> {
+    pub(super) fn new(name: &'static str, receiver: &str, queue_limit: usize, metrics: &ExportMetrics) -> Arc<Self> {
         Arc::new(Self {
             name,
-            receiver: receiver.into(),
-            limit,
+            receiver_address: receiver.into(),
+            queue_limit,
             queue: if name == "traces" { &SPAN_QUEUE } else { &LOG_QUEUE },
-            queued: AtomicUsize::new(0),
+            queued_items: AtomicUsize::new(0),
             is_failing: AtomicBool::new(false),
-            exported: metrics.exported.get_or_create_owned(&SignalLabel { signal: name }),
-            dropped: metrics.dropped(name),
+            exported_items: metrics.exported_items.get_or_create_owned(&SignalLabel { signal: name }),
+            dropped_items: metrics.dropped_counter(name),
         })
     }
 
     /// Reserves queue space for one item. If the queue is full, counts the item as dropped and returns false.
     fn try_reserve(&self) -> bool {
-        let queued = self.queued.fetch_add(1, Ordering::Relaxed) + 1;
-        if queued > self.limit {
-            self.queued.fetch_sub(1, Ordering::Relaxed);
-            self.dropped.inc();
+        let queued = self.queued_items.fetch_add(1, Ordering::Relaxed) + 1;
+        if queued > self.queue_limit {
+            self.queued_items.fetch_sub(1, Ordering::Relaxed);
+            self.dropped_items.inc();
             self.queue.record_overflow();
             return false;
         }
-        self.queue.report(QueueLevel::of(queued, self.limit));
+        self.queue.report_level(QueueLevel::new(queued, self.queue_limit));
         true
     }
 
     /// Releases the queue space of exported or dropped items, and records the outcome.
     fn finish_batch(&self, items: usize, result: &OTelSdkResult) {
-        self.queue.report(QueueLevel::of(self.queued.fetch_sub(items, Ordering::Relaxed) - items, self.limit));
+        self.queue.report_level(QueueLevel::new(
+            self.queued_items.fetch_sub(items, Ordering::Relaxed) - items,
+            self.queue_limit,
+        ));
         self.record_outcome(items, result.as_ref().err());
     }
 
     /// Records that items were exported, or dropped because of an error.
     pub(super) fn record_outcome(&self, items: usize, error: Option<impl Display>) {
-        let Self { name, receiver, .. } = self;
+        let Self { name, receiver_address: receiver, .. } = self;
         match error {
             None => {
-                self.exported.inc_by(items as u64);
+                self.exported_items.inc_by(items as u64);
                 if self.is_failing.swap(false, Ordering::Relaxed) {
                     tracing::info!(signal = name, receiver, "telemetry export has recovered");
                 }
             }
             Some(error) => {
-                self.dropped.inc_by(items as u64);
+                self.dropped_items.inc_by(items as u64);
                 if !self.is_failing.swap(true, Ordering::Relaxed) {
                     tracing::warn!(signal = name, receiver, %error, "telemetry export failed; dropping data until the OTLP receiver accepts it");
                 }
@@ -133,7 +136,7 @@ impl Signal {
 /// A processor that drops items when the signal's queue is full.
 #[derive(Debug)]
 pub(super) struct BoundedProcessor<P> {
-    pub(super) signal: Arc<Signal>,
+    pub(super) signal: Arc<SignalExportState>,
     pub(super) processor: P,
 }
 
@@ -184,7 +187,7 @@ impl<P: LogProcessor> LogProcessor for BoundedProcessor<P> {
 /// An exporter that counts its successes and failures.
 #[derive(Debug)]
 pub(super) struct CountingExporter<E> {
-    pub(super) signal: Arc<Signal>,
+    pub(super) signal: Arc<SignalExportState>,
     pub(super) exporter: E,
 }
 
@@ -235,7 +238,7 @@ mod tests {
 
     #[test]
     fn collector_outage_and_recovery_are_each_logged_once() {
-        let signal = Signal::new("logs", "http://sink", QUEUE_LIMIT, &ExportMetrics::default());
+        let signal = SignalExportState::new("logs", "http://sink", QUEUE_LIMIT, &ExportMetrics::default());
         let lines = CapturedLog::default();
         let layer = logs::format_layer(LogFormat::Human, lines.clone(), false);
         tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), || {
@@ -253,14 +256,14 @@ mod tests {
             "{outage_line}"
         );
         assert!(recovery_line.contains("INFO") && recovery_line.contains("recovered"), "{recovery_line}");
-        assert_eq!((signal.exported.get(), signal.dropped.get()), (5, 5));
+        assert_eq!((signal.exported_items.get(), signal.dropped_items.get()), (5, 5));
     }
 
     #[test]
     fn export_queue_is_bounded_and_drops_are_counted() {
-        let signal = Signal::new("traces", "http://sink", QUEUE_LIMIT, &ExportMetrics::default());
+        let signal = SignalExportState::new("traces", "http://sink", QUEUE_LIMIT, &ExportMetrics::default());
         let admitted = (0..QUEUE_LIMIT + 3).filter(|_| signal.try_reserve()).count();
-        assert_eq!((admitted, signal.dropped.get()), (QUEUE_LIMIT, 3));
+        assert_eq!((admitted, signal.dropped_items.get()), (QUEUE_LIMIT, 3));
         signal.finish_batch(512, &Ok(()));
         assert!(signal.try_reserve(), "the queue has space again");
     }

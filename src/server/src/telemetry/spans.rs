@@ -8,7 +8,7 @@ use opentelemetry::{Context, InstrumentationScope, KeyValue};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::error::OTelSdkResult;
 use opentelemetry_sdk::trace::{BatchSpanProcessor, Span, SpanData, SpanProcessor};
-use vesta_telemetry::{FinishedSpan, Value};
+use vesta_telemetry::{AttributeValue, FinishedSpan};
 
 use super::signal::BoundedProcessor;
 
@@ -24,11 +24,11 @@ impl SharedProcessor {
 
     pub(super) fn export(&self, span: FinishedSpan) {
         let time = |micros| UNIX_EPOCH + Duration::from_micros(micros);
-        let attribute = |(key, value): (&'static str, Value)| match value {
-            Value::Text(text) => KeyValue::new(key, text),
-            Value::Number(number) => KeyValue::new(key, number as i64),
+        let attribute = |(key, value): (&'static str, AttributeValue)| match value {
+            AttributeValue::Text(text) => KeyValue::new(key, text),
+            AttributeValue::Number(number) => KeyValue::new(key, number as i64),
         };
-        let error_type = span.error.map(|error| ("error.type", Value::Text(error)));
+        let error_type = span.error.map(|error| ("error.type", AttributeValue::Text(error)));
         let (trace_id, span_id) = (span.trace_id.into(), span.span_id.into());
         self.on_end(SpanData {
             span_context: SpanContext::new(trace_id, span_id, TraceFlags::SAMPLED, false, TraceState::NONE),
@@ -36,8 +36,8 @@ impl SharedProcessor {
             parent_span_is_remote: false,
             span_kind: if span.parent_id.is_none() { SpanKind::Server } else { SpanKind::Internal },
             name: span.name.into(),
-            start_time: time(span.start),
-            end_time: time(span.end),
+            start_time: time(span.start_micros),
+            end_time: time(span.end_micros),
             attributes: span.attributes.into_iter().chain(error_type).map(attribute).collect(),
             dropped_attributes_count: 0,
             events: Default::default(),

@@ -16,30 +16,32 @@ use tracing_subscriber::fmt::writer::MakeWriterExt;
 const QUEUED_LINES_MAX: usize = 8_192;
 
 /// Returns the log writer, and a guard that flushes the remaining lines within about a second when it is dropped.
-pub(super) fn writer(dropped: Counter) -> (impl for<'writer> MakeWriter<'writer> + Send + Sync, WorkerGuard) {
-    let (queue, guard) = Queue::new(io::stderr(), dropped);
+pub(super) fn non_blocking_writer(
+    dropped: Counter,
+) -> (impl for<'writer> MakeWriter<'writer> + Send + Sync, WorkerGuard) {
+    let (queue, guard) = QueuedWriter::new(io::stderr(), dropped);
     (io::stderr.with_max_level(Level::ERROR).or_else(move || queue.clone()), guard)
 }
 
 #[derive(Clone)]
-struct Queue {
+struct QueuedWriter {
     lines: NonBlocking,
-    dropped: Counter,
+    dropped_lines: Counter,
 }
 
-impl Queue {
-    fn new(destination: impl Write + Send + 'static, dropped: Counter) -> (Self, WorkerGuard) {
+impl QueuedWriter {
+    fn new(destination: impl Write + Send + 'static, dropped_lines: Counter) -> (Self, WorkerGuard) {
         let builder = NonBlockingBuilder::default().buffered_lines_limit(QUEUED_LINES_MAX).thread_name("stderr");
         let (lines, guard) = builder.lossy(true).finish(destination);
-        (Self { lines, dropped }, guard)
+        (Self { lines, dropped_lines }, guard)
     }
 }
 
-impl Write for Queue {
+impl Write for QueuedWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let written = self.lines.write(line);
         let dropped = self.lines.error_counter().dropped_lines() as u64;
-        self.dropped.inner().fetch_max(dropped, Ordering::Relaxed);
+        self.dropped_lines.inner().fetch_max(dropped, Ordering::Relaxed);
         written
     }
 
@@ -58,7 +60,7 @@ mod tests {
     fn each_line_is_written_or_counted_as_dropped_with_a_slow_reader() {
         const LINE: &[u8] = &[b'.'; 100];
         let ((mut reader, writer), dropped) = (io::pipe().expect("a pipe"), Counter::default());
-        let (mut queue, guard) = Queue::new(writer, dropped.clone());
+        let (mut queue, guard) = QueuedWriter::new(writer, dropped.clone());
         (0..4 * QUEUED_LINES_MAX).for_each(|_| queue.write_all(LINE).expect("a lossy write never fails"));
         assert!(dropped.get() > 0);
         let mut written_bytes = vec![0; (4 * QUEUED_LINES_MAX - dropped.get() as usize) * LINE.len()];

@@ -58,11 +58,11 @@ impl MakeWriter<'_> for CapturedLog {
 
 /// An OTLP receiver that records the data it receives.
 #[derive(Clone, Default)]
-pub(super) struct TestReceiver(Arc<Mutex<Received>>);
+pub(super) struct TestReceiver(Arc<Mutex<ReceivedTelemetry>>);
 
 /// The data that a [`TestReceiver`] has received.
 #[derive(Default)]
-pub(super) struct Received {
+pub(super) struct ReceivedTelemetry {
     pub(super) resources: Vec<Resource>,
     pub(super) logs: Vec<LogRecord>,
     pub(super) spans: Vec<Span>,
@@ -71,7 +71,7 @@ pub(super) struct Received {
     api_keys: Vec<Option<String>>,
 }
 
-impl Received {
+impl ReceivedTelemetry {
     fn record_api_key<T>(&mut self, request: &Request<T>) {
         let key = request.metadata().get("x-api-key").and_then(|key| key.to_str().ok());
         self.api_keys.push(key.map(str::to_owned));
@@ -92,7 +92,7 @@ impl TestReceiver {
         (sink, stop.drop_guard())
     }
 
-    pub(super) fn received(&self) -> MutexGuard<'_, Received> {
+    pub(super) fn received(&self) -> MutexGuard<'_, ReceivedTelemetry> {
         self.0.lock().expect("no receiver has panicked")
     }
 }
@@ -173,7 +173,7 @@ pub(super) fn settings(receiver: &str) -> Settings {
 /// Builds telemetry that writes nothing to stderr, and records a span and some events from the server and its libraries.
 fn telemetry_with_sample_events(receiver: &str, metrics: &ExportMetrics) -> Telemetry {
     let settings = settings(receiver);
-    let export = Export::resolve(&settings.telemetry, []).expect("a valid address");
+    let export = ExportSettings::resolve(&settings.telemetry, []).expect("a valid address");
     let (dispatch, telemetry) =
         build(&settings, &export, Roles::SessionRouter, std::io::sink, false, metrics).expect("telemetry");
     tracing::dispatcher::with_default(&dispatch, || {
@@ -257,7 +257,7 @@ async fn unresponsive_collector_does_not_block_shutdown() {
 #[test]
 fn spans_are_disabled_without_a_receiver() {
     let settings = Settings::default();
-    let export = Export::resolve(&settings.telemetry, []).unwrap();
+    let export = ExportSettings::resolve(&settings.telemetry, []).unwrap();
     let (dispatch, _) = build(&settings, &export, Roles::All, std::io::sink, false, &ExportMetrics::default()).unwrap();
     let span = tracing::info_span!("a span");
     assert!(dispatch.register_callsite(span.metadata().unwrap()).is_never());

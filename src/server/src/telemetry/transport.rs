@@ -61,7 +61,7 @@ impl Connection {
     }
 
     /// The receiver's scheme, host and port. The rest of its URL may hold a secret.
-    pub(super) fn receiver(&self) -> String {
+    pub(super) fn receiver_address(&self) -> String {
         self.destination.url.origin().ascii_serialization()
     }
 
@@ -124,12 +124,12 @@ fn grpc_channel(destination: &Destination) -> Result<Channel, HttpError> {
     if destination.url.scheme() == "http" {
         return Ok(endpoint.connect_lazy());
     }
-    let mut tls = match &destination.ca {
-        Some(ca) => ClientTlsConfig::new().ca_certificate(Certificate::from_pem(read(ca)?)),
+    let mut tls = match &destination.ca_file {
+        Some(ca) => ClientTlsConfig::new().ca_certificate(Certificate::from_pem(read_file(ca)?)),
         None => ClientTlsConfig::new().with_native_roots(),
     };
-    if let Some((certificate, key)) = &destination.identity {
-        tls = tls.identity(Identity::from_pem(read(certificate)?, read(key)?));
+    if let Some((certificate, key)) = &destination.client_certificate_and_key {
+        tls = tls.identity(Identity::from_pem(read_file(certificate)?, read_file(key)?));
     }
     Ok(endpoint.tls_config(tls)?.connect_lazy())
 }
@@ -142,16 +142,17 @@ fn http_client(destination: &Destination) -> Result<reqwest::Client, HttpError> 
         // Plain HTTP needs no CA certificates, and the system may have none to load.
         return Ok(builder.tls_certs_only([]).build()?);
     }
-    if let Some(ca) = &destination.ca {
-        builder = builder.tls_certs_only(reqwest::Certificate::from_pem_bundle(&read(ca)?)?);
+    if let Some(ca) = &destination.ca_file {
+        builder = builder.tls_certs_only(reqwest::Certificate::from_pem_bundle(&read_file(ca)?)?);
     }
-    if let Some((certificate, key)) = &destination.identity {
-        builder = builder.identity(reqwest::Identity::from_pem(&[read(certificate)?, read(key)?].join(&b'\n'))?);
+    if let Some((certificate, key)) = &destination.client_certificate_and_key {
+        builder =
+            builder.identity(reqwest::Identity::from_pem(&[read_file(certificate)?, read_file(key)?].join(&b'\n'))?);
     }
     Ok(builder.build()?)
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, String> {
+fn read_file(path: &Path) -> Result<Vec<u8>, String> {
     std::fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
 }
 

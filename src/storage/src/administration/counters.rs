@@ -6,7 +6,7 @@ use crate::SqlStore;
 
 impl SqlStore {
     /// Increments a counter and returns its new value. An expired counter restarts at 1, and then expires at `until`.
-    pub async fn raise_counter(&self, name: &str, now: u64, until: u64) -> Result<u64, StoreError> {
+    pub async fn increment_counter(&self, name: &str, now: u64, until: u64) -> Result<u64, StoreError> {
         let sql = "INSERT INTO admin_counters AS c (name, count, until) VALUES ($1, 1, $3) ON CONFLICT (name) DO UPDATE SET \
                    count = CASE WHEN c.until <= $2 THEN 1 ELSE c.count + 1 END, \
                    until = CASE WHEN c.until <= $2 THEN $3 ELSE c.until END RETURNING count";
@@ -15,7 +15,7 @@ impl SqlStore {
     }
 
     /// Decrements a counter, but not below zero.
-    pub async fn lower_counter(&self, name: &str) -> Result<(), StoreError> {
+    pub async fn decrement_counter(&self, name: &str) -> Result<(), StoreError> {
         let sql = "UPDATE admin_counters SET count = count - 1 WHERE name = $1 AND count > 0";
         self.query(sql, &[name.into()]).await.map(drop)
     }

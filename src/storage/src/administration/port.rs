@@ -19,19 +19,19 @@ impl Database for SqlStore {
         range: Range<&str>,
         limit: u64,
     ) -> Result<Vec<AccountValue>, StoreError> {
-        SqlStore::values_at(self, domain, key, range, limit).await
+        SqlStore::account_values_in_range(self, domain, key, range, limit).await
     }
 
-    async fn next_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError> {
-        SqlStore::next_value(self, key, after).await
+    async fn next_owner_with_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError> {
+        SqlStore::next_account_value(self, key, after).await
     }
 
     async fn owners_with_value(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError> {
-        SqlStore::holders_of(self, key, preferred).await
+        SqlStore::accounts_with_key(self, key, preferred).await
     }
 
     async fn accounts_created_before(&self, domain: &str, key: &str, before: u64) -> Result<Vec<BareJid>, StoreError> {
-        SqlStore::older_accounts_with(self, domain, key, before).await
+        SqlStore::accounts_with_key_created_before(self, domain, key, before).await
     }
 
     async fn items_after(&self, after: &Item, head_bytes: usize) -> Result<Vec<Item>, StoreError> {

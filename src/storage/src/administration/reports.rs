@@ -19,13 +19,13 @@ impl SqlStore {
     }
 
     /// The state of a host's directory synchronization.
-    pub async fn directory_state(&self, host: &str) -> Result<Option<String>, StoreError> {
+    pub async fn directory_sync_state(&self, host: &str) -> Result<Option<String>, StoreError> {
         let rows = self.query("SELECT state FROM directory_state WHERE domain = $1", &[host.into()]).await?;
         rows.first().map(|row| row.text("state")).transpose()
     }
 
     /// Replaces the state of a host's directory synchronization.
-    pub async fn put_directory_state(&self, host: &str, state: &str) -> Result<(), StoreError> {
+    pub async fn put_directory_sync_state(&self, host: &str, state: &str) -> Result<(), StoreError> {
         let sql = "INSERT INTO directory_state (domain, state) VALUES ($1, $2) ON CONFLICT (domain) DO UPDATE SET state = excluded.state";
         self.query(sql, &[host.into(), state.into()]).await.map(drop)
     }

@@ -34,7 +34,7 @@ impl SqlStore {
     }
 
     /// The number of settings and the sum of their change times. Callers compare the pair to detect changes.
-    pub async fn settings_summary(&self) -> Result<(u64, u64), StoreError> {
+    pub async fn settings_fingerprint(&self) -> Result<(u64, u64), StoreError> {
         let sql = "SELECT COUNT(*) AS count, CAST(COALESCE(SUM(changed_at), 0) AS BIGINT) AS sum FROM runtime_settings";
         self.query(sql, &[]).await?.first().map_or(Ok((0, 0)), |row| Ok((row.number("count")?, row.number("sum")?)))
     }

@@ -13,7 +13,7 @@ const ROWS_PER_STATEMENT: usize = 500;
 
 impl SqlStore {
     /// Adds to a day's statistics. Each tuple is a host, a metric, a subject and the amount to add.
-    pub async fn add_counts(&self, day: u64, counts: &[(String, &str, String, u64)]) -> Result<(), StoreError> {
+    pub async fn add_daily_counts(&self, day: u64, counts: &[(String, &str, String, u64)]) -> Result<(), StoreError> {
         let sql = self.for_dialect(
         "INSERT INTO statistics AS s (domain, metric, day, subject, value) SELECT e ->> 0, e ->> 1, $2, e ->> 2, (e ->> 3)::bigint \
          FROM json_array_elements($1::json) e ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = s.value + excluded.value",
@@ -82,14 +82,14 @@ impl SqlStore {
     }
 
     /// Records the size in bytes of a host's stored data for one day.
-    pub async fn set_storage_figure(&self, host: &str, day: u64, bytes: u64) -> Result<(), StoreError> {
+    pub async fn set_daily_storage_bytes(&self, host: &str, day: u64, bytes: u64) -> Result<(), StoreError> {
         let sql = "INSERT INTO statistics (domain, metric, day, subject, value) VALUES ($1, 'storage', $2, '', $3) \
                ON CONFLICT (domain, metric, day, subject) DO UPDATE SET value = excluded.value";
         self.query(sql, &[host.into(), day.into(), bytes.into()]).await.map(drop)
     }
 
     /// A host's totals since a day, by day and metric.
-    pub async fn daily_figures(&self, host: &str, since: u64) -> Result<BTreeMap<(u64, String), u64>, StoreError> {
+    pub async fn daily_totals(&self, host: &str, since: u64) -> Result<BTreeMap<(u64, String), u64>, StoreError> {
         let sql = "SELECT day, metric, value FROM statistics WHERE domain = $1 AND day >= $2 AND metric IN \
                ('daily_active', 'monthly_active', 'messages', 'logins', 'new_accounts', 'accounts', 'storage')";
         let rows = self.query(sql, &[host.into(), since.into()]).await?;

@@ -16,7 +16,7 @@ pub struct StoredUser {
     /// When the account was created.
     pub created_at: u64,
     /// When the account was last active.
-    pub seen_at: Option<u64>,
+    pub last_seen_at: Option<u64>,
     /// The client that the account used when it was last active.
     pub client: Option<String>,
 }
@@ -77,7 +77,7 @@ fn read_user(row: &Record) -> Result<StoredUser, StoreError> {
         account: row.text("account")?,
         is_locked: row.optional_text("locked")?.is_some(),
         created_at: row.number("created_at")?,
-        seen_at: Some(row.number("seen_at")?).filter(|time| *time > 0),
+        last_seen_at: Some(row.number("seen_at")?).filter(|time| *time > 0),
         client: row.optional_text("client")?,
     })
 }

@@ -32,7 +32,7 @@ fn read_account_value(row: &Record) -> Result<AccountValue, StoreError> {
 
 impl SqlStore {
     /// The values under `key` of at most `limit` accounts of a domain whose JIDs are in `range`, in JID order.
-    pub async fn values_at(
+    pub async fn account_values_in_range(
         &self,
         domain: &str,
         key: &str,
@@ -46,14 +46,19 @@ impl SqlStore {
     }
 
     /// The next 10,000 accounts and entities of all domains after `after`, each with its value under `key`, which is empty if it has none.
-    pub async fn all_accounts_with(&self, key: &str, after: &str) -> Result<Vec<AccountValue>, StoreError> {
+    pub async fn all_account_values_after(&self, key: &str, after: &str) -> Result<Vec<AccountValue>, StoreError> {
         let sql = "SELECT a.account, a.created_at, COALESCE((SELECT value FROM account_data d WHERE d.account = a.account AND d.key = $2), $3) AS value \
                FROM accounts a WHERE a.account > $1 ORDER BY a.account LIMIT 10000";
         self.query(sql, &[after.into(), key.into(), b""[..].into()]).await?.iter().map(read_account_value).collect()
     }
 
     /// The accounts of a domain that have a value under `key` and were created before `before`.
-    pub async fn older_accounts_with(&self, domain: &str, key: &str, before: u64) -> Result<Vec<BareJid>, StoreError> {
+    pub async fn accounts_with_key_created_before(
+        &self,
+        domain: &str,
+        key: &str,
+        before: u64,
+    ) -> Result<Vec<BareJid>, StoreError> {
         let sql = "SELECT a.account FROM accounts a JOIN account_data d ON d.account = a.account AND d.key = $3 \
                    WHERE a.domain = $1 AND a.created_at < $2 ORDER BY a.account";
         let rows = self.query(sql, &[domain.into(), before.into(), key.into()]).await?;
@@ -61,7 +66,7 @@ impl SqlStore {
     }
 
     /// The first account after `after` that has a value under `key`, with that value.
-    pub async fn next_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError> {
+    pub async fn next_account_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError> {
         let sql = "SELECT account, value FROM account_data WHERE key = $2 AND account > $1 ORDER BY account LIMIT 1";
         let rows = self.query(sql, &[after.into(), key.into()]).await?;
         rows.first().map(|row| Ok((row.text("account")?, row.bytes("value")?))).transpose()
@@ -69,7 +74,7 @@ impl SqlStore {
 
     /// All accounts that have a value under `key`. Each comes with its value under `preferred` if it has one, or else its value under
     /// `key`.
-    pub async fn holders_of(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError> {
+    pub async fn accounts_with_key(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError> {
         let sql = "SELECT d.account, COALESCE((SELECT value FROM account_data g WHERE g.account = d.account AND g.key = $2), d.value) AS head \
                    FROM account_data d WHERE d.key = $1 ORDER BY d.account";
         let rows = self.query(sql, &[key.into(), preferred.into()]).await?;

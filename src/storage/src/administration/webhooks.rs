@@ -20,7 +20,7 @@ pub struct StoredDelivery {
     /// When the event happened.
     pub created_at: u64,
     /// When the next attempt is due.
-    pub due_at: u64,
+    pub next_attempt_at: u64,
     /// The response or error of the last attempt.
     pub response: String,
 }
@@ -75,7 +75,7 @@ impl SqlStore {
     }
 
     /// Records an attempt's outcome, the body to keep, and when the next attempt is `due`.
-    pub async fn finish_attempt(
+    pub async fn finish_delivery_attempt(
         &self,
         webhook: &str,
         id: &str,
@@ -108,7 +108,7 @@ impl SqlStore {
                 status: row.text("status")?,
                 attempts: row.number("attempts")?,
                 created_at: row.number("created_at")?,
-                due_at: row.number("due_at")?,
+                next_attempt_at: row.number("due_at")?,
                 response: row.text("response")?,
             })
         };

@@ -10,7 +10,7 @@ use sqlx::query::Query;
 use sqlx::sqlite::{Sqlite, SqliteArguments};
 
 use super::{Connection, Database, Row, Value, bind, fetch_on_pooled_connection};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 
 /// The row counts of the SQLite statements. Rows fill the largest size first, and the remainder uses the smallest size that fits.
 const SQLITE_CHUNK_ROWS: [usize; 7] = [1, 2, 4, 8, 16, 32, 64];
@@ -28,8 +28,8 @@ pub(crate) enum ColumnType {
 /// A bulk statement and the column types of its `rows`.
 pub(crate) struct BulkStatement {
     column_types: Vec<ColumnType>,
-    postgres: String,
-    sqlite: [String; SQLITE_CHUNK_ROWS.len()],
+    postgres_sql: String,
+    sqlite_sql: [String; SQLITE_CHUNK_ROWS.len()],
 }
 
 impl BulkStatement {
@@ -53,8 +53,8 @@ impl BulkStatement {
         let row = format!("({})", vec!["?"; columns.len()].join(", "));
         Self {
             column_types: columns.iter().map(|(_, kind)| *kind).collect(),
-            postgres: with(format!("SELECT {}", arrays.join(", ")), postgres),
-            sqlite: SQLITE_CHUNK_ROWS
+            postgres_sql: with(format!("SELECT {}", arrays.join(", ")), postgres),
+            sqlite_sql: SQLITE_CHUNK_ROWS
                 .map(|size| with(format!("VALUES {}", vec![row.as_str(); size].join(", ")), sqlite)),
         }
     }
@@ -62,7 +62,7 @@ impl BulkStatement {
     /// The text for PostgreSQL, and the texts for SQLite.
     #[cfg(test)]
     pub(crate) fn sql_texts(&self) -> (&str, &[String]) {
-        (&self.postgres, &self.sqlite)
+        (&self.postgres_sql, &self.sqlite_sql)
     }
 }
 
@@ -79,15 +79,15 @@ impl ColumnType {
 
 impl Database {
     /// Runs a bulk statement on a pooled connection, and returns its result rows.
-    pub(crate) async fn bulk_rows(
+    pub(crate) async fn fetch_bulk_rows(
         &self,
         bulk: &'static BulkStatement,
         values: &[Value<'_>],
-    ) -> Result<Vec<Row>, Fault> {
+    ) -> Result<Vec<Row>, DatabaseFault> {
         let mut rows = Vec::new();
         match self {
             Database::Sqlite { pool, .. } => {
-                for chunk in bulk.in_chunks(values) {
+                for chunk in bulk.split_into_chunks(values) {
                     let found = fetch_on_pooled_connection(pool.acquire().await?, chunk.bind()?).await?;
                     rows.extend(found.into_iter().map(Row::Sqlite));
                 }
@@ -107,11 +107,11 @@ impl Connection {
         &mut self,
         bulk: &'static BulkStatement,
         values: &[Value<'_>],
-    ) -> Result<Vec<Row>, Fault> {
+    ) -> Result<Vec<Row>, DatabaseFault> {
         let mut rows = Vec::new();
         match self {
             Connection::Sqlite(connection) => {
-                for chunk in bulk.in_chunks(values) {
+                for chunk in bulk.split_into_chunks(values) {
                     let found = chunk.bind()?.fetch_all(&mut **connection).await?;
                     rows.extend(found.into_iter().map(Row::Sqlite));
                 }
@@ -129,10 +129,10 @@ impl Connection {
         &mut self,
         bulk: &'static BulkStatement,
         values: &[Value<'_>],
-    ) -> Result<(), Fault> {
+    ) -> Result<(), DatabaseFault> {
         match self {
             Connection::Sqlite(connection) => {
-                for chunk in bulk.in_chunks(values) {
+                for chunk in bulk.split_into_chunks(values) {
                     chunk.bind()?.execute(&mut **connection).await?;
                 }
             }
@@ -163,24 +163,24 @@ impl<'v> Chunk<'v, '_> {
 }
 
 impl BulkStatement {
-    fn in_chunks<'v, 'a>(&'static self, values: &'v [Value<'a>]) -> impl Iterator<Item = Chunk<'v, 'a>> {
+    fn split_into_chunks<'v, 'a>(&'static self, values: &'v [Value<'a>]) -> impl Iterator<Item = Chunk<'v, 'a>> {
         let columns = self.column_types.len();
         values.chunks(Self::ATOMIC_ROWS_MAX * columns).filter_map(move |values| {
             let size = SQLITE_CHUNK_ROWS.iter().position(|size| size * columns >= values.len())?;
             Some(Chunk {
-                sql: self.sqlite[size].as_str(),
+                sql: self.sqlite_sql[size].as_str(),
                 values,
                 padding: SQLITE_CHUNK_ROWS[size] * columns - values.len(),
             })
         })
     }
 
-    fn bind_arrays<'q>(&'static self, values: &[Value<'_>]) -> Result<Query<'q, Postgres, PgArguments>, Fault> {
+    fn bind_arrays<'q>(&'static self, values: &[Value<'_>]) -> Result<Query<'q, Postgres, PgArguments>, DatabaseFault> {
         crate::metrics::METRICS.statements.inc();
         let mut arguments = PgArguments::default();
         // Reserve once to avoid repeated reallocation: a full batch is several hundred KiB.
-        Arguments::reserve(&mut arguments, self.column_types.len(), values.iter().map(Value::size).sum());
-        let mut query = sqlx::query_with::<Postgres, _>(self.postgres.as_str(), arguments);
+        Arguments::reserve(&mut arguments, self.column_types.len(), values.iter().map(Value::size_bytes).sum());
+        let mut query = sqlx::query_with::<Postgres, _>(self.postgres_sql.as_str(), arguments);
         for (column, kind) in self.column_types.iter().enumerate() {
             let values = values.iter().skip(column).step_by(self.column_types.len());
             let bound = match kind {
@@ -217,11 +217,11 @@ impl BulkStatement {
 fn collect_column<'v, 'a: 'v, T>(
     values: impl Iterator<Item = &'v Value<'a>>,
     convert: impl Fn(Value<'a>) -> Option<T>,
-) -> Result<Vec<T>, Fault> {
+) -> Result<Vec<T>, DatabaseFault> {
     let mut column = Vec::with_capacity(values.size_hint().0);
     for value in values {
         let value = convert(*value);
-        column.push(value.ok_or_else(|| Fault::Broken("a value's type does not match its column".into()))?);
+        column.push(value.ok_or_else(|| DatabaseFault::Broken("a value's type does not match its column".into()))?);
     }
     Ok(column)
 }
@@ -232,29 +232,32 @@ mod tests {
 
     use super::*;
 
-    static BULK: LazyLock<BulkStatement> = LazyLock::new(|| {
+    static BULK_STATEMENT: LazyLock<BulkStatement> = LazyLock::new(|| {
         BulkStatement::new(&[("a", ColumnType::Integer), ("b", ColumnType::Text)], "SELECT a, b FROM rows")
     });
 
     #[test]
     fn bulk_rows_bind_as_arrays_on_postgres_and_single_values_on_sqlite() {
         let arrays = "WITH rows (a, b) AS (SELECT unnest($1::bigint[]), unnest($2::text[])) SELECT a, b FROM rows";
-        assert_eq!(BULK.postgres, arrays);
-        assert_eq!(BULK.sqlite[0], "WITH rows (a, b) AS (VALUES (?, ?)) SELECT a, b FROM rows");
+        assert_eq!(BULK_STATEMENT.postgres_sql, arrays);
+        assert_eq!(BULK_STATEMENT.sqlite_sql[0], "WITH rows (a, b) AS (VALUES (?, ?)) SELECT a, b FROM rows");
     }
 
     #[test]
     fn sqlite_bulk_insert_uses_or_fail_to_avoid_statement_rollback() {
         let bulk = BulkStatement::new(&[("a", ColumnType::Integer)], "INSERT INTO t SELECT a FROM rows");
-        assert_eq!(bulk.sqlite[0], "WITH rows (a) AS (VALUES (?)) INSERT OR FAIL INTO t SELECT a FROM rows");
-        assert!(bulk.postgres.ends_with(" INSERT INTO t SELECT a FROM rows"), "PostgreSQL has no OR FAIL");
+        assert_eq!(bulk.sqlite_sql[0], "WITH rows (a) AS (VALUES (?)) INSERT OR FAIL INTO t SELECT a FROM rows");
+        assert!(bulk.postgres_sql.ends_with(" INSERT INTO t SELECT a FROM rows"), "PostgreSQL has no OR FAIL");
     }
 
     #[test]
     fn bulk_rows_are_split_into_fixed_size_chunks() {
         let values = [Value::Integer(1), Value::Text("one")].repeat(64 + 64 + 28);
-        let chunks: Vec<_> = BULK.in_chunks(&values).map(|chunk| (chunk.values.len() / 2, chunk.padding / 2)).collect();
+        let chunks: Vec<_> = BULK_STATEMENT
+            .split_into_chunks(&values)
+            .map(|chunk| (chunk.values.len() / 2, chunk.padding / 2))
+            .collect();
         assert_eq!(chunks, [(64, 0), (64, 0), (28, 4)]);
-        assert_eq!(BULK.in_chunks(&[]).count(), 0);
+        assert_eq!(BULK_STATEMENT.split_into_chunks(&[]).count(), 0);
     }
 }

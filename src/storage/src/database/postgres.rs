@@ -9,7 +9,7 @@ use sqlx::{ConnectOptions, Executor, PgConnection, PgPool, Row};
 
 use super::{OPERATION_TIMEOUT, ignoring_unknown_migrations, postgres_url, with_timeout};
 use crate::PostgresOptions;
-use crate::fault::{Fault, OpenError};
+use crate::fault::{DatabaseFault, OpenError};
 
 static MIGRATIONS: Migrator = sqlx::migrate!("migrations/postgres");
 const MIGRATIONS_TABLE: &str = "_sqlx_migrations";
@@ -74,24 +74,24 @@ impl Server {
     }
 
     /// A connection outside the pool, for a writer.
-    pub(super) async fn connect(&self) -> Result<PgConnection, Fault> {
+    pub(super) async fn connect(&self) -> Result<PgConnection, DatabaseFault> {
         let mut connection = self.connect_unconfigured().await?;
         with_timeout(self.connect_timeout, "connecting", configure(&mut connection)).await?;
         Ok(connection)
     }
 
     /// A connection without the timeouts and planner settings.
-    pub(crate) async fn connect_unconfigured(&self) -> Result<PgConnection, Fault> {
+    pub(crate) async fn connect_unconfigured(&self) -> Result<PgConnection, DatabaseFault> {
         let options: Arc<PgConnectOptions> = self.pool.connect_options();
         with_timeout(self.connect_timeout, "connecting", options.connect()).await
     }
 
     /// Checks that the database is usable, and applies the missing migrations. An advisory lock serialises concurrent callers, and
     /// closing the connection releases it. If no migration is missing, the role needs no right to change the schema.
-    pub(super) async fn migrate(&self) -> Result<(), Fault> {
+    pub(super) async fn migrate(&self) -> Result<(), DatabaseFault> {
         let (mut connection, mut second) = (self.connect_unconfigured().await?, self.connect_unconfigured().await?);
         if with_timeout(OPERATION_TIMEOUT, "a query", pooler_shares_backends(&mut connection, &mut second)).await? {
-            return Err(Fault::Unsuitable(
+            return Err(DatabaseFault::Unsuitable(
                 "the connection pooler is in transaction or statement mode, which loses session settings and prepared \
                  statements. Set pool_mode = session in PgBouncer, or connect directly"
                     .into(),
@@ -101,7 +101,7 @@ impl Server {
         let encoding: String = connection.fetch_one("SHOW server_encoding").await?.try_get(0)?;
         // SQL_ASCII stores bytes without conversion.
         if !["UTF8", "SQL_ASCII"].contains(&encoding.as_str()) {
-            return Err(Fault::Unsuitable(format!(
+            return Err(DatabaseFault::Unsuitable(format!(
                 "its encoding is {encoding}, which cannot store all addresses and names. Create the database with ENCODING 'UTF8'"
             )));
         }
@@ -113,9 +113,9 @@ impl Server {
         match ignoring_unknown_migrations(&MIGRATIONS)
             .run_direct(None, &mut connection, false)
             .await
-            .map_err(Fault::from)
+            .map_err(DatabaseFault::from)
         {
-            Err(Fault::Refused(reason)) => Err(Fault::Unsuitable(format!(
+            Err(DatabaseFault::Refused(reason)) => Err(DatabaseFault::Unsuitable(format!(
                 "its schema is missing or out of date, and this role may not change it ({reason}). Run `vesta migrate` as the \
                  role that owns the schema"
             ))),
@@ -154,7 +154,7 @@ async fn pooler_shares_backends(first: &mut PgConnection, second: &mut PgConnect
         || backend_pid(second).await? != second_pid)
 }
 
-async fn is_migrated(connection: &mut PgConnection) -> Result<bool, Fault> {
+async fn is_migrated(connection: &mut PgConnection) -> Result<bool, DatabaseFault> {
     let has_table: bool =
         connection.fetch_one("SELECT to_regclass('_sqlx_migrations') IS NOT NULL").await?.try_get(0)?;
     if !has_table || connection.dirty_version(MIGRATIONS_TABLE).await?.is_some() {

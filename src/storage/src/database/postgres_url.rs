@@ -33,7 +33,7 @@ const SUPPORTED_PARAMETERS: &[&str] = &[
 const ROOT_CERTIFICATE_PARAMETERS: &[&str] = &["sslrootcert", "ssl-root-cert", "ssl-ca"];
 
 /// Parses `url`. `password` takes precedence over a password in the URL.
-pub(super) fn parse(url: &str, password: Option<&str>) -> Result<PgConnectOptions, OpenError> {
+pub(crate) fn parse(url: &str, password: Option<&str>) -> Result<PgConnectOptions, OpenError> {
     let invalid = |reason: &dyn std::fmt::Display| OpenError::Url(reason.to_string());
     if !(url.starts_with("postgres://") || url.starts_with("postgresql://")) {
         return Err(invalid(&"it does not begin with postgres://"));

@@ -8,10 +8,10 @@ use vesta_xmpp::BareJid;
 
 use super::peer;
 use crate::database::{BulkStatement, ColumnType, Connection, Row, Value};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 
 /// Inserts entries known to be new. Fails if one already exists.
-static APPEND: LazyLock<BulkStatement> = LazyLock::new(|| insert_statement(""));
+static APPEND_STATEMENT: LazyLock<BulkStatement> = LazyLock::new(|| insert_statement(""));
 /// Inserts entries that may already exist. This costs more: PostgreSQL looks up each entry first, locks its slot, and writes an extra
 /// record for it.
 static APPEND_IF_MISSING: LazyLock<BulkStatement> = LazyLock::new(|| insert_statement("ON CONFLICT DO NOTHING"));
@@ -65,7 +65,7 @@ impl<'a> PendingEntries<'a> {
         &mut self,
         account: &BareJid,
         connection: &mut Connection,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), DatabaseFault> {
         match self.entries.iter().any(|(owner, _)| *owner == account) {
             true => self.flush(connection).await,
             false => Ok(()),
@@ -73,12 +73,12 @@ impl<'a> PendingEntries<'a> {
     }
 
     /// Writes the whole batch.
-    pub(crate) async fn flush(&mut self, connection: &mut Connection) -> Result<(), Fault> {
+    pub(crate) async fn flush(&mut self, connection: &mut Connection) -> Result<(), DatabaseFault> {
         // The engine may resubmit an unarchived entry (see `Change::Log`), so only archived entries are known to be new.
         let is_new = |(_, entry): &(&BareJid, &MessageEntry)| entry.archived && !self.is_retry;
         let (new, others): (Vec<_>, Vec<_>) = std::mem::take(&mut self.entries).into_iter().partition(is_new);
-        write(connection, &APPEND, &new).await?;
-        write(connection, &APPEND_IF_MISSING, &others).await?;
+        insert_entries(connection, &APPEND_STATEMENT, &new).await?;
+        insert_entries(connection, &APPEND_IF_MISSING, &others).await?;
         let count = |predicate: fn(&MessageEntry) -> bool| {
             new.iter().chain(&others).filter(|(_, entry)| predicate(entry)).count()
         };
@@ -87,11 +87,11 @@ impl<'a> PendingEntries<'a> {
     }
 }
 
-async fn write(
+async fn insert_entries(
     connection: &mut Connection,
     statement: &'static BulkStatement,
     entries: &[(&BareJid, &MessageEntry)],
-) -> Result<(), Fault> {
+) -> Result<(), DatabaseFault> {
     if entries.is_empty() {
         return Ok(());
     }
@@ -117,7 +117,7 @@ pub(super) fn entry_values<'a>(
 ) -> [Value<'a>; ENTRY_COLUMNS.len()] {
     [
         Value::Jid(account),
-        Value::number(entry.id.0),
+        Value::from_u64(entry.id.0),
         Value::Integer(peer::hash(&entry.peer)),
         Value::Jid(&entry.peer),
         Value::OptionalBytes(ingress.as_ref().map(|key| &key[..])),
@@ -129,23 +129,27 @@ pub(super) fn entry_values<'a>(
 }
 
 /// Replaces an entry's stanza.
-pub(crate) async fn replace(
+pub(crate) async fn replace_stanza(
     connection: &mut Connection,
     account: &BareJid,
     id: StoredId,
     stanza: &[u8],
-) -> Result<(), Fault> {
+) -> Result<(), DatabaseFault> {
     let sql = "UPDATE log_entries SET stanza = $3 \
                WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2";
-    let values = [Value::Text(account.as_str()), Value::number(id.0), Value::Bytes(stanza)];
+    let values = [Value::Text(account.as_str()), Value::from_u64(id.0), Value::Bytes(stanza)];
     connection.execute(sql, &values).await.map(drop)
 }
 
 /// Marks an entry as an offline message.
-pub(crate) async fn mark_offline(connection: &mut Connection, account: &BareJid, id: StoredId) -> Result<(), Fault> {
+pub(crate) async fn mark_offline(
+    connection: &mut Connection,
+    account: &BareJid,
+    id: StoredId,
+) -> Result<(), DatabaseFault> {
     let sql = "UPDATE log_entries SET waiting = TRUE \
                WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2";
-    connection.execute(sql, &[Value::Text(account.as_str()), Value::number(id.0)]).await.map(drop)
+    connection.execute(sql, &[Value::Text(account.as_str()), Value::from_u64(id.0)]).await.map(drop)
 }
 
 /// Marks the offline messages from `from` to `up_to` inclusive as delivered: deletes the unarchived ones and clears the flag on the rest.
@@ -154,8 +158,8 @@ pub(crate) async fn mark_delivered(
     account: &BareJid,
     from: StoredId,
     up_to: StoredId,
-) -> Result<(), Fault> {
-    let values = [Value::Text(account.as_str()), Value::number(from.0), Value::number(up_to.0)];
+) -> Result<(), DatabaseFault> {
+    let values = [Value::Text(account.as_str()), Value::from_u64(from.0), Value::from_u64(up_to.0)];
     // The newest entry may be deleted, so record its id to prevent reuse.
     let sql = "UPDATE logs SET last_id = (SELECT MAX(id) FROM log_entries WHERE owner = logs.number) \
                WHERE account = $1 AND last_id < (SELECT COALESCE(MAX(id), 0) FROM log_entries \
@@ -170,7 +174,7 @@ pub(crate) async fn mark_delivered(
 }
 
 /// Creates an account's message store. Accounts created by a node of an older version have none yet.
-pub(crate) async fn create_store(connection: &mut Connection, account: &BareJid) -> Result<(), Fault> {
+pub(crate) async fn create_store(connection: &mut Connection, account: &BareJid) -> Result<(), DatabaseFault> {
     let sql = "INSERT INTO logs (account) SELECT account FROM accounts WHERE account = $1 ON CONFLICT DO NOTHING";
     connection.execute(sql, &[Value::Text(account.as_str())]).await.map(drop)
 }
@@ -180,7 +184,7 @@ pub(crate) async fn load_state(
     connection: &mut Connection,
     account: &BareJid,
     recent: u32,
-) -> Result<MessageStoreState, Fault> {
+) -> Result<MessageStoreState, DatabaseFault> {
     let sql = "SELECT l.last_id, e.id, e.ingress, e.origin, (SELECT COUNT(*) FROM log_entries \
                WHERE owner = (SELECT number FROM logs WHERE account = $1) AND waiting) AS waiting \
                FROM logs l LEFT JOIN (SELECT id, ingress, origin FROM log_entries \
@@ -188,14 +192,14 @@ pub(crate) async fn load_state(
                WHERE l.account = $1";
     // Always read the newest entry, because its id may be greater than `last_id`.
     let values = [Value::Text(account.as_str()), Value::Integer(recent.max(1).into())];
-    let rows = connection.rows(sql, &values).await?;
+    let rows = connection.fetch_rows(sql, &values).await?;
     let Some(first) = rows.first() else {
         create_store(connection, account).await?;
         return Ok(MessageStoreState::default());
     };
     let mut state = MessageStoreState {
-        last: StoredId(first.number("last_id")?),
-        waiting: first.number("waiting")?,
+        last: StoredId(first.get_u64("last_id")?),
+        waiting: first.get_u64("waiting")?,
         recent: Vec::new(),
     };
     for row in &rows {
@@ -211,16 +215,17 @@ pub(crate) async fn load_state(
 type EntryDedupKeys = (StoredId, Option<DedupHash>, Option<DedupHash>);
 
 /// Reads an entry's id and deduplication keys. Returns `None` for the single all-NULL row that an empty message store yields.
-fn read_dedup_keys(row: &Row) -> Result<Option<EntryDedupKeys>, Fault> {
+fn read_dedup_keys(row: &Row) -> Result<Option<EntryDedupKeys>, DatabaseFault> {
     if row.get::<Option<i64>>("id")?.is_none() {
         return Ok(None);
     }
-    Ok(Some((StoredId(row.number("id")?), read_dedup_key(row, "ingress")?, read_dedup_key(row, "origin")?)))
+    Ok(Some((StoredId(row.get_u64("id")?), read_dedup_key(row, "ingress")?, read_dedup_key(row, "origin")?)))
 }
 
-fn read_dedup_key(row: &Row, column: &'static str) -> Result<Option<DedupHash>, Fault> {
+fn read_dedup_key(row: &Row, column: &'static str) -> Result<Option<DedupHash>, DatabaseFault> {
     let Some(bytes) = row.get::<Option<Vec<u8>>>(column)? else { return Ok(None) };
     let length = bytes.len();
-    let key = bytes.try_into().map_err(|_| Fault::Broken(format!("the column {column} holds {length} bytes")))?;
+    let key =
+        bytes.try_into().map_err(|_| DatabaseFault::Broken(format!("the column {column} holds {length} bytes")))?;
     Ok(Some(DedupHash(u128::from_be_bytes(key))))
 }

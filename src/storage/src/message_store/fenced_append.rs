@@ -11,16 +11,16 @@ use vesta_xmpp::BareJid;
 
 use super::append::{ENTRY_COLUMNS, encode_dedup_keys, entry_values, insert_sql};
 use crate::database::{BulkStatement, Connection};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 use crate::fence::{FENCE_COLUMNS, fence_values};
 
 /// The largest batch. The statement checks a fence per message, while a transaction checks one per shard.
-pub(crate) const ENTRIES_MAX: usize = 32;
-const _: () = assert!(ENTRIES_MAX <= BulkStatement::ATOMIC_ROWS_MAX);
+pub(crate) const ENTRIES_PER_STATEMENT_MAX: usize = 32;
+const _: () = assert!(ENTRIES_PER_STATEMENT_MAX <= BulkStatement::ATOMIC_ROWS_MAX);
 
 /// On PostgreSQL, the row lock makes a newer leader wait for this commit. If that leader has the lock first, the comparison is repeated
 /// with its fence. SQLite has only one writer.
-static APPEND: LazyLock<BulkStatement> = LazyLock::new(|| {
+static FENCED_APPEND_STATEMENT: LazyLock<BulkStatement> = LazyLock::new(|| {
     let insert = |lock: &str| {
         insert_sql(&format!(
             "(SELECT f.generation = rows.generation AND f.term = rows.term FROM fences f WHERE f.shard = rows.shard {lock})"
@@ -33,14 +33,14 @@ static APPEND: LazyLock<BulkStatement> = LazyLock::new(|| {
 pub(crate) type FencedEntry<'a> = (Fence, &'a BareJid, &'a MessageEntry);
 
 /// Stores all entries durably, or none. They must be sorted by shard, which is the order of the locks.
-pub(crate) async fn commit(connection: &mut Connection, entries: &[FencedEntry<'_>]) -> Result<(), Fault> {
+pub(crate) async fn commit(connection: &mut Connection, entries: &[FencedEntry<'_>]) -> Result<(), DatabaseFault> {
     let dedup_keys: Vec<_> = entries.iter().map(|(.., entry)| encode_dedup_keys(entry)).collect();
     let mut values = Vec::with_capacity(entries.len() * (ENTRY_COLUMNS.len() + FENCE_COLUMNS.len()));
     for ((fence, account, entry), keys) in entries.iter().zip(&dedup_keys) {
         values.extend(entry_values(account, entry, keys));
         values.extend(fence_values(fence));
     }
-    connection.execute_bulk(&APPEND, &values).await?;
+    connection.execute_bulk(&FENCED_APPEND_STATEMENT, &values).await?;
     crate::metrics::METRICS.record_messages(entries.len(), entries.iter().filter(|(.., entry)| entry.waiting).count());
     Ok(())
 }

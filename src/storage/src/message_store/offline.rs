@@ -32,7 +32,7 @@ pub(crate) async fn accounts_with_messages(reader: &Reader, accounts: &[BareJid]
         let last = &accounts[accounts.len() - 1];
         let padded = accounts.iter().chain(std::iter::repeat(last)).take(BATCH_SIZES[size]);
         let values: Vec<_> = padded.map(|account| Value::Text(account.as_str())).collect();
-        let rows = reader.rows(&STATEMENTS[size], &values).await?;
+        let rows = reader.fetch_rows(&STATEMENTS[size], &values).await?;
         let owners = rows.iter().map(|row| row.get::<String>("account")).collect::<Result<Vec<_>, _>>()?;
         found.extend(accounts.iter().filter(|account| owners.iter().any(|it| it == account.as_str())).cloned());
     }

@@ -9,7 +9,7 @@ use vesta_xmpp::BareJid;
 
 use super::peer;
 use crate::database::{Row, Value};
-use crate::fault::Fault;
+use crate::fault::DatabaseFault;
 use crate::reader::Reader;
 
 /// The supported batch sizes, in ids per statement. Unused parameters are padded with [`NO_ID`], so that few statements are prepared.
@@ -23,7 +23,7 @@ struct QueryShape {
     view: View,
     peer: Option<PeerKind>,
     /// An index into [`ID_BATCH_SIZES`].
-    ids: Option<usize>,
+    id_batch_size_index: Option<usize>,
     selection: Selection,
 }
 
@@ -46,7 +46,7 @@ static STATEMENTS: LazyLock<Vec<(QueryShape, String)>> = LazyLock::new(|| {
         for peer in [None, Some(PeerKind::Bare), Some(PeerKind::Full)] {
             for ids in [None, Some(0), Some(1), Some(2)] {
                 for selection in [Selection::FirstPage, Selection::LastPage, Selection::Count] {
-                    let shape = QueryShape { view, peer, ids, selection };
+                    let shape = QueryShape { view, peer, id_batch_size_index: ids, selection };
                     statements.push((shape, shape.statement()));
                 }
             }
@@ -70,7 +70,7 @@ impl QueryShape {
             View::Waiting => " AND waiting",
         };
         let mut parameter = 2;
-        if self.ids.is_none() {
+        if self.id_batch_size_index.is_none() {
             sql += " AND id > $2 AND id < $3";
             parameter = if self.selection == Selection::Count { 4 } else { 5 };
         }
@@ -78,7 +78,7 @@ impl QueryShape {
             let (hash, jid) = (parameter, parameter + 1);
             parameter += 2;
             // Offline messages are few and ids are exact, so the peer index is the wrong one for both. The unary plus disables it.
-            let sign = if self.view == View::Waiting || self.ids.is_some() { "+" } else { "" };
+            let sign = if self.view == View::Waiting || self.id_batch_size_index.is_some() { "+" } else { "" };
             sql += &format!(" AND {sign}peer_hash = ${hash}");
             sql += &match kind {
                 PeerKind::Full => format!(" AND peer = ${jid}"),
@@ -87,7 +87,7 @@ impl QueryShape {
                 }
             };
         }
-        match (self.ids, self.selection) {
+        match (self.id_batch_size_index, self.selection) {
             (Some(size), _) => {
                 let per_id_statements =
                     (parameter..).take(ID_BATCH_SIZES[size]).map(|parameter| format!("{sql} AND id = ${parameter}"));
@@ -100,9 +100,9 @@ impl QueryShape {
         sql
     }
 
-    fn cached_statement(self) -> Result<&'static str, Fault> {
+    fn cached_statement(self) -> Result<&'static str, DatabaseFault> {
         let found = STATEMENTS.iter().find(|(shape, _)| *shape == self);
-        found.map(|(_, sql)| sql.as_str()).ok_or_else(|| Fault::Broken(format!("no statement for {self:?}")))
+        found.map(|(_, sql)| sql.as_str()).ok_or_else(|| DatabaseFault::Broken(format!("no statement for {self:?}")))
     }
 }
 
@@ -119,7 +119,7 @@ impl<'a> MessageQuery<'a> {
     }
 
     /// The matching entries, in id order.
-    pub(crate) async fn page(&self) -> Result<Vec<StoredMessage>, StoreError> {
+    pub(crate) async fn fetch_page(&self) -> Result<Vec<StoredMessage>, StoreError> {
         let limit = self.query.limit as usize;
         let selection = if self.query.backwards { Selection::LastPage } else { Selection::FirstPage };
         let mut found = Vec::new();
@@ -147,7 +147,7 @@ impl<'a> MessageQuery<'a> {
         let mut count = 0;
         for ids in self.id_chunks() {
             for row in self.fetch_rows(Selection::Count, ids.as_deref()).await? {
-                count += row.number("count")?;
+                count += row.get_u64("count")?;
             }
         }
         Ok(count)
@@ -173,12 +173,12 @@ impl<'a> MessageQuery<'a> {
         let size = ids
             .map(|ids| ID_BATCH_SIZES.iter().position(|size| *size >= ids.len()).unwrap_or(ID_BATCH_SIZES.len() - 1));
         let peer_kind = peer.as_ref().map(|peer| if peer.is_full() { PeerKind::Full } else { PeerKind::Bare });
-        let shape = QueryShape { view: *view, peer: peer_kind, ids: size, selection };
+        let shape = QueryShape { view: *view, peer: peer_kind, id_batch_size_index: size, selection };
         let mut values = vec![Value::Text(self.account.as_str())];
         if ids.is_none() {
             values.extend([
-                after.map_or(NO_ID, |StoredId(id)| Value::number(id)),
-                before.map_or(Value::Integer(i64::MAX), |StoredId(id)| Value::number(id)),
+                after.map_or(NO_ID, |StoredId(id)| Value::from_u64(id)),
+                before.map_or(Value::Integer(i64::MAX), |StoredId(id)| Value::from_u64(id)),
             ]);
             if selection != Selection::Count {
                 values.push(Value::Integer((*limit).into()));
@@ -188,16 +188,16 @@ impl<'a> MessageQuery<'a> {
             values.extend([Value::Integer(peer::hash(peer)), Value::Text(peer.as_str())]);
         }
         if let (Some(ids), Some(size)) = (ids, size) {
-            let ids = ids.iter().map(|StoredId(id)| Value::number(*id));
+            let ids = ids.iter().map(|StoredId(id)| Value::from_u64(*id));
             values.extend(ids.chain(std::iter::repeat(NO_ID)).take(ID_BATCH_SIZES[size]));
         }
-        self.reader.rows(shape.cached_statement()?, &values).await
+        self.reader.fetch_rows(shape.cached_statement()?, &values).await
     }
 }
 
-fn read_message(row: &Row) -> Result<StoredMessage, Fault> {
+fn read_message(row: &Row) -> Result<StoredMessage, DatabaseFault> {
     Ok(StoredMessage {
-        id: StoredId(row.number("id")?),
+        id: StoredId(row.get_u64("id")?),
         archived: row.get("archived")?,
         stanza: row.get::<Vec<u8>>("stanza")?.into(),
     })
@@ -218,7 +218,7 @@ pub(super) enum PlannedIndex {
 #[cfg(test)]
 pub(super) fn planned_statements() -> impl Iterator<Item = (PlannedIndex, &'static str)> {
     STATEMENTS.iter().map(|(shape, sql)| {
-        let index = match (shape.view, shape.ids, shape.peer) {
+        let index = match (shape.view, shape.id_batch_size_index, shape.peer) {
             (_, Some(_), _) => PlannedIndex::KeyById,
             (View::Waiting, None, _) => PlannedIndex::Offline,
             (View::Archived, None, Some(_)) => PlannedIndex::Peer,

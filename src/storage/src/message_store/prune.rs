@@ -50,7 +50,7 @@ impl Pruner {
             let last_page = accounts.len() < ACCOUNTS_PER_STATEMENT as usize;
             for row in accounts {
                 if row.get("aged")? {
-                    deleted += delete_expired(reader, row.number("number")?, before, limit - deleted).await?;
+                    deleted += delete_expired(reader, row.get_u64("number")?, before, limit - deleted).await?;
                     if deleted == limit {
                         break;
                     }
@@ -74,30 +74,32 @@ async fn next_accounts(reader: &Reader, host: &str, after: &str, before: StoredI
                FROM (SELECT account FROM accounts WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $4) a \
                LEFT JOIN logs l ON l.account = a.account ORDER BY a.account";
     let values =
-        [Value::Text(host), Value::Text(after), Value::number(before.0), Value::Integer(ACCOUNTS_PER_STATEMENT)];
-    reader.rows(sql, &values).await
+        [Value::Text(host), Value::Text(after), Value::from_u64(before.0), Value::Integer(ACCOUNTS_PER_STATEMENT)];
+    reader.fetch_rows(sql, &values).await
 }
 
 /// Deletes up to `limit` of an account's oldest expired entries.
 async fn delete_expired(reader: &Reader, number: u64, before: StoredId, limit: u64) -> Result<u64, StoreError> {
-    let number = Value::number(number);
+    let number = Value::from_u64(number);
     // The newest entry may be deleted, so record its id to prevent reuse. The update is harmless if the deletion does not follow.
     let sql = "UPDATE logs SET last_id = (SELECT MAX(id) FROM log_entries WHERE owner = $1) WHERE number = $1 \
                AND (SELECT MAX(id) FROM log_entries WHERE owner = $1) BETWEEN last_id + 1 AND $2";
-    reader.rows(sql, &[number, Value::number(before.0)]).await?;
+    reader.fetch_rows(sql, &[number, Value::from_u64(before.0)]).await?;
     // Delete a range, so that the primary key finds it however large the store is. An entry that becomes an offline message meanwhile is
     // kept.
     let sql = "DELETE FROM log_entries WHERE owner = $1 AND NOT waiting AND id <= (SELECT MAX(id) FROM (SELECT id \
                FROM log_entries WHERE owner = $1 AND id < $2 AND NOT waiting ORDER BY id LIMIT $3) AS oldest) RETURNING id";
-    let deleted = reader.rows(sql, &[number, Value::number(before.0), Value::number(limit)]).await?;
+    let deleted = reader.fetch_rows(sql, &[number, Value::from_u64(before.0), Value::from_u64(limit)]).await?;
     remove_from_search_index(reader, number, &deleted).await?;
     Ok(deleted.len() as u64)
 }
 
 /// Removes deleted entries, and any older ones, from the search index.
 async fn remove_from_search_index(reader: &Reader, number: Value<'_>, deleted: &[Row]) -> Result<(), StoreError> {
-    if let Some(last) = deleted.iter().filter_map(|row| row.number("id").ok()).max() {
-        reader.rows("DELETE FROM search_entries WHERE owner = $1 AND id <= $2", &[number, Value::number(last)]).await?;
+    if let Some(last) = deleted.iter().filter_map(|row| row.get_u64("id").ok()).max() {
+        reader
+            .fetch_rows("DELETE FROM search_entries WHERE owner = $1 AND id <= $2", &[number, Value::from_u64(last)])
+            .await?;
     }
     Ok(())
 }
@@ -106,7 +108,7 @@ async fn remove_from_search_index(reader: &Reader, number: Value<'_>, deleted: &
 async fn clear_search_index(reader: &Reader, number: Value<'_>, batch_size: u64) -> Result<(), StoreError> {
     let sql = "DELETE FROM search_entries WHERE owner = $1 AND id IN \
                (SELECT id FROM search_entries WHERE owner = $1 ORDER BY id LIMIT $2) RETURNING id";
-    while reader.rows(sql, &[number, Value::number(batch_size)]).await?.len() as u64 == batch_size {}
+    while reader.fetch_rows(sql, &[number, Value::from_u64(batch_size)]).await?.len() as u64 == batch_size {}
     Ok(())
 }
 
@@ -115,18 +117,18 @@ async fn prune_removed_accounts(reader: &Reader, limit: u64) -> Result<u64, Stor
     let mut deleted = 0;
     while deleted < limit {
         let sql = "SELECT CAST(number AS BIGINT) AS number FROM logs WHERE account IS NULL ORDER BY number LIMIT 1";
-        let Some(row) = reader.row(sql, &[]).await? else { break };
-        let number = Value::number(row.number("number")?);
+        let Some(row) = reader.fetch_optional_row(sql, &[]).await? else { break };
+        let number = Value::from_u64(row.get_u64("number")?);
         let sql = "DELETE FROM log_entries WHERE owner = $1 AND id <= (SELECT MAX(id) FROM (SELECT id \
                    FROM log_entries WHERE owner = $1 ORDER BY id LIMIT $2) AS oldest) RETURNING id";
         let remaining = limit - deleted;
-        let found = reader.rows(sql, &[number, Value::number(remaining)]).await?;
+        let found = reader.fetch_rows(sql, &[number, Value::from_u64(remaining)]).await?;
         remove_from_search_index(reader, number, &found).await?;
         let found = found.len() as u64;
         deleted += found;
         if found < remaining {
             clear_search_index(reader, number, limit).await?;
-            reader.rows("DELETE FROM logs WHERE number = $1 AND account IS NULL", &[number]).await?;
+            reader.fetch_rows("DELETE FROM logs WHERE number = $1 AND account IS NULL", &[number]).await?;
         }
     }
     Ok(deleted)

@@ -6,24 +6,25 @@ use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{AccessChange, Change};
 use vesta_xmpp::sasl::Hash;
 
-use crate::support::{LEADER, TestDatabase, account};
+use crate::support::{LEADER_FENCE, TestDatabase, create_account};
 
-fn put(key: impl Into<String>) -> Change {
+fn put_change(key: impl Into<String>) -> Change {
     Change::DataPut { key: key.into(), value: "<identity/>".into() }
 }
 
-pub async fn a_verifier_comes_with_its_generation_unless_another_provider_owns_the_account(database: &TestDatabase) {
+pub async fn verifier_is_read_with_its_generation_unless_another_provider_owns_the_account(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@m.example").await;
+    let romeo = create_account(&store, "romeo@m.example").await;
     let mut generation = store.access(&romeo).await.expect("read").expect("an account").generation;
     for (provider, owner) in
         [("certificate", None), ("oidc", Some("oidc")), ("ldap", Some("ldap")), ("internal", Some("internal"))]
     {
-        let change = AccessChange { values: vec![put(identity_key(provider))], ..AccessChange::default() };
-        assert_eq!(store.raise_generation(LEADER, &romeo, change).await, Ok(true));
+        let change =
+            AccessChange { value_changes: vec![put_change(identity_key(provider))], ..AccessChange::default() };
+        assert_eq!(store.increment_credential_generation(LEADER_FENCE, &romeo, change).await, Ok(true));
         let access = store.access(&romeo).await.expect("read").expect("an account");
-        assert!(access.check(Some(generation)).is_err() && access.has_password);
-        assert_eq!(access.owner(), owner);
+        assert!(access.check_credential(Some(generation)).is_err() && access.has_password);
+        assert_eq!(access.owning_provider(), owner);
         generation = access.generation;
         let found = store.login_verifier(&romeo, Hash::Sha256).await.expect("read").map(|(_, generation)| generation);
         assert_eq!(found, (!access.is_external()).then_some(generation), "{provider}");
@@ -32,27 +33,33 @@ pub async fn a_verifier_comes_with_its_generation_unless_another_provider_owns_t
 
 pub async fn grants_are_found_by_their_grantee_page_by_page(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@m.example").await;
+    let romeo = create_account(&store, "romeo@m.example").await;
     let contact = |subscription| Change::RosterPut {
         version: 1,
         item: RosterItem { subscription, listed: true, ..RosterItem::new(romeo.clone()) },
     };
     for (name, changes) in [
-        ("a", vec![put("x:romeo@m.example"), put("y:z:romeo@m.example"), contact(Subscription::Both)]),
-        ("b", vec![put("x:ex-romeo@m.example"), put("x:romeo@m.example.net"), contact(Subscription::None)]),
+        ("a", vec![put_change("x:romeo@m.example"), put_change("y:z:romeo@m.example"), contact(Subscription::Both)]),
+        (
+            "b",
+            vec![put_change("x:ex-romeo@m.example"), put_change("x:romeo@m.example.net"), contact(Subscription::None)],
+        ),
         ("c", vec![contact(Subscription::From)]),
         ("d", vec![contact(Subscription::To)]),
-        ("e", vec![put("x:romeo@m.example")]),
+        ("e", vec![put_change("x:romeo@m.example")]),
     ] {
-        store.write(LEADER, &account(&store, &format!("{name}@m.example")).await, changes).await.expect("written");
+        store
+            .write(LEADER_FENCE, &create_account(&store, &format!("{name}@m.example")).await, changes)
+            .await
+            .expect("written");
     }
     for limit in [1, 2, 100] {
         let (mut holders, mut after) = (String::new(), None);
         loop {
             let page = store.grants_to(&romeo, after.as_ref(), limit).await.expect("read");
             let Some(last) = page.last() else { break };
-            after = Some(last.holder.clone());
-            holders.extend(page.iter().filter_map(|grant| grant.holder.local()));
+            after = Some(last.grantor.clone());
+            holders.extend(page.iter().filter_map(|grant| grant.grantor.local()));
         }
         assert_eq!(holders, "aaacde", "{limit}");
     }

@@ -5,11 +5,12 @@ use vesta_engine::Store;
 use vesta_engine::roster::RosterItem;
 use vesta_engine::store::{ALL_POSITIONS, Change};
 
-use crate::support::{LEADER, TestDatabase, account};
+use crate::support::{LEADER_FENCE, TestDatabase, create_account};
 
 pub async fn items_are_ordered_replaced_by_key_and_removed_by_position(database: &TestDatabase) {
     let store = database.open().await;
-    let (romeo, juliet) = (account(&store, "romeo@m.example").await, account(&store, "juliet@m.example").await);
+    let (romeo, juliet) =
+        (create_account(&store, "romeo@m.example").await, create_account(&store, "juliet@m.example").await);
     let put = |collection: &str, key: &str, position, value: &'static str| Change::ItemPut {
         collection: collection.into(),
         key: key.into(),
@@ -25,7 +26,7 @@ pub async fn items_are_ordered_replaced_by_key_and_removed_by_position(database:
         put(&long, &long, 1, "x"),
     ];
     for owner in [&romeo, &juliet] {
-        assert_eq!(store.write(LEADER, owner, changes.clone()).await, Ok(()));
+        assert_eq!(store.write(LEADER_FENCE, owner, changes.clone()).await, Ok(()));
     }
     let index = async |owner| {
         Vec::from_iter(
@@ -42,12 +43,12 @@ pub async fn items_are_ordered_replaced_by_key_and_removed_by_position(database:
     assert_eq!(Vec::from_iter(newest.into_iter().map(|(_, value)| value)), ["333", "4444"]);
     assert_eq!(store.item_bytes(&romeo).await, Ok(16 + 2 * long.len() as u64));
     assert_eq!(
-        store.write(LEADER, &romeo, vec![Change::ItemsRemove { collection: "n".into(), positions: 0..=3 }]).await,
+        store.write(LEADER_FENCE, &romeo, vec![Change::ItemsRemove { collection: "n".into(), positions: 0..=3 }]).await,
         Ok(())
     );
     assert_eq!((index(&romeo).await.len(), index(&juliet).await.len()), (1, 3));
-    assert_eq!(store.remove_account(LEADER, &juliet).await, Ok(true));
-    assert_eq!(store.item_bytes(&account(&store, "juliet@m.example").await).await, Ok(0));
+    assert_eq!(store.remove_account(LEADER_FENCE, &juliet).await, Ok(true));
+    assert_eq!(store.item_bytes(&create_account(&store, "juliet@m.example").await).await, Ok(0));
     store.close().await;
 }
 
@@ -55,8 +56,8 @@ pub async fn values_are_found_by_prefix_and_counted_by_host(database: &TestDatab
     let store = database.open().await;
     for name in ["a@m.example", "b@m.example", "a@other.example"] {
         let changes = ["m", "m:é", "m:Z", "m;", "M:a"].map(|key| Change::DataPut { key: key.into(), value: "".into() });
-        let owner = account(&store, name).await;
-        assert_eq!(store.write(LEADER, &owner, changes.into()).await, Ok(()));
+        let owner = create_account(&store, name).await;
+        assert_eq!(store.write(LEADER_FENCE, &owner, changes.into()).await, Ok(()));
         let found = store.data_with_prefix(&owner, "m:").await.expect("the store works");
         assert_eq!(Vec::from_iter(found.into_iter().map(|(key, _)| key)), ["m:Z", "m:é"]);
         assert_eq!(store.data_keys(&owner).await.map(|keys| keys.len()), Ok(5));
@@ -68,7 +69,7 @@ pub async fn values_are_found_by_prefix_and_counted_by_host(database: &TestDatab
 pub async fn concurrent_reads_each_get_their_own_rows(database: &TestDatabase) {
     let (store, mut owners) = (database.open().await, Vec::new());
     for number in 0..45 {
-        let owner = account(&store, &format!("u{number}@m.example")).await;
+        let owner = create_account(&store, &format!("u{number}@m.example")).await;
         let put = |key: &str, position| Change::ItemPut {
             collection: "n".into(),
             key: key.into(),
@@ -77,7 +78,7 @@ pub async fn concurrent_reads_each_get_their_own_rows(database: &TestDatabase) {
         };
         let value = Change::DataPut { key: format!("k{number}"), value: owner.to_string().into() };
         let contact = Change::RosterPut { version: number, item: RosterItem::new(owner.clone()) };
-        assert_eq!(store.write(LEADER, &owner, vec![put("new", 2), put("old", 1), value, contact]).await, Ok(()));
+        assert_eq!(store.write(LEADER_FENCE, &owner, vec![put("new", 2), put("old", 1), value, contact]).await, Ok(()));
         owners.push((number, owner));
     }
     join_all(owners.iter().map(async |(number, owner)| {

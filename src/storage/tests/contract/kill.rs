@@ -8,14 +8,14 @@ use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
 use vesta_storage::{PostgresOptions, SqlStore};
 
-use crate::support::{LEADER, account};
+use crate::support::{LEADER_FENCE, create_account};
 
 /// A PostgreSQL server for this test alone, run by the script `tests/postgres`.
-struct Server {
+struct PostgresServer {
     directory: PathBuf,
 }
 
-impl Server {
+impl PostgresServer {
     /// Starts or restarts the server, and returns its URL.
     fn start(&self) -> String {
         self.run_script("start")
@@ -38,7 +38,7 @@ impl Server {
     }
 }
 
-impl Drop for Server {
+impl Drop for PostgresServer {
     fn drop(&mut self) {
         self.run_script("stop");
     }
@@ -47,27 +47,27 @@ impl Drop for Server {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_postgres_loses_no_acked_writes_and_the_store_reconnects() {
     let directory = std::env::temp_dir().join(format!("vesta-postgres-killed-{}", std::process::id()));
-    let server = Server { directory };
+    let server = PostgresServer { directory };
     let short_timeout = Duration::from_millis(300);
     let options =
         PostgresOptions { connect_timeout: short_timeout, patience: short_timeout, ..PostgresOptions::default() };
     let store = SqlStore::open_postgres(&server.start(), options).await.expect("opens");
-    let romeo = account(&store, "romeo@montague.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
     let put = |number: u32| vec![Change::DataPut { key: format!("k{number}"), value: "v".into() }];
     for number in 0..100 {
-        assert_eq!(store.write(LEADER, &romeo, put(number)).await, Ok(()));
+        assert_eq!(store.write(LEADER_FENCE, &romeo, put(number)).await, Ok(()));
     }
 
     server.kill();
     // The backend process of the writer's connection may take a moment to notice that the postmaster has died.
     let mut outcome = Ok(());
     while outcome.is_ok() {
-        outcome = store.write(LEADER, &romeo, put(100)).await;
+        outcome = store.write(LEADER_FENCE, &romeo, put(100)).await;
     }
     assert!(matches!(outcome, Err(StoreError::Unavailable(_))), "{outcome:?}");
 
     server.start();
-    while store.write(LEADER, &romeo, put(101)).await.is_err() {
+    while store.write(LEADER_FENCE, &romeo, put(101)).await.is_err() {
         tokio::task::yield_now().await;
     }
     for number in (0..100).chain([101]) {

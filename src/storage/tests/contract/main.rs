@@ -51,7 +51,7 @@ contract_tests! {
     persistence::data_and_fences_survive_a_restart,
     persistence::stores_can_be_opened_concurrently,
     persistence::durability_is_reported,
-    access::a_verifier_comes_with_its_generation_unless_another_provider_owns_the_account,
+    access::verifier_is_read_with_its_generation_unless_another_provider_owns_the_account,
     access::grants_are_found_by_their_grantee_page_by_page,
     collections::items_are_ordered_replaced_by_key_and_removed_by_position,
     collections::concurrent_reads_each_get_their_own_rows,

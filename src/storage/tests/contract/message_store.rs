@@ -8,14 +8,14 @@ use vesta_engine::{Store, StoreError, Timestamp};
 use vesta_storage::SqlStore;
 use vesta_xmpp::BareJid;
 
-use crate::support::{LEADER, NOW, TestDatabase, account, jid, leader_fence};
+use crate::support::{LEADER_FENCE, NOW, TestDatabase, create_account, jid, leader_fence};
 
 const JULIET: &str = "juliet@capulet.example/balcony";
 const NURSE: &str = "nurse@capulet.example/kitchen";
 
 /// The id of an entry stored `number` milliseconds after [`NOW`].
 pub fn id(number: u64) -> StoredId {
-    StoredId::first_of(Timestamp(NOW.0 + number))
+    StoredId::first_at_or_after(Timestamp(NOW.0 + number))
 }
 
 /// An archived message.
@@ -32,26 +32,26 @@ pub fn entry(number: u64, peer: &str) -> MessageEntry {
 }
 
 /// A message that is both archived and an offline message.
-pub fn archived_offline(number: u64) -> MessageEntry {
+pub fn archived_offline_entry(number: u64) -> MessageEntry {
     MessageEntry { waiting: true, ..entry(number, JULIET) }
 }
 
 /// An offline message that is not archived.
-pub fn offline_only(number: u64) -> MessageEntry {
-    MessageEntry { archived: false, ..archived_offline(number) }
+pub fn offline_only_entry(number: u64) -> MessageEntry {
+    MessageEntry { archived: false, ..archived_offline_entry(number) }
 }
 
 pub async fn append(store: &SqlStore, account: &BareJid, entries: impl IntoIterator<Item = MessageEntry>) {
     let changes = entries.into_iter().map(Change::Log).collect();
-    assert_eq!(store.write(LEADER, account, changes).await, Ok(()));
+    assert_eq!(store.write(LEADER_FENCE, account, changes).await, Ok(()));
 }
 
 async fn mark_delivered(store: &SqlStore, account: &BareJid, up_to: StoredId) {
-    assert_eq!(store.write(LEADER, account, vec![Change::LogSettle { from: StoredId(0), up_to }]).await, Ok(()));
+    assert_eq!(store.write(LEADER_FENCE, account, vec![Change::LogSettle { from: StoredId(0), up_to }]).await, Ok(()));
 }
 
 /// A query for all archived messages.
-pub const ARCHIVED: StoredQuery = StoredQuery {
+pub const ARCHIVE_QUERY: StoredQuery = StoredQuery {
     view: View::Archived,
     peer: None,
     after: None,
@@ -60,7 +60,7 @@ pub const ARCHIVED: StoredQuery = StoredQuery {
     limit: 10_000,
     backwards: false,
 };
-pub const OFFLINE: StoredQuery = StoredQuery { view: View::Waiting, ..ARCHIVED };
+pub const OFFLINE_QUERY: StoredQuery = StoredQuery { view: View::Waiting, ..ARCHIVE_QUERY };
 
 /// An empty list of entry numbers.
 pub const NO_ENTRIES: [u64; 0] = [];
@@ -75,27 +75,27 @@ pub async fn query_entry_numbers(store: &SqlStore, account: &BareJid, query: &St
 }
 
 async fn read_store_state(store: &SqlStore, account: &BareJid) -> MessageStoreState {
-    store.log_state(LEADER, account, 0).await.expect("reads")
+    store.log_state(LEADER_FENCE, account, 0).await.expect("reads")
 }
 
 pub async fn stored_message_round_trips_unchanged(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
-    append(&store, &romeo, [entry(1, JULIET), offline_only(2)]).await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
+    append(&store, &romeo, [entry(1, JULIET), offline_only_entry(2)]).await;
     let to_stored =
         |entry: MessageEntry| StoredMessage { id: entry.id, archived: entry.archived, stanza: entry.stanza };
-    assert_eq!(store.log_page(&romeo, &ARCHIVED).await, Ok(vec![to_stored(entry(1, JULIET))]));
-    assert_eq!(store.log_page(&romeo, &OFFLINE).await, Ok(vec![to_stored(offline_only(2))]));
+    assert_eq!(store.log_page(&romeo, &ARCHIVE_QUERY).await, Ok(vec![to_stored(entry(1, JULIET))]));
+    assert_eq!(store.log_page(&romeo, &OFFLINE_QUERY).await, Ok(vec![to_stored(offline_only_entry(2))]));
     store.close().await;
 }
 
 pub async fn stored_message_is_replaced_in_place(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
     append(&store, &romeo, [entry(1, JULIET), entry(2, JULIET)]).await;
     let replace = |number| Change::LogReplace { id: id(number), stanza: "<message/>".into() };
-    assert_eq!(store.write(LEADER, &romeo, vec![replace(1), replace(3)]).await, Ok(()));
-    let found = store.log_page(&romeo, &ARCHIVED).await.expect("reads");
+    assert_eq!(store.write(LEADER_FENCE, &romeo, vec![replace(1), replace(3)]).await, Ok(()));
+    let found = store.log_page(&romeo, &ARCHIVE_QUERY).await.expect("reads");
     let stanzas: Vec<_> = found.iter().map(|message| message.stanza.clone()).collect();
     assert_eq!(stanzas, ["<message/>".into(), entry(2, JULIET).stanza]);
     store.close().await;
@@ -103,9 +103,9 @@ pub async fn stored_message_is_replaced_in_place(database: &TestDatabase) {
 
 pub async fn new_leader_reads_last_id_offline_state_and_newest_deduplication_keys(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
-    assert_eq!(store.log_state(LEADER, &romeo, 5).await, Ok(MessageStoreState::default()));
-    append(&store, &romeo, [entry(1, JULIET), archived_offline(2), offline_only(3)]).await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
+    assert_eq!(store.log_state(LEADER_FENCE, &romeo, 5).await, Ok(MessageStoreState::default()));
+    append(&store, &romeo, [entry(1, JULIET), archived_offline_entry(2), offline_only_entry(3)]).await;
     let dedup_keys = |number| {
         let entry = entry(number, JULIET);
         (entry.id, entry.ingress, entry.origin)
@@ -125,52 +125,58 @@ pub async fn new_leader_reads_last_id_offline_state_and_newest_deduplication_key
 
 pub async fn reading_message_store_state_fences_the_older_leader(database: &TestDatabase) {
     let (old, new) = (database.open().await, database.open().await);
-    let romeo = account(&old, "romeo@montague.example").await;
+    let romeo = create_account(&old, "romeo@montague.example").await;
     append(&old, &romeo, [entry(1, JULIET)]).await;
     assert_eq!(new.log_state(leader_fence(1, 2), &romeo, 0).await.map(|state| state.last), Ok(id(1)));
-    let late = old.write(LEADER, &romeo, vec![Change::Log(entry(2, JULIET))]).await;
+    let late = old.write(LEADER_FENCE, &romeo, vec![Change::Log(entry(2, JULIET))]).await;
     assert_eq!(late, Err(StoreError::Fenced));
-    assert_eq!(old.log_state(LEADER, &romeo, 0).await, Err(StoreError::Fenced));
-    assert_eq!(query_entry_numbers(&new, &romeo, &ARCHIVED).await, [1]);
+    assert_eq!(old.log_state(LEADER_FENCE, &romeo, 0).await, Err(StoreError::Fenced));
+    assert_eq!(query_entry_numbers(&new, &romeo, &ARCHIVE_QUERY).await, [1]);
     old.close().await;
     new.close().await;
 }
 
 pub async fn offline_messages_stay_pending_until_marked_delivered(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
     append(
         &store,
         &romeo,
-        [offline_only(1), archived_offline(2), entry(3, JULIET), offline_only(4), archived_offline(5)],
+        [
+            offline_only_entry(1),
+            archived_offline_entry(2),
+            entry(3, JULIET),
+            offline_only_entry(4),
+            archived_offline_entry(5),
+        ],
     )
     .await;
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [1, 2, 4, 5]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, [1, 2, 4, 5]);
     mark_delivered(&store, &romeo, id(4)).await;
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [5]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, [5]);
     assert_eq!(
-        query_entry_numbers(&store, &romeo, &ARCHIVED).await,
+        query_entry_numbers(&store, &romeo, &ARCHIVE_QUERY).await,
         [2, 3, 5],
         "unarchived messages are deleted on delivery"
     );
     assert_eq!(read_store_state(&store, &romeo).await.waiting, 1);
 
-    assert_eq!(store.write(LEADER, &romeo, vec![Change::LogWait(id(3)), Change::LogWait(id(99))]).await, Ok(()));
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [3, 5]);
+    assert_eq!(store.write(LEADER_FENCE, &romeo, vec![Change::LogWait(id(3)), Change::LogWait(id(99))]).await, Ok(()));
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, [3, 5]);
     mark_delivered(&store, &romeo, StoredId(u64::MAX)).await;
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, NO_ENTRIES);
-    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [2, 3, 5]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, NO_ENTRIES);
+    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVE_QUERY).await, [2, 3, 5]);
     store.close().await;
 }
 
 pub async fn bulk_lookup_finds_the_accounts_with_offline_messages(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
-    let benvolio = account(&store, "benvolio@montague.example").await;
-    let nurse = account(&store, "nurse@capulet.example").await;
-    append(&store, &romeo, [entry(1, JULIET), archived_offline(2)]).await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
+    let benvolio = create_account(&store, "benvolio@montague.example").await;
+    let nurse = create_account(&store, "nurse@capulet.example").await;
+    append(&store, &romeo, [entry(1, JULIET), archived_offline_entry(2)]).await;
     append(&store, &benvolio, [entry(1, JULIET)]).await;
-    append(&store, &nurse, [offline_only(1)]).await;
+    append(&store, &nurse, [offline_only_entry(1)]).await;
     assert_eq!(store.log_waits(&[]).await, Ok(Vec::new()));
     assert_eq!(store.log_waits(std::slice::from_ref(&benvolio)).await, Ok(Vec::new()));
     // More accounts than one statement queries.
@@ -182,8 +188,8 @@ pub async fn bulk_lookup_finds_the_accounts_with_offline_messages(database: &Tes
 
 pub async fn last_id_is_kept_after_its_message_is_deleted(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
-    append(&store, &romeo, [entry(1, JULIET), offline_only(2)]).await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
+    append(&store, &romeo, [entry(1, JULIET), offline_only_entry(2)]).await;
     mark_delivered(&store, &romeo, id(2)).await;
     assert_eq!(
         read_store_state(&store, &romeo).await,
@@ -200,15 +206,15 @@ pub async fn last_id_is_kept_after_its_message_is_deleted(database: &TestDatabas
 
 pub async fn message_store_changes_apply_in_order(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
     let mark_delivered = |number| Change::LogSettle { from: id(number), up_to: id(number) };
     let changes = || {
         let store_message = |entry| Change::Log(entry);
         vec![
-            store_message(offline_only(1)),
+            store_message(offline_only_entry(1)),
             mark_delivered(1),
-            store_message(offline_only(2)),
-            store_message(archived_offline(3)),
+            store_message(offline_only_entry(2)),
+            store_message(archived_offline_entry(3)),
             mark_delivered(2),
             store_message(entry(4, JULIET)),
             Change::LogWait(id(4)),
@@ -216,88 +222,91 @@ pub async fn message_store_changes_apply_in_order(database: &TestDatabase) {
     };
     // Write twice, because a commit with an unknown outcome is retried.
     for _ in 0..2 {
-        assert_eq!(store.write(LEADER, &romeo, changes()).await, Ok(()));
-        assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [3, 4]);
-        assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [3, 4]);
+        assert_eq!(store.write(LEADER_FENCE, &romeo, changes()).await, Ok(()));
+        assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, [3, 4]);
+        assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVE_QUERY).await, [3, 4]);
     }
     store.close().await;
 }
 
 pub async fn appending_an_existing_id_leaves_the_message_unchanged(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
-    append(&store, &romeo, [archived_offline(1), entry(2, JULIET)]).await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
+    append(&store, &romeo, [archived_offline_entry(1), entry(2, JULIET)]).await;
     mark_delivered(&store, &romeo, id(1)).await;
-    let other = MessageEntry { stanza: "<message/>".into(), ..archived_offline(1) };
+    let other = MessageEntry { stanza: "<message/>".into(), ..archived_offline_entry(1) };
     append(&store, &romeo, [other, entry(3, JULIET)]).await;
-    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [1, 2, 3]);
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, NO_ENTRIES);
-    assert_eq!(store.log_page(&romeo, &ARCHIVED).await.expect("reads")[0].stanza, entry(1, JULIET).stanza);
+    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVE_QUERY).await, [1, 2, 3]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, NO_ENTRIES);
+    assert_eq!(store.log_page(&romeo, &ARCHIVE_QUERY).await.expect("reads")[0].stanza, entry(1, JULIET).stanza);
     store.close().await;
 }
 
 pub async fn storing_a_message_for_a_missing_account_fails(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
     let nobody = jid("nobody@montague.example");
     let (refused, written) = tokio::join!(
-        store.write(LEADER, &nobody, vec![Change::Log(entry(1, JULIET))]),
-        store.write(LEADER, &romeo, vec![Change::Log(entry(1, JULIET))]),
+        store.write(LEADER_FENCE, &nobody, vec![Change::Log(entry(1, JULIET))]),
+        store.write(LEADER_FENCE, &romeo, vec![Change::Log(entry(1, JULIET))]),
     );
     assert!(matches!(refused, Err(StoreError::Broken(_))), "{refused:?}");
     assert_eq!(written, Ok(()), "the other write in the batch is for an existing account");
-    assert_eq!(store.log_page(&nobody, &ARCHIVED).await, Ok(Vec::new()));
-    assert_eq!(store.log_count(&nobody, &ARCHIVED).await, Ok(0));
+    assert_eq!(store.log_page(&nobody, &ARCHIVE_QUERY).await, Ok(Vec::new()));
+    assert_eq!(store.log_count(&nobody, &ARCHIVE_QUERY).await, Ok(0));
     store.close().await;
 }
 
 pub async fn message_query_applies_all_filters_together(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
-    let tybalt = account(&store, "tybalt@capulet.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
+    let tybalt = create_account(&store, "tybalt@capulet.example").await;
     let peers =
         [JULIET, NURSE, "juliet@capulet.example", "juliet@capulet.example/balcony2", "juliet@capulet.example.net/x"];
     append(&store, &romeo, (1..=20).map(|number| entry(number, peers[number as usize % 5]))).await;
-    append(&store, &romeo, (21..=24).map(offline_only)).await;
+    append(&store, &romeo, (21..=24).map(offline_only_entry)).await;
     append(&store, &tybalt, (1..=20).map(|number| entry(number, JULIET))).await;
 
     let peer_filter = |peer: &str| Some(peer.parse().expect("a JID"));
     let id_filter = |numbers: &[u64]| Some(numbers.iter().map(|number| id(*number)).collect());
-    let juliet = StoredQuery { peer: peer_filter("juliet@capulet.example"), ..ARCHIVED };
+    let juliet = StoredQuery { peer: peer_filter("juliet@capulet.example"), ..ARCHIVE_QUERY };
     let cases = [
-        (ARCHIVED, (1..=20).collect::<Vec<u64>>()),
-        (StoredQuery { limit: 3, ..ARCHIVED }, vec![1, 2, 3]),
-        (StoredQuery { limit: 3, backwards: true, ..ARCHIVED }, vec![18, 19, 20]),
-        (StoredQuery { limit: 0, ..ARCHIVED }, vec![]),
-        (StoredQuery { after: Some(id(17)), ..ARCHIVED }, vec![18, 19, 20]),
-        (StoredQuery { after: Some(StoredId(id(17).0 - 1)), before: Some(id(19)), ..ARCHIVED }, vec![17, 18]),
-        (StoredQuery { after: Some(id(5)), limit: 2, ..ARCHIVED }, vec![6, 7]),
-        (StoredQuery { before: Some(id(5)), limit: 2, backwards: true, ..ARCHIVED }, vec![3, 4]),
-        (StoredQuery { after: Some(StoredId(u64::MAX)), ..ARCHIVED }, vec![]),
-        (StoredQuery { before: Some(StoredId(0)), ..ARCHIVED }, vec![]),
+        (ARCHIVE_QUERY, (1..=20).collect::<Vec<u64>>()),
+        (StoredQuery { limit: 3, ..ARCHIVE_QUERY }, vec![1, 2, 3]),
+        (StoredQuery { limit: 3, backwards: true, ..ARCHIVE_QUERY }, vec![18, 19, 20]),
+        (StoredQuery { limit: 0, ..ARCHIVE_QUERY }, vec![]),
+        (StoredQuery { after: Some(id(17)), ..ARCHIVE_QUERY }, vec![18, 19, 20]),
+        (StoredQuery { after: Some(StoredId(id(17).0 - 1)), before: Some(id(19)), ..ARCHIVE_QUERY }, vec![17, 18]),
+        (StoredQuery { after: Some(id(5)), limit: 2, ..ARCHIVE_QUERY }, vec![6, 7]),
+        (StoredQuery { before: Some(id(5)), limit: 2, backwards: true, ..ARCHIVE_QUERY }, vec![3, 4]),
+        (StoredQuery { after: Some(StoredId(u64::MAX)), ..ARCHIVE_QUERY }, vec![]),
+        (StoredQuery { before: Some(StoredId(0)), ..ARCHIVE_QUERY }, vec![]),
         (juliet.clone(), vec![2, 3, 5, 7, 8, 10, 12, 13, 15, 17, 18, 20]),
         (StoredQuery { limit: 2, backwards: true, ..juliet.clone() }, vec![18, 20]),
         (StoredQuery { after: Some(id(5)), before: Some(id(12)), ..juliet.clone() }, vec![7, 8, 10]),
-        (StoredQuery { peer: peer_filter(JULIET), ..ARCHIVED }, vec![5, 10, 15, 20]),
+        (StoredQuery { peer: peer_filter(JULIET), ..ARCHIVE_QUERY }, vec![5, 10, 15, 20]),
         (
             StoredQuery {
                 peer: peer_filter("juliet@capulet.example/balcony2"),
                 after: Some(id(3)),
                 limit: 2,
-                ..ARCHIVED
+                ..ARCHIVE_QUERY
             },
             vec![8, 13],
         ),
-        (StoredQuery { peer: peer_filter("romeo@montague.example"), ..ARCHIVED }, vec![]),
-        (StoredQuery { ids: id_filter(&[4, 2, 99, 4, 22]), ..ARCHIVED }, vec![2, 4]),
-        (StoredQuery { ids: id_filter(&[2, 4, 7]), limit: 2, backwards: true, ..ARCHIVED }, vec![4, 7]),
+        (StoredQuery { peer: peer_filter("romeo@montague.example"), ..ARCHIVE_QUERY }, vec![]),
+        (StoredQuery { ids: id_filter(&[4, 2, 99, 4, 22]), ..ARCHIVE_QUERY }, vec![2, 4]),
+        (StoredQuery { ids: id_filter(&[2, 4, 7]), limit: 2, backwards: true, ..ARCHIVE_QUERY }, vec![4, 7]),
         (StoredQuery { ids: id_filter(&[2, 4, 7]), after: Some(id(2)), ..juliet }, vec![7]),
-        (StoredQuery { ids: id_filter(&[]), ..ARCHIVED }, vec![]),
-        (StoredQuery { ids: Some((0..400).map(id).collect()), limit: 19, ..ARCHIVED }, (1..=19).collect()),
-        (StoredQuery { ids: Some((0..400).map(id).collect()), limit: 2, backwards: true, ..ARCHIVED }, vec![19, 20]),
-        (OFFLINE, vec![21, 22, 23, 24]),
-        (StoredQuery { peer: peer_filter(JULIET), after: Some(id(21)), limit: 2, ..OFFLINE }, vec![22, 23]),
-        (StoredQuery { ids: id_filter(&[1, 24]), ..OFFLINE }, vec![24]),
+        (StoredQuery { ids: id_filter(&[]), ..ARCHIVE_QUERY }, vec![]),
+        (StoredQuery { ids: Some((0..400).map(id).collect()), limit: 19, ..ARCHIVE_QUERY }, (1..=19).collect()),
+        (
+            StoredQuery { ids: Some((0..400).map(id).collect()), limit: 2, backwards: true, ..ARCHIVE_QUERY },
+            vec![19, 20],
+        ),
+        (OFFLINE_QUERY, vec![21, 22, 23, 24]),
+        (StoredQuery { peer: peer_filter(JULIET), after: Some(id(21)), limit: 2, ..OFFLINE_QUERY }, vec![22, 23]),
+        (StoredQuery { ids: id_filter(&[1, 24]), ..OFFLINE_QUERY }, vec![24]),
     ];
     for (query, expected) in cases {
         assert_eq!(query_entry_numbers(&store, &romeo, &query).await, expected, "{query:?}");
@@ -307,19 +316,19 @@ pub async fn message_query_applies_all_filters_together(database: &TestDatabase)
 
 pub async fn messages_of_a_removed_account_are_unreadable_and_get_pruned(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
-    append(&store, &romeo, (1..=5).map(offline_only)).await;
-    assert_eq!(store.remove_account(LEADER, &romeo).await, Ok(true));
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, NO_ENTRIES);
+    let romeo = create_account(&store, "romeo@montague.example").await;
+    append(&store, &romeo, (1..=5).map(offline_only_entry)).await;
+    assert_eq!(store.remove_account(LEADER_FENCE, &romeo).await, Ok(true));
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, NO_ENTRIES);
 
     // A new account with the same name starts empty, and pruning the old account's messages does not affect it.
-    account(&store, "romeo@montague.example").await;
+    create_account(&store, "romeo@montague.example").await;
     assert_eq!(read_store_state(&store, &romeo).await, MessageStoreState::default());
     append(&store, &romeo, [entry(1, JULIET)]).await;
     assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(3), "pruned regardless of host and age");
     assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(2));
     assert_eq!(store.log_prune("capulet.example", StoredId(0), 3).await, Ok(0));
-    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [1]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVE_QUERY).await, [1]);
     store.close().await;
 }
 
@@ -328,14 +337,14 @@ pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(database:
     let (mut accounts, mut remaining) = (Vec::new(), 0);
     // More accounts than one batch covers.
     for number in 0..300 {
-        accounts.push(account(&store, &format!("romeo{number}@montague.example")).await);
+        accounts.push(create_account(&store, &format!("romeo{number}@montague.example")).await);
     }
-    let other = account(&store, "juliet@capulet.example").await;
+    let other = create_account(&store, "juliet@capulet.example").await;
     for owner in accounts.iter().step_by(50).chain([&accounts[299], &other]) {
         append(
             &store,
             owner,
-            [entry(1, JULIET), archived_offline(2), entry(3, JULIET), entry(4, JULIET), entry(9, JULIET)],
+            [entry(1, JULIET), archived_offline_entry(2), entry(3, JULIET), entry(4, JULIET), entry(9, JULIET)],
         )
         .await;
         remaining += 3;
@@ -347,12 +356,16 @@ pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(database:
         remaining -= expected;
     }
     assert_eq!(store.log_prune("montague.example", id(9), 4).await, Ok(0));
-    assert_eq!(query_entry_numbers(&store, &accounts[50], &ARCHIVED).await, [2, 9]);
-    assert_eq!(query_entry_numbers(&store, &other, &ARCHIVED).await, [1, 2, 3, 4, 9], "other hosts are not pruned");
+    assert_eq!(query_entry_numbers(&store, &accounts[50], &ARCHIVE_QUERY).await, [2, 9]);
+    assert_eq!(
+        query_entry_numbers(&store, &other, &ARCHIVE_QUERY).await,
+        [1, 2, 3, 4, 9],
+        "other hosts are not pruned"
+    );
 
     mark_delivered(&store, &accounts[50], id(2)).await;
     assert_eq!(store.log_prune("montague.example", id(10), 100).await, Ok(8));
-    assert_eq!(query_entry_numbers(&store, &accounts[50], &ARCHIVED).await, NO_ENTRIES);
+    assert_eq!(query_entry_numbers(&store, &accounts[50], &ARCHIVE_QUERY).await, NO_ENTRIES);
     store.close().await;
 }
 
@@ -385,13 +398,13 @@ pub async fn migration_moves_legacy_offline_messages_into_the_message_store(data
         .await;
     let store = database.open().await;
     let romeo = jid("romeo@montague.example");
-    let found = store.log_page(&romeo, &OFFLINE).await.expect("reads");
+    let found = store.log_page(&romeo, &OFFLINE_QUERY).await.expect("reads");
     let stanzas: Vec<_> = found.iter().map(|message| message.stanza.as_ref()).collect();
     assert_eq!(stanzas, [&b"one"[..], b"two", b"five"]);
     let times: Vec<_> = found.iter().map(|message| message.id.arrival_time().0 - NOW.0).collect();
     assert_eq!(times, [5, 5, 9], "ids increase even if the clock went backwards");
-    assert_eq!(store.log_count(&romeo, &ARCHIVED).await, Ok(0));
-    let state = store.log_state(LEADER, &romeo, 0).await.expect("reads");
+    assert_eq!(store.log_count(&romeo, &ARCHIVE_QUERY).await, Ok(0));
+    let state = store.log_state(LEADER_FENCE, &romeo, 0).await.expect("reads");
     assert_eq!((state.waiting, state.last), (3, found[2].id));
     append(&store, &jid("juliet@capulet.example"), [entry(1, "romeo@montague.example")]).await;
     store.close().await;
@@ -406,14 +419,14 @@ pub async fn legacy_account_gets_a_message_store_when_its_state_is_read(database
     let romeo = jid("romeo@montague.example");
     assert_eq!(read_store_state(&store, &romeo).await, MessageStoreState::default());
     append(&store, &romeo, [entry(1, JULIET)]).await;
-    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVED).await, [1]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &ARCHIVE_QUERY).await, [1]);
     store.close().await;
 }
 
 /// The old leader appends without a pause, so the new leader's read races with its statements.
 pub async fn single_messages_are_fenced_by_a_leader_on_another_connection(database: &TestDatabase) {
     let (old, new) = (database.open().await, database.open().await);
-    let (romeo, mut last) = (account(&old, "romeo@montague.example").await, 0);
+    let (romeo, mut last) = (create_account(&old, "romeo@montague.example").await, 0);
     for term in 1..=20 {
         let mut append_one = async || {
             old.write(leader_fence(1, term), &romeo, vec![Change::Log(entry(last + 1, JULIET))])

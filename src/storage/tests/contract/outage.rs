@@ -11,23 +11,23 @@ use vesta_engine::store::Change;
 use vesta_engine::{Store, StoreError};
 use vesta_storage::{OpenError, PostgresOptions, SqlStore};
 
-use crate::support::{LEADER, TestDatabase, account};
+use crate::support::{LEADER_FENCE, TestDatabase, create_account};
 
 /// A TCP relay to the database server. While it is stopped, its port refuses connections.
-struct Relay {
+struct TcpProxy {
     port: u16,
     target: String,
-    running: Option<(CancellationToken, JoinSet<()>)>,
+    running_tasks: Option<(CancellationToken, JoinSet<()>)>,
 }
 
-impl Relay {
+impl TcpProxy {
     /// Creates a relay to the database server, initially stopped. Also returns the database URL through the relay.
-    async fn in_front_of(database: &TestDatabase) -> (Self, String) {
+    async fn for_database(database: &TestDatabase) -> (Self, String) {
         let url = database.url();
         let address = url.split(['@', '/']).nth(3).expect("user@host:port").to_owned();
         let port = TcpListener::bind("127.0.0.1:0").await.and_then(|it| it.local_addr()).expect("a port").port();
         let relay_url = url.replace(&address, &format!("127.0.0.1:{port}"));
-        (Self { port, target: address, running: None }, relay_url)
+        (Self { port, target: address, running_tasks: None }, relay_url)
     }
 
     async fn start(&mut self) {
@@ -45,11 +45,11 @@ impl Relay {
                 });
             }
         });
-        self.running = Some((stop, tasks));
+        self.running_tasks = Some((stop, tasks));
     }
 
     async fn stop(&mut self) {
-        if let Some((stop, tasks)) = self.running.take() {
+        if let Some((stop, tasks)) = self.running_tasks.take() {
             stop.cancel();
             tasks.join_all().await;
         }
@@ -76,16 +76,16 @@ async fn wait_until_available(store: &SqlStore) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn store_opens_without_its_database_and_connects_later() {
     let database = TestDatabase::postgres().await;
-    let (mut relay, url) = Relay::in_front_of(&database).await;
+    let (mut relay, url) = TcpProxy::for_database(&database).await;
     let store = SqlStore::open_postgres(&url, short_timeout_options()).await.expect("opens despite the outage");
     assert!(matches!(store.ping().await, Err(StoreError::Unavailable(_))));
     assert!(matches!(
-        store.write(LEADER, &crate::support::jid("a@b"), Vec::new()).await,
+        store.write(LEADER_FENCE, &crate::support::jid("a@b"), Vec::new()).await,
         Err(StoreError::Unavailable(_))
     ));
     relay.start().await;
     wait_until_available(&store).await;
-    account(&store, "romeo@montague.example").await;
+    create_account(&store, "romeo@montague.example").await;
     store.close().await;
     relay.stop().await;
     database.remove().await;
@@ -94,15 +94,15 @@ async fn store_opens_without_its_database_and_connects_later() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn operations_fail_as_unavailable_during_an_outage_and_then_recover() {
     let database = TestDatabase::postgres().await;
-    let (mut relay, url) = Relay::in_front_of(&database).await;
+    let (mut relay, url) = TcpProxy::for_database(&database).await;
     relay.start().await;
     let store = SqlStore::open_postgres(&url, short_timeout_options()).await.expect("opens");
-    let romeo = account(&store, "romeo@montague.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
     let put = |value: &'static str| vec![Change::DataPut { key: "k".into(), value: value.into() }];
-    assert_eq!(store.write(LEADER, &romeo, put("before")).await, Ok(()));
+    assert_eq!(store.write(LEADER_FENCE, &romeo, put("before")).await, Ok(()));
 
     relay.stop().await;
-    assert!(matches!(store.write(LEADER, &romeo, put("lost")).await, Err(StoreError::Unavailable(_))));
+    assert!(matches!(store.write(LEADER_FENCE, &romeo, put("lost")).await, Err(StoreError::Unavailable(_))));
     assert!(matches!(store.data(&romeo, "k").await, Err(StoreError::Unavailable(_))));
     assert!(matches!(store.ping().await, Err(StoreError::Unavailable(_))));
     assert!(store.is_away());
@@ -111,7 +111,7 @@ async fn operations_fail_as_unavailable_during_an_outage_and_then_recover() {
     wait_until_available(&store).await;
     assert!(!store.is_away());
     assert_eq!(store.data(&romeo, "k").await, Ok(Some("before".into())));
-    assert_eq!(store.write(LEADER, &romeo, put("after")).await, Ok(()));
+    assert_eq!(store.write(LEADER_FENCE, &romeo, put("after")).await, Ok(()));
     assert_eq!(store.data(&romeo, "k").await, Ok(Some("after".into())));
     store.close().await;
     relay.stop().await;
@@ -121,15 +121,15 @@ async fn operations_fail_as_unavailable_during_an_outage_and_then_recover() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn writes_succeed_across_a_short_outage() {
     let database = TestDatabase::postgres().await;
-    let (mut relay, url) = Relay::in_front_of(&database).await;
+    let (mut relay, url) = TcpProxy::for_database(&database).await;
     relay.start().await;
     let store = SqlStore::open_postgres(&url, short_timeout_options()).await.expect("opens");
-    let romeo = account(&store, "romeo@montague.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
     // Cut the writer's connection. The next write notices and reconnects.
     relay.stop().await;
     relay.start().await;
     let change = Change::DataPut { key: "k".into(), value: "v".into() };
-    assert_eq!(store.write(LEADER, &romeo, vec![change]).await, Ok(()));
+    assert_eq!(store.write(LEADER_FENCE, &romeo, vec![change]).await, Ok(()));
     store.close().await;
     relay.stop().await;
     database.remove().await;
@@ -139,10 +139,10 @@ async fn writes_succeed_across_a_short_outage() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn requests_made_during_an_outage_complete_after_recovery() {
     let database = TestDatabase::postgres().await;
-    let (mut relay, url) = Relay::in_front_of(&database).await;
+    let (mut relay, url) = TcpProxy::for_database(&database).await;
     relay.start().await;
     let store = SqlStore::open_postgres(&url, long_timeout_options()).await.expect("opens");
-    let romeo = account(&store, "romeo@montague.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
     relay.stop().await;
     let change = Change::DataPut { key: "k".into(), value: "v".into() };
     let outage = async {
@@ -152,7 +152,8 @@ async fn requests_made_during_an_outage_complete_after_recovery() {
         }
         relay.start().await;
     };
-    let (written, read, ()) = tokio::join!(store.write(LEADER, &romeo, vec![change]), store.roster(&romeo), outage);
+    let (written, read, ()) =
+        tokio::join!(store.write(LEADER_FENCE, &romeo, vec![change]), store.roster(&romeo), outage);
     assert_eq!(written, Ok(()));
     assert!(read.is_ok(), "{read:?}");
     assert_eq!(store.data(&romeo, "k").await, Ok(Some("v".into())));
@@ -168,22 +169,22 @@ async fn read_only_standby_is_treated_as_unavailable() {
     let role = "DO $$ BEGIN CREATE ROLE follower SUPERUSER LOGIN; \
                 EXCEPTION WHEN duplicate_object THEN ALTER ROLE follower RESET ALL; END $$";
     database.execute(role).await;
-    let (mut relay, url) = Relay::in_front_of(&database).await;
+    let (mut relay, url) = TcpProxy::for_database(&database).await;
     relay.start().await;
     let store =
         SqlStore::open_postgres(&url.replace("vesta@", "follower@"), short_timeout_options()).await.expect("opens");
-    let romeo = account(&store, "romeo@montague.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
 
     database.execute("ALTER ROLE follower SET default_transaction_read_only = on").await;
     relay.stop().await;
     relay.start().await;
     assert!(matches!(store.roster(&romeo).await, Err(StoreError::Unavailable(_))), "a standby's data may be stale");
-    assert!(matches!(store.write(LEADER, &romeo, Vec::new()).await, Err(StoreError::Unavailable(_))));
+    assert!(matches!(store.write(LEADER_FENCE, &romeo, Vec::new()).await, Err(StoreError::Unavailable(_))));
 
     database.execute("ALTER ROLE follower RESET default_transaction_read_only").await;
     wait_until_available(&store).await;
     assert!(store.roster(&romeo).await.is_ok());
-    assert_eq!(store.write(LEADER, &romeo, Vec::new()).await, Ok(()));
+    assert_eq!(store.write(LEADER_FENCE, &romeo, Vec::new()).await, Ok(()));
     store.close().await;
     relay.stop().await;
     database.remove().await;

@@ -7,18 +7,19 @@ use vesta_engine::store::{AccountRecord, Change, StoredRoster};
 use vesta_engine::{Store, StoreError};
 use vesta_xmpp::sasl::Hash;
 
-use crate::message_store::{OFFLINE, archived_offline, query_entry_numbers};
+use crate::message_store::{OFFLINE_QUERY, archived_offline_entry, query_entry_numbers};
 use crate::support::{
-    LEADER, NOW, TestDatabase, account, comparable_verifiers, credentials, jid, leader_fence, stored_credentials,
+    LEADER_FENCE, NOW, TestDatabase, comparable_verifiers, create_account, credentials, jid, leader_fence,
+    stored_credentials,
 };
 
 pub async fn account_is_created_once_with_its_verifiers(database: &TestDatabase) {
     let store = database.open().await;
     let romeo = jid("romeo@montague.example");
     let first = credentials(&[Hash::Sha1, Hash::Sha256, Hash::Sha512], 1);
-    assert_eq!(store.create_account(LEADER, &romeo, &first, NOW).await, Ok(true));
+    assert_eq!(store.create_account(LEADER_FENCE, &romeo, &first, NOW).await, Ok(true));
     let second = credentials(&[Hash::Sha1], 2);
-    assert_eq!(store.create_account(LEADER, &romeo, &second, NOW).await, Ok(false));
+    assert_eq!(store.create_account(LEADER_FENCE, &romeo, &second, NOW).await, Ok(false));
     assert_eq!(store.account_exists(&romeo).await, Ok(true));
     assert_eq!(comparable_verifiers(&stored_credentials(&store, &romeo).await), comparable_verifiers(&first));
     store.close().await;
@@ -31,26 +32,28 @@ pub async fn unknown_account_has_no_data(database: &TestDatabase) {
     assert!(stored_credentials(&store, &nobody).await.verifiers.is_empty());
     assert_eq!(store.roster(&nobody).await, Ok(StoredRoster::default()));
     assert_eq!(store.data(&nobody, "vcard").await, Ok(None));
-    assert_eq!(store.set_credentials(LEADER, &nobody, &credentials(&[Hash::Sha1], 1)).await, Ok(false));
-    assert_eq!(store.remove_account(LEADER, &nobody).await, Ok(false));
+    assert_eq!(store.set_credentials(LEADER_FENCE, &nobody, &credentials(&[Hash::Sha1], 1)).await, Ok(false));
+    assert_eq!(store.remove_account(LEADER_FENCE, &nobody).await, Ok(false));
     store.close().await;
 }
 
 pub async fn a_removal_stays_pending_across_a_restart_until_it_is_finished(database: &TestDatabase) {
     let store = database.open().await;
-    let (juliet, romeo) =
-        (account(&store, "juliet@capulet.example").await, account(&store, "romeo@montague.example").await);
+    let (juliet, romeo) = (
+        create_account(&store, "juliet@capulet.example").await,
+        create_account(&store, "romeo@montague.example").await,
+    );
     for removed in [&romeo, &juliet] {
-        assert_eq!(store.begin_removal(LEADER, removed).await, Ok(true));
+        assert_eq!(store.begin_removal(LEADER_FENCE, removed).await, Ok(true));
     }
-    assert_eq!(store.begin_removal(LEADER, &jid("nobody@montague.example")).await, Ok(false));
+    assert_eq!(store.begin_removal(LEADER_FENCE, &jid("nobody@montague.example")).await, Ok(false));
     store.close().await;
 
     let store = database.open().await;
     assert_eq!(store.account_exists(&romeo).await, Ok(false));
     assert_eq!(store.pending_removals(None, 1).await, Ok(vec![juliet.clone()]));
     assert_eq!(store.pending_removals(Some(&juliet), 10).await, Ok(vec![romeo.clone()]));
-    assert_eq!(store.finish_removal(LEADER, &romeo).await, Ok(()));
+    assert_eq!(store.finish_removal(LEADER_FENCE, &romeo).await, Ok(()));
     assert_eq!(
         (store.is_removal_pending(&juliet).await, store.is_removal_pending(&romeo).await),
         (Ok(true), Ok(false))
@@ -62,9 +65,9 @@ pub async fn verifiers_are_replaced_as_a_whole(database: &TestDatabase) {
     let store = database.open().await;
     let romeo = jid("romeo@montague.example");
     let old = credentials(&[Hash::Sha1, Hash::Sha256], 1);
-    assert_eq!(store.create_account(LEADER, &romeo, &old, NOW).await, Ok(true));
+    assert_eq!(store.create_account(LEADER_FENCE, &romeo, &old, NOW).await, Ok(true));
     let new = credentials(&[Hash::Sha256, Hash::Sha512], 2);
-    assert_eq!(store.set_credentials(LEADER, &romeo, &new).await, Ok(true));
+    assert_eq!(store.set_credentials(LEADER_FENCE, &romeo, &new).await, Ok(true));
     assert_eq!(comparable_verifiers(&stored_credentials(&store, &romeo).await), comparable_verifiers(&new));
     store.close().await;
 }
@@ -75,7 +78,7 @@ pub async fn concurrent_verifier_reads_each_get_their_own_result(database: &Test
     for number in 0..40_u8 {
         let account_credentials = credentials(&[Hash::Sha1, Hash::Sha256], number);
         let created = store
-            .create_account(LEADER, &jid(&format!("account{number}@montague.example")), &account_credentials, NOW)
+            .create_account(LEADER_FENCE, &jid(&format!("account{number}@montague.example")), &account_credentials, NOW)
             .await;
         assert_eq!(created, Ok(true));
     }
@@ -106,8 +109,8 @@ pub async fn concurrent_verifier_reads_each_get_their_own_result(database: &Test
 
 pub async fn corrupt_verifier_fails_only_its_own_account(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
-    let juliet = account(&store, "juliet@capulet.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
+    let juliet = create_account(&store, "juliet@capulet.example").await;
     database.execute("UPDATE credentials SET iterations = -1 WHERE account = 'romeo@montague.example'").await;
     let reads = (0..12).map(|_| async {
         futures_util::join!(store.verifier(&romeo, Hash::Sha256), store.verifier(&juliet, Hash::Sha256))
@@ -121,16 +124,16 @@ pub async fn corrupt_verifier_fails_only_its_own_account(database: &TestDatabase
 
 pub async fn a_removed_account_leaves_nothing_behind(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
     let item = RosterItem::new(jid("juliet@capulet.example"));
     let changes =
         vec![Change::RosterPut { version: 7, item }, Change::DataPut { key: "vcard".into(), value: "<vCard/>".into() }];
-    assert_eq!(store.write(LEADER, &romeo, changes).await, Ok(()));
-    assert_eq!(store.remove_account(LEADER, &romeo).await, Ok(true));
+    assert_eq!(store.write(LEADER_FENCE, &romeo, changes).await, Ok(()));
+    assert_eq!(store.remove_account(LEADER_FENCE, &romeo).await, Ok(true));
     assert_eq!(store.account_exists(&romeo).await, Ok(false));
 
     // A new account with the same name starts empty.
-    account(&store, "romeo@montague.example").await;
+    create_account(&store, "romeo@montague.example").await;
     assert_eq!(store.roster(&romeo).await, Ok(StoredRoster::default()));
     assert_eq!(store.data(&romeo, "vcard").await, Ok(None));
     store.close().await;
@@ -141,7 +144,7 @@ pub async fn accounts_are_listed_by_host_in_the_order_of_their_jids(database: &T
     // In byte order, which differs from dictionary order.
     let names = ["a-b@m.example", "a.b@m.example", "ab@m.example", "z@m.example", "ä@m.example"];
     for name in ["z@m.example", "ab@m.example", "other@c.example", "ä@m.example", "a.b@m.example", "a-b@m.example"] {
-        account(&store, name).await;
+        create_account(&store, name).await;
     }
     let record = |name: &&str| AccountRecord { account: jid(name), created_at: NOW };
     let all: Vec<_> = names.iter().map(record).collect();
@@ -154,7 +157,7 @@ pub async fn accounts_are_listed_by_host_in_the_order_of_their_jids(database: &T
 
 pub async fn stored_roster_round_trips_unchanged(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
     let full = RosterItem {
         contact: "juliet@capulet.example/Balcony 1".parse().expect("a JID"),
         name: Some("Juliet \"J\" \u{1F339}".into()),
@@ -170,7 +173,7 @@ pub async fn stored_roster_round_trips_unchanged(database: &TestDatabase) {
         Change::RosterPut { version: 1, item: full.clone() },
         Change::RosterPut { version: 2, item: plain.clone() },
     ];
-    assert_eq!(store.write(LEADER, &romeo, changes).await, Ok(()));
+    assert_eq!(store.write(LEADER_FENCE, &romeo, changes).await, Ok(()));
     let mut roster = store.roster(&romeo).await.expect("reads");
     roster.items.sort_by(|one, other| one.contact.cmp(&other.contact));
     assert_eq!(roster, StoredRoster { version: 2, items: vec![full.clone(), plain.clone()] });
@@ -180,18 +183,18 @@ pub async fn stored_roster_round_trips_unchanged(database: &TestDatabase) {
         Change::RosterPut { version: 3, item: changed.clone() },
         Change::RosterRemove { version: 4, contact: plain.contact },
     ];
-    assert_eq!(store.write(LEADER, &romeo, changes).await, Ok(()));
+    assert_eq!(store.write(LEADER_FENCE, &romeo, changes).await, Ok(()));
     assert_eq!(store.roster(&romeo).await, Ok(StoredRoster { version: 4, items: vec![changed] }));
     store.close().await;
 }
 
 pub async fn roster_version_never_decreases(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
     let contact = jid("nurse@capulet.example");
     for (put, expected) in [(5, 5), (3, 5), (6, 6)] {
         let change = Change::RosterRemove { version: put, contact: contact.clone().into() };
-        assert_eq!(store.write(LEADER, &romeo, vec![change]).await, Ok(()));
+        assert_eq!(store.write(LEADER_FENCE, &romeo, vec![change]).await, Ok(()));
         assert_eq!(store.roster(&romeo).await.map(|roster| roster.version), Ok(expected));
     }
     store.close().await;
@@ -199,16 +202,16 @@ pub async fn roster_version_never_decreases(database: &TestDatabase) {
 
 pub async fn module_data_is_stored_by_account_and_key(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
-    let juliet = account(&store, "juliet@capulet.example").await;
+    let romeo = create_account(&store, "romeo@montague.example").await;
+    let juliet = create_account(&store, "juliet@capulet.example").await;
     let put = |key: &str, value: &'static [u8]| Change::DataPut { key: key.into(), value: value.into() };
-    assert_eq!(store.write(LEADER, &romeo, vec![put("vcard", b"one"), put("empty", b"")]).await, Ok(()));
-    assert_eq!(store.write(LEADER, &juliet, vec![put("vcard", b"\x00\xFF")]).await, Ok(()));
-    assert_eq!(store.write(LEADER, &romeo, vec![put("vcard", b"two")]).await, Ok(()));
+    assert_eq!(store.write(LEADER_FENCE, &romeo, vec![put("vcard", b"one"), put("empty", b"")]).await, Ok(()));
+    assert_eq!(store.write(LEADER_FENCE, &juliet, vec![put("vcard", b"\x00\xFF")]).await, Ok(()));
+    assert_eq!(store.write(LEADER_FENCE, &romeo, vec![put("vcard", b"two")]).await, Ok(()));
     assert_eq!(store.data(&romeo, "vcard").await, Ok(Some("two".into())));
     assert_eq!(store.data(&romeo, "empty").await, Ok(Some("".into())));
     assert_eq!(store.data(&juliet, "vcard").await, Ok(Some(b"\x00\xFF".as_slice().into())));
-    assert_eq!(store.write(LEADER, &romeo, vec![Change::DataRemove { key: "vcard".into() }]).await, Ok(()));
+    assert_eq!(store.write(LEADER_FENCE, &romeo, vec![Change::DataRemove { key: "vcard".into() }]).await, Ok(()));
     assert_eq!(store.data(&romeo, "vcard").await, Ok(None));
     store.close().await;
 }
@@ -219,11 +222,11 @@ pub async fn module_data_is_listed_by_account_and_by_host(database: &TestDatabas
     for (name, value) in
         [("c@rooms.example", "3"), ("a@rooms.example", "1"), ("b@rooms.example", "2"), ("a@m.example", "x")]
     {
-        let owner = account(&store, name).await;
-        assert_eq!(store.write(LEADER, &owner, vec![put("room", "r"), put("listed", value)]).await, Ok(()));
+        let owner = create_account(&store, name).await;
+        assert_eq!(store.write(LEADER_FENCE, &owner, vec![put("room", "r"), put("listed", value)]).await, Ok(()));
     }
     let (a, b, c) = (jid("a@rooms.example"), jid("b@rooms.example"), jid("c@rooms.example"));
-    assert_eq!(store.write(LEADER, &b, vec![Change::DataRemove { key: "listed".into() }]).await, Ok(()));
+    assert_eq!(store.write(LEADER_FENCE, &b, vec![Change::DataRemove { key: "listed".into() }]).await, Ok(()));
     let all = store.all_data(&a).await;
     assert_eq!(all, Ok(vec![("listed".into(), "1".into()), ("room".into(), "r".into())]));
     assert_eq!(store.all_data(&jid("nobody@rooms.example")).await, Ok(Vec::new()));
@@ -260,14 +263,14 @@ pub async fn deployment_secret_is_created_once(database: &TestDatabase) {
 
 pub async fn data_and_fences_survive_a_restart(database: &TestDatabase) {
     let store = database.open().await;
-    let romeo = account(&store, "romeo@montague.example").await;
-    assert_eq!(store.write(leader_fence(2, 1), &romeo, vec![Change::Log(archived_offline(1))]).await, Ok(()));
+    let romeo = create_account(&store, "romeo@montague.example").await;
+    assert_eq!(store.write(leader_fence(2, 1), &romeo, vec![Change::Log(archived_offline_entry(1))]).await, Ok(()));
     let generation = store.next_generation().await.expect("a number");
     store.close().await;
 
     let store = database.open().await;
     assert_eq!(store.ping().await, Ok(()));
-    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE).await, [1]);
+    assert_eq!(query_entry_numbers(&store, &romeo, &OFFLINE_QUERY).await, [1]);
     assert!(store.write(leader_fence(1, 9), &romeo, Vec::new()).await.is_err(), "the fence survives too");
     assert!(store.next_generation().await.expect("a number") > generation);
     store.close().await;
@@ -287,7 +290,7 @@ pub async fn stores_can_be_opened_concurrently(database: &TestDatabase) {
 
 pub async fn durability_is_reported(database: &TestDatabase) {
     let store = database.open().await;
-    let durability = store.durability_note().await.expect("the database reports its settings");
+    let durability = store.check_durability().await.expect("the database reports its settings");
     assert!(!durability.note.is_empty());
     if let TestDatabase::Sqlite(_) = database {
         assert!(durability.crash && !durability.failover);

@@ -111,7 +111,7 @@ pub fn leader_fence(generation: u64, term: u64) -> Fence {
 }
 
 /// The fence for tests that do not involve leader changes.
-pub const LEADER: Fence = Fence { shard: 1, generation: 1, term: 1 };
+pub const LEADER_FENCE: Fence = Fence { shard: 1, generation: 1, term: 1 };
 
 pub const NOW: Timestamp = Timestamp(1_767_225_600_000);
 
@@ -153,10 +153,10 @@ pub async fn stored_credentials(store: &SqlStore, account: &BareJid) -> Credenti
 }
 
 /// Creates an account with verifiers.
-pub async fn account(store: &SqlStore, text: &str) -> BareJid {
+pub async fn create_account(store: &SqlStore, text: &str) -> BareJid {
     use vesta_engine::Store;
     let account = jid(text);
-    let created = store.create_account(LEADER, &account, &credentials(&[Hash::Sha256], 1), NOW).await;
+    let created = store.create_account(LEADER_FENCE, &account, &credentials(&[Hash::Sha256], 1), NOW).await;
     assert_eq!(created, Ok(true));
     account
 }

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use vesta_xmpp::{Element, Secret};
 
-use super::{Malformed, bare_jid, full_jid, required};
+use super::{MalformedMessage, parse_bare_jid, parse_full_jid, required_field};
 use crate::administration::{
-    AccountAction, AccountCommand, ClusterCommand, ClusterStatus, DatabaseStatus, GroupStatus, ManagerStatus, Outcome,
-    RouterStatus, SessionRecord, UserRecord,
+    AccountAction, AccountCommand, ClusterCommand, ClusterStatus, CommandOutcome, DatabaseStatus, GroupStatus,
+    ManagerStatus, RouterStatus, SessionRecord, UserRecord,
 };
 use crate::attach::RouterInfo;
 use crate::proto::account_command::{self, Action};
@@ -28,28 +28,28 @@ impl From<AccountCommand> for proto::AccountCommand {
             AccountAction::SendIq { is_set, payload } => {
                 Action::Ask(account_command::Ask { is_set, payload: payload.to_bytes("") })
             }
-            AccountAction::Trace { seconds } => Action::Trace(account_command::TraceAll { seconds }),
+            AccountAction::Trace { duration_seconds: seconds } => Action::Trace(account_command::TraceAll { seconds }),
         };
         Self { account: command.account.to_string(), action: Some(action) }
     }
 }
 
 impl TryFrom<proto::AccountCommand> for AccountCommand {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(command: proto::AccountCommand) -> Result<Self, Malformed> {
-        let action = match command.action.ok_or(Malformed("command.action"))? {
+    fn try_from(command: proto::AccountCommand) -> Result<Self, MalformedMessage> {
+        let action = match command.action.ok_or(MalformedMessage("command.action"))? {
             Action::Create(create) => AccountAction::Create { password: Secret::new(create.password) },
             Action::SetPassword(set) => AccountAction::SetPassword { password: Secret::new(set.password) },
-            Action::Trace(trace) => AccountAction::Trace { seconds: trace.seconds },
+            Action::Trace(trace) => AccountAction::Trace { duration_seconds: trace.seconds },
             Action::Remove(_) => AccountAction::Remove,
             Action::CloseSessions(close) => AccountAction::CloseSessions { resource: close.resource },
             Action::Ask(ask) => {
-                let payload = Element::parse(&ask.payload).map_err(|_| Malformed("command.ask.payload"))?;
+                let payload = Element::parse(&ask.payload).map_err(|_| MalformedMessage("command.ask.payload"))?;
                 AccountAction::SendIq { is_set: ask.is_set, payload }
             }
         };
-        Ok(Self { account: bare_jid(&command.account, "command.account")?, action })
+        Ok(Self { account: parse_bare_jid(&command.account, "command.account")?, action })
     }
 }
 
@@ -65,32 +65,32 @@ impl From<ClusterCommand> for proto::ClusterCommand {
 }
 
 impl TryFrom<proto::ClusterCommand> for ClusterCommand {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(command: proto::ClusterCommand) -> Result<Self, Malformed> {
+    fn try_from(command: proto::ClusterCommand) -> Result<Self, MalformedMessage> {
         use cluster_command::Action;
-        Ok(match command.action.ok_or(Malformed("cluster_command.action"))? {
+        Ok(match command.action.ok_or(MalformedMessage("cluster_command.action"))? {
             Action::Decommission(decommission) => ClusterCommand::Decommission { router: decommission.router },
             Action::Resize(resize) => ClusterCommand::Resize { size: resize.size },
         })
     }
 }
 
-impl From<Outcome> for proto::Outcome {
-    fn from(outcome: Outcome) -> Self {
+impl From<CommandOutcome> for proto::Outcome {
+    fn from(outcome: CommandOutcome) -> Self {
         match outcome {
-            Outcome::Done => Self { answer: None },
-            Outcome::Answered(answer) => Self { answer: Some(answer.to_bytes("")) },
+            CommandOutcome::Done => Self { answer: None },
+            CommandOutcome::Answered(answer) => Self { answer: Some(answer.to_bytes("")) },
         }
     }
 }
 
-impl TryFrom<proto::Outcome> for Outcome {
-    type Error = Malformed;
+impl TryFrom<proto::Outcome> for CommandOutcome {
+    type Error = MalformedMessage;
 
-    fn try_from(outcome: proto::Outcome) -> Result<Self, Malformed> {
-        let Some(answer) = outcome.answer else { return Ok(Outcome::Done) };
-        Element::parse(&answer).map(Outcome::Answered).map_err(|_| Malformed("outcome.answer"))
+    fn try_from(outcome: proto::Outcome) -> Result<Self, MalformedMessage> {
+        let Some(answer) = outcome.answer else { return Ok(CommandOutcome::Done) };
+        Element::parse(&answer).map(CommandOutcome::Answered).map_err(|_| MalformedMessage("outcome.answer"))
     }
 }
 
@@ -105,9 +105,9 @@ impl From<Vec<UserRecord>> for proto::UsersReply {
 }
 
 /// Extracts the accounts from a reply.
-pub(crate) fn user_records_from_proto(reply: proto::UsersReply) -> Result<Vec<UserRecord>, Malformed> {
+pub(crate) fn user_records_from_proto(reply: proto::UsersReply) -> Result<Vec<UserRecord>, MalformedMessage> {
     let user = |user: users_reply::User| {
-        Ok(UserRecord { account: bare_jid(&user.account, "user.account")?, created_at_ms: user.created_at_ms })
+        Ok(UserRecord { account: parse_bare_jid(&user.account, "user.account")?, created_at_ms: user.created_at_ms })
     };
     reply.users.into_iter().map(user).collect()
 }
@@ -126,11 +126,12 @@ impl From<Vec<SessionRecord>> for proto::SessionsReply {
 }
 
 /// Extracts the sessions from a reply.
-pub(crate) fn session_records_from_proto(reply: proto::SessionsReply) -> Result<Vec<SessionRecord>, Malformed> {
+pub(crate) fn session_records_from_proto(reply: proto::SessionsReply) -> Result<Vec<SessionRecord>, MalformedMessage> {
     let session = |session: sessions_reply::Session| {
-        let priority = session.priority.map(i8::try_from).transpose().map_err(|_| Malformed("session.priority"))?;
+        let priority =
+            session.priority.map(i8::try_from).transpose().map_err(|_| MalformedMessage("session.priority"))?;
         Ok(SessionRecord {
-            jid: full_jid(&session.jid, "session.jid")?,
+            jid: parse_full_jid(&session.jid, "session.jid")?,
             manager: session.manager,
             shard: ShardId(session.shard),
             bound_at_ms: session.bound_at_ms,
@@ -152,7 +153,7 @@ impl From<ClusterStatus> for proto::ClusterStatus {
                 reachable: status.database.reachable,
                 note: status.database.description,
             }),
-            unsettled: status.unsettled_shards,
+            unsettled: status.rebalancing_shards,
             size: status.max_routers,
             level: status.feature_level,
         }
@@ -160,9 +161,9 @@ impl From<ClusterStatus> for proto::ClusterStatus {
 }
 
 impl TryFrom<proto::ClusterStatus> for ClusterStatus {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(status: proto::ClusterStatus) -> Result<Self, Malformed> {
+    fn try_from(status: proto::ClusterStatus) -> Result<Self, MalformedMessage> {
         let database = status.database.unwrap_or_default();
         Ok(Self {
             cluster: status.cluster,
@@ -171,7 +172,7 @@ impl TryFrom<proto::ClusterStatus> for ClusterStatus {
             managers: status.managers.into_iter().map(Into::into).collect(),
             groups: status.groups.into_iter().map(Into::into).collect(),
             database: DatabaseStatus { reachable: database.reachable, description: database.note },
-            unsettled_shards: status.unsettled,
+            rebalancing_shards: status.unsettled,
             max_routers: status.size,
             feature_level: status.level,
         })
@@ -191,10 +192,10 @@ impl From<RouterStatus> for cluster_status::RouterStatus {
 }
 
 impl TryFrom<cluster_status::RouterStatus> for RouterStatus {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(status: cluster_status::RouterStatus) -> Result<Self, Malformed> {
-        let router: RouterInfo = required(status.router, "router_status.router")?;
+    fn try_from(status: cluster_status::RouterStatus) -> Result<Self, MalformedMessage> {
+        let router: RouterInfo = required_field(status.router, "router_status.router")?;
         Ok(Self {
             node: router.node,
             name: router.name.to_string(),
@@ -209,13 +210,13 @@ impl TryFrom<cluster_status::RouterStatus> for RouterStatus {
 
 impl From<ManagerStatus> for cluster_status::ManagerStatus {
     fn from(manager: ManagerStatus) -> Self {
-        Self { name: manager.name, sessions: manager.sessions }
+        Self { name: manager.name, sessions: manager.session_count }
     }
 }
 
 impl From<cluster_status::ManagerStatus> for ManagerStatus {
     fn from(manager: cluster_status::ManagerStatus) -> Self {
-        Self { name: manager.name, sessions: manager.sessions }
+        Self { name: manager.name, session_count: manager.sessions }
     }
 }
 
@@ -226,7 +227,7 @@ impl From<GroupStatus> for cluster_status::GroupStatus {
             leader: group.leader.map(|leader| leader.0),
             term: group.term.0,
             voters: group.voters.into_iter().map(|node| node.0).collect(),
-            sessions: group.sessions,
+            sessions: group.session_count,
             next: group.next_voters.into_iter().map(|node| node.0).collect(),
         }
     }
@@ -239,7 +240,7 @@ impl From<cluster_status::GroupStatus> for GroupStatus {
             leader: group.leader.map(NodeId),
             term: Term(group.term),
             voters: group.voters.into_iter().map(NodeId).collect(),
-            sessions: group.sessions,
+            session_count: group.sessions,
             next_voters: group.next.into_iter().map(NodeId).collect(),
         }
     }

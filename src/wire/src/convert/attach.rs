@@ -5,14 +5,14 @@ use prost::Message;
 use vesta_telemetry::Trace;
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::management::{HandledCountTooHigh, Refusal};
-use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
+use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery, Hash, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Secret};
 
-use super::{Malformed, bare_jid, full_jid, required, trace};
+use super::{MalformedMessage, parse_bare_jid, parse_full_jid, required_field, trace};
 use crate::attach::{
-    Announced, BoundSession, Digest, EndReason, Inbound, RequestId, Resumable, ResumedSession, StreamDetails, Target,
-    ToManager, ToRouter,
+    AnnounceOutcome, BoundSession, DeliveryTarget, EndReason, InboundEvent, RequestId, ResumedSession,
+    ResumptionDigest, ResumptionParameters, StreamDetails, ToManager, ToRouter,
 };
 use crate::high_water::ReceivedMessages;
 use crate::proto::{to_manager, to_router};
@@ -50,9 +50,9 @@ impl From<ToRouter> for proto::ToRouter {
                 trace: trace::encode(trace),
             })),
             ToRouter::Bind { request, account, resource, stream, details, trace } => Frame::Bind(to_router::Bind {
-                login: details.login,
-                generation: details.generation,
-                flags: details.flags.into_iter().map(u32::from).collect(),
+                login: details.login_description,
+                generation: details.credential_generation,
+                flags: details.inline_feature_slots.into_iter().map(u32::from).collect(),
                 trace: trace::encode(trace),
                 request: request.0,
                 account: account.to_string(),
@@ -70,10 +70,10 @@ impl From<ToRouter> for proto::ToRouter {
                 epoch,
                 jid,
                 stream,
-                received,
-                delivered,
-                accepted,
-                sent,
+                last_received,
+                last_delivered,
+                last_accepted,
+                last_sent,
                 received_messages,
                 high_water_marks,
             } => Frame::Announce(Box::new(to_router::Announce {
@@ -82,21 +82,21 @@ impl From<ToRouter> for proto::ToRouter {
                 epoch: epoch.0,
                 jid: jid.to_string(),
                 stream: stream.0,
-                received: received.0,
-                accepted: accepted.0,
-                sent: sent.0,
-                delivered: delivered.0,
-                logged: received_messages.up_to(),
+                received: last_received.0,
+                accepted: last_accepted.0,
+                sent: last_sent.0,
+                delivered: last_delivered.0,
+                logged: received_messages.received_up_to(),
                 logged_later: received_messages.newer_ids().collect(),
                 logged_waited: received_messages.offline_ids().collect(),
-                unlogged: Some(received_messages.unstored().into()),
+                unlogged: Some(received_messages.unstored_dedup_keys().into()),
                 heard: high_water_marks.into(),
             })),
             ToRouter::Inbound { session, epoch, sequence, event } => Frame::Inbound(to_router::Inbound {
                 session: Some(session.into()),
                 epoch: epoch.0,
                 sequence: sequence.0,
-                trace: if let Inbound::Stanza(_, trace) = event { trace::encode(trace) } else { None },
+                trace: if let InboundEvent::Stanza(_, trace) = event { trace::encode(trace) } else { None },
                 event: Some(event.into()),
             }),
             ToRouter::Delivered { session, epoch, sequence } => Frame::Delivered(to_router::Delivered {
@@ -104,22 +104,29 @@ impl From<ToRouter> for proto::ToRouter {
                 epoch: epoch.0,
                 sequence: sequence.0,
             }),
-            ToRouter::Resume { request, account, session, digest, handled, stream, login, generation } => {
-                Frame::Resume(to_router::Resume {
-                    generation,
-                    login,
-                    request: request.0,
-                    account: account.to_string(),
-                    session,
-                    digest: Bytes::copy_from_slice(&digest.0),
-                    handled,
-                    stream: stream.0,
-                })
-            }
-            ToRouter::Restore { session, epoch, last, stanzas } => Frame::Restore(to_router::Restore {
+            ToRouter::Resume {
+                request,
+                account,
+                session_number: session,
+                secret_digest,
+                handled_count: handled,
+                stream,
+                login_description: login,
+                credential_generation: generation,
+            } => Frame::Resume(to_router::Resume {
+                generation,
+                login,
+                request: request.0,
+                account: account.to_string(),
+                session,
+                digest: Bytes::copy_from_slice(&secret_digest.0),
+                handled,
+                stream: stream.0,
+            }),
+            ToRouter::Restore { session, epoch, last_sequence, stanzas } => Frame::Restore(to_router::Restore {
                 session: Some(session.into()),
                 epoch: epoch.0,
-                last: last.0,
+                last: last_sequence.0,
                 stanzas: stanzas.into_iter().map(Into::into).collect(),
             }),
             ToRouter::Detached { session, epoch } => {
@@ -131,9 +138,11 @@ impl From<ToRouter> for proto::ToRouter {
                 inactive: state == ClientState::Inactive,
                 since_before: is_repeated,
             }),
-            ToRouter::Taken { receipt, refused } => Frame::Taken(to_router::Taken { receipt, refused }),
-            ToRouter::PeerCall { request, queue, call } => {
-                Frame::PeerCall(Box::new(super::peers::call_to_proto(request, &queue, *call)))
+            ToRouter::Taken { last_receipt: receipt, refused_receipts: refused } => {
+                Frame::Taken(to_router::Taken { receipt, refused })
+            }
+            ToRouter::PeerCall { request, queue_jid, call } => {
+                Frame::PeerCall(Box::new(super::peers::call_to_proto(request, &queue_jid, *call)))
             }
             ToRouter::Relay(relay) => Frame::Relay(relay.into()),
             ToRouter::Ping => Frame::Ping(to_router::Ping {}),
@@ -143,18 +152,18 @@ impl From<ToRouter> for proto::ToRouter {
 }
 
 impl TryFrom<proto::ToRouter> for ToRouter {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(frame: proto::ToRouter) -> Result<Self, Malformed> {
+    fn try_from(frame: proto::ToRouter) -> Result<Self, MalformedMessage> {
         use to_router::Frame;
-        Ok(match frame.frame.ok_or(Malformed("to_router.frame"))? {
+        Ok(match frame.frame.ok_or(MalformedMessage("to_router.frame"))? {
             Frame::Hello(hello) => ToRouter::Hello {
                 manager: ManagerName { name: hello.manager.into(), incarnation: hello.incarnation },
                 version: hello.version,
             },
             Frame::Ask(ask) => ToRouter::Ask {
                 request: RequestId(ask.request),
-                question: question_from_proto(bare_jid(&ask.account, "ask.account")?, ask.question)?,
+                question: question_from_proto(parse_bare_jid(&ask.account, "ask.account")?, ask.question)?,
                 trace: trace::decode(ask.trace),
             },
             Frame::Login(login) => {
@@ -163,77 +172,77 @@ impl TryFrom<proto::ToRouter> for ToRouter {
             }
             Frame::Bind(bind) => ToRouter::Bind {
                 details: StreamDetails {
-                    login: bind.login,
-                    generation: bind.generation,
-                    flags: bind.flags.into_iter().filter_map(|flag| flag.try_into().ok()).collect(),
+                    login_description: bind.login,
+                    credential_generation: bind.generation,
+                    inline_feature_slots: bind.flags.into_iter().filter_map(|flag| flag.try_into().ok()).collect(),
                 },
                 request: RequestId(bind.request),
-                account: bare_jid(&bind.account, "bind.account")?,
+                account: parse_bare_jid(&bind.account, "bind.account")?,
                 resource: bind.resource,
                 stream: StreamId(bind.stream),
                 trace: trace::decode(bind.trace),
             },
             Frame::Register(register) => ToRouter::Register {
                 request: RequestId(register.request),
-                account: bare_jid(&register.account, "register.account")?,
-                stanza: required(register.stanza, "register.stanza")?,
+                account: parse_bare_jid(&register.account, "register.account")?,
+                stanza: required_field(register.stanza, "register.stanza")?,
             },
             Frame::Announce(announce) => ToRouter::Announce {
                 term: Term(announce.term),
-                session: required(announce.session, "announce.session")?,
+                session: required_field(announce.session, "announce.session")?,
                 epoch: Epoch(announce.epoch),
-                jid: full_jid(&announce.jid, "announce.jid")?,
+                jid: parse_full_jid(&announce.jid, "announce.jid")?,
                 stream: StreamId(announce.stream),
-                received: Sequence(announce.received),
-                delivered: Sequence(announce.delivered),
-                accepted: Sequence(announce.accepted),
-                sent: Sequence(announce.sent),
+                last_received: Sequence(announce.received),
+                last_delivered: Sequence(announce.delivered),
+                last_accepted: Sequence(announce.accepted),
+                last_sent: Sequence(announce.sent),
                 received_messages: ReceivedMessages::new(announce.logged, announce.logged_later)
                     .with_offline_ids(announce.logged_waited)
-                    .with_unstored(announce.unlogged.unwrap_or_default().try_into()?),
+                    .with_unstored_dedup_keys(announce.unlogged.unwrap_or_default().try_into()?),
                 high_water_marks: announce.heard.into(),
             },
             Frame::Inbound(inbound) => ToRouter::Inbound {
-                session: required(inbound.session, "inbound.session")?,
+                session: required_field(inbound.session, "inbound.session")?,
                 epoch: Epoch(inbound.epoch),
                 sequence: Sequence(inbound.sequence),
-                event: match required(inbound.event, "inbound.event")? {
-                    Inbound::Stanza(stanza, _) => Inbound::Stanza(stanza, trace::decode(inbound.trace)),
+                event: match required_field(inbound.event, "inbound.event")? {
+                    InboundEvent::Stanza(stanza, _) => InboundEvent::Stanza(stanza, trace::decode(inbound.trace)),
                     other => other,
                 },
             },
             Frame::Delivered(delivered) => ToRouter::Delivered {
-                session: required(delivered.session, "delivered.session")?,
+                session: required_field(delivered.session, "delivered.session")?,
                 epoch: Epoch(delivered.epoch),
                 sequence: Sequence(delivered.sequence),
             },
             Frame::Resume(resume) => ToRouter::Resume {
                 request: RequestId(resume.request),
-                account: bare_jid(&resume.account, "resume.account")?,
-                session: resume.session,
-                digest: digest_from_bytes(&resume.digest, "resume.digest")?,
-                handled: resume.handled,
+                account: parse_bare_jid(&resume.account, "resume.account")?,
+                session_number: resume.session,
+                secret_digest: digest_from_bytes(&resume.digest, "resume.digest")?,
+                handled_count: resume.handled,
                 stream: StreamId(resume.stream),
-                login: resume.login,
-                generation: resume.generation,
+                login_description: resume.login,
+                credential_generation: resume.generation,
             },
             Frame::Restore(restore) => ToRouter::Restore {
-                session: required(restore.session, "restore.session")?,
+                session: required_field(restore.session, "restore.session")?,
                 epoch: Epoch(restore.epoch),
-                last: Sequence(restore.last),
+                last_sequence: Sequence(restore.last),
                 stanzas: restore.stanzas.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
             },
             Frame::Detached(detached) => ToRouter::Detached {
-                session: required(detached.session, "detached.session")?,
+                session: required_field(detached.session, "detached.session")?,
                 epoch: Epoch(detached.epoch),
             },
             Frame::State(state) => ToRouter::State {
-                session: required(state.session, "state.session")?,
+                session: required_field(state.session, "state.session")?,
                 epoch: Epoch(state.epoch),
                 state: if state.inactive { ClientState::Inactive } else { ClientState::Active },
                 is_repeated: state.since_before,
             },
-            Frame::Taken(taken) => ToRouter::Taken { receipt: taken.receipt, refused: taken.refused },
+            Frame::Taken(taken) => ToRouter::Taken { last_receipt: taken.receipt, refused_receipts: taken.refused },
             Frame::PeerCall(call) => super::peers::call_from_proto(*call)?,
             Frame::Relay(relay) => ToRouter::Relay(relay.try_into()?),
             Frame::Ping(_) => ToRouter::Ping,
@@ -241,34 +250,39 @@ impl TryFrom<proto::ToRouter> for ToRouter {
     }
 }
 
-impl From<Question> for to_router::ask::Question {
-    fn from(question: Question) -> Self {
+impl From<CredentialQuery> for to_router::ask::Question {
+    fn from(question: CredentialQuery) -> Self {
         use to_router::ask;
         match question {
-            Question::Salt { hash, .. } => ask::Question::Salt(ask::Salt { hash: hash_to_proto(hash).into() }),
-            Question::Proof { hash, auth_message, proof, .. } => ask::Question::Proof(ask::Proof {
+            CredentialQuery::Salt { hash, .. } => ask::Question::Salt(ask::Salt { hash: hash_to_proto(hash).into() }),
+            CredentialQuery::Proof { hash, auth_message, proof, .. } => ask::Question::Proof(ask::Proof {
                 hash: hash_to_proto(hash).into(),
                 auth_message: auth_message.into(),
                 proof: Bytes::copy_from_slice(proof.expose()),
             }),
-            Question::Password { password, .. } => {
+            CredentialQuery::Password { password, .. } => {
                 ask::Question::Password(ask::Password { password: Bytes::copy_from_slice(password.expose()) })
             }
         }
     }
 }
 
-fn question_from_proto(account: BareJid, question: Option<to_router::ask::Question>) -> Result<Question, Malformed> {
+fn question_from_proto(
+    account: BareJid,
+    question: Option<to_router::ask::Question>,
+) -> Result<CredentialQuery, MalformedMessage> {
     use to_router::ask;
-    Ok(match question.ok_or(Malformed("ask.question"))? {
-        ask::Question::Salt(salt) => Question::Salt { account, hash: hash_from_proto(salt.hash())? },
-        ask::Question::Proof(proof) => Question::Proof {
+    Ok(match question.ok_or(MalformedMessage("ask.question"))? {
+        ask::Question::Salt(salt) => CredentialQuery::Salt { account, hash: hash_from_proto(salt.hash())? },
+        ask::Question::Proof(proof) => CredentialQuery::Proof {
             account,
             hash: hash_from_proto(proof.hash())?,
             auth_message: proof.auth_message.into(),
             proof: Secret::new(proof.proof),
         },
-        ask::Question::Password(password) => Question::Password { account, password: Secret::new(password.password) },
+        ask::Question::Password(password) => {
+            CredentialQuery::Password { account, password: Secret::new(password.password) }
+        }
     })
 }
 
@@ -280,54 +294,58 @@ fn hash_to_proto(hash: Hash) -> proto::ScramHash {
     }
 }
 
-fn hash_from_proto(hash: proto::ScramHash) -> Result<Hash, Malformed> {
+fn hash_from_proto(hash: proto::ScramHash) -> Result<Hash, MalformedMessage> {
     match hash {
-        proto::ScramHash::Unspecified => Err(Malformed("ask.hash")),
+        proto::ScramHash::Unspecified => Err(MalformedMessage("ask.hash")),
         proto::ScramHash::Sha1 => Ok(Hash::Sha1),
         proto::ScramHash::Sha256 => Ok(Hash::Sha256),
         proto::ScramHash::Sha512 => Ok(Hash::Sha512),
     }
 }
 
-impl From<Inbound> for to_router::inbound::Event {
-    fn from(event: Inbound) -> Self {
+impl From<InboundEvent> for to_router::inbound::Event {
+    fn from(event: InboundEvent) -> Self {
         match event {
-            Inbound::Stanza(stanza, _) => Self::Stanza(stanza.into()),
-            Inbound::Rejected(answer) => {
+            InboundEvent::Stanza(stanza, _) => Self::Stanza(stanza.into()),
+            InboundEvent::Rejected(answer) => {
                 Self::Rejected(to_router::inbound::Rejected { answer: answer.map(Into::into) })
             }
-            Inbound::Ended(reason) => Self::Ended(end_reason_to_proto(reason).into()),
-            Inbound::Resumable(Resumable { digest, seconds, sent_before }) => {
-                Self::Resumable(to_router::inbound::Resumable {
-                    digest: Bytes::copy_from_slice(&digest.0),
-                    seconds,
-                    sent_before: sent_before.0,
-                })
-            }
+            InboundEvent::Ended(reason) => Self::Ended(end_reason_to_proto(reason).into()),
+            InboundEvent::Resumable(ResumptionParameters {
+                secret_digest,
+                timeout_seconds: seconds,
+                sent_before_enable,
+            }) => Self::Resumable(to_router::inbound::Resumable {
+                digest: Bytes::copy_from_slice(&secret_digest.0),
+                seconds,
+                sent_before: sent_before_enable.0,
+            }),
         }
     }
 }
 
-impl TryFrom<to_router::inbound::Event> for Inbound {
-    type Error = Malformed;
+impl TryFrom<to_router::inbound::Event> for InboundEvent {
+    type Error = MalformedMessage;
 
-    fn try_from(event: to_router::inbound::Event) -> Result<Self, Malformed> {
+    fn try_from(event: to_router::inbound::Event) -> Result<Self, MalformedMessage> {
         use to_router::inbound::Event;
         match event {
-            Event::Stanza(stanza) => Ok(Inbound::Stanza(stanza.try_into()?, Trace::NONE)),
-            Event::Rejected(rejected) => Ok(Inbound::Rejected(rejected.answer.map(TryInto::try_into).transpose()?)),
-            Event::Ended(reason) => end_reason_from_proto(reason).map(Inbound::Ended),
-            Event::Resumable(resumable) => Ok(Inbound::Resumable(Resumable {
-                digest: digest_from_bytes(&resumable.digest, "resumable.digest")?,
-                seconds: resumable.seconds,
-                sent_before: Sequence(resumable.sent_before),
+            Event::Stanza(stanza) => Ok(InboundEvent::Stanza(stanza.try_into()?, Trace::NONE)),
+            Event::Rejected(rejected) => {
+                Ok(InboundEvent::Rejected(rejected.answer.map(TryInto::try_into).transpose()?))
+            }
+            Event::Ended(reason) => end_reason_from_proto(reason).map(InboundEvent::Ended),
+            Event::Resumable(resumable) => Ok(InboundEvent::Resumable(ResumptionParameters {
+                secret_digest: digest_from_bytes(&resumable.digest, "resumable.digest")?,
+                timeout_seconds: resumable.seconds,
+                sent_before_enable: Sequence(resumable.sent_before),
             })),
         }
     }
 }
 
-fn digest_from_bytes(bytes: &[u8], field: &'static str) -> Result<Digest, Malformed> {
-    bytes.try_into().map(Digest).map_err(|_| Malformed(field))
+fn digest_from_bytes(bytes: &[u8], field: &'static str) -> Result<ResumptionDigest, MalformedMessage> {
+    bytes.try_into().map(ResumptionDigest).map_err(|_| MalformedMessage(field))
 }
 
 fn end_reason_to_proto(reason: EndReason) -> proto::EndReason {
@@ -339,13 +357,13 @@ fn end_reason_to_proto(reason: EndReason) -> proto::EndReason {
     }
 }
 
-fn end_reason_from_proto(reason: i32) -> Result<EndReason, Malformed> {
+fn end_reason_from_proto(reason: i32) -> Result<EndReason, MalformedMessage> {
     match proto::EndReason::try_from(reason) {
         Ok(proto::EndReason::Closed) => Ok(EndReason::Closed),
         Ok(proto::EndReason::Lost) => Ok(EndReason::Lost),
         Ok(proto::EndReason::Failed) => Ok(EndReason::Failed),
         Ok(proto::EndReason::Draining) => Ok(EndReason::Draining),
-        Ok(proto::EndReason::Unspecified) | Err(_) => Err(Malformed("inbound.ended")),
+        Ok(proto::EndReason::Unspecified) | Err(_) => Err(MalformedMessage("inbound.ended")),
     }
 }
 
@@ -353,20 +371,22 @@ impl From<ToManager> for proto::ToManager {
     fn from(frame: ToManager) -> Self {
         use to_manager::Frame;
         let frame = match frame {
-            ToManager::Welcome { version, node, shards, routers, leaders } => Frame::Welcome(to_manager::Welcome {
-                version,
-                node: node.0,
-                shards,
-                routers: routers.into_iter().map(Into::into).collect(),
-                leaders: leaders.into_iter().map(Into::into).collect(),
-            }),
+            ToManager::Welcome { version, node, shard_count: shards, routers, leaders } => {
+                Frame::Welcome(to_manager::Welcome {
+                    version,
+                    node: node.0,
+                    shards,
+                    routers: routers.into_iter().map(Into::into).collect(),
+                    leaders: leaders.into_iter().map(Into::into).collect(),
+                })
+            }
             ToManager::Leaders(leaders) => {
                 Frame::Leaders(to_manager::Leaders { leaders: leaders.into_iter().map(Into::into).collect() })
             }
-            ToManager::Verdict { request, verdict, generation } => {
+            ToManager::Verdict { request, verdict, credential_generation: generation } => {
                 Frame::Verdict(Box::new(super::login::verdict_to_proto(request, *verdict, generation)))
             }
-            ToManager::Answered { request, answer, generation } => {
+            ToManager::Answered { request, answer, credential_generation: generation } => {
                 Frame::Answered(to_manager::Answered { request: request.0, answer: Some(answer.into()), generation })
             }
             ToManager::Bound { request, result } => Frame::Bound(to_manager::Bound {
@@ -394,7 +414,7 @@ impl From<ToManager> for proto::ToManager {
                 epoch: epoch.0,
                 outcome: Some(outcome.into()),
             }),
-            ToManager::Deliver { shard, term, targets, stanza, receipt, trace } => {
+            ToManager::Deliver { shard, term, targets, stanza, receipt_number: receipt, trace } => {
                 Frame::Deliver(to_manager::Deliver {
                     trace: trace::encode(trace),
                     receipt,
@@ -414,7 +434,7 @@ impl From<ToManager> for proto::ToManager {
                 epoch: epoch.0,
                 error: Some(error.into()),
             }),
-            ToManager::TraceAccount { account, seconds } => {
+            ToManager::TraceAccount { account, duration_seconds: seconds } => {
                 Frame::TraceAccount(to_manager::TraceAccount { account: account.to_string(), seconds })
             }
             ToManager::PeerReply { request, reply } => Frame::PeerReply(super::peers::reply_to_proto(request, *reply)),
@@ -427,15 +447,17 @@ impl From<ToManager> for proto::ToManager {
 }
 
 impl TryFrom<proto::ToManager> for ToManager {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(frame: proto::ToManager) -> Result<Self, Malformed> {
+    fn try_from(frame: proto::ToManager) -> Result<Self, MalformedMessage> {
         use to_manager::Frame;
-        Ok(match frame.frame.ok_or(Malformed("to_manager.frame"))? {
+        Ok(match frame.frame.ok_or(MalformedMessage("to_manager.frame"))? {
             Frame::Welcome(welcome) => ToManager::Welcome {
                 version: welcome.version,
                 node: NodeId(welcome.node),
-                shards: Some(welcome.shards).filter(|shards| *shards > 0).ok_or(Malformed("welcome.shards"))?,
+                shard_count: Some(welcome.shards)
+                    .filter(|shards| *shards > 0)
+                    .ok_or(MalformedMessage("welcome.shards"))?,
                 routers: welcome.routers.into_iter().map(Into::into).collect(),
                 leaders: welcome.leaders.into_iter().map(Into::into).collect(),
             },
@@ -443,83 +465,87 @@ impl TryFrom<proto::ToManager> for ToManager {
             Frame::Verdict(verdict) => super::login::verdict_from_proto(*verdict)?,
             Frame::Answered(answered) => ToManager::Answered {
                 request: RequestId(answered.request),
-                answer: answered.answer.map(Into::into).ok_or(Malformed("answered.answer"))?,
-                generation: answered.generation,
+                answer: answered.answer.map(Into::into).ok_or(MalformedMessage("answered.answer"))?,
+                credential_generation: answered.generation,
             },
             Frame::Bound(bound) => ToManager::Bound {
                 request: RequestId(bound.request),
-                result: match bound.result.ok_or(Malformed("bound.result"))? {
+                result: match bound.result.ok_or(MalformedMessage("bound.result"))? {
                     to_manager::bound::Result::Session(session) => Ok(session.try_into()?),
                     to_manager::bound::Result::Error(error) => Err(error.into()),
                 },
             },
             Frame::Resumed(resumed) => ToManager::Resumed {
                 request: RequestId(resumed.request),
-                result: resumed_from_proto(resumed.result.ok_or(Malformed("resumed.result"))?)?,
+                result: resumed_from_proto(resumed.result.ok_or(MalformedMessage("resumed.result"))?)?,
             },
             Frame::Registered(registered) => ToManager::Registered {
                 request: RequestId(registered.request),
-                stanza: required(registered.stanza, "registered.stanza")?,
+                stanza: required_field(registered.stanza, "registered.stanza")?,
             },
             Frame::NotLeader(refused) => ToManager::NotLeader {
                 request: RequestId(refused.request),
-                leader: required(refused.leader, "not_leader.leader")?,
+                leader: required_field(refused.leader, "not_leader.leader")?,
             },
             Frame::Announced(announced) => ToManager::Announced {
-                session: required(announced.session, "announced.session")?,
+                session: required_field(announced.session, "announced.session")?,
                 epoch: Epoch(announced.epoch),
-                outcome: announced.outcome.map(Into::into).ok_or(Malformed("announced.outcome"))?,
+                outcome: announced.outcome.map(Into::into).ok_or(MalformedMessage("announced.outcome"))?,
             },
             Frame::Deliver(deliver) => ToManager::Deliver {
-                receipt: deliver.receipt,
+                receipt_number: deliver.receipt,
                 trace: trace::decode(deliver.trace),
                 shard: ShardId(deliver.shard),
                 term: Term(deliver.term),
                 targets: deliver.targets.into_iter().map(Into::into).collect(),
-                stanza: required(deliver.stanza, "deliver.stanza")?,
+                stanza: required_field(deliver.stanza, "deliver.stanza")?,
             },
             Frame::Accepted(accepted) => ToManager::Accepted {
-                session: required(accepted.session, "accepted.session")?,
+                session: required_field(accepted.session, "accepted.session")?,
                 epoch: Epoch(accepted.epoch),
                 sequence: Sequence(accepted.sequence),
             },
             Frame::Close(close) => ToManager::Close {
-                session: required(close.session, "close.session")?,
+                session: required_field(close.session, "close.session")?,
                 epoch: Epoch(close.epoch),
-                error: required(close.error, "close.error")?,
+                error: required_field(close.error, "close.error")?,
             },
             Frame::TraceAccount(request) => ToManager::TraceAccount {
-                account: bare_jid(&request.account, "trace_account.account")?,
-                seconds: request.seconds,
+                account: parse_bare_jid(&request.account, "trace_account.account")?,
+                duration_seconds: request.seconds,
             },
             Frame::PeerReply(reply) => super::peers::reply_from_proto(reply)?,
-            Frame::Dial(queue) => ToManager::Dial(bare_jid(&queue, "dial")?),
+            Frame::Dial(queue) => ToManager::Dial(parse_bare_jid(&queue, "dial")?),
             Frame::Relay(relay) => ToManager::Relay(relay.try_into()?),
             Frame::Pong(_) => ToManager::Pong,
         })
     }
 }
 
-impl From<Answer> for to_manager::answered::Answer {
-    fn from(answer: Answer) -> Self {
+impl From<CredentialAnswer> for to_manager::answered::Answer {
+    fn from(answer: CredentialAnswer) -> Self {
         use to_manager::answered;
         match answer {
-            Answer::Salt { salt, iterations } => Self::Salt(answered::Salt { salt: salt.into(), iterations }),
-            Answer::Accepted { server_signature } => {
+            CredentialAnswer::Salt { salt, iterations } => Self::Salt(answered::Salt { salt: salt.into(), iterations }),
+            CredentialAnswer::Accepted { server_signature } => {
                 Self::Accepted(answered::Accepted { server_signature: server_signature.into() })
             }
-            Answer::Denied(condition) => Self::Denied(answered::Denied { condition: condition.name().to_owned() }),
+            CredentialAnswer::Denied(condition) => {
+                Self::Denied(answered::Denied { condition: condition.name().to_owned() })
+            }
         }
     }
 }
 
-impl From<to_manager::answered::Answer> for Answer {
+impl From<to_manager::answered::Answer> for CredentialAnswer {
     fn from(answer: to_manager::answered::Answer) -> Self {
         use to_manager::answered::Answer as Proto;
         match answer {
-            Proto::Salt(salt) => Answer::Salt { salt: salt.salt.into(), iterations: salt.iterations },
-            Proto::Accepted(accepted) => Answer::Accepted { server_signature: accepted.server_signature.into() },
-            Proto::Denied(denied) => Answer::Denied(
+            Proto::Salt(salt) => CredentialAnswer::Salt { salt: salt.salt.into(), iterations: salt.iterations },
+            Proto::Accepted(accepted) => {
+                CredentialAnswer::Accepted { server_signature: accepted.server_signature.into() }
+            }
+            Proto::Denied(denied) => CredentialAnswer::Denied(
                 SaslCondition::from_name(&denied.condition).unwrap_or(SaslCondition::TemporaryAuthFailure),
             ),
         }
@@ -538,13 +564,13 @@ impl From<BoundSession> for to_manager::bound::Session {
 }
 
 impl TryFrom<to_manager::bound::Session> for BoundSession {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(bound: to_manager::bound::Session) -> Result<Self, Malformed> {
+    fn try_from(bound: to_manager::bound::Session) -> Result<Self, MalformedMessage> {
         Ok(Self {
-            session: required(bound.session, "bound.session")?,
+            session: required_field(bound.session, "bound.session")?,
             epoch: Epoch(bound.epoch),
-            jid: full_jid(&bound.jid, "bound.jid")?,
+            jid: parse_full_jid(&bound.jid, "bound.jid")?,
             term: Term(bound.term),
         })
     }
@@ -553,43 +579,43 @@ impl TryFrom<to_manager::bound::Session> for BoundSession {
 impl From<ResumedSession> for to_manager::resumed::Session {
     fn from(resumed: ResumedSession) -> Self {
         Self {
-            session: Some(resumed.bound.session.into()),
-            epoch: resumed.bound.epoch.0,
-            jid: resumed.bound.jid.to_string(),
-            seconds: resumed.seconds,
-            accepted: resumed.accepted.0,
-            received_before: resumed.received_before.0,
-            delivered: resumed.delivered.0,
-            sent_before: resumed.sent_before.0,
-            logged: resumed.received_messages.up_to(),
+            session: Some(resumed.bound_session.session.into()),
+            epoch: resumed.bound_session.epoch.0,
+            jid: resumed.bound_session.jid.to_string(),
+            seconds: resumed.resumption_timeout_seconds,
+            accepted: resumed.last_accepted.0,
+            received_before: resumed.received_before_enable.0,
+            delivered: resumed.last_delivered.0,
+            sent_before: resumed.sent_before_enable.0,
+            logged: resumed.received_messages.received_up_to(),
             logged_later: resumed.received_messages.newer_ids().collect(),
             logged_waited: resumed.received_messages.offline_ids().collect(),
-            unlogged: Some(resumed.received_messages.unstored().into()),
+            unlogged: Some(resumed.received_messages.unstored_dedup_keys().into()),
             heard: resumed.high_water_marks.into(),
-            term: resumed.bound.term.0,
+            term: resumed.bound_session.term.0,
         }
     }
 }
 
 impl TryFrom<to_manager::resumed::Session> for ResumedSession {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(resumed: to_manager::resumed::Session) -> Result<Self, Malformed> {
+    fn try_from(resumed: to_manager::resumed::Session) -> Result<Self, MalformedMessage> {
         Ok(Self {
-            bound: BoundSession {
-                session: required(resumed.session, "resumed.session")?,
+            bound_session: BoundSession {
+                session: required_field(resumed.session, "resumed.session")?,
                 epoch: Epoch(resumed.epoch),
-                jid: full_jid(&resumed.jid, "resumed.jid")?,
+                jid: parse_full_jid(&resumed.jid, "resumed.jid")?,
                 term: Term(resumed.term),
             },
-            seconds: resumed.seconds,
-            accepted: Sequence(resumed.accepted),
-            received_before: Sequence(resumed.received_before),
-            delivered: Sequence(resumed.delivered),
-            sent_before: Sequence(resumed.sent_before),
+            resumption_timeout_seconds: resumed.seconds,
+            last_accepted: Sequence(resumed.accepted),
+            received_before_enable: Sequence(resumed.received_before),
+            last_delivered: Sequence(resumed.delivered),
+            sent_before_enable: Sequence(resumed.sent_before),
             received_messages: ReceivedMessages::new(resumed.logged, resumed.logged_later)
                 .with_offline_ids(resumed.logged_waited)
-                .with_unstored(resumed.unlogged.unwrap_or_default().try_into()?),
+                .with_unstored_dedup_keys(resumed.unlogged.unwrap_or_default().try_into()?),
             high_water_marks: resumed.heard.into(),
         })
     }
@@ -609,7 +635,9 @@ impl From<Refusal> for to_manager::resumed::Result {
     }
 }
 
-fn resumed_from_proto(result: to_manager::resumed::Result) -> Result<Result<ResumedSession, Refusal>, Malformed> {
+fn resumed_from_proto(
+    result: to_manager::resumed::Result,
+) -> Result<Result<ResumedSession, Refusal>, MalformedMessage> {
     use to_manager::resumed::Result as Proto;
     Ok(match result {
         Proto::Session(session) => Ok(session.try_into()?),
@@ -623,40 +651,40 @@ fn resumed_from_proto(result: to_manager::resumed::Result) -> Result<Result<Resu
     })
 }
 
-impl From<Announced> for to_manager::announced::Outcome {
-    fn from(outcome: Announced) -> Self {
+impl From<AnnounceOutcome> for to_manager::announced::Outcome {
+    fn from(outcome: AnnounceOutcome) -> Self {
         use to_manager::announced;
         match outcome {
-            Announced::Continues { term, accepted, needs_restore } => {
-                Self::Continues(announced::Continues { accepted: accepted.0, lacks: needs_restore, term: term.0 })
+            AnnounceOutcome::Continues { term, last_accepted, needs_restore } => {
+                Self::Continues(announced::Continues { accepted: last_accepted.0, lacks: needs_restore, term: term.0 })
             }
-            Announced::Unknown => Self::Unknown(announced::Unknown {}),
-            Announced::NotLeader(leader) => Self::NotLeader(leader.into()),
+            AnnounceOutcome::Unknown => Self::Unknown(announced::Unknown {}),
+            AnnounceOutcome::NotLeader(leader) => Self::NotLeader(leader.into()),
         }
     }
 }
 
-impl From<to_manager::announced::Outcome> for Announced {
+impl From<to_manager::announced::Outcome> for AnnounceOutcome {
     fn from(outcome: to_manager::announced::Outcome) -> Self {
         use to_manager::announced::{self, Outcome};
         match outcome {
             Outcome::Continues(announced::Continues { accepted, lacks: needs_restore, term }) => {
-                Announced::Continues { term: Term(term), accepted: Sequence(accepted), needs_restore }
+                AnnounceOutcome::Continues { term: Term(term), last_accepted: Sequence(accepted), needs_restore }
             }
-            Outcome::Unknown(_) => Announced::Unknown,
-            Outcome::NotLeader(leader) => Announced::NotLeader(leader.into()),
+            Outcome::Unknown(_) => AnnounceOutcome::Unknown,
+            Outcome::NotLeader(leader) => AnnounceOutcome::NotLeader(leader.into()),
         }
     }
 }
 
-impl From<Target> for to_manager::deliver::Target {
-    fn from(target: Target) -> Self {
-        Self { session: target.session, epoch: target.epoch.0, sequence: target.sequence.0 }
+impl From<DeliveryTarget> for to_manager::deliver::Target {
+    fn from(target: DeliveryTarget) -> Self {
+        Self { session: target.session_number, epoch: target.epoch.0, sequence: target.sequence.0 }
     }
 }
 
-impl From<to_manager::deliver::Target> for Target {
+impl From<to_manager::deliver::Target> for DeliveryTarget {
     fn from(target: to_manager::deliver::Target) -> Self {
-        Self { session: target.session, epoch: Epoch(target.epoch), sequence: Sequence(target.sequence) }
+        Self { session_number: target.session, epoch: Epoch(target.epoch), sequence: Sequence(target.sequence) }
     }
 }

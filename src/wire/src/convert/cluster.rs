@@ -3,9 +3,11 @@
 use bytes::Bytes;
 use vesta_xmpp::Secret;
 
-use super::Malformed;
+use super::MalformedMessage;
 use crate::attach::Leader;
-use crate::cluster::{Admission, AdmitRequest, ClusterId, HandedOverSession, Identity, SessionHandOver, ShardChange};
+use crate::cluster::{
+    Admission, AdmitRequest, ClusterId, HandedOverSession, RouterIdentity, SessionHandOver, ShardChange,
+};
 use crate::proto::{admission, identity};
 use crate::{NodeId, ShardId, proto};
 
@@ -17,22 +19,22 @@ fn member_from_proto(member: identity::Member) -> (ClusterId, NodeId) {
     (ClusterId(member.cluster), NodeId(member.node))
 }
 
-impl From<Identity> for proto::Identity {
-    fn from(identity: Identity) -> Self {
+impl From<RouterIdentity> for proto::Identity {
+    fn from(identity: RouterIdentity) -> Self {
         Self {
             name: identity.name,
-            member: identity.member.map(member_to_proto),
+            member: identity.membership.map(member_to_proto),
             stops: identity.is_stopping,
             problem: identity.problem,
         }
     }
 }
 
-impl From<proto::Identity> for Identity {
+impl From<proto::Identity> for RouterIdentity {
     fn from(identity: proto::Identity) -> Self {
         Self {
             name: identity.name,
-            member: identity.member.map(member_from_proto),
+            membership: identity.member.map(member_from_proto),
             is_stopping: identity.stops,
             problem: identity.problem,
         }
@@ -47,7 +49,7 @@ impl From<AdmitRequest> for proto::AdmitRequest {
             disk: request.disk_id,
             token: Bytes::copy_from_slice(request.token.expose()),
             zone: request.zone,
-            member: request.member.map(member_to_proto),
+            member: request.membership.map(member_to_proto),
             version: request.version,
         }
     }
@@ -61,7 +63,7 @@ impl From<proto::AdmitRequest> for AdmitRequest {
             disk_id: request.disk,
             token: Secret::new(request.token),
             zone: request.zone,
-            member: request.member.map(member_from_proto),
+            membership: request.member.map(member_from_proto),
             version: request.version,
         }
     }
@@ -84,11 +86,11 @@ impl From<Admission> for proto::Admission {
 }
 
 impl TryFrom<proto::Admission> for Admission {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(admission: proto::Admission) -> Result<Self, Malformed> {
+    fn try_from(admission: proto::Admission) -> Result<Self, MalformedMessage> {
         use admission::Result;
-        Ok(match admission.result.ok_or(Malformed("admission.result"))? {
+        Ok(match admission.result.ok_or(MalformedMessage("admission.result"))? {
             Result::Admitted(admitted) => {
                 Admission::Admitted { cluster: ClusterId(admitted.cluster), node: NodeId(admitted.node) }
             }
@@ -134,16 +136,20 @@ impl From<proto::ShardChange> for ShardChange {
 
 impl From<SessionHandOver> for proto::SessionHandOver {
     fn from(SessionHandOver { shard, term, sessions }: SessionHandOver) -> Self {
-        let session =
-            |HandedOverSession { number, frames, unsent }| proto::HandedOverSession { number, frames, unsent };
+        let session = |HandedOverSession { session_number: number, frames, unsent_count: unsent }| {
+            proto::HandedOverSession { number, frames, unsent }
+        };
         Self { shard: shard.0, term: term.0, sessions: sessions.into_iter().map(session).collect() }
     }
 }
 
 impl From<proto::SessionHandOver> for SessionHandOver {
     fn from(proto::SessionHandOver { shard, term, sessions }: proto::SessionHandOver) -> Self {
-        let session =
-            |proto::HandedOverSession { number, frames, unsent }| HandedOverSession { number, frames, unsent };
+        let session = |proto::HandedOverSession { number, frames, unsent }| HandedOverSession {
+            session_number: number,
+            frames,
+            unsent_count: unsent,
+        };
         Self { shard: ShardId(shard), term: crate::Term(term), sessions: sessions.into_iter().map(session).collect() }
     }
 }

@@ -4,7 +4,7 @@ use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{IqType, MessageType, PresenceType, StanzaError, StanzaType, StreamError};
 
-use super::Malformed;
+use super::MalformedMessage;
 use crate::attach::{Leader, RouterInfo};
 use crate::dedup_keys::{DedupKeys, SenderWindow};
 use crate::high_water::{BroadcastEntry, HighWaterMarks};
@@ -113,26 +113,28 @@ impl From<proto::StreamError> for StreamError {
 }
 
 impl From<&DedupKeys> for proto::Postmarks {
-    fn from(DedupKeys { senders, origins }: &DedupKeys) -> Self {
-        let convert_window = |&SenderWindow { sender, newest, received }| proto::postmarks::OfSender {
-            sender,
-            newest,
-            come: received.into(),
+    fn from(DedupKeys { senders, origin_id_hashes }: &DedupKeys) -> Self {
+        let convert_window = |&SenderWindow { sender, newest_sequence: newest, received_bitmap }| {
+            proto::postmarks::OfSender { sender, newest, come: received_bitmap.into() }
         };
-        Self { senders: senders.iter().map(convert_window).collect(), origins: origins.clone().into() }
+        Self { senders: senders.iter().map(convert_window).collect(), origins: origin_id_hashes.clone().into() }
     }
 }
 
 impl TryFrom<proto::Postmarks> for DedupKeys {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(proto::Postmarks { senders, origins }: proto::Postmarks) -> Result<Self, Malformed> {
+    fn try_from(proto::Postmarks { senders, origins }: proto::Postmarks) -> Result<Self, MalformedMessage> {
         let convert_window = |proto::postmarks::OfSender { sender, newest, come }| {
-            Ok(SenderWindow { sender, newest, received: come.try_into().map_err(|_| Malformed("postmarks.come"))? })
+            Ok(SenderWindow {
+                sender,
+                newest_sequence: newest,
+                received_bitmap: come.try_into().map_err(|_| MalformedMessage("postmarks.come"))?,
+            })
         };
         Ok(Self {
-            senders: senders.into_iter().map(convert_window).collect::<Result<_, Malformed>>()?,
-            origins: origins.into(),
+            senders: senders.into_iter().map(convert_window).collect::<Result<_, MalformedMessage>>()?,
+            origin_id_hashes: origins.into(),
         })
     }
 }
@@ -142,13 +144,13 @@ impl From<HighWaterMarks> for Vec<proto::to_router::Heard> {
         marks
             .0
             .into_iter()
-            .map(|BroadcastEntry { source: room, stored_id }| proto::to_router::Heard { room, logged: stored_id })
+            .map(|BroadcastEntry { sender_hash: room, stored_id }| proto::to_router::Heard { room, logged: stored_id })
             .collect()
     }
 }
 
 impl From<Vec<proto::to_router::Heard>> for HighWaterMarks {
     fn from(rooms: Vec<proto::to_router::Heard>) -> Self {
-        Self(rooms.into_iter().map(|it| BroadcastEntry { source: it.room, stored_id: it.logged }).collect())
+        Self(rooms.into_iter().map(|it| BroadcastEntry { sender_hash: it.room, stored_id: it.logged }).collect())
     }
 }

@@ -9,34 +9,34 @@ use prost::Message;
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::management::{HandledCountTooHigh, Refusal};
-use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
+use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery, Hash, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{
     BareJid, DedupKey, Envelope, Flags, FullJid, IqType, Jid, MessageType, Secret, StanzaError, StanzaType, StreamError,
 };
 
-use super::Malformed;
+use super::MalformedMessage;
 use crate::attach::{
-    Announced, BoundSession, Digest, EndReason, Inbound, Leader, RequestId, Resumable, ResumedSession, RouterInfo,
-    Target, ToManager, ToRouter, VERSION,
+    AnnounceOutcome, BoundSession, DeliveryTarget, EndReason, InboundEvent, Leader, PROTOCOL_VERSION, RequestId,
+    ResumedSession, ResumptionDigest, ResumptionParameters, RouterInfo, ToManager, ToRouter,
 };
 use crate::forward::{FromOwner, IngressId, ToOwner};
 use crate::high_water::{BroadcastEntry, HighWaterMarks, ReceivedMessages};
-use crate::raft::{AppendRequest, Entry, GroupId, LogId, Membership, Payload, Receiver, Vote};
+use crate::raft::{AppendRequest, Entry, GroupId, LogId, Membership, Payload, TargetReplica, Vote};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term, formats, proto};
 
 const SHARD: ShardId = ShardId(5);
 const SESSION: SessionId = SessionId { shard: SHARD, number: 17 };
-const DIGEST: Digest = Digest([7; 32]);
+const DIGEST: ResumptionDigest = ResumptionDigest([7; 32]);
 
 fn check_format<T, P>(name: &str, frames: Vec<T>)
 where
-    T: Debug + Into<P> + TryFrom<P, Error = Malformed>,
+    T: Debug + Into<P> + TryFrom<P, Error = MalformedMessage>,
     P: Message + Default,
 {
     let written: Vec<_> = frames.into_iter().map(|frame| frame.into().encode_to_vec()).collect();
-    formats::check(concat!(env!("CARGO_MANIFEST_DIR"), "/formats"), name, &written, |records| {
+    formats::assert_compatible(concat!(env!("CARGO_MANIFEST_DIR"), "/formats"), name, &written, |records| {
         let read = |record: &Vec<u8>| P::decode(record.as_slice()).ok().map(T::try_from);
         records.iter().map(|record| format!("{:?}", read(record).expect("protobuf").expect("a frame"))).collect()
     });
@@ -77,29 +77,30 @@ fn router() -> RouterInfo {
 #[test]
 fn manager_to_router_wire_format_stays_compatible() {
     let (request, stream, epoch) = (RequestId(1), StreamId(4), Epoch(1));
-    let salt = Question::Salt { account: account(), hash: Hash::Sha256 };
-    let proof = Question::Proof {
+    let salt = CredentialQuery::Salt { account: account(), hash: Hash::Sha256 };
+    let proof = CredentialQuery::Proof {
         account: account(),
         hash: Hash::Sha512,
         auth_message: b"n=juliet,r=fyko".to_vec(),
         proof: Secret::new("proof"),
     };
-    let password = Question::Password { account: account(), password: Secret::new("r0m30") };
-    let resumable = Resumable { digest: DIGEST, seconds: 300, sent_before: Sequence(1) };
+    let password = CredentialQuery::Password { account: account(), password: Secret::new("r0m30") };
+    let resumable =
+        ResumptionParameters { secret_digest: DIGEST, timeout_seconds: 300, sent_before_enable: Sequence(1) };
     let events = [
-        Inbound::Resumable(resumable),
-        Inbound::Stanza(Arc::new(message()), Trace::NONE),
-        Inbound::Rejected(Some(Arc::new(Envelope::new(StanzaType::Iq(IqType::Error))))),
-        Inbound::Rejected(None),
-        Inbound::Ended(EndReason::Closed),
-        Inbound::Ended(EndReason::Lost),
-        Inbound::Ended(EndReason::Failed),
-        Inbound::Ended(EndReason::Draining),
+        InboundEvent::Resumable(resumable),
+        InboundEvent::Stanza(Arc::new(message()), Trace::NONE),
+        InboundEvent::Rejected(Some(Arc::new(Envelope::new(StanzaType::Iq(IqType::Error))))),
+        InboundEvent::Rejected(None),
+        InboundEvent::Ended(EndReason::Closed),
+        InboundEvent::Ended(EndReason::Lost),
+        InboundEvent::Ended(EndReason::Failed),
+        InboundEvent::Ended(EndReason::Draining),
     ];
     let inbound = |(number, event)| ToRouter::Inbound { session: SESSION, epoch, sequence: Sequence(number), event };
     let mut frames = vec![ToRouter::Hello {
         manager: ManagerName { name: "cm-1".into(), incarnation: 0x0123_4567_89ab_cdef },
-        version: VERSION,
+        version: PROTOCOL_VERSION,
     }];
     frames.extend([salt, proof, password].map(|question| ToRouter::Ask { request, question, trace: Trace::NONE }));
     let stanza = Arc::new(Envelope::new(StanzaType::Iq(IqType::Set)));
@@ -113,7 +114,7 @@ fn manager_to_router_wire_format_stays_compatible() {
         trace: Trace::NONE,
     });
     frames.push(ToRouter::Bind {
-        details: crate::attach::StreamDetails { generation: Some(7), ..Default::default() },
+        details: crate::attach::StreamDetails { credential_generation: Some(7), ..Default::default() },
         request,
         account: account(),
         resource: None,
@@ -123,7 +124,7 @@ fn manager_to_router_wire_format_stays_compatible() {
     frames.extend((1..).zip(events).map(inbound));
     frames.extend([
         ToRouter::Delivered { session: SESSION, epoch, sequence: Sequence(6) },
-        ToRouter::Taken { receipt: 12, refused: vec![10, 11] },
+        ToRouter::Taken { last_receipt: 12, refused_receipts: vec![10, 11] },
         ToRouter::State { session: SESSION, epoch, state: ClientState::Inactive, is_repeated: true },
         ToRouter::State { session: SESSION, epoch, state: ClientState::Active, is_repeated: false },
         ToRouter::Detached { session: SESSION, epoch },
@@ -133,24 +134,24 @@ fn manager_to_router_wire_format_stays_compatible() {
             epoch,
             jid: jid(),
             stream,
-            received: Sequence(7),
-            delivered: Sequence(6),
-            accepted: Sequence(8),
-            sent: Sequence(11),
+            last_received: Sequence(7),
+            last_delivered: Sequence(6),
+            last_accepted: Sequence(8),
+            last_sent: Sequence(11),
             received_messages: ReceivedMessages::new(9, [12])
                 .with_offline_ids([5])
-                .with_unstored([DedupKey { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),
-            high_water_marks: HighWaterMarks(vec![BroadcastEntry { source: 0x0123_4567, stored_id: 10 }]),
+                .with_unstored_dedup_keys([DedupKey { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),
+            high_water_marks: HighWaterMarks(vec![BroadcastEntry { sender_hash: 0x0123_4567, stored_id: 10 }]),
         },
-        ToRouter::Restore { session: SESSION, epoch, last: Sequence(7), stanzas: vec![Arc::new(message())] },
+        ToRouter::Restore { session: SESSION, epoch, last_sequence: Sequence(7), stanzas: vec![Arc::new(message())] },
         ToRouter::Resume {
-            generation: Some(7),
-            login: Default::default(),
+            credential_generation: Some(7),
+            login_description: Default::default(),
             request,
             account: account(),
-            session: SESSION.number,
-            digest: DIGEST,
-            handled: 5,
+            session_number: SESSION.number,
+            secret_digest: DIGEST,
+            handled_count: 5,
             stream,
         },
         ToRouter::Ping,
@@ -163,22 +164,22 @@ fn router_to_manager_wire_format_stays_compatible() {
     let (request, epoch) = (RequestId(1), Epoch(1));
     let bound = BoundSession { session: SESSION, epoch, jid: jid(), term: Term(3) };
     let resumed = ResumedSession {
-        bound: bound.clone(),
-        seconds: 300,
-        accepted: Sequence(8),
-        received_before: Sequence(1),
-        delivered: Sequence(6),
-        sent_before: Sequence(1),
-        high_water_marks: HighWaterMarks(vec![BroadcastEntry { source: 0x0123_4567, stored_id: 10 }]),
+        bound_session: bound.clone(),
+        resumption_timeout_seconds: 300,
+        last_accepted: Sequence(8),
+        received_before_enable: Sequence(1),
+        last_delivered: Sequence(6),
+        sent_before_enable: Sequence(1),
+        high_water_marks: HighWaterMarks(vec![BroadcastEntry { sender_hash: 0x0123_4567, stored_id: 10 }]),
         received_messages: ReceivedMessages::new(9, [12])
             .with_offline_ids([5])
-            .with_unstored([DedupKey { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),
+            .with_unstored_dedup_keys([DedupKey { sender: 3, sequence: 4, origin: 5 }].into_iter().collect()),
     };
     let refused = StanzaError::new(Condition::ResourceConstraint).with_text("too many");
     let answers = [
-        Answer::Salt { salt: b"salt".to_vec(), iterations: 10_000 },
-        Answer::Accepted { server_signature: b"signature".to_vec() },
-        Answer::Denied(SaslCondition::NotAuthorized),
+        CredentialAnswer::Salt { salt: b"salt".to_vec(), iterations: 10_000 },
+        CredentialAnswer::Accepted { server_signature: b"signature".to_vec() },
+        CredentialAnswer::Denied(SaslCondition::NotAuthorized),
     ];
     let resumptions = [
         Ok(resumed),
@@ -186,15 +187,15 @@ fn router_to_manager_wire_format_stays_compatible() {
         Err(Refusal::TooMany(HandledCountTooHigh { handled: 5, sent: 4 })),
     ];
     let announced = [
-        Announced::Continues { term: Term(3), accepted: Sequence(8), needs_restore: true },
-        Announced::Unknown,
-        Announced::NotLeader(leader()),
+        AnnounceOutcome::Continues { term: Term(3), last_accepted: Sequence(8), needs_restore: true },
+        AnnounceOutcome::Unknown,
+        AnnounceOutcome::NotLeader(leader()),
     ];
     let mut frames = vec![
         ToManager::Welcome {
-            version: VERSION,
+            version: PROTOCOL_VERSION,
             node: NodeId(2),
-            shards: 64,
+            shard_count: 64,
             routers: vec![router()],
             leaders: vec![leader()],
         },
@@ -204,16 +205,16 @@ fn router_to_manager_wire_format_stays_compatible() {
         ToManager::Bound { request, result: Ok(bound) },
         ToManager::Bound { request, result: Err(refused) },
     ];
-    frames.extend(answers.map(|answer| ToManager::Answered { request, answer, generation: Some(7) }));
+    frames.extend(answers.map(|answer| ToManager::Answered { request, answer, credential_generation: Some(7) }));
     frames.extend(resumptions.map(|result| ToManager::Resumed { request, result }));
     frames.extend(announced.map(|outcome| ToManager::Announced { session: SESSION, epoch, outcome }));
     frames.extend([
         ToManager::Deliver {
             shard: SHARD,
             term: Term(3),
-            targets: vec![Target { session: SESSION.number, epoch, sequence: Sequence(7) }],
+            targets: vec![DeliveryTarget { session_number: SESSION.number, epoch, sequence: Sequence(7) }],
             stanza: Arc::new(message()),
-            receipt: 12,
+            receipt_number: 12,
             trace: Trace::NONE,
         },
         ToManager::Accepted { session: SESSION, epoch, sequence: Sequence(8) },
@@ -229,36 +230,36 @@ fn router_to_manager_wire_format_stays_compatible() {
 
 #[test]
 fn router_to_router_wire_format_stays_compatible() {
-    let ingress = IngressId { session: SESSION, epoch: Epoch(1), sequence: Sequence(3), part: 2 };
-    let stanza = |ingress, is_restart| ToOwner::Stanza {
-        number: 40,
+    let ingress = IngressId { session: SESSION, epoch: Epoch(1), sequence: Sequence(3), stanza_index: 2 };
+    let stanza = |ingress, starts_retransmission| ToOwner::Stanza {
+        request_number: 40,
         shard: SHARD,
         ingress,
-        is_restart,
+        starts_retransmission,
         stanza: Arc::new(message()),
         recipients: Vec::new(),
         term: Term(0),
         trace: Trace::NONE,
     };
     let fan_out = ToOwner::Stanza {
-        number: 41,
+        request_number: 41,
         shard: SHARD,
         ingress: None,
-        is_restart: false,
+        starts_retransmission: false,
         stanza: Arc::new(Envelope { to: None, ..message() }),
         recipients: vec![jid().into()],
         term: Term(3),
         trace: Trace::NONE,
     };
-    let hello = ToOwner::Hello { node: NodeId(2), version: VERSION };
+    let hello = ToOwner::Hello { node: NodeId(2), version: PROTOCOL_VERSION };
     check_format::<_, proto::ToOwner>(
         "to-owner",
         vec![hello, stanza(Some(ingress), false), stanza(None, true), fan_out],
     );
     let answers = vec![
-        FromOwner::Done { numbers: 40..=42 },
-        FromOwner::NotLeader { number: 43, leader: leader() },
-        FromOwner::Failed { number: 44, error: StanzaError::new(Condition::ServiceUnavailable) },
+        FromOwner::Done { request_numbers: 40..=42 },
+        FromOwner::NotLeader { request_number: 43, leader: leader() },
+        FromOwner::Failed { request_number: 44, error: StanzaError::new(Condition::ServiceUnavailable) },
     ];
     check_format::<_, proto::FromOwner>("from-owner", answers);
 }
@@ -269,11 +270,11 @@ fn raft_entry_wire_format_stays_compatible() {
     let membership = Membership { voters: vec![vec![NodeId(1), NodeId(2)], vec![NodeId(2)]], members: vec![router()] };
     let payloads = [Payload::Blank, Payload::Command("command".into()), Payload::Membership(membership)];
     let request = AppendRequest {
-        receiver: Receiver { group: GroupId(6), node: NodeId(2) },
+        receiver: TargetReplica { group: GroupId(6), node: NodeId(2) },
         vote: Vote { term: 3, node: NodeId(1), committed: true },
-        previous: Some(id(7)),
+        prev_log_id: Some(id(7)),
         entries: (8..).zip(payloads).map(|(index, payload)| Entry { id: id(index), payload }).collect(),
-        committed: Some(id(6)),
+        leader_commit: Some(id(6)),
     };
     check_format::<_, proto::AppendRequest>("append", vec![request]);
 }

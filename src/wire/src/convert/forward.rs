@@ -2,13 +2,13 @@
 
 use vesta_xmpp::Jid;
 
-use super::{Malformed, jid, required, trace};
+use super::{MalformedMessage, jid, required_field, trace};
 use crate::forward::{FromOwner, IngressId, ToOwner};
 use crate::proto::{from_owner, to_owner};
 use crate::{Epoch, NodeId, Sequence, ShardId, Term, proto};
 
 /// Maximum number of requests that one `Done` frame acknowledges.
-const REQUESTS_PER_DONE_MAX: u32 = 65_536;
+const REQUESTS_PER_DONE_FRAME_MAX: u32 = 65_536;
 
 impl From<IngressId> for proto::IngressId {
     fn from(ingress: IngressId) -> Self {
@@ -16,20 +16,20 @@ impl From<IngressId> for proto::IngressId {
             session: Some(ingress.session.into()),
             epoch: ingress.epoch.0,
             sequence: ingress.sequence.0,
-            part: ingress.part,
+            part: ingress.stanza_index,
         }
     }
 }
 
 impl TryFrom<proto::IngressId> for IngressId {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(ingress: proto::IngressId) -> Result<Self, Malformed> {
+    fn try_from(ingress: proto::IngressId) -> Result<Self, MalformedMessage> {
         Ok(Self {
-            session: required(ingress.session, "ingress.session")?,
+            session: required_field(ingress.session, "ingress.session")?,
             epoch: Epoch(ingress.epoch),
             sequence: Sequence(ingress.sequence),
-            part: ingress.part,
+            stanza_index: ingress.part,
         })
     }
 }
@@ -39,36 +39,43 @@ impl From<ToOwner> for proto::ToOwner {
         use to_owner::Frame;
         let frame = match frame {
             ToOwner::Hello { node, version } => Frame::Hello(to_owner::Hello { node: node.0, version }),
-            ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace } => {
-                Frame::Stanza(to_owner::Stanza {
-                    number,
-                    shard: shard.0,
-                    ingress: ingress.map(Into::into),
-                    stanza: Some(stanza.into()),
-                    restarts: is_restart,
-                    recipients: recipients.iter().map(Jid::to_string).collect(),
-                    term: term.0,
-                    trace: trace::encode(trace),
-                })
-            }
+            ToOwner::Stanza {
+                request_number: number,
+                shard,
+                ingress,
+                starts_retransmission,
+                stanza,
+                recipients,
+                term,
+                trace,
+            } => Frame::Stanza(to_owner::Stanza {
+                number,
+                shard: shard.0,
+                ingress: ingress.map(Into::into),
+                stanza: Some(stanza.into()),
+                restarts: starts_retransmission,
+                recipients: recipients.iter().map(Jid::to_string).collect(),
+                term: term.0,
+                trace: trace::encode(trace),
+            }),
         };
         Self { frame: Some(frame) }
     }
 }
 
 impl TryFrom<proto::ToOwner> for ToOwner {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(frame: proto::ToOwner) -> Result<Self, Malformed> {
+    fn try_from(frame: proto::ToOwner) -> Result<Self, MalformedMessage> {
         use to_owner::Frame;
-        Ok(match frame.frame.ok_or(Malformed("to_owner.frame"))? {
+        Ok(match frame.frame.ok_or(MalformedMessage("to_owner.frame"))? {
             Frame::Hello(hello) => ToOwner::Hello { node: NodeId(hello.node), version: hello.version },
             Frame::Stanza(stanza) => ToOwner::Stanza {
-                number: stanza.number,
+                request_number: stanza.number,
                 shard: ShardId(stanza.shard),
                 ingress: stanza.ingress.map(TryInto::try_into).transpose()?,
-                is_restart: stanza.restarts,
-                stanza: required(stanza.stanza, "stanza.stanza")?,
+                starts_retransmission: stanza.restarts,
+                stanza: required_field(stanza.stanza, "stanza.stanza")?,
                 recipients: stanza
                     .recipients
                     .iter()
@@ -85,15 +92,15 @@ impl From<FromOwner> for proto::FromOwner {
     fn from(frame: FromOwner) -> Self {
         use from_owner::Frame;
         let frame = match frame {
-            FromOwner::Done { numbers } => {
-                let (first, last) = numbers.into_inner();
+            FromOwner::Done { request_numbers } => {
+                let (first, last) = request_numbers.into_inner();
                 let more = u32::try_from(last.saturating_sub(first)).unwrap_or(u32::MAX);
                 Frame::Done(from_owner::Done { number: first, more })
             }
-            FromOwner::NotLeader { number, leader } => {
+            FromOwner::NotLeader { request_number: number, leader } => {
                 Frame::NotLeader(from_owner::NotLeader { number, leader: Some(leader.into()) })
             }
-            FromOwner::Failed { number, error } => {
+            FromOwner::Failed { request_number: number, error } => {
                 Frame::Failed(from_owner::Failed { number, error: Some(error.into()) })
             }
         };
@@ -102,24 +109,26 @@ impl From<FromOwner> for proto::FromOwner {
 }
 
 impl TryFrom<proto::FromOwner> for FromOwner {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(frame: proto::FromOwner) -> Result<Self, Malformed> {
+    fn try_from(frame: proto::FromOwner) -> Result<Self, MalformedMessage> {
         use from_owner::Frame;
-        Ok(match frame.frame.ok_or(Malformed("from_owner.frame"))? {
+        Ok(match frame.frame.ok_or(MalformedMessage("from_owner.frame"))? {
             Frame::Done(from_owner::Done { number, more }) => {
                 let last = number
                     .checked_add(more.into())
-                    .filter(|_| more < REQUESTS_PER_DONE_MAX)
-                    .ok_or(Malformed("done.more"))?;
-                FromOwner::Done { numbers: number..=last }
+                    .filter(|_| more < REQUESTS_PER_DONE_FRAME_MAX)
+                    .ok_or(MalformedMessage("done.more"))?;
+                FromOwner::Done { request_numbers: number..=last }
             }
-            Frame::NotLeader(refused) => {
-                FromOwner::NotLeader { number: refused.number, leader: required(refused.leader, "not_leader.leader")? }
-            }
-            Frame::Failed(failed) => {
-                FromOwner::Failed { number: failed.number, error: required(failed.error, "failed.error")? }
-            }
+            Frame::NotLeader(refused) => FromOwner::NotLeader {
+                request_number: refused.number,
+                leader: required_field(refused.leader, "not_leader.leader")?,
+            },
+            Frame::Failed(failed) => FromOwner::Failed {
+                request_number: failed.number,
+                error: required_field(failed.error, "failed.error")?,
+            },
         })
     }
 }

@@ -5,9 +5,9 @@ use vesta_xmpp::Secret;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::sasl::fast::{HashedToken, Token};
 use vesta_xmpp::sasl::login::{Attempt, Credential, Grant, TokenProof, Upgrade, UserAgent, Verdict};
-use vesta_xmpp::sasl::{Hash, Mechanism, Question, SaslCondition};
+use vesta_xmpp::sasl::{CredentialQuery, Hash, Mechanism, SaslCondition};
 
-use super::{Malformed, bare_jid};
+use super::{MalformedMessage, parse_bare_jid};
 use crate::attach::{RequestId, ToManager};
 use crate::proto::{self, login_attempt, login_verdict};
 
@@ -19,10 +19,10 @@ fn hash_name(hash: Hash) -> String {
     Mechanism::Scram { hash, plus: false }.name().into()
 }
 
-fn hash_from_name(name: &str) -> Result<Hash, Malformed> {
+fn hash_from_name(name: &str) -> Result<Hash, MalformedMessage> {
     match Mechanism::from_name(name) {
         Some(Mechanism::Scram { hash, .. }) => Ok(hash),
-        _ => Err(Malformed("login.hash")),
+        _ => Err(MalformedMessage("login.hash")),
     }
 }
 
@@ -30,20 +30,22 @@ fn task_to_proto(task: Upgrade) -> proto::UpgradeTask {
     proto::UpgradeTask { hash: hash_name(task.hash), salt: task.salt.into(), iterations: task.iterations }
 }
 
-fn task_from_proto(task: proto::UpgradeTask) -> Result<Upgrade, Malformed> {
+fn task_from_proto(task: proto::UpgradeTask) -> Result<Upgrade, MalformedMessage> {
     Ok(Upgrade { hash: hash_from_name(&task.hash)?, salt: task.salt.into(), iterations: task.iterations })
 }
 
 pub(super) fn attempt_to_proto(request: RequestId, attempt: Attempt) -> proto::LoginAttempt {
     use login_attempt::Credential as Proto;
     let credential = match attempt.credential {
-        Credential::Question(Question::Salt { hash, .. }) => Proto::Salt(hash_name(hash)),
-        Credential::Question(Question::Proof { hash, auth_message, proof, .. }) => Proto::Proof(login_attempt::Proof {
-            hash: hash_name(hash),
-            auth_message: auth_message.into(),
-            proof: secret_bytes(&proof),
-        }),
-        Credential::Question(Question::Password { password, .. }) => Proto::Password(secret_bytes(&password)),
+        Credential::Question(CredentialQuery::Salt { hash, .. }) => Proto::Salt(hash_name(hash)),
+        Credential::Question(CredentialQuery::Proof { hash, auth_message, proof, .. }) => {
+            Proto::Proof(login_attempt::Proof {
+                hash: hash_name(hash),
+                auth_message: auth_message.into(),
+                proof: secret_bytes(&proof),
+            })
+        }
+        Credential::Question(CredentialQuery::Password { password, .. }) => Proto::Password(secret_bytes(&password)),
         Credential::Bearer(token) => Proto::Bearer(secret_bytes(&token)),
         Credential::Certificate => Proto::Certificate(true),
         Credential::Anonymous => Proto::Anonymous(true),
@@ -71,28 +73,31 @@ pub(super) fn attempt_to_proto(request: RequestId, attempt: Attempt) -> proto::L
     }
 }
 
-pub(super) fn attempt_from_proto(attempt: Option<proto::LoginAttempt>) -> Result<(RequestId, Box<Attempt>), Malformed> {
+pub(super) fn attempt_from_proto(
+    attempt: Option<proto::LoginAttempt>,
+) -> Result<(RequestId, Box<Attempt>), MalformedMessage> {
     use login_attempt::Credential as Proto;
-    let attempt = attempt.ok_or(Malformed("login.attempt"))?;
-    let account = bare_jid(&attempt.account, "login.account")?;
-    let credential = match attempt.credential.ok_or(Malformed("login.credential"))? {
+    let attempt = attempt.ok_or(MalformedMessage("login.attempt"))?;
+    let account = parse_bare_jid(&attempt.account, "login.account")?;
+    let credential = match attempt.credential.ok_or(MalformedMessage("login.credential"))? {
         Proto::Salt(name) => {
-            Credential::Question(Question::Salt { account: account.clone(), hash: hash_from_name(&name)? })
+            Credential::Question(CredentialQuery::Salt { account: account.clone(), hash: hash_from_name(&name)? })
         }
-        Proto::Proof(it) => Credential::Question(Question::Proof {
+        Proto::Proof(it) => Credential::Question(CredentialQuery::Proof {
             account: account.clone(),
             hash: hash_from_name(&it.hash)?,
             auth_message: it.auth_message.into(),
             proof: Secret::new(it.proof),
         }),
-        Proto::Password(password) => {
-            Credential::Question(Question::Password { account: account.clone(), password: Secret::new(password) })
-        }
+        Proto::Password(password) => Credential::Question(CredentialQuery::Password {
+            account: account.clone(),
+            password: Secret::new(password),
+        }),
         Proto::Bearer(token) => Credential::Bearer(Secret::new(token)),
         Proto::Certificate(_) => Credential::Certificate,
         Proto::Anonymous(_) => Credential::Anonymous,
         Proto::Token(login_attempt::Token { mechanism, binding, proof, count, invalidate }) => {
-            let mechanism = HashedToken::from_name(&mechanism).ok_or(Malformed("login.token"))?;
+            let mechanism = HashedToken::from_name(&mechanism).ok_or(MalformedMessage("login.token"))?;
             Credential::Token(TokenProof {
                 mechanism,
                 binding: binding.into(),
@@ -102,7 +107,7 @@ pub(super) fn attempt_from_proto(attempt: Option<proto::LoginAttempt>) -> Result
             })
         }
         Proto::Upgrade(it) => Credential::Upgrade {
-            task: task_from_proto(it.task.ok_or(Malformed("login.upgrade"))?)?,
+            task: task_from_proto(it.task.ok_or(MalformedMessage("login.upgrade"))?)?,
             salted_password: Secret::new(it.salted_password),
         },
     };
@@ -129,12 +134,12 @@ pub(super) fn verdict_to_proto(request: RequestId, verdict: Verdict, generation:
     proto::LoginVerdict { request: request.0, verdict: Some(verdict), generation }
 }
 
-pub(super) fn verdict_from_proto(message: proto::LoginVerdict) -> Result<ToManager, Malformed> {
+pub(super) fn verdict_from_proto(message: proto::LoginVerdict) -> Result<ToManager, MalformedMessage> {
     use login_verdict::Verdict as Proto;
-    let verdict = match message.verdict.ok_or(Malformed("verdict"))? {
+    let verdict = match message.verdict.ok_or(MalformedMessage("verdict"))? {
         Proto::Salt(it) => Verdict::Salt { salt: it.salt.into(), iterations: it.iterations },
         Proto::Granted(it) => Verdict::Granted(Grant {
-            account: bare_jid(&it.account, "verdict.account")?,
+            account: parse_bare_jid(&it.account, "verdict.account")?,
             signature: it.signature.into(),
             token: (!it.token.is_empty())
                 .then(|| Token { secret: Secret::new(it.token), expiry: DateTime(it.token_expiry) }),
@@ -143,11 +148,11 @@ pub(super) fn verdict_from_proto(message: proto::LoginVerdict) -> Result<ToManag
         Proto::Denied(name) => {
             Verdict::Denied(SaslCondition::from_name(&name).unwrap_or(SaslCondition::TemporaryAuthFailure))
         }
-        Proto::Redirect(account) => Verdict::Redirect(bare_jid(&account, "verdict.redirect")?),
+        Proto::Redirect(account) => Verdict::Redirect(parse_bare_jid(&account, "verdict.redirect")?),
     };
     Ok(ToManager::Verdict {
         request: RequestId(message.request),
         verdict: Box::new(verdict),
-        generation: message.generation,
+        credential_generation: message.generation,
     })
 }

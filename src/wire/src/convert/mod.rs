@@ -31,44 +31,44 @@ use crate::link::LinkError;
 /// A message lacks a required field or has an invalid value. The peer is at fault, and the link is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a message is malformed at {0}")]
-pub struct Malformed(pub &'static str);
+pub struct MalformedMessage(pub &'static str);
 
-impl Malformed {
+impl MalformedMessage {
     /// Converts a malformed response from `address` into the error of that call.
     pub(crate) fn into_link_error(self, address: &str) -> LinkError {
         LinkError::Refused { address: address.to_owned(), reason: self.to_string() }
     }
 }
 
-impl From<Malformed> for Status {
-    fn from(malformed: Malformed) -> Self {
+impl From<MalformedMessage> for Status {
+    fn from(malformed: MalformedMessage) -> Self {
         Status::invalid_argument(malformed.to_string())
     }
 }
 
 /// Converts a required field, and fails if it is missing.
-fn required<P, T>(value: Option<P>, field: &'static str) -> Result<T, Malformed>
+fn required_field<P, T>(value: Option<P>, field: &'static str) -> Result<T, MalformedMessage>
 where
     P: TryInto<T>,
-    Malformed: From<P::Error>,
+    MalformedMessage: From<P::Error>,
 {
-    Ok(value.ok_or(Malformed(field))?.try_into()?)
+    Ok(value.ok_or(MalformedMessage(field))?.try_into()?)
 }
 
-impl From<std::convert::Infallible> for Malformed {
+impl From<std::convert::Infallible> for MalformedMessage {
     fn from(never: std::convert::Infallible) -> Self {
         match never {}
     }
 }
 
-fn jid(text: &str, field: &'static str) -> Result<Jid, Malformed> {
-    Jid::from_prepared(text).map_err(|_| Malformed(field))
+fn jid(text: &str, field: &'static str) -> Result<Jid, MalformedMessage> {
+    Jid::from_prepared(text).map_err(|_| MalformedMessage(field))
 }
 
-pub(crate) fn bare_jid(text: &str, field: &'static str) -> Result<BareJid, Malformed> {
-    BareJid::from_prepared(text).map_err(|_| Malformed(field))
+pub(crate) fn parse_bare_jid(text: &str, field: &'static str) -> Result<BareJid, MalformedMessage> {
+    BareJid::from_prepared(text).map_err(|_| MalformedMessage(field))
 }
 
-fn full_jid(text: &str, field: &'static str) -> Result<FullJid, Malformed> {
-    FullJid::from_prepared(text).map_err(|_| Malformed(field))
+fn parse_full_jid(text: &str, field: &'static str) -> Result<FullJid, MalformedMessage> {
+    FullJid::from_prepared(text).map_err(|_| MalformedMessage(field))
 }

@@ -3,21 +3,21 @@
 use bytes::Bytes;
 use vesta_xmpp::BareJid;
 
-use super::{Malformed, bare_jid, required};
+use super::{MalformedMessage, parse_bare_jid, required_field};
 use crate::attach::{RequestId, ToManager, ToRouter};
-use crate::peers::{PeerCall, PeerReply, Poll, QueuedStanza};
+use crate::peers::{PeerCall, PeerReply, QueuePoll, QueuedStanza};
 use crate::proto::peer_call::{self, Call, submit};
 use crate::proto::{self, peer_reply};
 
 pub(super) fn call_to_proto(request: RequestId, queue: &BareJid, call: PeerCall) -> proto::PeerCall {
     let call = match call {
-        PeerCall::Poll(Poll {
-            stream,
+        PeerCall::Poll(QueuePoll {
+            stream_id: stream,
             lease,
-            received,
-            acknowledged,
-            authentication,
-            steps,
+            last_received_batch: received,
+            last_acked_batch: acknowledged,
+            authentication_method: authentication,
+            connection_log: steps,
             is_closed,
             is_rejected,
         }) => {
@@ -33,10 +33,10 @@ pub(super) fn call_to_proto(request: RequestId, queue: &BareJid, call: PeerCall)
                 rejected: is_rejected,
             })
         }
-        PeerCall::Failed { steps, is_permanent } => {
+        PeerCall::Failed { connection_log: steps, is_permanent } => {
             Call::Failed(peer_call::Failed { steps: steps.to_string(), permanent: is_permanent })
         }
-        PeerCall::Submit { stanzas, authentication } => {
+        PeerCall::Submit { stanzas, authentication_method: authentication } => {
             let stanzas = stanzas
                 .into_iter()
                 .map(|(ingress, stanza)| submit::Stanza { ingress: Some(ingress.into()), stanza: Some(stanza.into()) });
@@ -47,8 +47,8 @@ pub(super) fn call_to_proto(request: RequestId, queue: &BareJid, call: PeerCall)
     proto::PeerCall { request: request.0, queue: queue.to_string(), call: Some(call) }
 }
 
-pub(super) fn call_from_proto(frame: proto::PeerCall) -> Result<ToRouter, Malformed> {
-    let call = match frame.call.ok_or(Malformed("peer_call.call"))? {
+pub(super) fn call_from_proto(frame: proto::PeerCall) -> Result<ToRouter, MalformedMessage> {
+    let call = match frame.call.ok_or(MalformedMessage("peer_call.call"))? {
         Call::Poll(peer_call::Poll {
             stream,
             lease,
@@ -60,37 +60,39 @@ pub(super) fn call_from_proto(frame: proto::PeerCall) -> Result<ToRouter, Malfor
             rejected,
         }) => {
             let (authentication, steps) = (authentication.into(), steps.into());
-            PeerCall::Poll(Poll {
-                stream,
+            PeerCall::Poll(QueuePoll {
+                stream_id: stream,
                 lease,
-                received,
-                acknowledged,
-                authentication,
-                steps,
+                last_received_batch: received,
+                last_acked_batch: acknowledged,
+                authentication_method: authentication,
+                connection_log: steps,
                 is_closed: closed,
                 is_rejected: rejected,
             })
         }
-        Call::Failed(failed) => PeerCall::Failed { steps: failed.steps.into(), is_permanent: failed.permanent },
+        Call::Failed(failed) => {
+            PeerCall::Failed { connection_log: failed.steps.into(), is_permanent: failed.permanent }
+        }
         Call::Submit(submit) => {
             let stanza = |it: submit::Stanza| {
-                Ok((required(it.ingress, "submit.ingress")?, required(it.stanza, "submit.stanza")?))
+                Ok((required_field(it.ingress, "submit.ingress")?, required_field(it.stanza, "submit.stanza")?))
             };
-            let stanzas = submit.stanzas.into_iter().map(stanza).collect::<Result<_, Malformed>>()?;
-            PeerCall::Submit { stanzas, authentication: submit.authentication.into() }
+            let stanzas = submit.stanzas.into_iter().map(stanza).collect::<Result<_, MalformedMessage>>()?;
+            PeerCall::Submit { stanzas, authentication_method: submit.authentication.into() }
         }
         Call::Key(stream_id) => PeerCall::Key(stream_id),
     };
     Ok(ToRouter::PeerCall {
         request: RequestId(frame.request),
-        queue: bare_jid(&frame.queue, "peer_call.queue")?,
+        queue_jid: parse_bare_jid(&frame.queue, "peer_call.queue")?,
         call: Box::new(call),
     })
 }
 
 pub(super) fn reply_to_proto(
     request: RequestId,
-    PeerReply { lease, batch, stanzas, key }: PeerReply,
+    PeerReply { lease, batch_number: batch, stanzas, authentication_key: key }: PeerReply,
 ) -> proto::PeerReply {
     let queued = |QueuedStanza { id, position, stanza }| peer_reply::Queued {
         id: id.map(|id| Bytes::copy_from_slice(&id.to_be_bytes())).unwrap_or_default(),
@@ -102,11 +104,14 @@ pub(super) fn reply_to_proto(
 
 pub(super) fn reply_from_proto(
     proto::PeerReply { request, lease, batch, stanzas, key }: proto::PeerReply,
-) -> Result<ToManager, Malformed> {
+) -> Result<ToManager, MalformedMessage> {
     let queued = |it: peer_reply::Queued| {
         let id = it.id.as_ref().try_into().ok().map(u128::from_be_bytes);
-        Ok(QueuedStanza { id, position: it.position, stanza: required(it.stanza, "peer_reply.stanza")? })
+        Ok(QueuedStanza { id, position: it.position, stanza: required_field(it.stanza, "peer_reply.stanza")? })
     };
-    let stanzas = stanzas.into_iter().map(queued).collect::<Result<_, Malformed>>()?;
-    Ok(ToManager::PeerReply { request: RequestId(request), reply: Box::new(PeerReply { lease, batch, stanzas, key }) })
+    let stanzas = stanzas.into_iter().map(queued).collect::<Result<_, MalformedMessage>>()?;
+    Ok(ToManager::PeerReply {
+        request: RequestId(request),
+        reply: Box::new(PeerReply { lease, batch_number: batch, stanzas, authentication_key: key }),
+    })
 }

@@ -2,16 +2,16 @@
 
 use bytes::Bytes;
 
-use super::{Malformed, required};
+use super::{MalformedMessage, required_field};
 use crate::proto::{append_outcome, append_reply, entry, membership, snapshot_part};
 use crate::raft::{
-    AppendOutcome, AppendReply, AppendRequest, Entry, GroupId, LogId, Membership, NumberedAppend, Payload, RaftRefusal,
-    Receiver, SnapshotRequest, TransferRequest, Vote, VoteReply, VoteRequest,
+    AppendOutcome, AppendReply, AppendRequest, Entry, GroupId, LeadershipTransferRequest, LogId, Membership,
+    NumberedAppend, Payload, RaftRefusal, SnapshotRequest, TargetReplica, Vote, VoteReply, VoteRequest,
 };
 use crate::{NodeId, proto};
 
-fn receiver_from_proto(group: u32, node: u64) -> Receiver {
-    Receiver { group: GroupId(group), node: NodeId(node) }
+fn receiver_from_proto(group: u32, node: u64) -> TargetReplica {
+    TargetReplica { group: GroupId(group), node: NodeId(node) }
 }
 
 impl From<Vote> for proto::Vote {
@@ -70,15 +70,15 @@ impl From<Entry> for proto::Entry {
 }
 
 impl TryFrom<proto::Entry> for Entry {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(entry: proto::Entry) -> Result<Self, Malformed> {
-        let payload = match entry.payload.ok_or(Malformed("entry.payload"))? {
+    fn try_from(entry: proto::Entry) -> Result<Self, MalformedMessage> {
+        let payload = match entry.payload.ok_or(MalformedMessage("entry.payload"))? {
             entry::Payload::Blank(_) => Payload::Blank,
             entry::Payload::Command(command) => Payload::Command(command),
             entry::Payload::Membership(membership) => Payload::Membership(membership.into()),
         };
-        Ok(Self { id: required(entry.id, "entry.id")?, payload })
+        Ok(Self { id: required_field(entry.id, "entry.id")?, payload })
     }
 }
 
@@ -88,23 +88,23 @@ impl From<AppendRequest> for proto::AppendRequest {
             group: request.receiver.group.0,
             receiver: request.receiver.node.0,
             vote: Some(request.vote.into()),
-            previous: request.previous.map(Into::into),
+            previous: request.prev_log_id.map(Into::into),
             entries: request.entries.into_iter().map(Into::into).collect(),
-            committed: request.committed.map(Into::into),
+            committed: request.leader_commit.map(Into::into),
         }
     }
 }
 
 impl TryFrom<proto::AppendRequest> for AppendRequest {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(request: proto::AppendRequest) -> Result<Self, Malformed> {
+    fn try_from(request: proto::AppendRequest) -> Result<Self, MalformedMessage> {
         Ok(Self {
             receiver: receiver_from_proto(request.group, request.receiver),
-            vote: required(request.vote, "append.vote")?,
-            previous: request.previous.map(Into::into),
+            vote: required_field(request.vote, "append.vote")?,
+            prev_log_id: request.previous.map(Into::into),
             entries: request.entries.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
-            committed: request.committed.map(Into::into),
+            leader_commit: request.committed.map(Into::into),
         })
     }
 }
@@ -125,11 +125,11 @@ impl From<AppendReply> for proto::AppendReply {
 }
 
 impl TryFrom<proto::AppendReply> for AppendReply {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(reply: proto::AppendReply) -> Result<Self, Malformed> {
+    fn try_from(reply: proto::AppendReply) -> Result<Self, MalformedMessage> {
         use append_reply::Result;
-        Ok(match reply.result.ok_or(Malformed("append_reply.result"))? {
+        Ok(match reply.result.ok_or(MalformedMessage("append_reply.result"))? {
             Result::Success(_) => AppendReply::Success,
             Result::PartialSuccess(partial) => AppendReply::PartialSuccess(partial.last.map(Into::into)),
             Result::Conflict(_) => AppendReply::Conflict,
@@ -140,20 +140,20 @@ impl TryFrom<proto::AppendReply> for AppendReply {
 
 impl From<NumberedAppend> for proto::NumberedAppend {
     fn from(append: NumberedAppend) -> Self {
-        Self { number: append.number, request: Some(append.request.into()) }
+        Self { number: append.request_number, request: Some(append.request.into()) }
     }
 }
 
 impl TryFrom<proto::NumberedAppend> for NumberedAppend {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(append: proto::NumberedAppend) -> Result<Self, Malformed> {
-        Ok(Self { number: append.number, request: required(append.request, "numbered_append.request")? })
+    fn try_from(append: proto::NumberedAppend) -> Result<Self, MalformedMessage> {
+        Ok(Self { request_number: append.number, request: required_field(append.request, "numbered_append.request")? })
     }
 }
 
 impl From<AppendOutcome> for proto::AppendOutcome {
-    fn from(AppendOutcome { number, result }: AppendOutcome) -> Self {
+    fn from(AppendOutcome { request_number: number, result }: AppendOutcome) -> Self {
         use append_outcome::{NoReplica, Outcome};
         let outcome = match result {
             Ok(reply) => Outcome::Reply(reply.into()),
@@ -166,17 +166,17 @@ impl From<AppendOutcome> for proto::AppendOutcome {
 }
 
 impl TryFrom<proto::AppendOutcome> for AppendOutcome {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(proto::AppendOutcome { number, outcome }: proto::AppendOutcome) -> Result<Self, Malformed> {
+    fn try_from(proto::AppendOutcome { number, outcome }: proto::AppendOutcome) -> Result<Self, MalformedMessage> {
         use append_outcome::Outcome;
-        let result = match outcome.ok_or(Malformed("append_outcome.outcome"))? {
+        let result = match outcome.ok_or(MalformedMessage("append_outcome.outcome"))? {
             Outcome::Reply(reply) => Ok(reply.try_into()?),
             Outcome::NoReplica(no_replica) => Err(RaftRefusal::NoReplica(GroupId(no_replica.group))),
             Outcome::OtherNode(reason) => Err(RaftRefusal::OtherNode(reason)),
             Outcome::Stopped(reason) => Err(RaftRefusal::Stopped(reason)),
         };
-        Ok(Self { number, result })
+        Ok(Self { request_number: number, result })
     }
 }
 
@@ -186,7 +186,7 @@ impl From<VoteRequest> for proto::VoteRequest {
             group: request.receiver.group.0,
             receiver: request.receiver.node.0,
             vote: Some(request.vote.into()),
-            last: request.last.map(Into::into),
+            last: request.last_log_id.map(Into::into),
             pre_vote: request.pre_vote,
             leader_transfer: request.leader_transfer,
         }
@@ -194,13 +194,13 @@ impl From<VoteRequest> for proto::VoteRequest {
 }
 
 impl TryFrom<proto::VoteRequest> for VoteRequest {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(request: proto::VoteRequest) -> Result<Self, Malformed> {
+    fn try_from(request: proto::VoteRequest) -> Result<Self, MalformedMessage> {
         Ok(Self {
             receiver: receiver_from_proto(request.group, request.receiver),
-            vote: required(request.vote, "vote_request.vote")?,
-            last: request.last.map(Into::into),
+            vote: required_field(request.vote, "vote_request.vote")?,
+            last_log_id: request.last.map(Into::into),
             pre_vote: request.pre_vote,
             leader_transfer: request.leader_transfer,
         })
@@ -209,18 +209,18 @@ impl TryFrom<proto::VoteRequest> for VoteRequest {
 
 impl From<VoteReply> for proto::VoteReply {
     fn from(reply: VoteReply) -> Self {
-        Self { vote: Some(reply.vote.into()), granted: reply.granted, last: reply.last.map(Into::into) }
+        Self { vote: Some(reply.vote.into()), granted: reply.granted, last: reply.last_log_id.map(Into::into) }
     }
 }
 
 impl TryFrom<proto::VoteReply> for VoteReply {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(reply: proto::VoteReply) -> Result<Self, Malformed> {
+    fn try_from(reply: proto::VoteReply) -> Result<Self, MalformedMessage> {
         Ok(Self {
-            vote: required(reply.vote, "vote_reply.vote")?,
+            vote: required_field(reply.vote, "vote_reply.vote")?,
             granted: reply.granted,
-            last: reply.last.map(Into::into),
+            last_log_id: reply.last.map(Into::into),
         })
     }
 }
@@ -231,7 +231,7 @@ pub(crate) fn split_snapshot(snapshot: SnapshotRequest) -> (snapshot_part::Heade
         group: snapshot.receiver.group.0,
         receiver: snapshot.receiver.node.0,
         vote: Some(snapshot.vote.into()),
-        last: snapshot.last.map(Into::into),
+        last: snapshot.last_log_id.map(Into::into),
         membership_id: snapshot.membership_id.map(Into::into),
         membership: Some(snapshot.membership.into()),
         id: snapshot.id,
@@ -241,47 +241,50 @@ pub(crate) fn split_snapshot(snapshot: SnapshotRequest) -> (snapshot_part::Heade
 }
 
 /// Reassembles a snapshot from its header and its state.
-pub(crate) fn snapshot_from_parts(header: snapshot_part::Header, state: Bytes) -> Result<SnapshotRequest, Malformed> {
+pub(crate) fn snapshot_from_parts(
+    header: snapshot_part::Header,
+    state: Bytes,
+) -> Result<SnapshotRequest, MalformedMessage> {
     Ok(SnapshotRequest {
         receiver: receiver_from_proto(header.group, header.receiver),
-        vote: required(header.vote, "snapshot.vote")?,
-        last: header.last.map(Into::into),
+        vote: required_field(header.vote, "snapshot.vote")?,
+        last_log_id: header.last.map(Into::into),
         membership_id: header.membership_id.map(Into::into),
-        membership: required(header.membership, "snapshot.membership")?,
+        membership: required_field(header.membership, "snapshot.membership")?,
         id: header.id,
         state,
     })
 }
 
 impl TryFrom<proto::SnapshotReply> for Vote {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(reply: proto::SnapshotReply) -> Result<Self, Malformed> {
-        required(reply.vote, "snapshot_reply.vote")
+    fn try_from(reply: proto::SnapshotReply) -> Result<Self, MalformedMessage> {
+        required_field(reply.vote, "snapshot_reply.vote")
     }
 }
 
-impl From<TransferRequest> for proto::TransferRequest {
-    fn from(request: TransferRequest) -> Self {
+impl From<LeadershipTransferRequest> for proto::TransferRequest {
+    fn from(request: LeadershipTransferRequest) -> Self {
         Self {
             group: request.receiver.group.0,
             receiver: request.receiver.node.0,
-            from: Some(request.from.into()),
-            to: request.to.0,
-            last: request.last.map(Into::into),
+            from: Some(request.leader_vote.into()),
+            to: request.new_leader.0,
+            last: request.last_log_id.map(Into::into),
         }
     }
 }
 
-impl TryFrom<proto::TransferRequest> for TransferRequest {
-    type Error = Malformed;
+impl TryFrom<proto::TransferRequest> for LeadershipTransferRequest {
+    type Error = MalformedMessage;
 
-    fn try_from(request: proto::TransferRequest) -> Result<Self, Malformed> {
+    fn try_from(request: proto::TransferRequest) -> Result<Self, MalformedMessage> {
         Ok(Self {
             receiver: receiver_from_proto(request.group, request.receiver),
-            from: required(request.from, "transfer.from")?,
-            to: NodeId(request.to),
-            last: request.last.map(Into::into),
+            leader_vote: required_field(request.from, "transfer.from")?,
+            new_leader: NodeId(request.to),
+            last_log_id: request.last.map(Into::into),
         })
     }
 }

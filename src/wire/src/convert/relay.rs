@@ -1,11 +1,11 @@
 //! Conversions for `Relay` in `attach.proto`: messages between connection managers.
 
-use super::Malformed;
+use super::MalformedMessage;
 use crate::attach::{Relay, RelayKind};
 use crate::proto::{self, relay::Kind};
 
 impl From<Relay> for proto::Relay {
-    fn from(Relay { peer, id, kind, payload }: Relay) -> Self {
+    fn from(Relay { peer_incarnation: peer, id, kind, payload }: Relay) -> Self {
         let kind = match kind {
             RelayKind::Request => Kind::Request,
             RelayKind::Response => Kind::Response,
@@ -17,16 +17,16 @@ impl From<Relay> for proto::Relay {
 }
 
 impl TryFrom<proto::Relay> for Relay {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(relay: proto::Relay) -> Result<Self, Malformed> {
+    fn try_from(relay: proto::Relay) -> Result<Self, MalformedMessage> {
         let kind = match relay.kind() {
             Kind::Request => RelayKind::Request,
             Kind::Response => RelayKind::Response,
             Kind::Probe => RelayKind::Probe,
             Kind::Unreachable => RelayKind::Unreachable,
-            Kind::Unspecified => return Err(Malformed("relay.kind")),
+            Kind::Unspecified => return Err(MalformedMessage("relay.kind")),
         };
-        Ok(Self { peer: relay.peer, id: relay.id, kind, payload: relay.payload })
+        Ok(Self { peer_incarnation: relay.peer, id: relay.id, kind, payload: relay.payload })
     }
 }

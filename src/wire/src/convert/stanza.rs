@@ -13,7 +13,7 @@ use prost::{DecodeError, Message};
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::{DedupKey, Envelope, Jid, MessageType, StanzaType};
 
-use super::Malformed;
+use super::MalformedMessage;
 use super::common::{stanza_type_from_proto, stanza_type_to_proto};
 use crate::proto;
 
@@ -66,7 +66,7 @@ struct EnvelopeFields<'a> {
     text_fields: [(u32, Option<&'a [u8]>); 4],
     payload: Option<[(u32, &'a [u8]); 2]>,
     flags: u32,
-    bytes: [(u32, &'a [u8]); 2],
+    byte_fields: [(u32, &'a [u8]); 2],
     number_fields: [(u32, u64); 4],
 }
 
@@ -115,7 +115,7 @@ impl<'a> EnvelopeFields<'a> {
             ],
             payload: envelope.payload.as_ref().map(|it| payload_fields(&it.namespace, &it.name)),
             flags: envelope.flags.0,
-            bytes: [(tag::ATTRIBUTES, &envelope.attributes), (tag::CONTENT, &envelope.content)],
+            byte_fields: [(tag::ATTRIBUTES, &envelope.attributes), (tag::CONTENT, &envelope.content)],
             number_fields: number_fields(envelope.logged, envelope.postmark),
         }
     }
@@ -139,7 +139,7 @@ impl EnvelopeFields<'_> {
         if self.flags != 0 {
             encoding::uint32::encode(tag::FLAGS, &self.flags, out);
         }
-        write_fields(self.bytes, out);
+        write_fields(self.byte_fields, out);
         self.nonzero_number_fields().for_each(|(tag, number)| encoding::uint64::encode(tag, &number, out));
     }
 
@@ -147,13 +147,13 @@ impl EnvelopeFields<'_> {
         self.number_fields.into_iter().filter(|(_, number)| *number != 0)
     }
 
-    fn length(&self) -> usize {
+    fn encoded_length(&self) -> usize {
         let kind = if self.kind == 0 { 0 } else { encoding::int32::encoded_len(tag::KIND, &self.kind) };
         let texts = self.text_fields.iter().filter_map(|(tag, text)| text.map(|text| field_length(*tag, text.len())));
         let payload = self.payload.map_or(0, |payload| field_length(tag::PAYLOAD, fields_length(payload)));
         let flags = if self.flags == 0 { 0 } else { encoding::uint32::encoded_len(tag::FLAGS, &self.flags) };
         let numbers = self.nonzero_number_fields().map(|(tag, number)| encoding::uint64::encoded_len(tag, &number));
-        kind + texts.sum::<usize>() + payload + flags + fields_length(self.bytes) + numbers.sum::<usize>()
+        kind + texts.sum::<usize>() + payload + flags + fields_length(self.byte_fields) + numbers.sum::<usize>()
     }
 }
 
@@ -207,7 +207,7 @@ impl Message for WireEnvelope {
     }
 
     fn encoded_len(&self) -> usize {
-        self.length.unwrap_or_else(|| self.fields().length())
+        self.length.unwrap_or_else(|| self.fields().encoded_length())
     }
 
     fn merge_field(
@@ -268,7 +268,7 @@ fn read_field<T: Default, B: Buf>(
 
 impl From<Arc<Envelope>> for WireEnvelope {
     fn from(envelope: Arc<Envelope>) -> Self {
-        let length = EnvelopeFields::from_envelope(&envelope).length();
+        let length = EnvelopeFields::from_envelope(&envelope).encoded_length();
         Self { envelope, length: Some(length), has_kind: true, has_bad_address: false }
     }
 }
@@ -280,21 +280,21 @@ impl From<Envelope> for WireEnvelope {
 }
 
 impl TryFrom<WireEnvelope> for Arc<Envelope> {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(decoded: WireEnvelope) -> Result<Self, Malformed> {
+    fn try_from(decoded: WireEnvelope) -> Result<Self, MalformedMessage> {
         match decoded {
-            WireEnvelope { has_kind: false, .. } => Err(Malformed("envelope.kind")),
-            WireEnvelope { has_bad_address: true, .. } => Err(Malformed("envelope.from or envelope.to")),
+            WireEnvelope { has_kind: false, .. } => Err(MalformedMessage("envelope.kind")),
+            WireEnvelope { has_bad_address: true, .. } => Err(MalformedMessage("envelope.from or envelope.to")),
             WireEnvelope { envelope, .. } => Ok(envelope),
         }
     }
 }
 
 impl TryFrom<WireEnvelope> for Envelope {
-    type Error = Malformed;
+    type Error = MalformedMessage;
 
-    fn try_from(decoded: WireEnvelope) -> Result<Self, Malformed> {
+    fn try_from(decoded: WireEnvelope) -> Result<Self, MalformedMessage> {
         decoded.try_into().map(Arc::unwrap_or_clone)
     }
 }

@@ -12,7 +12,7 @@ use prost::Message;
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::management::{HandledCountTooHigh, Refusal};
-use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
+use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery, Hash, SaslCondition};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{
@@ -20,21 +20,21 @@ use vesta_xmpp::{
     StanzaType, StreamError,
 };
 
-use super::{Malformed, WireEnvelope};
+use super::{MalformedMessage, WireEnvelope};
 use crate::attach::{
-    Announced, BoundSession, Digest, EndReason, Inbound, Leader, RequestId, Resumable, ResumedSession, RouterInfo,
-    Target, ToManager, ToRouter,
+    AnnounceOutcome, BoundSession, DeliveryTarget, EndReason, InboundEvent, Leader, RequestId, ResumedSession,
+    ResumptionDigest, ResumptionParameters, RouterInfo, ToManager, ToRouter,
 };
 use crate::forward::{FromOwner, IngressId, ToOwner};
 use crate::high_water::{BroadcastEntry, HighWaterMarks, ReceivedMessages};
-use crate::raft::{AppendRequest, Entry, GroupId, LogId, Membership, Payload, Receiver, Vote};
+use crate::raft::{AppendRequest, Entry, GroupId, LogId, Membership, Payload, TargetReplica, Vote};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term, proto};
 
 /// Asserts that `value` survives an encode and decode. The `Debug` comparison covers everything but secrets, and comparing the re-encoded
 /// message covers those too.
 fn assert_round_trips<T, P>(value: T)
 where
-    T: Clone + Debug + Into<P> + TryFrom<P, Error = Malformed>,
+    T: Clone + Debug + Into<P> + TryFrom<P, Error = MalformedMessage>,
     P: Message + Default + PartialEq,
 {
     let sent: P = value.clone().into();
@@ -132,43 +132,44 @@ fn stream_error() -> impl Strategy<Value = StreamError> {
     })
 }
 
-fn question() -> impl Strategy<Value = Question> {
+fn question() -> impl Strategy<Value = CredentialQuery> {
     let hash = || select(vec![Hash::Sha1, Hash::Sha256, Hash::Sha512]);
     prop_oneof![
-        (bare_jid(), hash()).prop_map(|(account, hash)| Question::Salt { account, hash }),
-        (bare_jid(), hash(), bytes(), bytes()).prop_map(|(account, hash, auth_message, proof)| Question::Proof {
-            account,
-            hash,
-            auth_message,
-            proof: Secret::new(proof),
+        (bare_jid(), hash()).prop_map(|(account, hash)| CredentialQuery::Salt { account, hash }),
+        (bare_jid(), hash(), bytes(), bytes()).prop_map(|(account, hash, auth_message, proof)| {
+            CredentialQuery::Proof { account, hash, auth_message, proof: Secret::new(proof) }
         }),
         (bare_jid(), bytes())
-            .prop_map(|(account, password)| Question::Password { account, password: Secret::new(password) }),
+            .prop_map(|(account, password)| CredentialQuery::Password { account, password: Secret::new(password) }),
     ]
 }
 
-fn answer() -> impl Strategy<Value = Answer> {
+fn answer() -> impl Strategy<Value = CredentialAnswer> {
     prop_oneof![
-        (bytes(), any::<u32>()).prop_map(|(salt, iterations)| Answer::Salt { salt, iterations }),
-        bytes().prop_map(|server_signature| Answer::Accepted { server_signature }),
-        select(SaslCondition::ALL).prop_map(Answer::Denied),
+        (bytes(), any::<u32>()).prop_map(|(salt, iterations)| CredentialAnswer::Salt { salt, iterations }),
+        bytes().prop_map(|server_signature| CredentialAnswer::Accepted { server_signature }),
+        select(SaslCondition::ALL).prop_map(CredentialAnswer::Denied),
     ]
 }
 
-fn inbound_event() -> impl Strategy<Value = Inbound> {
+fn inbound_event() -> impl Strategy<Value = InboundEvent> {
     let reasons = vec![EndReason::Closed, EndReason::Lost, EndReason::Failed, EndReason::Draining];
     prop_oneof![
-        (envelope(), trace()).prop_map(|(stanza, trace)| Inbound::Stanza(Arc::new(stanza), trace)),
-        option::of(envelope()).prop_map(|answer| Inbound::Rejected(answer.map(Arc::new))),
-        select(reasons).prop_map(Inbound::Ended),
+        (envelope(), trace()).prop_map(|(stanza, trace)| InboundEvent::Stanza(Arc::new(stanza), trace)),
+        option::of(envelope()).prop_map(|answer| InboundEvent::Rejected(answer.map(Arc::new))),
+        select(reasons).prop_map(InboundEvent::Ended),
         (digest(), any::<(u32, u64)>()).prop_map(|(digest, (seconds, sent_before))| {
-            Inbound::Resumable(Resumable { digest, seconds, sent_before: Sequence(sent_before) })
+            InboundEvent::Resumable(ResumptionParameters {
+                secret_digest: digest,
+                timeout_seconds: seconds,
+                sent_before_enable: Sequence(sent_before),
+            })
         }),
     ]
 }
 
-fn digest() -> impl Strategy<Value = Digest> {
-    any::<[u8; 32]>().prop_map(Digest)
+fn digest() -> impl Strategy<Value = ResumptionDigest> {
+    any::<[u8; 32]>().prop_map(ResumptionDigest)
 }
 
 fn to_router_frame() -> impl Strategy<Value = ToRouter> {
@@ -186,7 +187,7 @@ fn to_router_frame() -> impl Strategy<Value = ToRouter> {
         (request(), bare_jid(), option::of("[a-z]{1,8}"), any::<u64>()).prop_map(
             |(request, account, resource, stream)| {
                 ToRouter::Bind {
-                    details: crate::attach::StreamDetails { generation: Some(stream), ..Default::default() },
+                    details: crate::attach::StreamDetails { credential_generation: Some(stream), ..Default::default() },
                     request,
                     account,
                     resource,
@@ -208,17 +209,19 @@ fn to_router_frame() -> impl Strategy<Value = ToRouter> {
                     epoch,
                     jid,
                     stream: StreamId(stream),
-                    received,
-                    delivered: Sequence(delivered),
-                    accepted: Sequence(accepted),
-                    sent: Sequence(!accepted),
+                    last_received: received,
+                    last_delivered: Sequence(delivered),
+                    last_accepted: Sequence(accepted),
+                    last_sent: Sequence(!accepted),
                     received_messages: ReceivedMessages::new(logged / 2, [logged])
                         .with_offline_ids([logged / 3])
-                        .with_unstored([DedupKey { sender: 1, sequence: logged, origin: 2 }].into_iter().collect()),
+                        .with_unstored_dedup_keys(
+                            [DedupKey { sender: 1, sequence: logged, origin: 2 }].into_iter().collect(),
+                        ),
                     high_water_marks: HighWaterMarks(
                         room_marks
                             .into_iter()
-                            .map(|(room, stored_id)| BroadcastEntry { source: room, stored_id })
+                            .map(|(room, stored_id)| BroadcastEntry { sender_hash: room, stored_id })
                             .collect(),
                     ),
                 }
@@ -233,41 +236,42 @@ fn to_router_frame() -> impl Strategy<Value = ToRouter> {
         session().prop_map(|(session, epoch, sequence)| ToRouter::Delivered { session, epoch, sequence }),
         (request(), bare_jid(), digest(), any::<(u64, u32, u64)>()).prop_map(
             |(request, account, digest, (session, handled, stream))| ToRouter::Resume {
-                login: Default::default(),
-                generation: Some(stream),
+                login_description: Default::default(),
+                credential_generation: Some(stream),
                 request,
                 account,
-                session,
-                digest,
-                handled,
+                session_number: session,
+                secret_digest: digest,
+                handled_count: handled,
                 stream: StreamId(stream),
             }
         ),
         (session(), vec(envelope(), 0..3)).prop_map(|((session, epoch, last), stanzas)| ToRouter::Restore {
             session,
             epoch,
-            last,
+            last_sequence: last,
             stanzas: stanzas.into_iter().map(Arc::new).collect(),
         }),
         session().prop_map(|(session, epoch, _)| ToRouter::Detached { session, epoch }),
         (session(), select(vec![ClientState::Active, ClientState::Inactive]), any::<bool>()).prop_map(
             |((session, epoch, _), state, is_repeated)| ToRouter::State { session, epoch, state, is_repeated }
         ),
-        (any::<u64>(), vec(any::<u64>(), 0..3)).prop_map(|(receipt, refused)| ToRouter::Taken { receipt, refused }),
+        (any::<u64>(), vec(any::<u64>(), 0..3))
+            .prop_map(|(receipt, refused)| ToRouter::Taken { last_receipt: receipt, refused_receipts: refused }),
         Just(ToRouter::Ping),
         relay().prop_map(ToRouter::Relay),
     ]
 }
 
-fn announce_outcome() -> impl Strategy<Value = Announced> {
+fn announce_outcome() -> impl Strategy<Value = AnnounceOutcome> {
     prop_oneof![
-        any::<(u64, u64, bool)>().prop_map(|(term, accepted, needs_restore)| Announced::Continues {
+        any::<(u64, u64, bool)>().prop_map(|(term, accepted, needs_restore)| AnnounceOutcome::Continues {
             term: Term(term),
-            accepted: Sequence(accepted),
+            last_accepted: Sequence(accepted),
             needs_restore
         }),
-        Just(Announced::Unknown),
-        leader().prop_map(Announced::NotLeader),
+        Just(AnnounceOutcome::Unknown),
+        leader().prop_map(AnnounceOutcome::NotLeader),
     ]
 }
 
@@ -282,17 +286,21 @@ fn bound_session() -> impl Strategy<Value = BoundSession> {
 
 fn resumed_session() -> impl Strategy<Value = ResumedSession> {
     (bound_session(), any::<(u32, u64, u64, u64, u64, u64)>()).prop_map(
-        |(bound, (seconds, accepted, received_before, delivered, sent_before, stored_id))| ResumedSession {
-            bound,
-            seconds,
-            accepted: Sequence(accepted),
-            received_before: Sequence(received_before),
-            delivered: Sequence(delivered),
-            sent_before: Sequence(sent_before),
-            high_water_marks: HighWaterMarks(vec![BroadcastEntry { source: 1, stored_id }]),
-            received_messages: ReceivedMessages::new(stored_id / 2, [stored_id])
-                .with_offline_ids([stored_id / 3])
-                .with_unstored([DedupKey { sender: 1, sequence: stored_id, origin: 2 }].into_iter().collect()),
+        |(bound, (resumption_timeout_seconds, accepted, received_before, delivered, sent_before, stored_id))| {
+            ResumedSession {
+                bound_session: bound,
+                resumption_timeout_seconds,
+                last_accepted: Sequence(accepted),
+                received_before_enable: Sequence(received_before),
+                last_delivered: Sequence(delivered),
+                sent_before_enable: Sequence(sent_before),
+                high_water_marks: HighWaterMarks(vec![BroadcastEntry { sender_hash: 1, stored_id }]),
+                received_messages: ReceivedMessages::new(stored_id / 2, [stored_id])
+                    .with_offline_ids([stored_id / 3])
+                    .with_unstored_dedup_keys(
+                        [DedupKey { sender: 1, sequence: stored_id, origin: 2 }].into_iter().collect(),
+                    ),
+            }
         },
     )
 }
@@ -307,8 +315,8 @@ fn refusal() -> impl Strategy<Value = Refusal> {
 
 fn to_manager_frame() -> impl Strategy<Value = ToManager> {
     let request = || any::<u64>().prop_map(RequestId);
-    let target = any::<(u64, u32, u64)>().prop_map(|(session, epoch, sequence)| Target {
-        session,
+    let target = any::<(u64, u32, u64)>().prop_map(|(session, epoch, sequence)| DeliveryTarget {
+        session_number: session,
         epoch: Epoch(epoch),
         sequence: Sequence(sequence),
     });
@@ -317,7 +325,7 @@ fn to_manager_frame() -> impl Strategy<Value = ToManager> {
             |((version, node), shards, routers, leaders)| ToManager::Welcome {
                 version,
                 node: NodeId(node),
-                shards,
+                shard_count: shards,
                 routers,
                 leaders,
             }
@@ -326,7 +334,7 @@ fn to_manager_frame() -> impl Strategy<Value = ToManager> {
         (request(), answer(), option::of(any::<u64>())).prop_map(|(request, answer, generation)| ToManager::Answered {
             request,
             answer,
-            generation
+            credential_generation: generation
         }),
         (request(), prop_oneof![bound_session().prop_map(Ok), stanza_error().prop_map(Err)])
             .prop_map(|(request, result)| ToManager::Bound { request, result }),
@@ -347,7 +355,7 @@ fn to_manager_frame() -> impl Strategy<Value = ToManager> {
                     term: Term(term),
                     targets,
                     stanza: Arc::new(stanza),
-                    receipt,
+                    receipt_number: receipt,
                     trace: Trace::NONE,
                 }
             }
@@ -355,35 +363,47 @@ fn to_manager_frame() -> impl Strategy<Value = ToManager> {
         session().prop_map(|(session, epoch, sequence)| ToManager::Accepted { session, epoch, sequence }),
         (session(), stream_error()).prop_map(|((session, epoch, _), error)| ToManager::Close { session, epoch, error }),
         relay().prop_map(ToManager::Relay),
-        (bare_jid(), any::<u32>()).prop_map(|(account, seconds)| ToManager::TraceAccount { account, seconds }),
+        (bare_jid(), any::<u32>())
+            .prop_map(|(account, seconds)| ToManager::TraceAccount { account, duration_seconds: seconds }),
         Just(ToManager::Pong),
     ]
 }
 
 fn trace() -> impl Strategy<Value = Trace> {
     let sampling = prop_oneof![Just(Sampling::No), Just(Sampling::Ratio), Just(Sampling::OnDemand)];
-    let some = (1..u64::MAX, any::<(u64, u32)>(), sampling).prop_map(|(start, (random, span), sampling)| Trace {
-        start,
-        random,
-        span,
-        sampling,
-    });
+    let some = (1..u64::MAX, any::<(u64, u32)>(), sampling).prop_map(
+        |(start_micros, (random_id_bits, span_number), sampling)| Trace {
+            start_micros,
+            random_id_bits,
+            span_number,
+            sampling,
+        },
+    );
     prop_oneof![Just(Trace::NONE), some]
 }
 
 fn to_owner_frame() -> impl Strategy<Value = ToOwner> {
-    let ingress = (session(), any::<u32>()).prop_map(|((session, epoch, sequence), part)| IngressId {
+    let ingress = (session(), any::<u32>()).prop_map(|((session, epoch, sequence), stanza_index)| IngressId {
         session,
         epoch,
         sequence,
-        part,
+        stanza_index,
     });
     prop_oneof![
         any::<(u64, u32)>().prop_map(|(node, version)| ToOwner::Hello { node: NodeId(node), version }),
         (any::<(u64, u32, bool, u64)>(), option::of(ingress), envelope(), vec(jid(), 0..3)).prop_map(
             |((number, shard, is_restart, term), ingress, stanza, recipients)| {
                 let (shard, stanza, term) = (ShardId(shard), Arc::new(stanza), Term(term));
-                ToOwner::Stanza { number, shard, ingress, is_restart, stanza, recipients, term, trace: Trace::NONE }
+                ToOwner::Stanza {
+                    request_number: number,
+                    shard,
+                    ingress,
+                    starts_retransmission: is_restart,
+                    stanza,
+                    recipients,
+                    term,
+                    trace: Trace::NONE,
+                }
             }
         ),
     ]
@@ -391,9 +411,10 @@ fn to_owner_frame() -> impl Strategy<Value = ToOwner> {
 
 fn from_owner_frame() -> impl Strategy<Value = FromOwner> {
     prop_oneof![
-        (0..u64::MAX / 2, 0..65_536u64).prop_map(|(first, more)| FromOwner::Done { numbers: first..=first + more }),
-        (any::<u64>(), leader()).prop_map(|(number, leader)| FromOwner::NotLeader { number, leader }),
-        (any::<u64>(), stanza_error()).prop_map(|(number, error)| FromOwner::Failed { number, error }),
+        (0..u64::MAX / 2, 0..65_536u64)
+            .prop_map(|(first, more)| FromOwner::Done { request_numbers: first..=first + more }),
+        (any::<u64>(), leader()).prop_map(|(number, leader)| FromOwner::NotLeader { request_number: number, leader }),
+        (any::<u64>(), stanza_error()).prop_map(|(number, error)| FromOwner::Failed { request_number: number, error }),
     ]
 }
 
@@ -409,9 +430,16 @@ fn append_request() -> impl Strategy<Value = AppendRequest> {
         membership.prop_map(Payload::Membership),
     ];
     let entry = (id(), payload).prop_map(|(id, payload)| Entry { id, payload });
-    let receiver = any::<(u32, u64)>().prop_map(|(group, node)| Receiver { group: GroupId(group), node: NodeId(node) });
+    let receiver =
+        any::<(u32, u64)>().prop_map(|(group, node)| TargetReplica { group: GroupId(group), node: NodeId(node) });
     (receiver, vote, option::of(id()), vec(entry, 0..4), option::of(id())).prop_map(
-        |(receiver, vote, previous, entries, committed)| AppendRequest { receiver, vote, previous, entries, committed },
+        |(receiver, vote, prev_log_id, entries, committed)| AppendRequest {
+            receiver,
+            vote,
+            prev_log_id,
+            entries,
+            leader_commit: committed,
+        },
     )
 }
 
@@ -529,7 +557,7 @@ proptest! {
         prop_assert_eq!(&reencoded, &sent);
         let received = WireEnvelope::decode(reencoded.as_slice()).expect("the custom codec reads the generated encoding");
         prop_assert_eq!(received.encode_to_vec(), sent);
-        prop_assert_eq!(format!("{:?}", Envelope::try_from(received)), format!("{:?}", Ok::<_, Malformed>(envelope)));
+        prop_assert_eq!(format!("{:?}", Envelope::try_from(received)), format!("{:?}", Ok::<_, MalformedMessage>(envelope)));
     }
 }
 
@@ -579,8 +607,8 @@ fn prepared_jid_is_split_into_its_parts() {
 fn relay() -> impl Strategy<Value = crate::attach::Relay> {
     use crate::attach::RelayKind::{Probe, Request, Response, Unreachable};
     let kind = proptest::sample::select(vec![Request, Response, Probe, Unreachable]);
-    (any::<(u64, u64, Vec<u8>)>(), kind).prop_map(|((peer, id, payload), kind)| crate::attach::Relay {
-        peer,
+    (any::<(u64, u64, Vec<u8>)>(), kind).prop_map(|((peer_incarnation, id, payload), kind)| crate::attach::Relay {
+        peer_incarnation,
         id,
         kind,
         payload: payload.into(),

@@ -5,7 +5,7 @@ use vesta_telemetry::{Sampling, Trace};
 use crate::proto;
 
 pub(super) fn encode(trace: Trace) -> Option<proto::Trace> {
-    let Trace { start, random, span, sampling } = trace;
+    let Trace { start_micros: start, random_id_bits: random, span_number: span, sampling } = trace;
     let sampling = match sampling {
         Sampling::No => 0,
         Sampling::Ratio => 1,
@@ -21,5 +21,5 @@ pub(super) fn decode(trace: Option<proto::Trace>) -> Trace {
         2 => Sampling::OnDemand,
         _ => Sampling::No,
     };
-    Trace { start, random, span, sampling }
+    Trace { start_micros: start, random_id_bits: random, span_number: span, sampling }
 }

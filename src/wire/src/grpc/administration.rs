@@ -11,10 +11,10 @@ use super::connect::{connect, connect_socket};
 use super::dialer::with_timeout;
 use super::{ADMINISTRATION_TIMEOUT, MESSAGE_BYTES_MAX};
 use crate::administration::{
-    AccountCommand, Administration, AdministrationAddress, AdministrationError, ClusterCommand, ClusterStatus, Outcome,
-    SessionRecord, UserRecord,
+    AccountCommand, Administration, AdministrationAddress, AdministrationError, ClusterCommand, ClusterStatus,
+    CommandOutcome, SessionRecord, UserRecord,
 };
-use crate::convert::{Malformed, bare_jid, session_records_from_proto, user_records_from_proto};
+use crate::convert::{MalformedMessage, parse_bare_jid, session_records_from_proto, user_records_from_proto};
 use crate::link::LinkError;
 use crate::proto;
 use crate::proto::administration_client::AdministrationClient as Client;
@@ -29,13 +29,13 @@ pub(super) struct AdministrationService {
 #[tonic::async_trait]
 impl Service for AdministrationService {
     async fn administer(&self, request: Request<proto::AccountCommand>) -> Result<Response<proto::Outcome>, Status> {
-        let outcome = self.administration.administer(request.into_inner().try_into()?).await?;
+        let outcome = self.administration.run_account_command(request.into_inner().try_into()?).await?;
         Ok(Response::new(outcome.into()))
     }
 
     async fn users(&self, request: Request<proto::UsersRequest>) -> Result<Response<proto::UsersReply>, Status> {
         let proto::UsersRequest { host, after, limit } = request.into_inner();
-        let after = after.map(|after| bare_jid(&after, "users.after")).transpose()?;
+        let after = after.map(|after| parse_bare_jid(&after, "users.after")).transpose()?;
         let users = self.administration.users(&host, after.as_ref(), limit).await?;
         Ok(Response::new(users.into()))
     }
@@ -54,7 +54,7 @@ impl Service for AdministrationService {
     }
 
     async fn call(&self, request: Request<proto::Json>) -> Result<Response<proto::Json>, Status> {
-        Ok(Response::new(proto::Json { text: self.administration.call(request.into_inner().text).await? }))
+        Ok(Response::new(proto::Json { text: self.administration.run_json_command(request.into_inner().text).await? }))
     }
 
     async fn order(&self, request: Request<proto::ClusterCommand>) -> Result<Response<proto::Outcome>, Status> {
@@ -85,7 +85,7 @@ impl AdministrationClient {
 
 #[async_trait]
 impl Administration for AdministrationClient {
-    async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError> {
+    async fn run_account_command(&self, command: AccountCommand) -> Result<CommandOutcome, AdministrationError> {
         let mut client = self.client.clone();
         let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.administer(proto::AccountCommand::from(command))).await;
         Ok(reply.map_err(|status| status_to_error(&status))?.try_into()?)
@@ -120,7 +120,7 @@ impl Administration for AdministrationClient {
         Ok(reply.map_err(|status| status_to_error(&status))?.try_into()?)
     }
 
-    async fn call(&self, text: bytes::Bytes) -> Result<bytes::Bytes, AdministrationError> {
+    async fn run_json_command(&self, text: bytes::Bytes) -> Result<bytes::Bytes, AdministrationError> {
         let mut client = self.client.clone();
         match with_timeout(ADMINISTRATION_TIMEOUT, client.call(proto::Json { text })).await {
             Ok(reply) => Ok(reply.text),
@@ -131,7 +131,7 @@ impl Administration for AdministrationClient {
         }
     }
 
-    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome, AdministrationError> {
         let mut client = self.client.clone();
         let reply = with_timeout(ADMINISTRATION_TIMEOUT, client.order(proto::ClusterCommand::from(command))).await;
         Ok(reply.map_err(|status| status_to_error(&status))?.try_into()?)
@@ -151,8 +151,8 @@ impl From<AdministrationError> for Status {
     }
 }
 
-impl From<Malformed> for AdministrationError {
-    fn from(malformed: Malformed) -> Self {
+impl From<MalformedMessage> for AdministrationError {
+    fn from(malformed: MalformedMessage) -> Self {
         AdministrationError::Unavailable(malformed.to_string())
     }
 }

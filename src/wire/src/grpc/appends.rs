@@ -16,11 +16,11 @@ use super::MESSAGE_BYTES_MAX;
 use super::dialer::GrpcDialer;
 use crate::NodeId;
 use crate::attach::RouterInfo;
-use crate::link::{FRAMES_MAX, Link, LinkError};
+use crate::link::{Link, LinkError, QUEUED_FRAMES_MAX};
 use crate::proto::raft_client::RaftClient;
 use crate::raft::{AppendOutcome, AppendReply, AppendRequest, NumberedAppend, RaftAcceptor, RaftCallError};
 
-type Outcome = Result<AppendReply, RaftCallError>;
+type AppendResult = Result<AppendReply, RaftCallError>;
 
 /// The links, keyed by the remote router. The next request reopens a broken link.
 #[derive(Default)]
@@ -29,11 +29,11 @@ pub(super) struct AppendLinks(Mutex<HashMap<RouterInfo, mpsc::Sender<QueuedAppen
 /// A request and the channel for its outcome.
 struct QueuedAppend {
     request: AppendRequest,
-    reply: oneshot::Sender<Outcome>,
+    reply: oneshot::Sender<AppendResult>,
 }
 
 /// Sends a request and waits for its outcome.
-pub(super) async fn send(dialer: &GrpcDialer, to: &RouterInfo, request: AppendRequest) -> Outcome {
+pub(super) async fn send(dialer: &GrpcDialer, to: &RouterInfo, request: AppendRequest) -> AppendResult {
     let broken = || LinkError::Unreachable { address: to.address.to_string(), reason: "the link is broken".into() };
     let (reply, outcome) = oneshot::channel();
     let requests = request_sender(dialer, to);
@@ -48,7 +48,7 @@ fn request_sender(dialer: &GrpcDialer, to: &RouterInfo) -> mpsc::Sender<QueuedAp
         return requests.clone();
     }
     links.retain(|_, requests| !requests.is_closed());
-    let (requests, queue) = mpsc::channel(FRAMES_MAX);
+    let (requests, queue) = mpsc::channel(QUEUED_FRAMES_MAX);
     links.insert(to.clone(), requests.clone());
     dialer.spawn(run_append_link(dialer.clone(), to.clone(), queue));
     requests
@@ -73,7 +73,7 @@ async fn run_append_link(dialer: GrpcDialer, to: RouterInfo, mut queue: mpsc::Re
 
 /// Sends requests and dispatches their outcomes. When the link breaks, pending callers see their reply channel dropped.
 async fn send_requests(mut link: Link<NumberedAppend, AppendOutcome>, mut queue: mpsc::Receiver<QueuedAppend>) {
-    let mut in_flight: HashMap<u64, oneshot::Sender<Outcome>> = HashMap::new();
+    let mut in_flight: HashMap<u64, oneshot::Sender<AppendResult>> = HashMap::new();
     let mut number = 0;
     loop {
         tokio::select! {
@@ -82,12 +82,12 @@ async fn send_requests(mut link: Link<NumberedAppend, AppendOutcome>, mut queue:
             Some(QueuedAppend { request, reply }) = queue.recv(), if link.sender.capacity() > 0 => {
                 number += 1;
                 in_flight.insert(number, reply);
-                if link.sender.try_send(NumberedAppend { number, request }).is_err() {
+                if link.sender.try_send(NumberedAppend { request_number: number, request }).is_err() {
                     return;
                 }
             }
             outcome = link.receiver.recv() => {
-                let Some(AppendOutcome { number, result }) = outcome else { return };
+                let Some(AppendOutcome { request_number: number, result }) = outcome else { return };
                 if let Some(reply) = in_flight.remove(&number) {
                     let _ = reply.send(result.map_err(Into::into));
                 }
@@ -101,7 +101,7 @@ pub(super) async fn serve(link: Link<AppendOutcome, NumberedAppend>, acceptor: A
     let mut leader = None;
     dispatch_requests(link, &acceptor, &mut leader).await;
     if let Some(leader) = leader {
-        acceptor.link_lost(leader).await;
+        acceptor.on_leader_link_lost(leader).await;
     }
 }
 
@@ -114,10 +114,10 @@ async fn dispatch_requests(
     let mut in_flight = FuturesUnordered::new();
     loop {
         tokio::select! {
-            append = link.receiver.recv(), if in_flight.len() < FRAMES_MAX => {
-                let Some(NumberedAppend { number, request }) = append else { return };
+            append = link.receiver.recv(), if in_flight.len() < QUEUED_FRAMES_MAX => {
+                let Some(NumberedAppend { request_number: number, request }) = append else { return };
                 *leader = Some(request.vote.node);
-                in_flight.push(async move { AppendOutcome { number, result: acceptor.append(request).await } });
+                in_flight.push(async move { AppendOutcome { request_number: number, result: acceptor.append(request).await } });
             }
             Some(outcome) = in_flight.next() => {
                 if link.sender.send(outcome).await.is_err() {

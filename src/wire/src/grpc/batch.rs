@@ -149,7 +149,7 @@ mod tests {
                 term: Term(1),
                 targets,
                 stanza,
-                receipt: 0,
+                receipt_number: 0,
                 trace: Trace::NONE,
             })
         };

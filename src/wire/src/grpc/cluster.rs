@@ -11,9 +11,11 @@ use super::administration::administration_error;
 use super::connect::call_error;
 use super::dialer::{GrpcDialer, with_timeout};
 use super::{ADMINISTRATION_TIMEOUT, CALL_TIMEOUT, MESSAGE_BYTES_MAX, SHARD_CHANGE_TIMEOUT};
-use crate::administration::{AccountCommand, AdministrationError, ClusterCommand, Outcome, SessionRecord};
+use crate::administration::{AccountCommand, AdministrationError, ClusterCommand, CommandOutcome, SessionRecord};
 use crate::attach::Leader;
-use crate::cluster::{Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, Identity, SessionHandOver, ShardChange};
+use crate::cluster::{
+    Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, RouterIdentity, SessionHandOver, ShardChange,
+};
 use crate::convert::session_records_from_proto;
 use crate::link::LinkError;
 use crate::proto;
@@ -53,11 +55,11 @@ impl Cluster for ClusterService {
     }
 
     async fn hand_over(&self, request: Request<proto::SessionHandOver>) -> Result<Response<proto::Outcome>, Status> {
-        Ok(Response::new(self.acceptor.hand_over(request.into_inner().into()).await?.into()))
+        Ok(Response::new(self.acceptor.hand_over_sessions(request.into_inner().into()).await?.into()))
     }
 
     async fn call(&self, request: Request<proto::Json>) -> Result<Response<proto::Json>, Status> {
-        Ok(Response::new(proto::Json { text: self.acceptor.call(request.into_inner().text).await? }))
+        Ok(Response::new(proto::Json { text: self.acceptor.handle_peer_call(request.into_inner().text).await? }))
     }
 
     async fn order(&self, request: Request<proto::ClusterCommand>) -> Result<Response<proto::Outcome>, Status> {
@@ -65,7 +67,7 @@ impl Cluster for ClusterService {
     }
 
     async fn administer(&self, request: Request<proto::AccountCommand>) -> Result<Response<proto::Outcome>, Status> {
-        let outcome = self.acceptor.administer(request.into_inner().try_into()?).await?;
+        let outcome = self.acceptor.run_account_command(request.into_inner().try_into()?).await?;
         Ok(Response::new(outcome.into()))
     }
 
@@ -88,7 +90,7 @@ impl ClusterDialer for GrpcDialer {
         Ok(resolved.map_err(|error| unreachable_error(error.to_string()))?.map(|address| address.to_string()).collect())
     }
 
-    async fn identify(&self, address: &str) -> Result<Identity, LinkError> {
+    async fn identify(&self, address: &str) -> Result<RouterIdentity, LinkError> {
         let mut client = cluster_client(self, address)?;
         Ok(self.call(address, client.identify(proto::IdentifyRequest {})).await?.into())
     }
@@ -96,7 +98,7 @@ impl ClusterDialer for GrpcDialer {
     async fn admit(&self, address: &str, request: AdmitRequest) -> Result<Admission, LinkError> {
         let mut client = cluster_client(self, address)?;
         let reply = self.call(address, client.admit(proto::AdmitRequest::from(request))).await?;
-        reply.try_into().map_err(|malformed: crate::convert::Malformed| malformed.into_link_error(address))
+        reply.try_into().map_err(|malformed: crate::convert::MalformedMessage| malformed.into_link_error(address))
     }
 
     async fn exchange_leaders(&self, address: &str, leaders: Vec<Leader>) -> Result<Vec<Leader>, LinkError> {
@@ -108,7 +110,7 @@ impl ClusterDialer for GrpcDialer {
         &self,
         address: &str,
         change: ShardChange,
-    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
         command_result(
             address,
@@ -120,7 +122,7 @@ impl ClusterDialer for GrpcDialer {
         &self,
         address: &str,
         command: ClusterCommand,
-    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
         command_result(
             address,
@@ -128,11 +130,11 @@ impl ClusterDialer for GrpcDialer {
         )
     }
 
-    async fn administer(
+    async fn run_account_command(
         &self,
         address: &str,
         command: AccountCommand,
-    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
         command_result(
             address,
@@ -140,11 +142,11 @@ impl ClusterDialer for GrpcDialer {
         )
     }
 
-    async fn hand_over(
+    async fn hand_over_sessions(
         &self,
         address: &str,
         sessions: SessionHandOver,
-    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
         let mut client = cluster_client(self, address)?;
         command_result(
             address,
@@ -169,7 +171,7 @@ impl ClusterDialer for GrpcDialer {
 fn command_result(
     address: &str,
     reply: Result<proto::Outcome, Status>,
-) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
     match reply {
         Ok(outcome) => Ok(outcome.try_into().map_err(AdministrationError::from)),
         Err(status) => administration_error(&status).map(Err).ok_or_else(|| call_error(address, &status)),

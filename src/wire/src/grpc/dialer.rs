@@ -19,7 +19,7 @@ use super::batch::Batch;
 use super::connect::{call_error, connect, connect_lazy};
 use super::pump::pump;
 use crate::attach::RouterInfo;
-use crate::convert::Malformed;
+use crate::convert::MalformedMessage;
 use crate::link::{self, Link, LinkError};
 use crate::tls::Security;
 
@@ -94,7 +94,7 @@ impl GrpcDialer {
     ) -> Result<Link<S, R>, LinkError>
     where
         S: Send + 'static,
-        R: TryFrom<In::Frame, Error = Malformed> + Send + 'static,
+        R: TryFrom<In::Frame, Error = MalformedMessage> + Send + 'static,
         Out: Batch,
         Out::Frame: From<S>,
         In: Batch,

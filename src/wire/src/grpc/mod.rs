@@ -14,7 +14,7 @@
 //! | `attach`, `forward`, `raft`, `cluster`, `administration` | the server and client of each service |
 //!
 //! Unanswered pings detect a dead or frozen peer within 5 seconds. A peer's input is bounded: messages by [`MESSAGE_BYTES_MAX`], snapshots
-//! by [`STATE_BYTES_MAX`](crate::raft::STATE_BYTES_MAX), frames by the granted credits, and streams, headers and windows by the HTTP/2
+//! by [`SNAPSHOT_STATE_BYTES_MAX`](crate::raft::SNAPSHOT_STATE_BYTES_MAX), frames by the granted credits, and streams, headers and windows by the HTTP/2
 //! settings. A peer that exceeds a limit loses the stream or the connection. Other connections are unaffected.
 
 mod accept;

@@ -3,7 +3,7 @@
 //!
 //! Flow control uses credits: the peer may send only as many frames as this side has reserved slots for in the channel to the link's
 //! owner. Slots are reserved in steps of [`CREDITS_PER_GRANT`], and each step is granted to the peer once its slots are free. An owner that does
-//! not read therefore stops the peer after [`FRAMES_MAX`] frames, and no buffer in between grows.
+//! not read therefore stops the peer after [`QUEUED_FRAMES_MAX`] frames, and no buffer in between grows.
 //!
 //! ```text
 //! owner → Link channel (FRAMES_MAX) → outbox (BATCH_FRAMES_MAX) → one batch → HTTP/2 → …   as long as there are credits
@@ -31,11 +31,11 @@ use tonic::Status;
 
 use super::CALL_TIMEOUT;
 use super::batch::{BATCH_FRAMES_MAX, Batch, next_batch, unpack};
-use crate::convert::Malformed;
-use crate::link::{FRAMES_MAX, Link};
+use crate::convert::MalformedMessage;
+use crate::link::{Link, QUEUED_FRAMES_MAX};
 
 /// How many credits are granted to the peer at once.
-const CREDITS_PER_GRANT: usize = FRAMES_MAX / 4;
+const CREDITS_PER_GRANT: usize = QUEUED_FRAMES_MAX / 4;
 /// How long an ack waits for another frame to share a batch with. Timers are coarse, so the wait may be twice as long. A client's `<a/>`
 /// depends on three consecutive acks (`Taken`, `Done`, `Accepted`), and on a fourth for a message to a room.
 const ACK_DELAY: Duration = Duration::from_millis(1);
@@ -48,7 +48,7 @@ pub(super) enum LinkBroken {
     Stream(#[from] Status),
     /// The peer sent a malformed frame.
     #[error(transparent)]
-    Malformed(#[from] Malformed),
+    Malformed(#[from] MalformedMessage),
     /// The other side sent more frames than it was granted.
     #[error("the peer sent more frames than it was granted")]
     NoCredit,
@@ -69,7 +69,7 @@ where
     Out: Batch,
     Out::Frame: From<S>,
     In: Batch,
-    R: TryFrom<In::Frame, Error = Malformed>,
+    R: TryFrom<In::Frame, Error = MalformedMessage>,
 {
     let Link { sender: to_owner, receiver: mut from_owner } = transport_end;
     let mut slots = ReservedSlots::default();
@@ -107,12 +107,12 @@ where
                         break;
                     }
                     // The owner has dropped the link, so no further frame can join the batch.
-                    outbox.is_due = true;
+                    outbox.is_flush_due = true;
                     continue;
                 }
                 credits -= count;
                 owner_frames.drain(..).for_each(|frame| outbox.add(Out::Frame::from(frame)));
-                if outbox.is_due {
+                if outbox.is_flush_due {
                     // Let runnable tasks add to the batch first. Under load, larger batches are the main way to save CPU.
                     yield_now().await;
                     while credits > 0
@@ -126,11 +126,11 @@ where
                     ack_timer.as_mut().reset(Instant::now() + ACK_DELAY);
                 }
             }
-            () = &mut ack_timer, if outbox.has_delayed_acks() => outbox.is_due = true,
+            () = &mut ack_timer, if outbox.has_delayed_acks() => outbox.is_flush_due = true,
             () = &mut close_timer, if is_owner_closed => break,
-            slot = outgoing.reserve(), if outbox.is_due || slots.ungranted_credits > 0 => {
+            slot = outgoing.reserve(), if outbox.is_flush_due || slots.ungranted_credits > 0 => {
                 let Ok(slot) = slot else { return Ok(()) };
-                slot.send(outbox.take(std::mem::take(&mut slots.ungranted_credits)));
+                slot.send(outbox.take_batch(std::mem::take(&mut slots.ungranted_credits)));
             }
         }
     }
@@ -153,70 +153,70 @@ async fn await_peer_close<In>(mut incoming: impl Stream<Item = Result<In, Status
 struct Outbox<B: Batch> {
     frames: VecDeque<B::Frame>,
     /// Whether the frames must be sent now. Acks alone may wait.
-    is_due: bool,
+    is_flush_due: bool,
 }
 
 impl<B: Batch> Default for Outbox<B> {
     fn default() -> Self {
-        Self { frames: VecDeque::new(), is_due: false }
+        Self { frames: VecDeque::new(), is_flush_due: false }
     }
 }
 
 impl<B: Batch> Outbox<B> {
     /// How many frames may be added. Zero once the outbox is due, so that nothing delays sending it.
     fn free_capacity(&self, credits: usize) -> usize {
-        if self.is_due { 0 } else { credits.min(BATCH_FRAMES_MAX - self.frames.len()) }
+        if self.is_flush_due { 0 } else { credits.min(BATCH_FRAMES_MAX - self.frames.len()) }
     }
 
     fn add(&mut self, frame: B::Frame) {
-        self.is_due |= !B::is_ack(&frame);
+        self.is_flush_due |= !B::is_ack(&frame);
         self.frames.push_back(frame);
-        self.is_due |= self.frames.len() == BATCH_FRAMES_MAX;
+        self.is_flush_due |= self.frames.len() == BATCH_FRAMES_MAX;
     }
 
     /// Whether acks are waiting for another frame to share a batch with.
     fn has_delayed_acks(&self) -> bool {
-        !self.is_due && !self.frames.is_empty()
+        !self.is_flush_due && !self.frames.is_empty()
     }
 
     /// Removes one batch of frames from the outbox. Frames that do not fit must be sent without delay in the next batch.
-    fn take(&mut self, credits: u32) -> B {
+    fn take_batch(&mut self, credits: u32) -> B {
         let batch = next_batch(&mut self.frames, credits);
-        self.is_due = !self.frames.is_empty();
+        self.is_flush_due = !self.frames.is_empty();
         batch
     }
 }
 
 /// Slots in the owner's channel that are reserved for the peer's frames.
 struct ReservedSlots<'a, R> {
-    reserved: VecDeque<PermitIterator<'a, R>>,
+    permits: VecDeque<PermitIterator<'a, R>>,
     /// How many slots have not yet been granted to the peer as credits.
     ungranted_credits: u32,
 }
 
 impl<R> Default for ReservedSlots<'_, R> {
     fn default() -> Self {
-        Self { reserved: VecDeque::new(), ungranted_credits: 0 }
+        Self { permits: VecDeque::new(), ungranted_credits: 0 }
     }
 }
 
 impl<'a, R> ReservedSlots<'a, R> {
     fn add(&mut self, permits: PermitIterator<'a, R>) {
-        self.reserved.push_back(permits);
+        self.permits.push_back(permits);
         self.ungranted_credits += CREDITS_PER_GRANT as u32;
     }
 
     /// Passes frames to the owner, using one reserved slot for each.
     fn deliver<F>(&mut self, frames: Vec<F>) -> Result<(), LinkBroken>
     where
-        R: TryFrom<F, Error = Malformed>,
+        R: TryFrom<F, Error = MalformedMessage>,
     {
         for frame in frames {
             let frame = R::try_from(frame)?;
-            while self.reserved.front().is_some_and(|step| step.len() == 0) {
-                self.reserved.pop_front();
+            while self.permits.front().is_some_and(|step| step.len() == 0) {
+                self.permits.pop_front();
             }
-            let slot = self.reserved.front_mut().and_then(Iterator::next).ok_or(LinkBroken::NoCredit)?;
+            let slot = self.permits.front_mut().and_then(Iterator::next).ok_or(LinkBroken::NoCredit)?;
             slot.send(frame);
         }
         Ok(())
@@ -236,21 +236,21 @@ mod tests {
 
     /// A manager's link whose peer is simulated by the test.
     struct TestLink {
-        owner: ManagerLink,
-        sent: mpsc::Receiver<proto::ToRouterBatch>,
+        manager_link: ManagerLink,
+        sent_batches: mpsc::Receiver<proto::ToRouterBatch>,
         incoming: mpsc::Sender<Result<proto::ToManagerBatch, Status>>,
-        ended: tokio::task::JoinHandle<Result<(), LinkBroken>>,
+        pump_task: tokio::task::JoinHandle<Result<(), LinkBroken>>,
     }
 
     fn start_link() -> TestLink {
-        let (owner, transport_end) = link::pair::<ToRouter, ToManager>();
-        let (outgoing, sent) = mpsc::channel(1);
+        let (manager_link, transport_end) = link::pair::<ToRouter, ToManager>();
+        let (outgoing, sent_batches) = mpsc::channel(1);
         let (incoming, received) = mpsc::channel(1);
         let pumping = pump(transport_end, outgoing, ReceiverStream::new(received), CancellationToken::new());
-        TestLink { owner, sent, incoming, ended: TaskTracker::new().spawn(pumping) }
+        TestLink { manager_link, sent_batches, incoming, pump_task: TaskTracker::new().spawn(pumping) }
     }
 
-    fn pongs(count: usize) -> proto::ToManagerBatch {
+    fn pong_batch(count: usize) -> proto::ToManagerBatch {
         let pong = proto::ToManager { frame: Some(to_manager::Frame::Pong(to_manager::Pong {})) };
         proto::ToManagerBatch { frames: vec![pong; count], credits: 0 }
     }
@@ -266,36 +266,36 @@ mod tests {
     #[tokio::test]
     async fn credits_are_granted_and_replenished_as_frames_are_read() {
         let mut test_link = start_link();
-        expect_credits(&mut test_link.sent, FRAMES_MAX).await;
-        test_link.incoming.send(Ok(pongs(FRAMES_MAX))).await.expect("the pump runs");
+        expect_credits(&mut test_link.sent_batches, QUEUED_FRAMES_MAX).await;
+        test_link.incoming.send(Ok(pong_batch(QUEUED_FRAMES_MAX))).await.expect("the pump runs");
         for _ in 0..CREDITS_PER_GRANT {
-            test_link.owner.receiver.recv().await.expect("a frame");
+            test_link.manager_link.receiver.recv().await.expect("a frame");
         }
-        expect_credits(&mut test_link.sent, CREDITS_PER_GRANT).await;
+        expect_credits(&mut test_link.sent_batches, CREDITS_PER_GRANT).await;
     }
 
     #[tokio::test]
     async fn more_frames_than_granted_break_the_link() {
         let mut test_link = start_link();
-        expect_credits(&mut test_link.sent, FRAMES_MAX).await;
-        test_link.incoming.send(Ok(pongs(FRAMES_MAX + 1))).await.expect("the pump runs");
-        assert!(matches!(test_link.ended.await.expect("no panic"), Err(LinkBroken::NoCredit)));
+        expect_credits(&mut test_link.sent_batches, QUEUED_FRAMES_MAX).await;
+        test_link.incoming.send(Ok(pong_batch(QUEUED_FRAMES_MAX + 1))).await.expect("the pump runs");
+        assert!(matches!(test_link.pump_task.await.expect("no panic"), Err(LinkBroken::NoCredit)));
     }
 
     #[tokio::test]
     async fn sent_frames_never_exceed_the_granted_credits() {
         let mut test_link = start_link();
-        expect_credits(&mut test_link.sent, FRAMES_MAX).await;
+        expect_credits(&mut test_link.sent_batches, QUEUED_FRAMES_MAX).await;
         for _ in 0..10 {
-            test_link.owner.sender.send(ToRouter::Ping).await.expect("the link is up");
+            test_link.manager_link.sender.send(ToRouter::Ping).await.expect("the link is up");
         }
         assert_eq!(grant_and_count_sent(3, &mut test_link).await, 3);
         assert_eq!(grant_and_count_sent(2, &mut test_link).await, 2);
         // The owner drops the link. Its queued frames still wait for credits.
         let (owner, _) = link::pair();
-        drop(std::mem::replace(&mut test_link.owner, owner));
+        drop(std::mem::replace(&mut test_link.manager_link, owner));
         assert_eq!(grant_and_count_sent(100, &mut test_link).await, 5);
-        assert!(test_link.sent.recv().await.is_none());
+        assert!(test_link.sent_batches.recv().await.is_none());
     }
 
     /// Grants `credits` and returns how many of the ten frames are then sent.
@@ -304,7 +304,7 @@ mod tests {
         test_link.incoming.send(Ok(grant)).await.expect("the pump runs");
         let mut frames = 0;
         while frames < credits.min(5) as usize {
-            frames += test_link.sent.recv().await.expect("a batch").frames.len();
+            frames += test_link.sent_batches.recv().await.expect("a batch").frames.len();
         }
         frames
     }
@@ -312,41 +312,41 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn ack_is_batched_with_the_next_frame_or_sent_alone_after_a_delay() {
         let mut test_link = start_link();
-        expect_credits(&mut test_link.sent, FRAMES_MAX).await;
+        expect_credits(&mut test_link.sent_batches, QUEUED_FRAMES_MAX).await;
         let grant = proto::ToManagerBatch { frames: vec![], credits: 10 };
         test_link.incoming.send(Ok(grant)).await.expect("the pump runs");
         let session = SessionId { shard: ShardId(0), number: 1 };
         let delivered = |number| ToRouter::Delivered { session, epoch: Epoch(1), sequence: Sequence(number) };
         let started = Instant::now();
-        test_link.owner.sender.send(delivered(1)).await.expect("the link is up");
+        test_link.manager_link.sender.send(delivered(1)).await.expect("the link is up");
         for _ in 0..10 {
             yield_now().await;
         }
-        assert!(test_link.sent.try_recv().is_err(), "the ack is delayed");
-        test_link.owner.sender.send(ToRouter::Ping).await.expect("the link is up");
-        assert_eq!(test_link.sent.recv().await.expect("a batch").frames.len(), 2);
+        assert!(test_link.sent_batches.try_recv().is_err(), "the ack is delayed");
+        test_link.manager_link.sender.send(ToRouter::Ping).await.expect("the link is up");
+        assert_eq!(test_link.sent_batches.recv().await.expect("a batch").frames.len(), 2);
         assert!(started.elapsed() < ACK_DELAY);
-        test_link.owner.sender.send(delivered(2)).await.expect("the link is up");
-        assert_eq!(test_link.sent.recv().await.expect("a batch").frames.len(), 1);
+        test_link.manager_link.sender.send(delivered(2)).await.expect("the link is up");
+        assert_eq!(test_link.sent_batches.recv().await.expect("a batch").frames.len(), 1);
         assert!(started.elapsed() >= ACK_DELAY);
         // The owner drops the link, so no further frame can follow.
         let started = Instant::now();
-        test_link.owner.sender.send(delivered(3)).await.expect("the link is up");
+        test_link.manager_link.sender.send(delivered(3)).await.expect("the link is up");
         let (owner, _) = link::pair();
-        drop(std::mem::replace(&mut test_link.owner, owner));
-        assert_eq!(test_link.sent.recv().await.expect("a batch").frames.len(), 1);
-        assert!(test_link.sent.recv().await.is_none());
+        drop(std::mem::replace(&mut test_link.manager_link, owner));
+        assert_eq!(test_link.sent_batches.recv().await.expect("a batch").frames.len(), 1);
+        assert!(test_link.sent_batches.recv().await.is_none());
         assert!(started.elapsed() < ACK_DELAY);
     }
 
     #[tokio::test]
     async fn a_malformed_frame_breaks_the_link() {
         let mut test_link = start_link();
-        expect_credits(&mut test_link.sent, FRAMES_MAX).await;
+        expect_credits(&mut test_link.sent_batches, QUEUED_FRAMES_MAX).await;
         let batch = proto::ToManagerBatch { frames: vec![proto::ToManager { frame: None }], credits: 0 };
         test_link.incoming.send(Ok(batch)).await.expect("the pump runs");
-        assert!(matches!(test_link.ended.await.expect("no panic"), Err(LinkBroken::Malformed(_))));
-        assert!(test_link.owner.receiver.recv().await.is_none());
-        test_link.owner.sender.closed().await;
+        assert!(matches!(test_link.pump_task.await.expect("no panic"), Err(LinkBroken::Malformed(_))));
+        assert!(test_link.manager_link.receiver.recv().await.is_none());
+        test_link.manager_link.sender.closed().await;
     }
 }

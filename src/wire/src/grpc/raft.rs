@@ -17,15 +17,15 @@ use super::dialer::{GrpcDialer, with_timeout};
 use super::server::LinkTasks;
 use super::{CALL_TIMEOUT, CONNECT_TIMEOUT, MESSAGE_BYTES_MAX, SNAPSHOT_TIMEOUT, appends};
 use crate::attach::RouterInfo;
-use crate::convert::{Malformed, snapshot_from_parts, split_snapshot};
+use crate::convert::{MalformedMessage, snapshot_from_parts, split_snapshot};
 use crate::link::LinkError;
 use crate::proto;
 use crate::proto::raft_client::RaftClient;
 use crate::proto::raft_server::Raft;
 use crate::proto::snapshot_part::Part;
 use crate::raft::{
-    AppendReply, AppendRequest, GroupId, RaftAcceptor, RaftCallError, RaftDialer, RaftRefusal, STATE_BYTES_MAX,
-    SnapshotRequest, TransferRequest, Vote, VoteReply, VoteRequest,
+    AppendReply, AppendRequest, GroupId, LeadershipTransferRequest, RaftAcceptor, RaftCallError, RaftDialer,
+    RaftRefusal, SNAPSHOT_STATE_BYTES_MAX, SnapshotRequest, Vote, VoteReply, VoteRequest,
 };
 
 /// The maximum number of snapshot bytes in one gRPC message.
@@ -63,7 +63,7 @@ impl Raft for RaftService {
         let snapshot =
             with_timeout(SNAPSHOT_TIMEOUT, async { collect_snapshot(request.into_inner()).await.map(Response::new) })
                 .await?;
-        let vote = self.acceptor.snapshot(snapshot).await?;
+        let vote = self.acceptor.install_snapshot(snapshot).await?;
         Ok(Response::new(proto::SnapshotReply { vote: Some(vote.into()) }))
     }
 
@@ -71,7 +71,7 @@ impl Raft for RaftService {
         &self,
         request: Request<proto::TransferRequest>,
     ) -> Result<Response<proto::TransferReply>, Status> {
-        self.acceptor.transfer(request.into_inner().try_into()?).await?;
+        self.acceptor.transfer_leadership(request.into_inner().try_into()?).await?;
         Ok(Response::new(proto::TransferReply {}))
     }
 }
@@ -79,22 +79,22 @@ impl Raft for RaftService {
 /// Reassembles a snapshot. Its length must match its header.
 async fn collect_snapshot(mut parts: Streaming<proto::SnapshotPart>) -> Result<SnapshotRequest, Status> {
     let Some(Part::Header(header)) = parts.message().await?.and_then(|first| first.part) else {
-        return Err(Malformed("snapshot.header").into());
+        return Err(MalformedMessage("snapshot.header").into());
     };
     let expected = usize::try_from(header.state_bytes).unwrap_or(usize::MAX);
-    if expected > STATE_BYTES_MAX {
-        return Err(Status::out_of_range(format!("a snapshot may have at most {STATE_BYTES_MAX} bytes")));
+    if expected > SNAPSHOT_STATE_BYTES_MAX {
+        return Err(Status::out_of_range(format!("a snapshot may have at most {SNAPSHOT_STATE_BYTES_MAX} bytes")));
     }
     let mut state = BytesMut::new();
     while let Some(next) = parts.message().await? {
-        let Some(Part::State(piece)) = next.part else { return Err(Malformed("snapshot.state").into()) };
+        let Some(Part::State(piece)) = next.part else { return Err(MalformedMessage("snapshot.state").into()) };
         if state.len() + piece.len() > expected {
-            return Err(Malformed("snapshot.state_bytes").into());
+            return Err(MalformedMessage("snapshot.state_bytes").into());
         }
         state.extend_from_slice(&piece);
     }
     if state.len() != expected {
-        return Err(Malformed("snapshot.state_bytes").into());
+        return Err(MalformedMessage("snapshot.state_bytes").into());
     }
     Ok(snapshot_from_parts(header, state.freeze())?)
 }
@@ -111,14 +111,18 @@ impl RaftDialer for GrpcDialer {
         convert_reply(to, reply.map_err(|status| raft_error(to, group, &status))?)
     }
 
-    async fn snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
+    async fn install_snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
         let (group, mut client) = (request.receiver.group, raft_client(self, to)?);
         let reply =
             with_timeout(SNAPSHOT_TIMEOUT, client.install_snapshot(tokio_stream::iter(snapshot_parts(request)))).await;
         convert_reply(to, reply.map_err(|status| raft_error(to, group, &status))?)
     }
 
-    async fn transfer(&self, to: &RouterInfo, request: TransferRequest) -> Result<(), RaftCallError> {
+    async fn transfer_leadership(
+        &self,
+        to: &RouterInfo,
+        request: LeadershipTransferRequest,
+    ) -> Result<(), RaftCallError> {
         let (group, mut client) = (request.receiver.group, raft_client(self, to)?);
         let reply = with_timeout(CALL_TIMEOUT, client.transfer(proto::TransferRequest::from(request))).await;
         reply.map(drop).map_err(|status| raft_error(to, group, &status))
@@ -145,7 +149,7 @@ fn snapshot_parts(snapshot: SnapshotRequest) -> impl Iterator<Item = proto::Snap
     std::iter::once(Part::Header(header)).chain(pieces).map(|part| proto::SnapshotPart { part: Some(part) })
 }
 
-fn convert_reply<T, P: TryInto<T, Error = Malformed>>(to: &RouterInfo, reply: P) -> Result<T, RaftCallError> {
+fn convert_reply<T, P: TryInto<T, Error = MalformedMessage>>(to: &RouterInfo, reply: P) -> Result<T, RaftCallError> {
     let reply = reply.try_into().map_err(|malformed| malformed.into_link_error(&to.address));
     reply.map_err(RaftCallError::Link)
 }

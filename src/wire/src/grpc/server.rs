@@ -29,7 +29,7 @@ use super::{
 };
 use crate::administration::Administration;
 use crate::cluster::ClusterAcceptor;
-use crate::convert::Malformed;
+use crate::convert::MalformedMessage;
 use crate::link::{self, AttachAcceptor, ForwardAcceptor, Link};
 use crate::proto::administration_server::AdministrationServer;
 use crate::proto::attach_server::AttachServer;
@@ -183,7 +183,7 @@ impl LinkTasks {
     ) -> (Link<S, R>, ReceiverStream<Out>)
     where
         S: Send + 'static,
-        R: TryFrom<In::Frame, Error = Malformed> + Send + 'static,
+        R: TryFrom<In::Frame, Error = MalformedMessage> + Send + 'static,
         Out: Batch,
         Out::Frame: From<S>,
         In: Batch,

@@ -12,7 +12,7 @@ use super::{NodeIdentity, SERVER_NAME};
 
 /// A certificate and its key.
 #[derive(Clone)]
-pub struct Pem {
+pub struct PemCertificateAndKey {
     /// The certificate, as PEM.
     pub certificate: String,
     /// Its private key (PKCS #8), as PEM. Secret.
@@ -36,20 +36,24 @@ fn base_parameters(common_name: &str, validity: Range<SystemTime>) -> Certificat
 ///
 /// # Errors
 /// Key generation failed.
-pub fn create_ca(validity: Range<SystemTime>) -> Result<Pem, IssueError> {
+pub fn create_ca(validity: Range<SystemTime>) -> Result<PemCertificateAndKey, IssueError> {
     let key = KeyPair::generate()?;
     let mut parameters = base_parameters("Vesta cluster CA", validity);
     parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     let certificate = parameters.self_signed(&key)?.pem();
-    Ok(Pem { certificate, key: key.serialize_pem() })
+    Ok(PemCertificateAndKey { certificate, key: key.serialize_pem() })
 }
 
 /// Creates a node or role certificate, signed by `ca`.
 ///
 /// # Errors
 /// The CA's certificate or key is malformed.
-pub fn issue(ca: &Pem, identity: &NodeIdentity, validity: Range<SystemTime>) -> Result<Pem, IssueError> {
+pub fn issue_certificate(
+    ca: &PemCertificateAndKey,
+    identity: &NodeIdentity,
+    validity: Range<SystemTime>,
+) -> Result<PemCertificateAndKey, IssueError> {
     let issuer = Issuer::from_ca_cert_pem(&ca.certificate, KeyPair::from_pem(&ca.key)?)?;
     let key = KeyPair::generate()?;
     let mut parameters = base_parameters(identity.name.as_deref().unwrap_or(identity.role.name()), validity);
@@ -62,7 +66,7 @@ pub fn issue(ca: &Pem, identity: &NodeIdentity, validity: Range<SystemTime>) -> 
     parameters.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     parameters.use_authority_key_identifier_extension = true;
     let certificate = parameters.signed_by(&key, &issuer)?.pem();
-    Ok(Pem { certificate, key: key.serialize_pem() })
+    Ok(PemCertificateAndKey { certificate, key: key.serialize_pem() })
 }
 
 /// A validity period that covers every test run.
@@ -83,7 +87,7 @@ mod tests {
     fn issued_certificate_states_its_identity_and_expiry() {
         for name in [Some("sr-1".to_owned()), None] {
             let identity = NodeIdentity { role: Role::SessionRouter, name };
-            let issued = issue(&create_ca(test_validity()).unwrap(), &identity, test_validity()).unwrap();
+            let issued = issue_certificate(&create_ca(test_validity()).unwrap(), &identity, test_validity()).unwrap();
             let certificate = CertificateDer::from_pem_slice(issued.certificate.as_bytes()).unwrap();
             assert_eq!(NodeIdentity::from_certificate(&certificate), Ok(identity));
             assert_eq!(expires_at(&certificate), Some(4_000_000_000));

@@ -22,7 +22,7 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 pub use identity::{IdentityError, NodeIdentity, Role};
 #[cfg(test)]
 pub(crate) use issue::test_validity;
-pub use issue::{IssueError, Pem, create_ca, issue};
+pub use issue::{IssueError, PemCertificateAndKey, create_ca, issue_certificate};
 
 /// The DNS name in the certificate of every node.
 pub const SERVER_NAME: &str = "node.vesta";
@@ -83,30 +83,30 @@ pub enum TlsError {
 #[derive(Clone)]
 pub struct NodeTls {
     files: Arc<NodeTlsFiles>,
-    current: Arc<Mutex<LoadedKeys>>,
+    loaded_keys: Arc<Mutex<LoadedKeys>>,
 }
 
 /// The loaded keys, and the files' modification times and lengths at load time.
 struct LoadedKeys {
-    stamps: Option<[FileStamp; 3]>,
+    file_stamps: Option<[FileStamp; 3]>,
     keys: Arc<NodeKeys>,
 }
 
 /// The rustls client and server configurations.
 pub(crate) struct NodeKeys {
     pub(crate) identity: NodeIdentity,
-    expiry: Expiry,
+    expiry: CertificateExpiries,
     pub(crate) client: Arc<ClientConfig>,
     pub(crate) server: Arc<ServerConfig>,
 }
 
 /// When a node's certificates expire, in seconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Expiry {
+pub struct CertificateExpiries {
     /// When the node's own certificate expires.
-    pub node: Option<i64>,
+    pub node_expires_at: Option<i64>,
     /// The latest expiry among the trusted CA certificates.
-    pub ca: Option<i64>,
+    pub ca_expires_at: Option<i64>,
 }
 
 /// A file's modification time and length.
@@ -120,16 +120,16 @@ impl NodeTls {
     pub fn load(files: NodeTlsFiles) -> Result<Self, TlsError> {
         let stamps = file_stamps(&files);
         let keys = Arc::new(NodeKeys::read(&files)?);
-        Ok(Self { files: Arc::new(files), current: Arc::new(Mutex::new(LoadedKeys { stamps, keys })) })
+        Ok(Self { files: Arc::new(files), loaded_keys: Arc::new(Mutex::new(LoadedKeys { file_stamps: stamps, keys })) })
     }
 
     /// Role and name in the node's certificate.
     pub fn identity(&self) -> NodeIdentity {
-        self.current.lock().keys.identity.clone()
+        self.loaded_keys.lock().keys.identity.clone()
     }
 
     /// When the certificates in use expire. Reloads the files first if they have changed.
-    pub fn expiry(&self) -> Expiry {
+    pub fn expiry(&self) -> CertificateExpiries {
         self.keys().expiry
     }
 
@@ -137,9 +137,9 @@ impl NodeTls {
     /// small and local, so reading them blocks the thread no longer than writing a log line.
     pub(crate) fn keys(&self) -> Arc<NodeKeys> {
         let stamps = file_stamps(&self.files);
-        let mut current = self.current.lock();
-        if stamps.is_some() && stamps != current.stamps {
-            current.stamps = stamps;
+        let mut current = self.loaded_keys.lock();
+        if stamps.is_some() && stamps != current.file_stamps {
+            current.file_stamps = stamps;
             match NodeKeys::read(&self.files) {
                 Ok(keys) => {
                     tracing::info!(identity = %keys.identity, "node certificate reloaded");
@@ -164,13 +164,13 @@ impl NodeKeys {
         let ca_expiry = ca_certificates.iter().filter_map(expires_at).max();
         let roots = root_store(ca_certificates)?;
         let chain = read_certificates(&files.certificate)?;
-        let key = PrivateKeyDer::from_pem_slice(&read(&files.key)?)
+        let key = PrivateKeyDer::from_pem_slice(&read_file(&files.key)?)
             .map_err(|_| TlsError::Content { path: files.key.clone(), expected: "private key" })?;
         let identity = NodeIdentity::from_certificate(&chain[0])
             .map_err(|reason| TlsError::Identity { path: files.certificate.clone(), reason })?;
         Ok(Self {
             identity,
-            expiry: Expiry { node: expires_at(&chain[0]), ca: ca_expiry },
+            expiry: CertificateExpiries { node_expires_at: expires_at(&chain[0]), ca_expires_at: ca_expiry },
             client: Arc::new(client_config(roots.clone(), chain.clone(), key.clone_key()).map_err(unusable_error)?),
             server: Arc::new(server_config(roots, chain, key)?),
         })
@@ -239,14 +239,14 @@ fn root_store(ca_certificates: Vec<CertificateDer<'static>>) -> Result<Arc<RootC
 
 /// The certificates in a file, at least one.
 fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let bytes = read(path)?;
+    let bytes = read_file(path)?;
     match CertificateDer::pem_slice_iter(&bytes).collect::<Result<Vec<_>, _>>() {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
         _ => Err(TlsError::Content { path: path.to_owned(), expected: "certificate" }),
     }
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
+fn read_file(path: &Path) -> Result<Vec<u8>, TlsError> {
     std::fs::read(path).map_err(|reason| TlsError::File { path: path.to_owned(), reason })
 }
 

@@ -29,7 +29,7 @@ impl Namespace {
     }
 
     /// Whether the URI equals `other`. Compares pointers first, so a shared string is not read.
-    pub(super) fn is(&self, other: &str) -> bool {
+    pub(super) fn equals(&self, other: &str) -> bool {
         std::ptr::eq(&**self, other) || **self == *other
     }
 }
@@ -50,7 +50,7 @@ impl Deref for Namespace {
 
 impl PartialEq for Namespace {
     fn eq(&self, other: &Self) -> bool {
-        self.is(other)
+        self.equals(other)
     }
 }
 

@@ -17,22 +17,22 @@ const INTERNED_NAMESPACE_BYTES_MIN: usize = 128;
 
 /// Parses `bytes` as a single element. The parser is iterative, so deep input uses no extra stack.
 pub(super) fn parse(bytes: &[u8]) -> Result<Element, ElementError> {
-    let text = std::str::from_utf8(bytes).map_err(malformed)?;
+    let text = std::str::from_utf8(bytes).map_err(malformed_error)?;
     let mut reader = Reader::from_str(text);
     reader.config_mut().expand_empty_elements = true;
     let mut open: Vec<Element> = Vec::new();
     let (mut root, mut scope) = (None, Scope::default());
     loop {
-        let event = reader.read_event().map_err(malformed)?;
+        let event = reader.read_event().map_err(malformed_error)?;
         let after_root = root.is_some();
         match event {
             Event::Start(_) if after_root => return Err(ElementError::Malformed("a second root".into())),
             Event::Start(_) if open.len() == DEPTH_MAX => return Err(ElementError::TooDeep),
-            Event::Start(start) => open.push(scope.enter(&start, open.len())?),
+            Event::Start(start) => open.push(scope.enter_element(&start, open.len())?),
             Event::End(_) => {
                 let element =
                     open.pop().ok_or_else(|| ElementError::Malformed("an end tag without a start tag".into()))?;
-                scope.leave(open.len());
+                scope.leave_element(open.len());
                 match open.last_mut() {
                     Some(parent) => parent.children.push(Node::Element(element)),
                     None => root = Some(element),
@@ -65,11 +65,11 @@ struct Scope {
 }
 
 impl Scope {
-    fn enter(&mut self, start: &BytesStart<'_>, depth: usize) -> Result<Element, ElementError> {
+    fn enter_element(&mut self, start: &BytesStart<'_>, depth: usize) -> Result<Element, ElementError> {
         let mut raw_attributes = SmallVec::<[_; 8]>::new();
         for attribute in start.attributes() {
-            let attribute = attribute.map_err(malformed)?;
-            let value = attribute.normalized_value(XmlVersion::Implicit1_0).map_err(malformed)?;
+            let attribute = attribute.map_err(malformed_error)?;
+            let value = attribute.normalized_value(XmlVersion::Implicit1_0).map_err(malformed_error)?;
             match attribute.key.as_namespace_binding() {
                 Some(PrefixDeclaration::Default) => self.declare("", &value, depth)?,
                 Some(PrefixDeclaration::Named(prefix)) => self.declare(prefix, &value, depth)?,
@@ -91,7 +91,7 @@ impl Scope {
         })
     }
 
-    fn leave(&mut self, depth: usize) {
+    fn leave_element(&mut self, depth: usize) {
         while self.bindings.last().is_some_and(|binding| binding.depth >= depth) {
             self.bindings.pop();
         }
@@ -100,7 +100,7 @@ impl Scope {
     /// Binds a prefix to a namespace. Rejects the reserved prefixes and namespaces (Namespaces in XML 1.0 §3).
     fn declare(&mut self, prefix: &str, text: &str, depth: usize) -> Result<(), ElementError> {
         if prefix == "xmlns" || (!prefix.is_empty() && (text == ns::XMLNS || (prefix == "xml") != (text == ns::XML))) {
-            return Err(malformed("a reserved prefix or namespace is declared"));
+            return Err(malformed_error("a reserved prefix or namespace is declared"));
         }
         let namespace = match text.len() < INTERNED_NAMESPACE_BYTES_MIN {
             true => text.into(),
@@ -118,7 +118,7 @@ impl Scope {
             }
             ("", None) => Ok(Namespace::default().inherited()),
             ("xml", _) => Ok(ns::XML.into()),
-            _ => Err(malformed("a prefix is not declared")),
+            _ => Err(malformed_error("a prefix is not declared")),
         }
     }
 }
@@ -129,7 +129,7 @@ fn split_qname(name: QName<'_>) -> (&str, &str) {
 }
 
 fn resolve_reference(reference: &BytesRef<'_>) -> Result<String, ElementError> {
-    if let Some(character) = reference.resolve_char_ref().map_err(malformed)? {
+    if let Some(character) = reference.resolve_char_ref().map_err(malformed_error)? {
         return Ok(character.into());
     }
     resolve_predefined_entity(reference)
@@ -151,6 +151,6 @@ fn add_text(open: &mut [Element], text: &str) -> Result<(), ElementError> {
     Ok(())
 }
 
-fn malformed(error: impl std::fmt::Display) -> ElementError {
+fn malformed_error(error: impl std::fmt::Display) -> ElementError {
     ElementError::Malformed(error.to_string())
 }

@@ -14,11 +14,14 @@ use crate::{escape_into, ns};
 const REPEATED_NAMESPACE_BYTES_MAX: usize = 1024;
 
 pub(super) fn write(element: &Element, out: &mut Vec<u8>, outer: &str) {
-    let start = out.len();
-    if (Writer { out, start, repeated_bytes: 0, prefixes: None, position: 0 }).write_element(element, outer).is_none() {
-        out.truncate(start);
+    let start_offset = out.len();
+    if (Writer { out, start_offset, repeated_namespace_bytes: 0, prefixes: None, next_element_index: 0 })
+        .write_element(element, outer)
+        .is_none()
+    {
+        out.truncate(start_offset);
         let prefixes = Prefixes::for_tree(element, outer);
-        (Writer { out, start, repeated_bytes: 0, prefixes: Some(&prefixes), position: 0 })
+        (Writer { out, start_offset, repeated_namespace_bytes: 0, prefixes: Some(&prefixes), next_element_index: 0 })
             .write_element(element, outer);
     }
 }
@@ -39,8 +42,8 @@ enum NamespaceForm {
 /// without a namespace.
 fn namespace_form(element: &Element, default: &str, may_have_prefix: bool) -> NamespaceForm {
     match &element.namespace {
-        namespace if namespace.is(default) => NamespaceForm::Default,
-        namespace if namespace.is(ns::XML) => NamespaceForm::Xml,
+        namespace if namespace.equals(default) => NamespaceForm::Default,
+        namespace if namespace.equals(ns::XML) => NamespaceForm::Xml,
         namespace if may_have_prefix && namespace.is_inherited() && !namespace.is_empty() => NamespaceForm::Prefixed,
         _ => NamespaceForm::Declared,
     }
@@ -50,11 +53,11 @@ fn namespace_form(element: &Element, default: &str, may_have_prefix: bool) -> Na
 #[derive(Default)]
 struct Prefixes<'a> {
     /// Each prefix's number, by the [identity](Namespace::allocation_id) of its namespace.
-    number_by_namespace: BTreeMap<usize, usize>,
+    prefix_number_by_namespace: BTreeMap<usize, usize>,
     /// Each prefix's namespace, and the innermost element around all its uses.
     scopes: Vec<(&'a str, usize)>,
     /// The prefixes that each element declares.
-    numbers_by_element: BTreeMap<usize, Vec<usize>>,
+    prefix_numbers_by_element: BTreeMap<usize, Vec<usize>>,
 }
 
 impl<'a> Prefixes<'a> {
@@ -62,7 +65,7 @@ impl<'a> Prefixes<'a> {
         let mut prefixes = Self::default();
         prefixes.visit(root, outer, &mut Vec::new(), &mut 0);
         for (number, (_, element)) in prefixes.scopes.iter().enumerate() {
-            prefixes.numbers_by_element.entry(*element).or_default().push(number);
+            prefixes.prefix_numbers_by_element.entry(*element).or_default().push(number);
         }
         prefixes
     }
@@ -72,9 +75,9 @@ impl<'a> Prefixes<'a> {
         ancestors.push(*position);
         *position += 1;
         let attribute_namespaces =
-            element.attributes.iter().map(|it| &it.namespace).filter(|it| !it.is_empty() && !it.is(ns::XML));
+            element.attributes.iter().map(|it| &it.namespace).filter(|it| !it.is_empty() && !it.equals(ns::XML));
         for namespace in attribute_namespaces.chain((form == NamespaceForm::Prefixed).then_some(&element.namespace)) {
-            let number = *self.number_by_namespace.entry(namespace.allocation_id()).or_insert(self.scopes.len());
+            let number = *self.prefix_number_by_namespace.entry(namespace.allocation_id()).or_insert(self.scopes.len());
             if number == self.scopes.len() {
                 self.scopes.push((namespace, usize::MAX));
             }
@@ -89,24 +92,24 @@ impl<'a> Prefixes<'a> {
     }
 
     fn prefixed_name(&self, namespace: &Namespace, local: &str) -> String {
-        format!("n{}:{local}", self.number_by_namespace[&namespace.allocation_id()])
+        format!("n{}:{local}", self.prefix_number_by_namespace[&namespace.allocation_id()])
     }
 }
 
 struct Writer<'a> {
     out: &'a mut Vec<u8>,
-    start: usize,
+    start_offset: usize,
     /// The total size of the namespace declarations written so far that the parsed input did not have.
-    repeated_bytes: usize,
+    repeated_namespace_bytes: usize,
     prefixes: Option<&'a Prefixes<'a>>,
     /// The index of the next element, in document order.
-    position: usize,
+    next_element_index: usize,
 }
 
 impl Writer<'_> {
     /// Writes an element and its content. Returns `None` if repeated declarations exceed the limit, so the tree needs prefixes.
     fn write_element(&mut self, write_element: &Element, default: &str) -> Option<()> {
-        let form = namespace_form(write_element, default, self.prefixes.is_some() && self.position > 0);
+        let form = namespace_form(write_element, default, self.prefixes.is_some() && self.next_element_index > 0);
         let prefixed = match (form, self.prefixes) {
             (NamespaceForm::Xml, _) => Some(format!("xml:{}", write_element.name)),
             (NamespaceForm::Prefixed, Some(prefixes)) => {
@@ -121,7 +124,7 @@ impl Writer<'_> {
             self.write_declaration("xmlns", &write_element.namespace)?;
         }
         self.write_attributes(write_element)?;
-        self.position += 1;
+        self.next_element_index += 1;
         if write_element.children.is_empty() {
             self.out.extend_from_slice(b"/>");
             return Some(());
@@ -142,7 +145,7 @@ impl Writer<'_> {
 
     fn write_attributes(&mut self, element: &Element) -> Option<()> {
         if let Some(prefixes) = self.prefixes {
-            for number in prefixes.numbers_by_element.get(&self.position).into_iter().flatten() {
+            for number in prefixes.prefix_numbers_by_element.get(&self.next_element_index).into_iter().flatten() {
                 write_attribute(&format!("xmlns:n{number}"), prefixes.scopes[*number].0, self.out);
             }
         }
@@ -165,9 +168,10 @@ impl Writer<'_> {
         let before = self.out.len();
         write_attribute(name, namespace, self.out);
         // The root's own namespace does not count as repeated: it is declared once, with or without prefixes.
-        if namespace.is_inherited() && self.prefixes.is_none() && (self.position > 0 || name != "xmlns") {
-            self.repeated_bytes += self.out.len() - before;
+        if namespace.is_inherited() && self.prefixes.is_none() && (self.next_element_index > 0 || name != "xmlns") {
+            self.repeated_namespace_bytes += self.out.len() - before;
         }
-        (2 * self.repeated_bytes <= REPEATED_NAMESPACE_BYTES_MAX + self.out.len() - self.start).then_some(())
+        (2 * self.repeated_namespace_bytes <= REPEATED_NAMESPACE_BYTES_MAX + self.out.len() - self.start_offset)
+            .then_some(())
     }
 }

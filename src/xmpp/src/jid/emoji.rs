@@ -24,14 +24,14 @@ pub(super) fn split_at_first_emoji(text: &str) -> (&str, &str, &str) {
 
 /// The length in bytes of the emoji at the start of `text`.
 fn emoji_len(text: &str) -> Option<usize> {
-    let mut len = element_len(text)?;
-    while let Some(next) = text[len..].strip_prefix(ZERO_WIDTH_JOINER).and_then(element_len) {
+    let mut len = emoji_element_len(text)?;
+    while let Some(next) = text[len..].strip_prefix(ZERO_WIDTH_JOINER).and_then(emoji_element_len) {
         len += ZERO_WIDTH_JOINER.len_utf8() + next;
     }
     Some(len)
 }
 
-fn element_len(text: &str) -> Option<usize> {
+fn emoji_element_len(text: &str) -> Option<usize> {
     let mut characters = text.chars();
     let first = characters.next()?;
     let base = match (first, characters.next()) {

@@ -7,7 +7,7 @@ use crate::{Element, ns};
 
 /// A stream management element sent by a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Notice {
+pub enum ServerElement {
     /// `<enabled/>` (§3): both sides start counting stanzas.
     Enabled {
         /// The resumption id. `None` if the stream cannot be resumed.
@@ -42,7 +42,7 @@ pub struct Failed {
     pub handled: Option<u32>,
 }
 
-impl Notice {
+impl ServerElement {
     /// Parses a first-level element. Returns `None` if it is in another namespace.
     ///
     /// # Errors
@@ -59,16 +59,16 @@ impl Notice {
             "enabled" => {
                 let resumable = matches!(element.attribute("resume"), Some("true" | "1"));
                 let id = text("id").filter(|_| resumable);
-                Notice::Enabled { id, max: number("max"), location: text("location") }
+                ServerElement::Enabled { id, max: number("max"), location: text("location") }
             }
-            "resumed" => Notice::Resumed { handled: handled()? },
+            "resumed" => ServerElement::Resumed { handled: handled()? },
             "failed" => {
                 let mut conditions = element.children().filter(|it| it.namespace() == ns::STANZA_ERRORS);
                 let condition = conditions.find_map(|it| Condition::from_name(it.name()));
-                Notice::Failed(Failed { condition, handled: number("h") })
+                ServerElement::Failed(Failed { condition, handled: number("h") })
             }
-            "r" => Notice::Request,
-            "a" => Notice::Answer { handled: handled()? },
+            "r" => ServerElement::Request,
+            "a" => ServerElement::Answer { handled: handled()? },
             _ => return Err(StreamCondition::UnsupportedStanzaType),
         }))
     }
@@ -91,18 +91,22 @@ impl Command {
     }
 }
 
+/// The former name of [`ServerElement`].
+#[deprecated(note = "renamed to `ServerElement`")]
+pub use ServerElement as Notice;
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn parse_notice(xml: &str) -> Result<Option<Notice>, StreamCondition> {
-        Notice::read(&Element::parse(xml.as_bytes()).expect("XML"))
+    fn parse_notice(xml: &str) -> Result<Option<ServerElement>, StreamCondition> {
+        ServerElement::read(&Element::parse(xml.as_bytes()).expect("XML"))
     }
 
     #[test]
     fn server_stream_management_elements_are_parsed() {
         let enabled = |id: Option<&str>, max, location: Option<&str>| {
-            Ok(Some(Notice::Enabled { id: id.map(Into::into), max, location: location.map(Into::into) }))
+            Ok(Some(ServerElement::Enabled { id: id.map(Into::into), max, location: location.map(Into::into) }))
         };
         assert_eq!(
             parse_notice("<enabled xmlns='urn:xmpp:sm:3' id='x' resume='true' max='300' location='[::1]:5222'/>"),
@@ -111,20 +115,20 @@ mod tests {
         assert_eq!(parse_notice("<enabled xmlns='urn:xmpp:sm:3' id='x'/>"), enabled(None, None, None));
         assert_eq!(
             parse_notice("<resumed xmlns='urn:xmpp:sm:3' h='4294967295' previd='x'/>"),
-            Ok(Some(Notice::Resumed { handled: u32::MAX }))
+            Ok(Some(ServerElement::Resumed { handled: u32::MAX }))
         );
         assert_eq!(
             parse_notice(
                 "<failed xmlns='urn:xmpp:sm:3' h='7'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>"
             ),
-            Ok(Some(Notice::Failed(Failed { condition: Some(Condition::ItemNotFound), handled: Some(7) })))
+            Ok(Some(ServerElement::Failed(Failed { condition: Some(Condition::ItemNotFound), handled: Some(7) })))
         );
         assert_eq!(
             parse_notice("<failed xmlns='urn:xmpp:sm:3'/>"),
-            Ok(Some(Notice::Failed(Failed { condition: None, handled: None })))
+            Ok(Some(ServerElement::Failed(Failed { condition: None, handled: None })))
         );
-        assert_eq!(parse_notice("<r xmlns='urn:xmpp:sm:3'/>"), Ok(Some(Notice::Request)));
-        assert_eq!(parse_notice("<a xmlns='urn:xmpp:sm:3' h='0'/>"), Ok(Some(Notice::Answer { handled: 0 })));
+        assert_eq!(parse_notice("<r xmlns='urn:xmpp:sm:3'/>"), Ok(Some(ServerElement::Request)));
+        assert_eq!(parse_notice("<a xmlns='urn:xmpp:sm:3' h='0'/>"), Ok(Some(ServerElement::Answer { handled: 0 })));
         assert_eq!(parse_notice("<a xmlns='urn:xmpp:sm:2' h='0'/>"), Ok(None));
     }
 

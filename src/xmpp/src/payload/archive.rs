@@ -60,14 +60,14 @@ pub struct Fin {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Metadata {
     /// The oldest message.
-    pub start: Option<Bound>,
+    pub start: Option<BoundaryMessage>,
     /// The newest message.
-    pub end: Option<Bound>,
+    pub end: Option<BoundaryMessage>,
 }
 
 /// The first or last message of an archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Bound {
+pub struct BoundaryMessage {
     /// The message's id.
     pub id: String,
     /// When the message was archived.
@@ -169,7 +169,7 @@ impl Query {
     }
 
     /// The response to a `<query/>` in an IQ of type `get`: a form that lists the supported filter fields (§4.1.6).
-    pub fn form() -> Element {
+    pub fn filter_form() -> Element {
         let field = |name: &str, kind| Field { kind: Some(kind), ..Field::new(name, [""; 0]) };
         let form = Form::of_type(FormKind::Form, ns::ARCHIVE)
             .with(field("with", FieldKind::JidSingle))
@@ -252,18 +252,18 @@ impl Metadata {
     /// The element is not archive metadata, or its `<start/>` or `<end/>` lacks an id or a valid timestamp.
     pub fn parse(element: &Element) -> Result<Self, PayloadError> {
         expect_element(element, ns::ARCHIVE, "metadata")?;
-        let bound = |name| element.child(ns::ARCHIVE, name).map(Bound::parse).transpose();
+        let bound = |name| element.child(ns::ARCHIVE, name).map(BoundaryMessage::parse).transpose();
         Ok(Self { start: bound("start")?, end: bound("end")? })
     }
 
     /// Writes the `<metadata/>`.
     pub fn to_element(&self) -> Element {
-        let bound = |name, bound: &Option<Bound>| bound.as_ref().map(|bound| bound.to_element(name));
+        let bound = |name, bound: &Option<BoundaryMessage>| bound.as_ref().map(|bound| bound.to_element(name));
         Self::request().with_children(bound("start", &self.start)).with_children(bound("end", &self.end))
     }
 }
 
-impl Bound {
+impl BoundaryMessage {
     fn parse(element: &Element) -> Result<Self, PayloadError> {
         let timestamp = parse_timestamp(required_attribute(element, "timestamp")?, "timestamp")?;
         Ok(Self { id: required_attribute(element, "id")?.to_owned(), timestamp })
@@ -333,6 +333,10 @@ fn parse_jid_list(prefs: &Element, name: &str) -> Result<Vec<Jid>, PayloadError>
     jids.map(|jid| Ok(Jid::parse(jid.text().trim())?)).collect()
 }
 
+/// The former name of [`BoundaryMessage`].
+#[deprecated(note = "renamed to `BoundaryMessage`")]
+pub type Bound = BoundaryMessage;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -400,7 +404,7 @@ mod tests {
 
     #[test]
     fn metadata_round_trips_through_xml() {
-        let bound = |id: &str, at| Some(Bound { id: id.into(), timestamp: DateTime(at) });
+        let bound = |id: &str, at| Some(BoundaryMessage { id: id.into(), timestamp: DateTime(at) });
         for metadata in [Metadata::default(), Metadata { start: bound("a", 0), end: bound("b", 1_000) }] {
             assert_eq!(Metadata::parse(&metadata.to_element()), Ok(metadata));
         }

@@ -29,12 +29,12 @@ impl Request {
 
 /// The receiving entity's answer (RFC 6120 §7.6.1).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Bound {
+pub struct BindResult {
     /// The full JID bound to the stream.
     pub jid: FullJid,
 }
 
-impl Bound {
+impl BindResult {
     /// Reads the `<bind/>` of an IQ of type `result`.
     ///
     /// # Errors
@@ -52,6 +52,10 @@ impl Bound {
     }
 }
 
+/// The former name of [`BindResult`].
+#[deprecated(note = "renamed to `BindResult`")]
+pub type Bound = BindResult;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -67,9 +71,9 @@ mod tests {
 
     #[test]
     fn bind_result_requires_a_full_jid() {
-        let bound = Bound { jid: FullJid::parse("juliet@im.example.com/balcony").expect("a full JID") };
-        assert_eq!(Bound::parse(&bound.to_element()), Ok(bound));
+        let bound = BindResult { jid: FullJid::parse("juliet@im.example.com/balcony").expect("a full JID") };
+        assert_eq!(BindResult::parse(&bound.to_element()), Ok(bound));
         let bare = Element::new(ns::BIND, "bind").with_child(Element::new(ns::BIND, "jid").with_text("a@b"));
-        assert_eq!(Bound::parse(&bare), Err(PayloadError::Address(JidError::ResourceMissing)));
+        assert_eq!(BindResult::parse(&bare), Err(PayloadError::Address(JidError::ResourceMissing)));
     }
 }

@@ -8,14 +8,14 @@ use crate::{Element, ns};
 
 /// The payload of an IQ of type `set` that enables or disables carbon copies for a client (§4, §5).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Switch {
+pub enum ToggleRequest {
     /// `<enable/>`
     Enable,
     /// `<disable/>`
     Disable,
 }
 
-impl Switch {
+impl ToggleRequest {
     /// Writes the element.
     pub fn to_element(self) -> Element {
         Element::new(ns::CARBONS, self.name())
@@ -24,8 +24,8 @@ impl Switch {
     /// The element's name.
     pub fn name(self) -> &'static str {
         match self {
-            Switch::Enable => "enable",
-            Switch::Disable => "disable",
+            ToggleRequest::Enable => "enable",
+            ToggleRequest::Disable => "disable",
         }
     }
 }
@@ -83,6 +83,10 @@ impl Carbon {
     }
 }
 
+/// The former name of [`ToggleRequest`].
+#[deprecated(note = "renamed to `ToggleRequest`")]
+pub use ToggleRequest as Switch;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -98,7 +102,7 @@ mod tests {
             let read = Carbon::parse(&Element::parse(&out).expect("well-formed"));
             assert_eq!(read, Ok(carbon));
         }
-        assert_eq!(Carbon::parse(&Switch::Enable.to_element()), Err(PayloadError::Unexpected("received")));
+        assert_eq!(Carbon::parse(&ToggleRequest::Enable.to_element()), Err(PayloadError::Unexpected("received")));
         let empty = Element::new(ns::CARBONS, "sent");
         assert_eq!(Carbon::parse(&empty), Err(PayloadError::Missing("forwarded")));
     }

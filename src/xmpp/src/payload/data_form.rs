@@ -174,7 +174,9 @@ impl Field {
             required: element.child(ns::DATA_FORMS, "required").is_some(),
             values: child_texts(element, "value"),
             options: options.map(FieldOption::parse).collect::<Result<_, _>>()?,
-            is_count: element.child(ns::DATA_VALIDATION, "validate").is_some_and(|it| *it == count_validation()),
+            is_count: element
+                .child(ns::DATA_VALIDATION, "validate")
+                .is_some_and(|it| *it == non_negative_integer_validation()),
         })
     }
 
@@ -188,7 +190,7 @@ impl Field {
             field.push(Element::new(ns::DATA_FORMS, "required"));
         }
         if self.is_count {
-            field.push(count_validation());
+            field.push(non_negative_integer_validation());
         }
         push_texts(&mut field, "value", &self.values);
         field.with_children(self.options.iter().map(FieldOption::to_element))
@@ -259,7 +261,7 @@ impl FieldKind {
 }
 
 /// XEP-0122 §3: the `<validate/>` element for a non-negative integer.
-fn count_validation() -> Element {
+fn non_negative_integer_validation() -> Element {
     let range = Element::new(ns::DATA_VALIDATION, "range").with("min", "0");
     Element::new(ns::DATA_VALIDATION, "validate").with("datatype", "xs:integer").with_child(range)
 }

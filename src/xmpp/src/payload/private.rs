@@ -6,12 +6,12 @@ use crate::{Element, ns};
 /// `<query xmlns='jabber:iq:private'/>`. In a get, its children are empty and name the requested data. In a set or a result, they are the
 /// data, which only the client interprets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Private {
+pub struct PrivateXmlQuery {
     /// The elements, each in a namespace of its own.
     pub elements: Vec<Element>,
 }
 
-impl Private {
+impl PrivateXmlQuery {
     /// Creates a query with one element.
     pub fn new(element: Element) -> Self {
         Self { elements: vec![element] }
@@ -25,7 +25,7 @@ impl Private {
         expect_element(element, ns::PRIVATE, "query")?;
         let elements: Vec<Element> = element.children().cloned().collect();
         if elements.is_empty() {
-            return Err(PayloadError::Missing("an element in a namespace of its own"));
+            return Err(PayloadError::Missing("namespaced child element"));
         }
         Ok(Self { elements })
     }
@@ -36,6 +36,10 @@ impl Private {
     }
 }
 
+/// The former name of [`PrivateXmlQuery`].
+#[deprecated(note = "renamed to `PrivateXmlQuery`")]
+pub type Private = PrivateXmlQuery;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -43,12 +47,12 @@ mod tests {
     #[test]
     fn private_data_round_trips_through_xml() {
         let prefs = Element::new("exodus:prefs", "exodus").with_child(Element::new("exodus:prefs", "defaultnick"));
-        let private = Private::new(prefs);
-        assert_eq!(Private::parse(&private.to_element()), Ok(private));
+        let private = PrivateXmlQuery::new(prefs);
+        assert_eq!(PrivateXmlQuery::parse(&private.to_element()), Ok(private));
     }
 
     #[test]
     fn a_query_without_an_element_is_refused() {
-        assert!(Private::parse(&Element::new(ns::PRIVATE, "query")).is_err());
+        assert!(PrivateXmlQuery::parse(&Element::new(ns::PRIVATE, "query")).is_err());
     }
 }

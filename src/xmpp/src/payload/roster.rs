@@ -157,7 +157,7 @@ fn parse_groups(item: &Element) -> Result<Vec<String>, PayloadError> {
 mod tests {
     use super::*;
 
-    fn juliet() -> Item {
+    fn juliet_item() -> Item {
         Item {
             name: Some("Juliet".into()),
             groups: vec!["Friends".into(), "Verona".into()],
@@ -170,14 +170,14 @@ mod tests {
 
     #[test]
     fn roster_round_trips_through_xml() {
-        let roster = Roster { version: Some("ver7".into()), items: vec![juliet()] };
+        let roster = Roster { version: Some("ver7".into()), items: vec![juliet_item()] };
         assert_eq!(Roster::parse(&roster.to_element()), Ok(roster));
     }
 
     #[test]
     fn item_serializes_with_the_attributes_of_rfc_6121_section_2_1_2() {
         assert_eq!(
-            juliet().to_element().to_bytes(ns::ROSTER),
+            juliet_item().to_element().to_bytes(ns::ROSTER),
             "<item jid='juliet@example.com' name='Juliet' subscription='to' ask='subscribe' approved='true'>\
              <group>Friends</group><group>Verona</group></item>"
         );

@@ -35,7 +35,7 @@ impl StanzaId {
     }
 
     /// Returns the id that `by` assigned to a stanza, if any.
-    pub fn of(stanza: &Element, by: &str) -> Option<Self> {
+    pub fn from_stanza(stanza: &Element, by: &str) -> Option<Self> {
         stanza.children().filter_map(|child| Self::parse(child).ok()).find(|id| id.by.as_str() == by)
     }
 }
@@ -56,7 +56,7 @@ impl OriginId {
     }
 
     /// Returns the origin id of a scanned stanza. Parses the content only if the scanner flagged an origin id.
-    pub fn of(stanza: &Envelope) -> Option<Self> {
+    pub fn from_stanza(stanza: &Envelope) -> Option<Self> {
         if !stanza.flags.has(Flags::ORIGIN_ID) {
             return None;
         }
@@ -75,8 +75,8 @@ mod tests {
         let id = StanzaId { id: "28482-98726-73623".into(), by: juliet };
         assert_eq!(StanzaId::parse(&id.to_element()), Ok(id.clone()));
         let message = Element::new(ns::CLIENT, "message").with_child(id.to_element());
-        assert_eq!(StanzaId::of(&message, "juliet@capulet.lit"), Some(id));
-        assert_eq!(StanzaId::of(&message, "room@muc.capulet.lit"), None);
+        assert_eq!(StanzaId::from_stanza(&message, "juliet@capulet.lit"), Some(id));
+        assert_eq!(StanzaId::from_stanza(&message, "room@muc.capulet.lit"), None);
         let id = OriginId { id: "de305d54-75b4".into() };
         assert_eq!(OriginId::parse(&id.to_element()), Ok(id));
     }
@@ -94,9 +94,9 @@ mod tests {
             Envelope::read_standalone(format!("<message xmlns='jabber:client'>{content}</message>").as_bytes())
                 .expect("XML")
         };
-        let found = OriginId::of(&with("<body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='a'/>"));
+        let found = OriginId::from_stanza(&with("<body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='a'/>"));
         assert_eq!(found, Some(OriginId { id: "a".into() }));
-        assert_eq!(OriginId::of(&with("<body>Hi</body>")), None);
-        assert_eq!(OriginId::of(&with("<origin-id xmlns='urn:xmpp:sid:0'/>")), None);
+        assert_eq!(OriginId::from_stanza(&with("<body>Hi</body>")), None);
+        assert_eq!(OriginId::from_stanza(&with("<origin-id xmlns='urn:xmpp:sid:0'/>")), None);
     }
 }

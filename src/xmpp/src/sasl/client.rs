@@ -1,7 +1,7 @@
 //! The client's side of PLAIN (RFC 4616) and SCRAM (RFC 5802, 7677).
 
-use super::message::{BindingFlag, are_extensions, escape_name, is_nonce, offered_text, take_attribute};
-use super::scram::{self, Salted};
+use super::message::{BindingFlag, are_valid_extensions, downgrade_hash_input, escape_name, is_nonce, take_attribute};
+use super::scram::{self, SaltedPassword};
 use super::{ChannelBindingType, ChannelBindings, Hash, Mechanism, decode_base64, encode_base64};
 use crate::Secret;
 
@@ -52,21 +52,21 @@ pub enum ClientError {
 
 /// The chosen mechanism and its channel binding flag.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Choice {
+pub struct MechanismChoice {
     /// The mechanism for `<auth/>`.
     pub mechanism: Mechanism,
-    flag: BindingFlag,
+    binding_flag: BindingFlag,
     /// The server's offer, in the form that XEP-0474 hashes.
-    offered: String,
+    server_offer: String,
 }
 
 /// Chooses the strongest offered mechanism, in the order of [`Mechanism::ALL`]. Returns `None` if none may be used.
 ///
 /// The GS2 flag is `y` if the client supports channel binding but saw no `-PLUS` mechanism. A server that did offer one then detects the
 /// downgrade attack (RFC 5802 §6, T13).
-pub fn choose(input: &SelectionInput<'_>) -> Option<Choice> {
+pub fn select_mechanism(input: &SelectionInput<'_>) -> Option<MechanismChoice> {
     let offered = |mechanism: Mechanism| input.mechanisms.iter().any(|name| name == mechanism.name());
-    let kind = binding_type(input);
+    let kind = select_binding_type(input);
     let plus_offered = input.mechanisms.iter().any(|name| name.ends_with("-PLUS"));
     let flag = |mechanism: Mechanism| match kind {
         Some(kind) if mechanism.is_plus() => BindingFlag::Bound(kind),
@@ -76,12 +76,12 @@ pub fn choose(input: &SelectionInput<'_>) -> Option<Choice> {
     let usable = |mechanism: &Mechanism| input.allowed.contains(mechanism) && (!mechanism.is_plus() || kind.is_some());
     let mechanism = Mechanism::ALL.iter().copied().filter(usable).find(|&mechanism| offered(mechanism))?;
     let binding_types = input.binding_types.unwrap_or_default().iter().map(String::as_str);
-    let offered = offered_text(input.mechanisms.iter().map(String::as_str), binding_types);
-    Some(Choice { mechanism, flag: flag(mechanism), offered })
+    let offered = downgrade_hash_input(input.mechanisms.iter().map(String::as_str), binding_types);
+    Some(MechanismChoice { mechanism, binding_flag: flag(mechanism), server_offer: offered })
 }
 
 /// The strongest channel binding type that both sides support.
-fn binding_type(input: &SelectionInput<'_>) -> Option<ChannelBindingType> {
+fn select_binding_type(input: &SelectionInput<'_>) -> Option<ChannelBindingType> {
     input.bindings.types().find(|kind| match input.binding_types {
         Some(offered) => offered.iter().any(|name| name == kind.name()),
         None => true,
@@ -93,7 +93,7 @@ fn binding_type(input: &SelectionInput<'_>) -> Option<ChannelBindingType> {
 pub struct Exchange {
     state: State,
     /// The salted password, derived in this exchange or an earlier one.
-    salted: Option<Salted>,
+    salted_password: Option<SaltedPassword>,
 }
 
 #[derive(Debug)]
@@ -103,10 +103,10 @@ enum State {
     /// SCRAM: waits for the server's salt and iteration count.
     AwaitingServerFirst {
         hash: Hash,
-        binding: Vec<u8>,
+        channel_binding: Vec<u8>,
         client_first_bare: String,
         nonce: String,
-        offered: String,
+        server_offer: String,
         password: Secret,
     },
     /// SCRAM: waits for the server's signature.
@@ -120,7 +120,7 @@ enum State {
 impl Exchange {
     /// Starts an exchange and returns the initial response. `nonce` has the same requirements as [`super::server::Context::nonce`].
     pub fn start(
-        choice: &Choice,
+        choice: &MechanismChoice,
         credentials: &Credentials,
         bindings: &ChannelBindings,
         nonce: String,
@@ -128,34 +128,41 @@ impl Exchange {
         match choice.mechanism {
             Mechanism::Plain => {
                 let response = [b"\0", credentials.username.as_bytes(), b"\0", credentials.password.expose()].concat();
-                (Self { state: State::Plain, salted: None }, response)
+                (Self { state: State::Plain, salted_password: None }, response)
             }
             Mechanism::Scram { hash, .. } => {
-                let header = choice.flag.header();
+                let header = choice.binding_flag.gs2_header();
                 let client_first_bare = format!("n={},r={nonce}", escape_name(&credentials.username));
                 let response = format!("{header}{client_first_bare}").into_bytes();
-                let data = match choice.flag {
+                let data = match choice.binding_flag {
                     BindingFlag::Bound(kind) => bindings.data(kind).unwrap_or_default(),
                     BindingFlag::NotOffered | BindingFlag::Unsupported => &[],
                 };
-                let binding = [header.as_bytes(), data].concat();
+                let channel_binding = [header.as_bytes(), data].concat();
                 let password = credentials.password.clone();
-                let offered = choice.offered.clone();
-                let state = State::AwaitingServerFirst { hash, binding, client_first_bare, nonce, offered, password };
-                (Self { state, salted: None }, response)
+                let server_offer = choice.server_offer.clone();
+                let state = State::AwaitingServerFirst {
+                    hash,
+                    channel_binding,
+                    client_first_bare,
+                    nonce,
+                    server_offer,
+                    password,
+                };
+                (Self { state, salted_password: None }, response)
             }
         }
     }
 
     /// Reuses the salted password that an earlier exchange derived from the same password.
     #[must_use]
-    pub fn with_cached_password(self, salted: Option<Salted>) -> Self {
-        Self { salted, ..self }
+    pub fn with_cached_password(self, salted: Option<SaltedPassword>) -> Self {
+        Self { salted_password: salted, ..self }
     }
 
     /// The salted password, for reuse in later exchanges.
-    pub fn salted(&self) -> Option<&Salted> {
-        self.salted.as_ref()
+    pub fn salted_password(&self) -> Option<&SaltedPassword> {
+        self.salted_password.as_ref()
     }
 
     /// Takes a decoded challenge and returns the response. Runs PBKDF2, which takes milliseconds of CPU, unless the salted password is
@@ -163,21 +170,31 @@ impl Exchange {
     ///
     /// # Errors
     /// The challenge is invalid (see [`ClientError`]). The caller must close the stream.
-    pub fn challenge(&mut self, challenge: &[u8]) -> Result<Vec<u8>, ClientError> {
+    pub fn handle_challenge(&mut self, challenge: &[u8]) -> Result<Vec<u8>, ClientError> {
         match std::mem::replace(&mut self.state, State::Failed) {
-            State::AwaitingServerFirst { hash, binding, client_first_bare, nonce, offered, password } => {
+            State::AwaitingServerFirst {
+                hash,
+                channel_binding: binding,
+                client_first_bare,
+                nonce,
+                server_offer,
+                password,
+            } => {
                 let first = ServerFirst::parse(challenge, &nonce)?;
-                if first.offer_hash.is_some_and(|it| it != encode_base64(&hash.of(offered.as_bytes()))) {
+                if first.offer_hash.is_some_and(|it| it != encode_base64(&hash.compute_digest(server_offer.as_bytes())))
+                {
                     return Err(ClientError::Downgrade);
                 }
-                let cached = self.salted.take().filter(|cached| cached.is_for(hash, &first.salt, first.iterations));
-                let salted = cached.unwrap_or_else(|| Salted::derive(hash, &password, first.salt, first.iterations));
+                let cached =
+                    self.salted_password.take().filter(|cached| cached.is_for(hash, &first.salt, first.iterations));
+                let salted =
+                    cached.unwrap_or_else(|| SaltedPassword::derive(hash, &password, first.salt, first.iterations));
                 let without_proof = format!("c={},r={}", encode_base64(&binding), first.nonce);
                 let auth_message = format!("{client_first_bare},{},{without_proof}", first.message).into_bytes();
                 let proof = encode_base64(&scram::client_proof(hash, &salted.password, &auth_message));
                 self.state =
                     State::AwaitingServerFinal { hash, salted_password: salted.password.clone(), auth_message };
-                self.salted = Some(salted);
+                self.salted_password = Some(salted);
                 Ok(format!("{without_proof},p={proof}").into_bytes())
             }
             // Servers that don't use additional data with success send the signature as a last challenge.
@@ -195,7 +212,7 @@ impl Exchange {
     /// # Errors
     /// [`ClientError::NotAuthentic`] if the signature is wrong or the success is premature. Unexpected data is also an error. Close the
     /// stream.
-    pub fn success(&mut self, data: &[u8]) -> Result<(), ClientError> {
+    pub fn verify_success(&mut self, data: &[u8]) -> Result<(), ClientError> {
         match std::mem::replace(&mut self.state, State::Failed) {
             State::Plain | State::Verified if data.is_empty() => Ok(()),
             State::AwaitingServerFinal { hash, salted_password, auth_message } => {
@@ -231,7 +248,7 @@ impl<'m> ServerFirst<'m> {
         let iterations: u32 = take_attribute(&mut rest, 'i')
             .and_then(|count| count.parse().ok())
             .ok_or(ClientError::Malformed("the iteration count"))?;
-        if !are_extensions(rest) {
+        if !are_valid_extensions(rest) {
             return Err(ClientError::Malformed("an extension"));
         }
         if !(ITERATIONS_MIN..=ITERATIONS_MAX).contains(&iterations) {
@@ -260,3 +277,32 @@ fn verify_server_final(
 /// The former name of [`SelectionInput`].
 #[deprecated(note = "renamed to `SelectionInput`")]
 pub type Terms<'a> = SelectionInput<'a>;
+
+/// The former name of [`MechanismChoice`].
+#[deprecated(note = "renamed to `MechanismChoice`")]
+pub type Choice = MechanismChoice;
+
+/// The former name of [`select_mechanism`].
+#[deprecated(note = "renamed to `select_mechanism`")]
+pub use select_mechanism as choose;
+
+#[allow(clippy::missing_errors_doc)]
+impl Exchange {
+    /// The former name of [`Self::salted_password`].
+    #[deprecated(note = "renamed to `salted_password`")]
+    pub fn salted(&self) -> Option<&SaltedPassword> {
+        self.salted_password()
+    }
+
+    /// The former name of [`Self::handle_challenge`].
+    #[deprecated(note = "renamed to `handle_challenge`")]
+    pub fn challenge(&mut self, challenge: &[u8]) -> Result<Vec<u8>, ClientError> {
+        self.handle_challenge(challenge)
+    }
+
+    /// The former name of [`Self::verify_success`].
+    #[deprecated(note = "renamed to `verify_success`")]
+    pub fn success(&mut self, data: &[u8]) -> Result<(), ClientError> {
+        self.verify_success(data)
+    }
+}

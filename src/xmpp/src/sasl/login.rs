@@ -1,7 +1,7 @@
 //! Login attempts and their results, exchanged between the node that runs SASL and the node that holds the credentials.
 
 use super::fast::{HashedToken, Token};
-use super::{Answer, Hash, Question, SaslCondition};
+use super::{CredentialAnswer, CredentialQuery, Hash, SaslCondition};
 use crate::{BareJid, Element, Secret, ns};
 
 /// The longest software or device name that is kept, in characters.
@@ -37,7 +37,7 @@ impl UserAgent {
 
     /// A hash of the installation's id that is safe to disclose. It differs between accounts.
     pub fn public_id(&self, account: &BareJid) -> String {
-        hex(&Hash::Sha256.of(format!("{account}\0{}", self.id).as_bytes())[..8])
+        hex(&Hash::Sha256.compute_digest(format!("{account}\0{}", self.id).as_bytes())[..8])
     }
 }
 
@@ -49,7 +49,7 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 #[derive(Clone, Debug)]
 pub enum Credential {
     /// A password, salt request or proof from a PLAIN or SCRAM exchange.
-    Question(Question),
+    Question(CredentialQuery),
     /// An OAuth access token.
     Bearer(Secret),
     /// A client certificate for the account, already verified by the node that runs SASL.
@@ -138,7 +138,7 @@ impl Grant {
 /// The answer to an [`Attempt`].
 #[derive(Clone, Debug)]
 pub enum Verdict {
-    /// The answer to [`Question::Salt`].
+    /// The answer to [`CredentialQuery::Salt`].
     Salt {
         /// The salt for deriving SaltedPassword.
         salt: Vec<u8>,
@@ -154,17 +154,23 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    /// Converts `answer`, the reply to a [`Question`] about `account`, into the result of a login attempt.
-    pub fn from_answer(account: &BareJid, answer: Answer) -> Self {
+    /// Converts `answer`, the reply to a [`CredentialQuery`] about `account`, into the result of a login attempt.
+    pub fn from_answer(account: &BareJid, answer: CredentialAnswer) -> Self {
         match answer {
-            Answer::Salt { salt, iterations } => Verdict::Salt { salt, iterations },
-            Answer::Accepted { server_signature } => Verdict::Granted(Grant::new(account.clone(), server_signature)),
-            Answer::Denied(condition) => Verdict::Denied(condition),
+            CredentialAnswer::Salt { salt, iterations } => Verdict::Salt { salt, iterations },
+            CredentialAnswer::Accepted { server_signature } => {
+                Verdict::Granted(Grant::new(account.clone(), server_signature))
+            }
+            CredentialAnswer::Denied(condition) => Verdict::Denied(condition),
         }
     }
 }
 
 /// The name of the task that upgrades to a hash function (XEP-0480).
-pub fn upgrade_name(hash: Hash) -> String {
+pub fn upgrade_task_name(hash: Hash) -> String {
     format!("UPGR-{}", super::Mechanism::Scram { hash, plus: false }.name())
 }
+
+/// The former name of [`upgrade_task_name`].
+#[deprecated(note = "renamed to `upgrade_task_name`")]
+pub use upgrade_task_name as upgrade_name;

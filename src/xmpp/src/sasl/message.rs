@@ -85,7 +85,7 @@ impl BindingFlag {
     }
 
     /// The GS2 header without authorization identity.
-    pub(super) fn header(self) -> String {
+    pub(super) fn gs2_header(self) -> String {
         match self {
             BindingFlag::Unsupported => "n,,".into(),
             BindingFlag::NotOffered => "y,,".into(),
@@ -108,7 +108,7 @@ pub(super) fn is_nonce(text: &str) -> bool {
 }
 
 /// RFC 5802 §5.1: extension attributes are ignored, but must be well-formed.
-pub(super) fn are_extensions(text: &str) -> bool {
+pub(super) fn are_valid_extensions(text: &str) -> bool {
     text.is_empty()
         || text.split(',').all(|attribute| {
             let mut characters = attribute.chars();
@@ -118,7 +118,7 @@ pub(super) fn are_extensions(text: &str) -> bool {
 
 /// XEP-0474 §6.1: the server's offer as the text to hash. Each side builds it from the lists that it sent or received. `binding_types` is
 /// empty if the server sent no such list.
-pub(super) fn offered_text<'o>(
+pub(super) fn downgrade_hash_input<'o>(
     mechanisms: impl Iterator<Item = &'o str>,
     binding_types: impl Iterator<Item = &'o str>,
 ) -> String {
@@ -151,12 +151,12 @@ mod tests {
 
     #[test]
     fn downgrade_protection_hash_matches_xep_0474_section_6_3() {
-        let text = offered_text(
+        let text = downgrade_hash_input(
             ["SCRAM-SHA-1", "SCRAM-SHA-1-PLUS"].into_iter(),
             ["tls-server-end-point", "tls-exporter"].into_iter(),
         );
-        assert_eq!(encode_base64(&Hash::Sha1.of(text.as_bytes())), "G6k/rBLDqgOhRRaCuuatSDFkJ08=");
-        assert_eq!(offered_text(["B", "A"].into_iter(), [].into_iter()), "A\u{1E}B");
+        assert_eq!(encode_base64(&Hash::Sha1.compute_digest(text.as_bytes())), "G6k/rBLDqgOhRRaCuuatSDFkJ08=");
+        assert_eq!(downgrade_hash_input(["B", "A"].into_iter(), [].into_iter()), "A\u{1E}B");
     }
 
     #[test]
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_is_prepared_by_opaque_string() {
+    fn password_is_prepared_with_the_opaque_string_profile() {
         let prepared = |text: &str| {
             let password = prepare_password(&Secret::from(text))?;
             Some(String::from_utf8(password.expose().to_vec()).expect("UTF-8"))

@@ -1,7 +1,7 @@
 //! SASL (RFC 6120 §6): client and server state machines for PLAIN (RFC 4616) and SCRAM (RFC 5802, 7677) with channel binding.
 //!
-//! The server side never holds a verifier. It sends [`Question`]s to the session-routing tier, which holds them, and continues with the
-//! [`Answer`]s. The connection manager, which faces the Internet, therefore learns neither StoredKey nor ServerKey. [`login`] extends
+//! The server side never holds a verifier. It sends [`CredentialQuery`]s to the session-routing tier, which holds them, and continues with the
+//! [`CredentialAnswer`]s. The connection manager, which faces the Internet, therefore learns neither StoredKey nor ServerKey. [`login`] extends
 //! those questions to [`bearer`] tokens, [`fast`] tokens, certificates and guests.
 
 pub mod bearer;
@@ -57,7 +57,7 @@ impl Mechanism {
     ];
 
     /// The mechanisms that never reveal the password to the server: all but PLAIN.
-    pub const WITHOUT_PASSWORD: &[Mechanism] = Self::ALL.split_at(6).0;
+    pub const ALL_SCRAM: &[Mechanism] = Self::ALL.split_at(6).0;
 
     /// The registered name.
     pub fn name(self) -> &'static str {
@@ -141,7 +141,7 @@ impl ChannelBindings {
 
 /// A request from the server side to the holder of the verifiers. The account's JID is already prepared.
 #[derive(Clone, Debug)]
-pub enum Question {
+pub enum CredentialQuery {
     /// Requests the salt and iteration count for a SCRAM exchange. An unknown account is answered like a known one (threat T14).
     Salt {
         /// The account that wants to authenticate.
@@ -169,37 +169,37 @@ pub enum Question {
     },
 }
 
-impl Question {
+impl CredentialQuery {
     /// The kind of credential check: `salt`, `proof` or `password`.
     pub fn name(&self) -> &'static str {
         match self {
-            Question::Salt { .. } => "salt",
-            Question::Proof { .. } => "proof",
-            Question::Password { .. } => "password",
+            CredentialQuery::Salt { .. } => "salt",
+            CredentialQuery::Proof { .. } => "proof",
+            CredentialQuery::Password { .. } => "password",
         }
     }
 
     /// The account that wants to authenticate.
     pub fn account(&self) -> &BareJid {
         match self {
-            Question::Salt { account, .. } | Question::Proof { account, .. } | Question::Password { account, .. } => {
-                account
-            }
+            CredentialQuery::Salt { account, .. }
+            | CredentialQuery::Proof { account, .. }
+            | CredentialQuery::Password { account, .. } => account,
         }
     }
 }
 
-/// The answer to a [`Question`].
+/// The answer to a [`CredentialQuery`].
 #[derive(Clone, Debug)]
-pub enum Answer {
-    /// The answer to [`Question::Salt`].
+pub enum CredentialAnswer {
+    /// The answer to [`CredentialQuery::Salt`].
     Salt {
         /// The account's salt.
         salt: Vec<u8>,
         /// The iteration count.
         iterations: u32,
     },
-    /// The answer to [`Question::Proof`] or [`Question::Password`] if the credentials are correct.
+    /// The answer to [`CredentialQuery::Proof`] or [`CredentialQuery::Password`] if the credentials are correct.
     Accepted {
         /// ServerSignature, empty for PLAIN.
         server_signature: Vec<u8>,
@@ -207,3 +207,11 @@ pub enum Answer {
     /// The credentials are wrong, the account is disabled, or the store is unavailable.
     Denied(SaslCondition),
 }
+
+/// The former name of [`CredentialQuery`].
+#[deprecated(note = "renamed to `CredentialQuery`")]
+pub use CredentialQuery as Question;
+
+/// The former name of [`CredentialAnswer`].
+#[deprecated(note = "renamed to `CredentialAnswer`")]
+pub use CredentialAnswer as Answer;

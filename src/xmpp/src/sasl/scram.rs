@@ -62,7 +62,7 @@ impl Keys {
 
 /// SaltedPassword and its derivation parameters. A client may cache it to skip PBKDF2 at its next login (RFC 5802 §5.1).
 #[derive(Clone, Debug)]
-pub struct Salted {
+pub struct SaltedPassword {
     /// The mechanism's hash function.
     pub hash: Hash,
     /// The server's salt for the account.
@@ -73,7 +73,7 @@ pub struct Salted {
     pub password: Secret,
 }
 
-impl Salted {
+impl SaltedPassword {
     /// Derives SaltedPassword from a prepared password with [`salted_password`].
     pub fn derive(hash: Hash, password: &Secret, salt: Vec<u8>, iterations: u32) -> Self {
         let password = salted_password(hash, password, &salt, iterations);
@@ -134,7 +134,7 @@ impl Hash {
     }
 
     /// The hash of `bytes`.
-    pub fn of(self, bytes: &[u8]) -> Vec<u8> {
+    pub fn compute_digest(self, bytes: &[u8]) -> Vec<u8> {
         digest::digest(self.digest(), bytes).as_ref().to_vec()
     }
 
@@ -163,6 +163,10 @@ impl Hash {
         }
     }
 }
+
+/// The former name of [`SaltedPassword`].
+#[deprecated(note = "renamed to `SaltedPassword`")]
+pub type Salted = SaltedPassword;
 
 #[cfg(test)]
 mod tests {

@@ -12,8 +12,10 @@
 //! Nothing here depends on whether an account exists. The holder of the verifiers must answer for unknown accounts as for known ones
 //! (threat T14). The steps are then identical byte for byte, except for the salt and proof.
 
-use super::message::{BindingFlag, are_extensions, is_nonce, offered_text, take_attribute, unescape_name};
-use super::{Answer, ChannelBindings, Hash, Mechanism, Question, SaslCondition, SaslFailure};
+use super::message::{
+    BindingFlag, are_valid_extensions, downgrade_hash_input, is_nonce, take_attribute, unescape_name,
+};
+use super::{ChannelBindings, CredentialAnswer, CredentialQuery, Hash, Mechanism, SaslCondition, SaslFailure};
 use super::{decode_base64, encode_base64, prepare_password};
 use crate::{BareJid, Jid, JidError, Secret};
 
@@ -35,8 +37,8 @@ pub struct Context {
 pub enum Step {
     /// Send this challenge, then pass the client's response to [`Exchange::respond`].
     Challenge(Vec<u8>),
-    /// Send this question to the holder of the verifiers, then call [`Exchange::answer`].
-    Ask(Question),
+    /// Send this question to the holder of the verifiers, then call [`Exchange::handle_answer`].
+    Ask(CredentialQuery),
     /// The client has authenticated as `account`.
     Success {
         /// The authenticated account.
@@ -61,13 +63,13 @@ pub struct Exchange {
 #[derive(Debug)]
 enum State {
     /// Waits for the client's first message.
-    AwaitingFirst,
+    AwaitingClientFirst,
     /// PLAIN: waits for the result of the password check.
     CheckingPassword { account: BareJid },
     /// SCRAM: waits for the salt.
     AwaitingSalt(ClientFirst),
     /// SCRAM: waits for the client's final message.
-    AwaitingFinal(Box<SentChallenge>),
+    AwaitingClientFinal(Box<SentChallenge>),
     /// SCRAM: waits for the result of the proof check.
     CheckingProof { account: BareJid },
     /// Success or failure has been reported.
@@ -79,7 +81,7 @@ enum State {
 struct ClientFirst {
     account: BareJid,
     /// `gs2-header` and the channel binding data, which `c=` must repeat.
-    binding: Vec<u8>,
+    channel_binding: Vec<u8>,
     /// The client's first message without its GS2 header (`client-first-message-bare`).
     client_first_bare: String,
     /// The client's part of the nonce.
@@ -88,7 +90,7 @@ struct ClientFirst {
 
 #[derive(Debug)]
 struct SentChallenge {
-    first: ClientFirst,
+    client_first: ClientFirst,
     /// The client's nonce followed by the server's.
     nonce: String,
     /// The challenge as it was sent (`server-first-message`).
@@ -98,7 +100,7 @@ struct SentChallenge {
 impl Exchange {
     /// Starts an exchange. `mechanism` must be one that was offered.
     pub fn new(mechanism: Mechanism, context: Context) -> Self {
-        Self { mechanism, context, other_mechanisms: Vec::new(), state: State::AwaitingFirst }
+        Self { mechanism, context, other_mechanisms: Vec::new(), state: State::AwaitingClientFirst }
     }
 
     /// Names the offered mechanisms that are not in [`Context::offered`]. XEP-0474 covers them too.
@@ -112,35 +114,38 @@ impl Exchange {
     pub fn respond(&mut self, message: Option<&[u8]>) -> Step {
         let state = std::mem::replace(&mut self.state, State::Finished);
         let outcome = match (state, message) {
-            (State::AwaitingFirst, None) => {
-                self.state = State::AwaitingFirst;
+            (State::AwaitingClientFirst, None) => {
+                self.state = State::AwaitingClientFirst;
                 Ok(Step::Challenge(Vec::new()))
             }
-            (State::AwaitingFirst, Some(message)) => match self.mechanism {
+            (State::AwaitingClientFirst, Some(message)) => match self.mechanism {
                 Mechanism::Plain => self.handle_plain(message),
                 Mechanism::Scram { hash, plus } => self.handle_client_first(hash, plus, message),
             },
-            (State::AwaitingFinal(sent_challenge), Some(message)) => self.handle_client_final(*sent_challenge, message),
+            (State::AwaitingClientFinal(sent_challenge), Some(message)) => {
+                self.handle_client_final(*sent_challenge, message)
+            }
             _ => Err(SaslCondition::MalformedRequest.into()),
         };
         outcome.unwrap_or_else(Step::Failure)
     }
 
     /// Continues the exchange with the answer to the question of [`Step::Ask`].
-    pub fn answer(&mut self, answer: Answer) -> Step {
+    pub fn handle_answer(&mut self, answer: CredentialAnswer) -> Step {
         match (std::mem::replace(&mut self.state, State::Finished), answer) {
-            (_, Answer::Denied(condition)) => Step::Failure(condition.into()),
-            (State::CheckingPassword { account }, Answer::Accepted { .. }) => {
+            (_, CredentialAnswer::Denied(condition)) => Step::Failure(condition.into()),
+            (State::CheckingPassword { account }, CredentialAnswer::Accepted { .. }) => {
                 Step::Success { account, data: Vec::new() }
             }
-            (State::AwaitingSalt(first), Answer::Salt { salt, iterations }) => {
+            (State::AwaitingSalt(first), CredentialAnswer::Salt { salt, iterations }) => {
                 let nonce = format!("{}{}", first.nonce, self.context.nonce);
                 let challenge = format!("r={nonce},s={},i={iterations},h={}", encode_base64(&salt), self.offer_hash());
                 let step = Step::Challenge(challenge.clone().into_bytes());
-                self.state = State::AwaitingFinal(Box::new(SentChallenge { first, nonce, challenge }));
+                self.state =
+                    State::AwaitingClientFinal(Box::new(SentChallenge { client_first: first, nonce, challenge }));
                 step
             }
-            (State::CheckingProof { account }, Answer::Accepted { server_signature }) => {
+            (State::CheckingProof { account }, CredentialAnswer::Accepted { server_signature }) => {
                 Step::Success { account, data: format!("v={}", encode_base64(&server_signature)).into_bytes() }
             }
             // The answer belongs to another question, which is a server bug.
@@ -159,7 +164,7 @@ impl Exchange {
         let account = self.resolve_account(authcid, Some(authzid).filter(|authzid| !authzid.is_empty()))?;
         let password = prepare_password(&Secret::from(password)).ok_or(SaslCondition::NotAuthorized)?;
         self.state = State::CheckingPassword { account: account.clone() };
-        Ok(Step::Ask(Question::Password { account, password }))
+        Ok(Step::Ask(CredentialQuery::Password { account, password }))
     }
 
     fn handle_client_first(&mut self, hash: Hash, plus: bool, message: &[u8]) -> Result<Step, SaslFailure> {
@@ -173,7 +178,7 @@ impl Exchange {
             field => Some(field.strip_prefix("a=").and_then(unescape_name).ok_or(malformed("a= is malformed"))?),
         };
         let header = &message[..message.len() - client_first_bare.len()];
-        let binding = [header.as_bytes(), self.binding_data(flag, plus)?].concat();
+        let channel_binding = [header.as_bytes(), self.binding_data(flag, plus)?].concat();
 
         if client_first_bare.starts_with("m=") {
             return Err(malformed("a mandatory extension is not supported"));
@@ -182,14 +187,14 @@ impl Exchange {
         let name = take_attribute(&mut rest, 'n').and_then(unescape_name).ok_or(malformed("n= is malformed"))?;
         let nonce =
             take_attribute(&mut rest, 'r').filter(|nonce| is_nonce(nonce)).ok_or(malformed("r= is malformed"))?;
-        if !are_extensions(rest) {
+        if !are_valid_extensions(rest) {
             return Err(malformed("an extension is malformed"));
         }
         let account = self.resolve_account(&name, authzid.as_deref())?;
-        let question = Question::Salt { account: account.clone(), hash };
+        let question = CredentialQuery::Salt { account: account.clone(), hash };
         self.state = State::AwaitingSalt(ClientFirst {
             account,
-            binding,
+            channel_binding,
             client_first_bare: client_first_bare.into(),
             nonce: nonce.into(),
         });
@@ -203,7 +208,7 @@ impl Exchange {
         let mut rest = without_proof;
         let binding = take_attribute(&mut rest, 'c').ok_or(malformed("c= is missing"))?;
         let nonce = take_attribute(&mut rest, 'r').ok_or(malformed("r= is missing"))?;
-        if !are_extensions(rest) {
+        if !are_valid_extensions(rest) {
             return Err(malformed("an extension is malformed"));
         }
         // A single `=` means empty data in a SASL element, but here it is invalid base64.
@@ -211,18 +216,18 @@ impl Exchange {
             |text: &str| decode_base64(text).ok().filter(|data| !data.is_empty()).ok_or(malformed("not base64"));
         let proof = decode(proof)?;
         // This detects a man in the middle who relays messages between two TLS connections (RFC 5802 §6).
-        if decode(binding)? != sent_challenge.first.binding || nonce != sent_challenge.nonce {
+        if decode(binding)? != sent_challenge.client_first.channel_binding || nonce != sent_challenge.nonce {
             return Err(SaslCondition::NotAuthorized.into());
         }
         if proof.len() != hash.output_len() {
             return Err(malformed("the proof has a wrong length"));
         }
         let auth_message =
-            format!("{},{},{without_proof}", sent_challenge.first.client_first_bare, sent_challenge.challenge)
+            format!("{},{},{without_proof}", sent_challenge.client_first.client_first_bare, sent_challenge.challenge)
                 .into_bytes();
-        let account = sent_challenge.first.account;
+        let account = sent_challenge.client_first.account;
         self.state = State::CheckingProof { account: account.clone() };
-        Ok(Step::Ask(Question::Proof { account, hash, auth_message, proof: Secret::new(proof) }))
+        Ok(Step::Ask(CredentialQuery::Proof { account, hash, auth_message, proof: Secret::new(proof) }))
     }
 
     /// XEP-0474: the hash of this stream's offer, for the client to compare.
@@ -230,7 +235,7 @@ impl Exchange {
         let Mechanism::Scram { hash, .. } = self.mechanism else { return String::new() };
         let mechanisms = self.context.offered.iter().map(|it| it.name()).chain(self.other_mechanisms.iter().copied());
         let binding_types = self.context.bindings.types().map(|it| it.name());
-        encode_base64(&hash.of(offered_text(mechanisms, binding_types).as_bytes()))
+        encode_base64(&hash.compute_digest(downgrade_hash_input(mechanisms, binding_types).as_bytes()))
     }
 
     /// The channel binding data that the client's flag selects (RFC 5802 §6).
@@ -269,4 +274,13 @@ pub(crate) fn account_jid(local: &str, domain: &str) -> Result<BareJid, JidError
 
 fn malformed(text: &str) -> SaslFailure {
     SaslFailure { condition: SaslCondition::MalformedRequest, text: Some(text.into()) }
+}
+
+#[allow(clippy::missing_errors_doc)]
+impl Exchange {
+    /// The former name of [`Self::handle_answer`].
+    #[deprecated(note = "renamed to `handle_answer`")]
+    pub fn answer(&mut self, answer: CredentialAnswer) -> Step {
+        self.handle_answer(answer)
+    }
 }

@@ -1,6 +1,6 @@
 //! Strips the children of a stanza that only a server may add, when another sender has added them (threat T25).
 //!
-//! Recipients would trust an archive id, occupant id or carbon copy that a client forged. The scan sets [`Flags::ASSERTED`] if a stanza
+//! Recipients would trust an archive id, occupant id or carbon copy that a client forged. The scan sets [`Flags::SERVER_ASSERTED`] if a stanza
 //! may have such a child. Every occurrence is removed, whatever its namespace prefix.
 
 use super::ScanError;
@@ -13,7 +13,7 @@ use crate::{Envelope, Jid, ns};
 /// `is_ours` decides, given that address as written.
 pub(super) fn is_server_asserted(namespace: &str, tag: &Tag, bytes: &[u8], is_ours: impl Fn(&[u8]) -> bool) -> bool {
     let address = |name: &[u8]| {
-        let attribute = tag.attributes.iter().find(|it| it.name.whole.slice(bytes) == name);
+        let attribute = tag.attributes.iter().find(|it| it.name.span.slice(bytes) == name);
         attribute.map(|attribute| attribute.value.slice(bytes))
     };
     match (namespace, tag.name.local(bytes)) {
@@ -35,7 +35,7 @@ impl Envelope {
     /// # Errors
     /// Fails only if the content is malformed, which cannot happen after a scan. The envelope is then unchanged and should not be routed.
     pub fn strip_server_asserted(&mut self, is_ours: impl Fn(&Jid) -> bool) -> Result<usize, ScanError> {
-        self.strip_except(is_ours, &[])
+        self.strip_server_asserted_except(is_ours, &[])
     }
 
     /// As [`Envelope::strip_server_asserted`], for a stanza from another server or a component. Occupant ids and archive results stay,
@@ -44,18 +44,22 @@ impl Envelope {
     /// # Errors
     /// As [`Envelope::strip_server_asserted`].
     pub fn strip_impersonations(&mut self, is_ours: impl Fn(&Jid) -> bool) -> Result<usize, ScanError> {
-        self.strip_except(is_ours, &[ns::OCCUPANT_ID, ns::ARCHIVE])
+        self.strip_server_asserted_except(is_ours, &[ns::OCCUPANT_ID, ns::ARCHIVE])
     }
 
-    fn strip_except(&mut self, is_ours: impl Fn(&Jid) -> bool, kept_namespaces: &[&str]) -> Result<usize, ScanError> {
-        if !self.flags.has(Flags::ASSERTED) {
+    fn strip_server_asserted_except(
+        &mut self,
+        is_ours: impl Fn(&Jid) -> bool,
+        kept_namespaces: &[&str],
+    ) -> Result<usize, ScanError> {
+        if !self.flags.has(Flags::SERVER_ASSERTED) {
             return Ok(0);
         }
         let is_ours = |address: &[u8]| match unescape(address).map(|address| Jid::parse(&address)) {
             Ok(Ok(address)) => is_ours(&address),
             _ => true,
         };
-        self.remove_tags(|namespace, tag, bytes| {
+        self.remove_children_by_tag(|namespace, tag, bytes| {
             !kept_namespaces.contains(&namespace) && is_server_asserted(namespace, tag, bytes, is_ours)
         })
     }

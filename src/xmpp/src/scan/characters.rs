@@ -80,7 +80,7 @@ pub(super) fn check_text(text: &[u8]) -> Result<(), ScanError> {
     if bracket && memchr::memmem::find(text, b"]]>").is_some() {
         return Err(ScanError::NotWellFormed("]]> in character data"));
     }
-    if references { reference::check(text) } else { Ok(()) }
+    if references { reference::check_references(text) } else { Ok(()) }
 }
 
 /// Checks that bytes are UTF-8 and that every character is one that XML can carry (`Char`).

@@ -3,7 +3,7 @@
 use super::characters::as_text;
 use super::stream::Stream;
 use super::tag::Tag;
-use super::walk::{Step, Walk};
+use super::walk::{ElementWalker, Step};
 use super::{Limits, ScanError};
 use crate::Envelope;
 
@@ -18,19 +18,19 @@ impl Envelope {
     /// # Errors
     /// Fails only if the content is malformed, which cannot happen after a scan. The envelope is then unchanged.
     pub fn remove_children(&mut self, mut is_removed: impl FnMut(&str, &str) -> bool) -> Result<usize, ScanError> {
-        self.remove_tags(|namespace, tag, bytes| {
+        self.remove_children_by_tag(|namespace, tag, bytes| {
             as_text(tag.name.local(bytes)).is_ok_and(|name| is_removed(namespace, name))
         })
     }
 
     /// Removes the children that `is_removed` selects. It gets a child's namespace, its start tag, and the bytes that the tag refers to.
-    pub(super) fn remove_tags(
+    pub(super) fn remove_children_by_tag(
         &mut self,
         is_removed: impl FnMut(&str, &Tag, &[u8]) -> bool,
     ) -> Result<usize, ScanError> {
-        let mut standalone = Vec::with_capacity(self.weight());
+        let mut standalone = Vec::with_capacity(self.estimated_size());
         self.write_standalone(&mut standalone);
-        let (content, removed) = content_without(&standalone, is_removed)?;
+        let (content, removed) = content_without_children(&standalone, is_removed)?;
         if removed > 0 {
             let mut stripped = Self { content: content.into(), ..self.clone() };
             standalone.clear();
@@ -44,17 +44,18 @@ impl Envelope {
 }
 
 /// Returns the stanza's content without the children that `is_removed` selects, and the number of removed children.
-fn content_without(
+fn content_without_children(
     standalone: &[u8],
     mut is_removed: impl FnMut(&str, &Tag, &[u8]) -> bool,
 ) -> Result<(Vec<u8>, usize), ScanError> {
-    let (stream, mut walk, mut content) = (Stream::default(), Walk::default(), Vec::with_capacity(standalone.len()));
+    let (stream, mut walk, mut content) =
+        (Stream::default(), ElementWalker::default(), Vec::with_capacity(standalone.len()));
     let (mut removed, mut kept_from, mut removed_at) = (0, 0, None);
     loop {
         match walk.step(standalone, &stream, &Limits::REPARSE)? {
             Step::NeedMore => return Err(ScanError::NotWellFormed("the stanza is incomplete")),
-            Step::Root => kept_from = walk.offset(),
-            Step::Child => {
+            Step::RootStart => kept_from = walk.offset(),
+            Step::ChildStart => {
                 let namespace = walk.namespace(standalone, &stream);
                 let should_remove =
                     namespace.len() <= NAMESPACE_BYTES_MAX && is_removed(as_text(namespace)?, walk.tag(), standalone);

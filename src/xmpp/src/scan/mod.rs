@@ -99,7 +99,7 @@ pub struct StreamHeader {
 /// A well-formed first-level element that has a stanza's name but is not a valid stanza. It is answered with an error, and the stream
 /// stays open.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rejected {
+pub struct RejectedStanza {
     /// The stanza's kind and type, as far as they could be determined.
     pub kind: StanzaType,
     /// The attribute `id`.
@@ -118,7 +118,7 @@ pub enum Item {
     /// A stanza in the stream's content namespace.
     Stanza(Envelope),
     /// A stanza with an invalid address or attribute.
-    Rejected(Rejected),
+    Rejected(RejectedStanza),
     /// Another first-level element: negotiation, stream management.
     Element(Element),
     /// The stream's end tag.
@@ -138,7 +138,7 @@ pub enum ScanError {
     #[error("the bytes are not UTF-8")]
     Encoding,
     /// One of the [`Limits`] was exceeded.
-    #[error("limit exceeded: {0}")]
+    #[error("the XML exceeds the limit on {0}")]
     Limit(&'static str),
     /// The stream's namespace is not that of RFC 6120 §4.8.1, or its content namespace is unknown.
     #[error("the stream has a wrong namespace")]
@@ -150,7 +150,7 @@ pub enum ScanError {
     #[error("a namespace prefix is missing or not supported")]
     BadNamespacePrefix,
     /// A first-level element in the content namespace that is not a stanza.
-    #[error("a first-level element that is not a stanza")]
+    #[error("the top-level element is not a stanza")]
     UnsupportedStanzaType,
 }
 
@@ -170,3 +170,7 @@ impl From<ScanError> for StreamError {
         StreamError::new(condition).with_text(error.to_string())
     }
 }
+
+/// The former name of [`RejectedStanza`].
+#[deprecated(note = "renamed to `RejectedStanza`")]
+pub type Rejected = RejectedStanza;

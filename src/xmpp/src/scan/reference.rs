@@ -10,10 +10,10 @@ use super::ScanError;
 use super::characters::{as_text, check_name, is_name_byte, is_xml_character};
 
 /// Checks every reference in `text`.
-pub(super) fn check(text: &[u8]) -> Result<(), ScanError> {
+pub(super) fn check_references(text: &[u8]) -> Result<(), ScanError> {
     let mut rest = text;
     while let Some(at) = memchr(b'&', rest) {
-        let (_, length) = resolve(&rest[at..])?;
+        let (_, length) = resolve_reference(&rest[at..])?;
         rest = &rest[at + length..];
     }
     Ok(())
@@ -32,7 +32,7 @@ pub(super) fn unescape(raw: &[u8]) -> Result<Cow<'_, str>, ScanError> {
         value.push_str(&rest[..at]);
         rest = &rest[at..];
         let (character, length) = match rest.as_bytes() {
-            [b'&', ..] => resolve(rest.as_bytes())?,
+            [b'&', ..] => resolve_reference(rest.as_bytes())?,
             [b'\r', b'\n', ..] => (' ', 2),
             _ => (' ', 1),
         };
@@ -44,7 +44,7 @@ pub(super) fn unescape(raw: &[u8]) -> Result<Cow<'_, str>, ScanError> {
 }
 
 /// The character that the reference at the front of `text` stands for, and the reference's length in bytes.
-fn resolve(text: &[u8]) -> Result<(char, usize), ScanError> {
+fn resolve_reference(text: &[u8]) -> Result<(char, usize), ScanError> {
     const MALFORMED: ScanError = ScanError::NotWellFormed("an unescaped &");
     let end = memchr(b';', text).ok_or(MALFORMED)?;
     let name = &text[1..end];

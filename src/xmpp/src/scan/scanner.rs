@@ -1,14 +1,14 @@
 //! The scanner's state machine, which turns chunks of bytes into [`Item`]s.
 //!
 //! An item that is complete in the input is read in place, and only the result is copied. An incomplete item is buffered with the position
-//! of its [`Walk`], so that no byte is scanned twice.
+//! of its [`ElementWalker`], so that no byte is scanned twice.
 
 use super::characters::leading_whitespace_len;
 use super::stanza::{Kind, StanzaSummary, declare_used_prefixes};
 use super::stream::{ContentNamespace, Stream, read_declaration};
 use super::tag::{Span, Tag};
-use super::token::EndSearch;
-use super::walk::{Step, Walk};
+use super::token::TokenEndSearch;
+use super::walk::{ElementWalker, Step};
 use super::{Item, Limits, ScanError};
 use crate::Element;
 use crate::envelope::Envelope;
@@ -40,9 +40,9 @@ enum Stage {
 struct ItemState {
     /// The limits in force when the item began.
     limits: Limits,
-    walk: Walk,
+    walker: ElementWalker,
     element: Option<FirstLevelElement>,
-    end_tag_search: EndSearch,
+    end_tag_search: TokenEndSearch,
 }
 
 /// A first-level element whose start tag has been read.
@@ -128,11 +128,11 @@ impl Scanner {
         }
         let mut state = ItemState {
             limits: self.limits,
-            walk: Walk::default(),
+            walker: ElementWalker::default(),
             element: None,
-            end_tag_search: EndSearch::default(),
+            end_tag_search: TokenEndSearch::default(),
         };
-        let limit = state.bytes_max();
+        let limit = state.item_bytes_max();
         let view = &input[..input.len().min(limit)];
         let read = self.read(&mut state, view);
         if matches!(read, Ok(ReadOutcome::NeedMore)) {
@@ -151,7 +151,7 @@ impl Scanner {
     ) -> Result<ReadOutcome, ScanError> {
         let BufferedItem { state, bytes } = &mut *buffered_item;
         let buffered_len = bytes.len();
-        let limit = state.bytes_max();
+        let limit = state.item_bytes_max();
         bytes.extend_from_slice(&input[..input.len().min(limit - buffered_len)]);
         match self.read(state, bytes)? {
             ReadOutcome::Skip(length) => Ok(ReadOutcome::Skip(length - buffered_len)),
@@ -176,8 +176,8 @@ impl Scanner {
                     ReadOutcome::Skip(length)
                 }
             }),
-            (Stage::Open, [b'<', b'/', ..]) => self.read_close(state, bytes),
-            (Stage::Open, _) => match state.advance_walk(bytes, &self.stream)? {
+            (Stage::Open, [b'<', b'/', ..]) => self.read_stream_close(state, bytes),
+            (Stage::Open, _) => match state.advance_walker(bytes, &self.stream)? {
                 None => Ok(ReadOutcome::NeedMore),
                 Some(length) => state.finish(bytes, length, &self.stream).map(|item| ReadOutcome::Item(item, length)),
             },
@@ -186,18 +186,18 @@ impl Scanner {
     }
 
     fn read_header(&mut self, state: &mut ItemState, bytes: &[u8]) -> Result<ReadOutcome, ScanError> {
-        let ItemState { walk, limits, .. } = state;
-        if walk.step(bytes, &self.stream, limits)? == Step::NeedMore {
+        let ItemState { walker, limits, .. } = state;
+        if walker.step(bytes, &self.stream, limits)? == Step::NeedMore {
             return Ok(ReadOutcome::NeedMore);
         }
-        let namespace = walk.namespace(bytes, &self.stream);
-        let (stream, header) = Stream::open(walk.tag(), namespace, walk.scope(), bytes)?;
+        let namespace = walker.namespace(bytes, &self.stream);
+        let (stream, header) = Stream::open(walker.tag(), namespace, walker.scope(), bytes)?;
         self.stream = stream;
         self.stage = Stage::Open;
-        Ok(ReadOutcome::Item(Item::Open(header), walk.offset()))
+        Ok(ReadOutcome::Item(Item::Open(header), walker.offset()))
     }
 
-    fn read_close(&mut self, state: &mut ItemState, bytes: &[u8]) -> Result<ReadOutcome, ScanError> {
+    fn read_stream_close(&mut self, state: &mut ItemState, bytes: &[u8]) -> Result<ReadOutcome, ScanError> {
         let Some(length) = state.end_tag_search.find_end_tag_end(bytes)? else { return Ok(ReadOutcome::NeedMore) };
         if !self.stream.is_closing_tag(&bytes[..length]) {
             return Err(ScanError::NotWellFormed("an end tag that is not the stream's"));
@@ -209,49 +209,50 @@ impl Scanner {
 
 impl ItemState {
     /// [`Limits::stanza_bytes`], capped at the largest offset that a [`Span`] can hold.
-    fn bytes_max(&self) -> usize {
+    fn item_bytes_max(&self) -> usize {
         self.limits.stanza_bytes.min(u32::MAX as usize)
     }
 
     /// Continues the walk through a first-level element. Returns the element's length once it is complete.
-    fn advance_walk(&mut self, bytes: &[u8], stream: &Stream) -> Result<Option<usize>, ScanError> {
+    fn advance_walker(&mut self, bytes: &[u8], stream: &Stream) -> Result<Option<usize>, ScanError> {
         loop {
-            match self.walk.step(bytes, stream, &self.limits)? {
+            match self.walker.step(bytes, stream, &self.limits)? {
                 Step::NeedMore => return Ok(None),
-                Step::Root => self.classify_element(bytes, stream)?,
-                Step::Child => {
+                Step::RootStart => self.classify_element(bytes, stream)?,
+                Step::ChildStart => {
                     if let Some(FirstLevelElement { summary: Some(summary), .. }) = &mut self.element {
-                        summary.record_child(self.walk.namespace(bytes, stream), self.walk.tag(), bytes)?;
+                        summary.record_child(self.walker.namespace(bytes, stream), self.walker.tag(), bytes)?;
                     }
                 }
                 Step::ChildEnd => {}
-                Step::End => return Ok(Some(self.walk.offset())),
+                Step::End => return Ok(Some(self.walker.offset())),
             }
         }
     }
 
     /// Classifies the element by its start tag.
     fn classify_element(&mut self, bytes: &[u8], stream: &Stream) -> Result<(), ScanError> {
-        let namespace = self.walk.namespace(bytes, stream);
-        let content = ContentNamespace::from_namespace(namespace)
-            .filter(|&content| stream.content == content || stream.content == ContentNamespace::None);
+        let namespace = self.walker.namespace(bytes, stream);
+        let content = ContentNamespace::from_namespace(namespace).filter(|&content| {
+            stream.content_namespace == content || stream.content_namespace == ContentNamespace::None
+        });
         let summary = match content {
             None => None,
             // XEP-0114's one element in the content namespace that is not a stanza.
-            Some(ContentNamespace::Component) if self.walk.tag().name.local(bytes) == b"handshake" => None,
+            Some(ContentNamespace::Component) if self.walker.tag().name.local(bytes) == b"handshake" => None,
             Some(content) => {
                 let kind =
-                    Kind::from_name(self.walk.tag().name.local(bytes)).ok_or(ScanError::UnsupportedStanzaType)?;
+                    Kind::from_name(self.walker.tag().name.local(bytes)).ok_or(ScanError::UnsupportedStanzaType)?;
                 // An envelope's content has the stanza's namespace as its default. A prefixed stanza with a different default namespace
                 // cannot be represented that way.
-                if self.walk.scope().default_namespace(bytes, stream) != namespace {
+                if self.walker.scope().default_namespace(bytes, stream) != namespace {
                     return Err(ScanError::BadNamespacePrefix);
                 }
                 Some(StanzaSummary::new(kind, content))
             }
         };
         self.element =
-            Some(FirstLevelElement { tag: self.walk.take_tag(), content_start: self.walk.offset(), summary });
+            Some(FirstLevelElement { tag: self.walker.take_tag(), content_start: self.walker.offset(), summary });
         Ok(())
     }
 
@@ -262,8 +263,8 @@ impl ItemState {
         };
         match summary {
             Some(summary) => {
-                let content = Span::new(content_start, self.walk.token_start());
-                summary.finish(&tag, content, bytes, self.walk.scope(), stream)
+                let content = Span::new(content_start, self.walker.token_start());
+                summary.finish(&tag, content, bytes, self.walker.scope(), stream)
             }
             None => self.finish_element(&tag, &bytes[..length], stream).map(Item::Element),
         }
@@ -271,16 +272,16 @@ impl ItemState {
 
     /// Parses a non-stanza element into a tree, after adding the namespace declarations that it inherits from the stream header.
     fn finish_element(&self, tag: &Tag, bytes: &[u8], stream: &Stream) -> Result<Element, ScanError> {
-        let name_end = tag.name.whole.end as usize;
+        let name_end = tag.name.span.end as usize;
         let mut standalone = Vec::with_capacity(bytes.len() + 128);
         standalone.extend_from_slice(&bytes[..name_end]);
-        let has_default = tag.attributes.iter().any(|it| it.name.whole.slice(bytes) == b"xmlns");
+        let has_default = tag.attributes.iter().any(|it| it.name.span.slice(bytes) == b"xmlns");
         if !has_default && !stream.default_namespace().is_empty() {
             standalone.extend_from_slice(b" xmlns='");
             standalone.extend_from_slice(stream.default_namespace().as_bytes());
             standalone.push(b'\'');
         }
-        declare_used_prefixes(&mut standalone, self.walk.scope(), stream);
+        declare_used_prefixes(&mut standalone, self.walker.scope(), stream);
         standalone.extend_from_slice(&bytes[name_end..]);
         Element::parse(&standalone).map_err(|_| ScanError::NotWellFormed("an element that cannot be read"))
     }
@@ -300,9 +301,14 @@ impl Envelope {
             return Err(NOT_ONE_STANZA);
         }
         let stream = Stream::default();
-        let mut state =
-            ItemState { limits: LIMITS, walk: Walk::default(), element: None, end_tag_search: EndSearch::default() };
-        let length = state.advance_walk(bytes, &stream)?.ok_or(ScanError::NotWellFormed("the stanza is incomplete"))?;
+        let mut state = ItemState {
+            limits: LIMITS,
+            walker: ElementWalker::default(),
+            element: None,
+            end_tag_search: TokenEndSearch::default(),
+        };
+        let length =
+            state.advance_walker(bytes, &stream)?.ok_or(ScanError::NotWellFormed("the stanza is incomplete"))?;
         if leading_whitespace_len(&bytes[length..]) < bytes.len() - length {
             return Err(NOT_ONE_STANZA);
         }

@@ -5,7 +5,7 @@
 use smallvec::SmallVec;
 
 use super::stream::Stream;
-use super::tag::{QName, Role, Span, Tag};
+use super::tag::{AttributeRole, QName, Span, Tag};
 use super::{Limits, ScanError};
 use crate::ns;
 
@@ -57,19 +57,19 @@ pub(super) struct Scope {
 }
 
 impl Scope {
-    /// The number of declarations in scope. Read it before entering an element, and pass it to [`Scope::leave`] at the element's end.
+    /// The number of declarations in scope. Read it before entering an element, and pass it to [`Scope::leave_element`] at the element's end.
     pub(super) fn len(&self) -> usize {
         self.bindings.len()
     }
 
     /// Leaves an element, keeping only the first `len` declarations.
-    pub(super) fn leave(&mut self, len: usize) {
+    pub(super) fn leave_element(&mut self, len: usize) {
         self.bindings.truncate(len);
     }
 
     /// Enters the element that `tag` starts. Records its declarations, resolves its namespace, and checks that every prefix is declared
     /// and that no two attributes have the same expanded name.
-    pub(super) fn enter(
+    pub(super) fn enter_element(
         &mut self,
         tag: &Tag,
         bytes: &[u8],
@@ -77,7 +77,7 @@ impl Scope {
         limits: &Limits,
     ) -> Result<NamespaceRef, ScanError> {
         if tag.has_declarations {
-            self.declare(tag, bytes, stream, limits)?;
+            self.declare_namespaces(tag, bytes, stream, limits)?;
         }
         if tag.has_prefixed_attribute {
             self.check_attributes(tag, bytes, stream)?;
@@ -85,17 +85,23 @@ impl Scope {
         self.resolve(tag.name, bytes, stream)
     }
 
-    fn declare(&mut self, tag: &Tag, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<(), ScanError> {
+    fn declare_namespaces(
+        &mut self,
+        tag: &Tag,
+        bytes: &[u8],
+        stream: &Stream,
+        limits: &Limits,
+    ) -> Result<(), ScanError> {
         for attribute in &tag.attributes {
             let prefix = match attribute.role {
-                Role::Attribute => continue,
-                Role::DeclaresDefault => Span::default(),
-                Role::DeclaresPrefix => attribute.name.local_span(),
+                AttributeRole::Attribute => continue,
+                AttributeRole::DeclaresDefault => Span::default(),
+                AttributeRole::DeclaresPrefix => attribute.name.local_span(),
             };
             if self.bindings.len() + stream.prefixes().len() >= limits.declarations {
                 return Err(ScanError::Limit("namespace declarations"));
             }
-            let namespace = if attribute.is_plain {
+            let namespace = if attribute.needs_no_unescaping {
                 Namespace::Raw(attribute.value)
             } else {
                 Namespace::Unescaped(attribute.unescaped(bytes)?.as_bytes().into())
@@ -162,7 +168,7 @@ impl Scope {
     fn check_attributes(&mut self, tag: &Tag, bytes: &[u8], stream: &Stream) -> Result<(), ScanError> {
         let mut seen = SmallVec::<[(NamespaceRef, &[u8]); 8]>::new();
         for attribute in &tag.attributes {
-            if attribute.role != Role::Attribute || !attribute.name.has_prefix() {
+            if attribute.role != AttributeRole::Attribute || !attribute.name.has_prefix() {
                 continue;
             }
             let namespace_ref = self.resolve(attribute.name, bytes, stream)?;

@@ -9,7 +9,7 @@ use super::characters::as_text;
 use super::scope::Scope;
 use super::stream::{ContentNamespace, Stream};
 use super::tag::{Span, Tag};
-use super::{Item, Rejected, ScanError};
+use super::{Item, RejectedStanza, ScanError};
 use crate::envelope::{Flags, IqType, Name, PresenceType, StanzaType};
 use crate::stanza_error::{Condition, StanzaError};
 use crate::{Envelope, Jid, escape_into, ns};
@@ -56,21 +56,21 @@ impl Kind {
 #[derive(Debug)]
 pub(super) struct StanzaSummary {
     kind: Kind,
-    content: ContentNamespace,
+    content_namespace: ContentNamespace,
     flags: Flags,
-    payload: Option<Name>,
+    payload_name: Option<Name>,
     child_count: usize,
 }
 
 impl StanzaSummary {
-    pub(super) fn new(kind: Kind, content: ContentNamespace) -> Self {
-        Self { kind, content, flags: Flags::default(), payload: None, child_count: 0 }
+    pub(super) fn new(kind: Kind, content_namespace: ContentNamespace) -> Self {
+        Self { kind, content_namespace, flags: Flags::default(), payload_name: None, child_count: 0 }
     }
 
     /// Records a child of the stanza.
     pub(super) fn record_child(&mut self, namespace: &[u8], tag: &Tag, bytes: &[u8]) -> Result<(), ScanError> {
         let name = tag.name.local(bytes);
-        let is_content_namespace = namespace == self.content.namespace().as_bytes();
+        let is_content_namespace = namespace == self.content_namespace.namespace().as_bytes();
         self.child_count += 1;
         // A child in the stanza's own namespace, such as a message's body.
         if is_content_namespace && self.kind != Kind::Iq {
@@ -78,15 +78,15 @@ impl StanzaSummary {
             return Ok(());
         }
         // Many children can share one long namespace, so avoid validating it for each. No known namespace is this long.
-        if namespace.len() > KNOWN_NAMESPACE_BYTES_MAX && self.payload.is_some() {
+        if namespace.len() > KNOWN_NAMESPACE_BYTES_MAX && self.payload_name.is_some() {
             self.flags.set(Flags::OTHER);
             return Ok(());
         }
         let namespace = as_text(namespace)?;
         // An IQ's payload, in any namespace, selects its handler: RFC 6120 §8.2.3.
         let is_payload = !(is_content_namespace && name == b"error");
-        if is_payload && self.payload.is_none() {
-            self.payload = Some(Name::new(namespace, as_text(name)?));
+        if is_payload && self.payload_name.is_none() {
+            self.payload_name = Some(Name::new(namespace, as_text(name)?));
         }
         self.flags.set(if is_content_namespace {
             core_child_flags(name)
@@ -94,7 +94,7 @@ impl StanzaSummary {
             extension_child_flags(namespace, name)
         });
         if self.kind != Kind::Iq && is_server_asserted(namespace, tag, bytes, |_| true) {
-            self.flags.set(Flags::ASSERTED);
+            self.flags.set(Flags::SERVER_ASSERTED);
         }
         Ok(())
     }
@@ -115,7 +115,7 @@ impl StanzaSummary {
         let id: Option<Box<str>> = fields.id.map(Into::into);
         let reject = |condition, text: &str, to: Option<Jid>, id| {
             let kind = kind.unwrap_or(self.kind.fallback_type());
-            Ok(Item::Rejected(Rejected { kind, id, to, error: StanzaError::new(condition).with_text(text) }))
+            Ok(Item::Rejected(RejectedStanza { kind, id, to, error: StanzaError::new(condition).with_text(text) }))
         };
         let (to, from) = match (to.transpose(), from.transpose()) {
             (Ok(to), Ok(from)) => (to, from),
@@ -139,7 +139,7 @@ impl StanzaSummary {
             to,
             id,
             lang: fields.lang.map(Into::into).or_else(|| stream.lang.clone()),
-            payload: self.payload,
+            payload: self.payload_name,
             flags: self.flags,
             logged: 0,
             postmark: Default::default(),
@@ -163,7 +163,7 @@ impl<'a> StanzaAttributes<'a> {
     fn read(tag: &Tag, bytes: &'a [u8]) -> Result<Self, ScanError> {
         let mut fields = Self::default();
         for attribute in &tag.attributes {
-            let field = match attribute.name.whole.slice(bytes) {
+            let field = match attribute.name.span.slice(bytes) {
                 b"to" => &mut fields.to,
                 b"from" => &mut fields.from,
                 b"id" => &mut fields.id,
@@ -182,10 +182,10 @@ impl<'a> StanzaAttributes<'a> {
 fn other_attributes(tag: &Tag, bytes: &[u8], scope: &Scope, stream: &Stream) -> Bytes {
     let mut others = Vec::new();
     for attribute in &tag.attributes {
-        let name = attribute.name.whole.slice(bytes);
+        let name = attribute.name.span.slice(bytes);
         if !matches!(name, b"to" | b"from" | b"id" | b"type" | b"xml:lang" | b"xmlns") {
             others.push(b' ');
-            others.extend_from_slice(attribute.whole().slice(bytes));
+            others.extend_from_slice(attribute.full_span().slice(bytes));
         }
     }
     declare_used_prefixes(&mut others, scope, stream);
@@ -226,12 +226,12 @@ fn extension_child_flags(namespace: &str, name: &[u8]) -> Flags {
         (ns::DELAY, _) => Flags::DELAY,
         (ns::STANZA_ID, b"origin-id") => Flags::ORIGIN_ID,
         (ns::MUC_USER, b"x") => Flags::MUC_USER | Flags::OTHER,
-        _ if is_message_content(namespace) => Flags::CONTENT | Flags::OTHER,
+        _ if is_message_content(namespace) => Flags::VISIBLE_CONTENT | Flags::OTHER,
         _ => Flags::OTHER,
     }
 }
 
-/// Whether a child in this namespace sets [`Flags::CONTENT`].
+/// Whether a child in this namespace sets [`Flags::VISIBLE_CONTENT`].
 fn is_message_content(namespace: &str) -> bool {
     const CONTENT_NAMESPACES: [&str; 10] = [
         "urn:xmpp:fasten:0",

@@ -2,7 +2,7 @@
 
 use super::characters::{as_text, is_space, leading_whitespace_len};
 use super::scope::Scope;
-use super::tag::{Role, Tag};
+use super::tag::{AttributeRole, Tag};
 use super::{ScanError, StreamHeader};
 use crate::ns;
 
@@ -37,7 +37,7 @@ impl ContentNamespace {
 /// The state that stanzas inherit from the stream header. A typical header needs no heap allocation.
 #[derive(Debug, Default)]
 pub(super) struct Stream {
-    pub(super) content: ContentNamespace,
+    pub(super) content_namespace: ContentNamespace,
     /// The stream's `xml:lang` (RFC 6120 §4.7.4).
     pub(super) lang: Option<Box<str>>,
     /// Whether the stream namespace is the default, so that each stanza declares its own (the prefix-free style of RFC 6120 §4.8.5).
@@ -53,7 +53,7 @@ pub(super) struct Stream {
 impl Stream {
     /// The default namespace of first-level elements, empty for none.
     pub(super) fn default_namespace(&self) -> &'static str {
-        if self.prefix_free { ns::STREAM } else { self.content.namespace() }
+        if self.prefix_free { ns::STREAM } else { self.content_namespace.namespace() }
     }
 
     /// The prefixes bound on the header, with their namespaces.
@@ -90,28 +90,31 @@ impl Stream {
         let no_parent = Stream::default();
         let default = scope.default_namespace(bytes, &no_parent);
         let prefix_free = default == ns::STREAM.as_bytes();
-        let content = match ContentNamespace::from_namespace(default) {
-            Some(content) => content,
+        let content_namespace = match ContentNamespace::from_namespace(default) {
+            Some(content_namespace) => content_namespace,
             // The stanzas' namespace is not known yet. Assume a client, because servers always declare it in the header.
             None if prefix_free => ContentNamespace::Client,
             None => return Err(ScanError::InvalidNamespace),
         };
-        let mut stream = Self { content, prefix_free, ..Self::default() };
-        let mut header = StreamHeader { content_namespace: content.namespace().into(), ..StreamHeader::default() };
+        let mut stream = Self { content_namespace, prefix_free, ..Self::default() };
+        let mut header =
+            StreamHeader { content_namespace: content_namespace.namespace().into(), ..StreamHeader::default() };
         let mut others = Vec::new();
         for attribute in &tag.attributes {
             let value = attribute.unescaped(bytes)?.into_owned();
-            match (attribute.role, attribute.name.whole.slice(bytes)) {
-                (Role::DeclaresPrefix, b"xmlns:stream") if value == ns::STREAM => stream.has_stream_prefix = true,
-                (Role::DeclaresPrefix, _) => {
+            match (attribute.role, attribute.name.span.slice(bytes)) {
+                (AttributeRole::DeclaresPrefix, b"xmlns:stream") if value == ns::STREAM => {
+                    stream.has_stream_prefix = true
+                }
+                (AttributeRole::DeclaresPrefix, _) => {
                     others.push((as_text(attribute.name.local(bytes))?.into(), value.into()));
                 }
-                (Role::Attribute, b"to") => header.to = Some(value),
-                (Role::Attribute, b"from") => header.from = Some(value),
-                (Role::Attribute, b"id") => header.id = Some(value),
-                (Role::Attribute, b"version") => header.version = Some(value),
-                (Role::Attribute, b"xml:lang") => header.lang = Some(value),
-                (Role::Attribute | Role::DeclaresDefault, _) => {}
+                (AttributeRole::Attribute, b"to") => header.to = Some(value),
+                (AttributeRole::Attribute, b"from") => header.from = Some(value),
+                (AttributeRole::Attribute, b"id") => header.id = Some(value),
+                (AttributeRole::Attribute, b"version") => header.version = Some(value),
+                (AttributeRole::Attribute, b"xml:lang") => header.lang = Some(value),
+                (AttributeRole::Attribute | AttributeRole::DeclaresDefault, _) => {}
             }
         }
         stream.other_prefixes = others.into();
@@ -124,7 +127,7 @@ impl Stream {
             return Err(ScanError::Limit("bytes of the header's prefixes and language"));
         }
         stream.lang = header.lang.as_deref().map(Into::into);
-        let name = as_text(tag.name.whole.slice(bytes))?;
+        let name = as_text(tag.name.span.slice(bytes))?;
         stream.custom_tag_name = (name != "stream:stream").then(|| name.into());
         Ok((stream, header))
     }

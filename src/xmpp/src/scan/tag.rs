@@ -27,19 +27,19 @@ impl Span {
 /// A qualified name: `prefix:local` or `local`.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct QName {
-    pub(super) whole: Span,
+    pub(super) span: Span,
     /// The offset of the local name: the start of the name, or the byte after the colon.
     local_start: u32,
 }
 
 impl QName {
     pub(super) fn has_prefix(self) -> bool {
-        self.local_start > self.whole.start
+        self.local_start > self.span.start
     }
 
     /// The prefix, or an empty slice if the name has none.
     pub(super) fn prefix(self, bytes: &[u8]) -> &[u8] {
-        &bytes[self.whole.start as usize..(self.local_start.max(self.whole.start + 1) - 1) as usize]
+        &bytes[self.span.start as usize..(self.local_start.max(self.span.start + 1) - 1) as usize]
     }
 
     pub(super) fn local(self, bytes: &[u8]) -> &[u8] {
@@ -47,13 +47,13 @@ impl QName {
     }
 
     pub(super) fn local_span(self) -> Span {
-        Span { start: self.local_start, end: self.whole.end }
+        Span { start: self.local_start, end: self.span.end }
     }
 }
 
 /// Distinguishes ordinary attributes from namespace declarations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Role {
+pub(super) enum AttributeRole {
     #[default]
     Attribute,
     /// `xmlns='…'`
@@ -65,23 +65,23 @@ pub(super) enum Role {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Attribute {
     pub(super) name: QName,
-    pub(super) role: Role,
+    pub(super) role: AttributeRole,
     /// The raw value between the quotes.
     pub(super) value: Span,
     /// Whether the value needs no unescaping: it is ASCII, with no references and no white space other than spaces.
-    pub(super) is_plain: bool,
+    pub(super) needs_no_unescaping: bool,
 }
 
 impl Attribute {
     /// Name, equals sign and quoted value, as written.
-    pub(super) fn whole(self) -> Span {
-        Span { start: self.name.whole.start, end: self.value.end + 1 }
+    pub(super) fn full_span(self) -> Span {
+        Span { start: self.name.span.start, end: self.value.end + 1 }
     }
 
     /// The value, unescaped and normalized.
     pub(super) fn unescaped(self, bytes: &[u8]) -> Result<Cow<'_, str>, ScanError> {
         let raw = self.value.slice(bytes);
-        if self.is_plain { as_text(raw).map(Cow::Borrowed) } else { reference::unescape(raw) }
+        if self.needs_no_unescaping { as_text(raw).map(Cow::Borrowed) } else { reference::unescape(raw) }
     }
 }
 
@@ -104,7 +104,7 @@ impl Tag {
         (self.has_declarations, self.has_prefixed_attribute) = (false, false);
         let Some(name) = read_qname(bytes, at + 1, limits)? else { return Ok(None) };
         self.name = name;
-        let mut at = name.whole.end as usize;
+        let mut at = name.span.end as usize;
         loop {
             let space = leading_whitespace_len(&bytes[at..]);
             at += space;
@@ -120,8 +120,8 @@ impl Tag {
             let Some(attribute) = read_attribute(bytes, at, limits)? else { return Ok(None) };
             at = attribute.value.end as usize + 1;
             match attribute.role {
-                Role::Attribute => self.has_prefixed_attribute |= attribute.name.has_prefix(),
-                Role::DeclaresDefault | Role::DeclaresPrefix => self.has_declarations = true,
+                AttributeRole::Attribute => self.has_prefixed_attribute |= attribute.name.has_prefix(),
+                AttributeRole::DeclaresDefault | AttributeRole::DeclaresPrefix => self.has_declarations = true,
             }
             self.attributes.push(attribute);
         }
@@ -133,8 +133,8 @@ impl Tag {
     /// expanded name under two prefixes.
     fn check_unique_names(&self, bytes: &[u8]) -> Result<(), ScanError> {
         for (at, attribute) in self.attributes.iter().enumerate() {
-            let name = attribute.name.whole.slice(bytes);
-            if self.attributes[..at].iter().any(|other| other.name.whole.slice(bytes) == name) {
+            let name = attribute.name.span.slice(bytes);
+            if self.attributes[..at].iter().any(|other| other.name.span.slice(bytes) == name) {
                 return Err(ScanError::NotWellFormed("a duplicate attribute"));
             }
         }
@@ -156,12 +156,12 @@ fn read_qname(bytes: &[u8], start: usize, limits: &Limits) -> Result<Option<QNam
     if end - start > limits.name_bytes {
         return Err(ScanError::Limit("bytes of a name"));
     }
-    Ok(Some(QName { whole: Span::new(start, end), local_start: local_at as u32 }))
+    Ok(Some(QName { span: Span::new(start, end), local_start: local_at as u32 }))
 }
 
 fn read_attribute(bytes: &[u8], start: usize, limits: &Limits) -> Result<Option<Attribute>, ScanError> {
     let Some(name) = read_qname(bytes, start, limits)? else { return Ok(None) };
-    let mut at = name.whole.end as usize;
+    let mut at = name.span.end as usize;
     at += leading_whitespace_len(&bytes[at..]);
     match bytes.get(at) {
         None => return Ok(None),
@@ -174,13 +174,13 @@ fn read_attribute(bytes: &[u8], start: usize, limits: &Limits) -> Result<Option<
         Some(&quote @ (b'\'' | b'"')) => quote,
         Some(_) => return Err(ScanError::NotWellFormed("an attribute's value without quotes")),
     };
-    let Some((value, is_plain)) = read_value(bytes, at + 1, quote)? else { return Ok(None) };
+    let Some((value, needs_no_unescaping)) = read_value(bytes, at + 1, quote)? else { return Ok(None) };
     let role = match name.prefix(bytes) {
-        b"xmlns" => Role::DeclaresPrefix,
-        b"" if name.local(bytes) == b"xmlns" => Role::DeclaresDefault,
-        _ => Role::Attribute,
+        b"xmlns" => AttributeRole::DeclaresPrefix,
+        b"" if name.local(bytes) == b"xmlns" => AttributeRole::DeclaresDefault,
+        _ => AttributeRole::Attribute,
     };
-    Ok(Some(Attribute { name, role, value, is_plain }))
+    Ok(Some(Attribute { name, role, value, needs_no_unescaping }))
 }
 
 /// Reads an attribute value. Returns its span, and whether it needs no unescaping.
@@ -194,7 +194,7 @@ fn read_value(bytes: &[u8], start: usize, quote: u8) -> Result<Option<(Span, boo
             byte if byte == quote => {
                 if !plain {
                     check_characters(&bytes[start..end])?;
-                    reference::check(&bytes[start..end])?;
+                    reference::check_references(&bytes[start..end])?;
                 }
                 return Ok(Some((Span::new(start, end), plain)));
             }

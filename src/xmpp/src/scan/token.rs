@@ -9,14 +9,14 @@ use super::ScanError;
 
 /// The progress of the search for the current token's end.
 #[derive(Debug, Default)]
-pub(super) struct EndSearch {
+pub(super) struct TokenEndSearch {
     /// The number of bytes from the token's start that are already searched.
     searched_bytes: usize,
     /// Within a start tag: the quote that is open.
     quote: Option<u8>,
 }
 
-impl EndSearch {
+impl TokenEndSearch {
     /// Whether the current token has not been searched yet.
     pub(super) fn is_at_token_start(&self) -> bool {
         self.searched_bytes == 0

@@ -1,6 +1,6 @@
 //! Walks one first-level element token by token, and checks that it is well-formed.
 //!
-//! A [`Walk`] holds no bytes. Each call passes all of the element's available bytes, from its first `<` on, and the walk resumes where it
+//! A [`ElementWalker`] holds no bytes. Each call passes all of the element's available bytes, from its first `<` on, and the walk resumes where it
 //! stopped.
 
 use smallvec::SmallVec;
@@ -9,18 +9,18 @@ use super::characters::{check_characters, check_text, leading_whitespace_len};
 use super::scope::{NamespaceRef, Scope};
 use super::stream::Stream;
 use super::tag::{Span, Tag};
-use super::token::{CDATA_START, EndSearch, begins_cdata};
+use super::token::{CDATA_START, TokenEndSearch, begins_cdata};
 use super::{Limits, ScanError};
 
-/// The point at which [`Walk::step`] has paused.
+/// The point at which [`ElementWalker::step`] has paused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     /// The input ended before the element did.
     NeedMore,
-    /// After the element's start tag, which is now [`Walk::tag`].
-    Root,
-    /// After the start tag of one of its children, which is now [`Walk::tag`].
-    Child,
+    /// After the element's start tag, which is now [`ElementWalker::tag`].
+    RootStart,
+    /// After the start tag of one of its children, which is now [`ElementWalker::tag`].
+    ChildStart,
     /// After the end of a child.
     ChildEnd,
     /// After the end of the element.
@@ -28,7 +28,7 @@ pub(super) enum Step {
 }
 
 /// The result of reading the next token.
-enum Token {
+enum TokenOutcome {
     /// The token is incomplete.
     Incomplete,
     /// The token was read, and the walk continues.
@@ -37,9 +37,9 @@ enum Token {
     Reached(Step),
 }
 
-impl From<Option<Step>> for Token {
+impl From<Option<Step>> for TokenOutcome {
     fn from(step: Option<Step>) -> Self {
-        step.map_or(Token::Consumed, Token::Reached)
+        step.map_or(TokenOutcome::Consumed, TokenOutcome::Reached)
     }
 }
 
@@ -48,23 +48,23 @@ impl From<Option<Step>> for Token {
 struct OpenElement {
     name: Span,
     /// The number of namespace declarations in scope outside the element.
-    outer_declarations: usize,
+    outer_declaration_count: usize,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Walk {
+pub(super) struct ElementWalker {
     /// Where the next token begins.
     offset: usize,
     /// Where the last token read begins.
     token_start: usize,
-    search: EndSearch,
+    token_end_search: TokenEndSearch,
     open_elements: SmallVec<[OpenElement; 8]>,
     scope: Scope,
     tag: Tag,
     namespace_ref: NamespaceRef,
 }
 
-impl Walk {
+impl ElementWalker {
     /// Advances to the next step that the caller must see. `bytes` starts at the element's first byte and may extend past its end. It must
     /// include all bytes passed in earlier calls.
     pub(super) fn step(&mut self, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<Step, ScanError> {
@@ -82,13 +82,13 @@ impl Walk {
                 [b'<', b'!', ..] => self.read_cdata(rest)?,
                 [b'<', b'?', ..] => return Err(ScanError::Restricted("a processing instruction")),
                 [b'<', _, ..] => self.read_start_tag(bytes, stream, limits)?,
-                [] | [b'<'] => Token::Incomplete,
+                [] | [b'<'] => TokenOutcome::Incomplete,
                 _ => self.read_text(rest)?,
             };
             match token {
-                Token::Incomplete => return Ok(Step::NeedMore),
-                Token::Consumed => {}
-                Token::Reached(step) => return Ok(step),
+                TokenOutcome::Incomplete => return Ok(Step::NeedMore),
+                TokenOutcome::Consumed => {}
+                TokenOutcome::Reached(step) => return Ok(step),
             }
         }
     }
@@ -124,37 +124,37 @@ impl Walk {
         &self.scope
     }
 
-    fn read_text(&mut self, rest: &[u8]) -> Result<Token, ScanError> {
-        let Some(length) = self.search.find_text_end(rest) else { return Ok(Token::Incomplete) };
+    fn read_text(&mut self, rest: &[u8]) -> Result<TokenOutcome, ScanError> {
+        let Some(length) = self.token_end_search.find_text_end(rest) else { return Ok(TokenOutcome::Incomplete) };
         check_text(&rest[..length])?;
         self.consume(length);
-        Ok(Token::Consumed)
+        Ok(TokenOutcome::Consumed)
     }
 
-    fn read_cdata(&mut self, rest: &[u8]) -> Result<Token, ScanError> {
+    fn read_cdata(&mut self, rest: &[u8]) -> Result<TokenOutcome, ScanError> {
         if !begins_cdata(rest)? {
-            return Ok(Token::Incomplete);
+            return Ok(TokenOutcome::Incomplete);
         }
         if self.open_elements.is_empty() {
             return Err(ScanError::BadFormat("character data outside of any stanza"));
         }
-        let Some(length) = self.search.find_cdata_end(rest) else { return Ok(Token::Incomplete) };
+        let Some(length) = self.token_end_search.find_cdata_end(rest) else { return Ok(TokenOutcome::Incomplete) };
         check_characters(&rest[CDATA_START.len()..length])?;
         self.consume(length);
-        Ok(Token::Consumed)
+        Ok(TokenOutcome::Consumed)
     }
 
-    fn read_start_tag(&mut self, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<Token, ScanError> {
+    fn read_start_tag(&mut self, bytes: &[u8], stream: &Stream, limits: &Limits) -> Result<TokenOutcome, ScanError> {
         let mut read = Ok(None);
-        if self.search.is_at_token_start() {
+        if self.token_end_search.is_at_token_start() {
             read = self.tag.read(bytes, self.offset, limits);
         }
         let end = match read {
             Ok(Some(end)) => end,
             // The tag is incomplete or malformed. Find its end first, so that the error does not depend on how the input is split.
             _ => {
-                let Some(length) = self.search.find_start_tag_end(&bytes[self.offset..])? else {
-                    return Ok(Token::Incomplete);
+                let Some(length) = self.token_end_search.find_start_tag_end(&bytes[self.offset..])? else {
+                    return Ok(TokenOutcome::Incomplete);
                 };
                 let truncated = ScanError::NotWellFormed("a tag ends too early");
                 self.tag.read(&bytes[..self.offset + length], self.offset, limits)?.ok_or(truncated)?
@@ -163,23 +163,25 @@ impl Walk {
         if self.open_elements.len() >= limits.depth {
             return Err(ScanError::Limit("depth"));
         }
-        self.open_elements.push(OpenElement { name: self.tag.name.whole, outer_declarations: self.scope.len() });
-        self.namespace_ref = self.scope.enter(&self.tag, bytes, stream, limits)?;
+        self.open_elements.push(OpenElement { name: self.tag.name.span, outer_declaration_count: self.scope.len() });
+        self.namespace_ref = self.scope.enter_element(&self.tag, bytes, stream, limits)?;
         self.consume(end - self.offset);
         Ok(match self.open_elements.len() {
-            1 => Token::Reached(Step::Root),
-            2 => Token::Reached(Step::Child),
+            1 => TokenOutcome::Reached(Step::RootStart),
+            2 => TokenOutcome::Reached(Step::ChildStart),
             _ if self.tag.is_self_closing => {
                 self.tag.is_self_closing = false;
                 self.close_element().into()
             }
-            _ => Token::Consumed,
+            _ => TokenOutcome::Consumed,
         })
     }
 
-    fn read_end_tag(&mut self, bytes: &[u8]) -> Result<Token, ScanError> {
+    fn read_end_tag(&mut self, bytes: &[u8]) -> Result<TokenOutcome, ScanError> {
         const UNMATCHED_END_TAG: ScanError = ScanError::NotWellFormed("an end tag that does not match its start tag");
-        let Some(length) = self.search.find_end_tag_end(&bytes[self.offset..])? else { return Ok(Token::Incomplete) };
+        let Some(length) = self.token_end_search.find_end_tag_end(&bytes[self.offset..])? else {
+            return Ok(TokenOutcome::Incomplete);
+        };
         let name = self.open_elements.last().ok_or(UNMATCHED_END_TAG)?.name.slice(bytes);
         let after_name = bytes[self.offset + 2..self.offset + length].strip_prefix(name).ok_or(UNMATCHED_END_TAG)?;
         if after_name[leading_whitespace_len(after_name)..] != *b">" {
@@ -192,7 +194,7 @@ impl Walk {
     /// Leaves the innermost element.
     fn close_element(&mut self) -> Option<Step> {
         if let Some(open) = self.open_elements.pop() {
-            self.scope.leave(open.outer_declarations);
+            self.scope.leave_element(open.outer_declaration_count);
         }
         match self.open_elements.len() {
             0 => Some(Step::End),

@@ -16,7 +16,7 @@ pub const HEADER: &str = "<?xml version='1.0'?><stream:stream xmlns='jabber:clie
      xmlns:stream='http://etherx.jabber.org/streams' xmlns:h='urn:xmpp:hints' to='a.example' version='1.0'>";
 
 /// Checks all invariants for `bytes`, split into chunks at the offsets `cuts` (in any order).
-pub fn check(bytes: &[u8], cuts: &[usize]) {
+pub fn check_invariants(bytes: &[u8], cuts: &[usize]) {
     let limits = Limits { stanza_bytes: 2048, ..Limits::AUTHENTICATED };
     let whole = scan(limits, [bytes]);
     assert_eq!(whole.items, scan(limits, split_into_chunks(bytes, cuts)).items);
@@ -27,11 +27,11 @@ pub fn check(bytes: &[u8], cuts: &[usize]) {
             check_standalone(envelope);
         }
     }
-    check_trees(&whole, bytes);
+    assert_parsers_agree(&whole, bytes);
 }
 
 /// Checks that the other parsers agree with the scan on the accepted prefix of `bytes`.
-fn check_trees(scan: &Scan, bytes: &[u8]) {
+fn assert_parsers_agree(scan: &ScanOutcome, bytes: &[u8]) {
     let Some(Item::Open(_)) = scan.items.first() else { return };
     let closed = scan.items.last() == Some(&Item::Close);
     let mut accepted = bytes[..scan.accepted_len].to_vec();
@@ -50,15 +50,15 @@ fn check_trees(scan: &Scan, bytes: &[u8]) {
     }
     let input_text = String::from_utf8_lossy(&accepted);
     let by_quick_xml = Element::parse(&accepted).unwrap_or_else(|error| panic!("quick-xml: {error}: {input_text}"));
-    assert_items(&scan.items, &by_quick_xml, "quick-xml");
+    assert_items_match(&scan.items, &by_quick_xml, "quick-xml");
     if rxml_can_parse(&accepted) {
         let by_rxml = parse_with_rxml(&accepted).unwrap_or_else(|error| panic!("rxml: {error}: {input_text}"));
-        assert_items(&scan.items, &by_rxml, "rxml");
+        assert_items_match(&scan.items, &by_rxml, "rxml");
     }
 }
 
 /// Checks that the first-level elements of `stream` are those of `items`.
-fn assert_items(items: &[Item], stream: &Element, parser: &str) {
+fn assert_items_match(items: &[Item], stream: &Element, parser: &str) {
     let mut trees = stream.children();
     for item in items {
         match item {
@@ -98,11 +98,11 @@ fn check_standalone(envelope: &Envelope) {
     assert_eq!(Element::parse(&rewritten), Ok(by_quick_xml));
     let mut stripped = envelope.clone();
     stripped.strip_server_asserted(|_| true).expect("the content was scanned");
-    assert!(!stripped.flags.has(Flags::ASSERTED), "{stripped:?}");
+    assert!(!stripped.flags.has(Flags::SERVER_ASSERTED), "{stripped:?}");
 }
 
 /// The result of a scan.
-pub struct Scan {
+pub struct ScanOutcome {
     /// The items, in order.
     pub items: Vec<Item>,
     /// The error that ended the scan, if any.
@@ -112,16 +112,16 @@ pub struct Scan {
 }
 
 /// Scans `pieces`.
-pub fn scan<'a>(limits: Limits, pieces: impl IntoIterator<Item = &'a [u8]>) -> Scan {
+pub fn scan<'a>(limits: Limits, pieces: impl IntoIterator<Item = &'a [u8]>) -> ScanOutcome {
     let mut scanner = Scanner::new(limits);
-    let mut scan = Scan { items: Vec::new(), error: None, accepted_len: 0 };
+    let mut scan = ScanOutcome { items: Vec::new(), error: None, accepted_len: 0 };
     for mut piece in pieces {
         let length = piece.len();
         loop {
             match scanner.next(&mut piece) {
                 Ok(Some(item)) => scan.items.push(item),
                 Ok(None) => break,
-                Err(error) => return Scan { error: Some(error), ..scan },
+                Err(error) => return ScanOutcome { error: Some(error), ..scan },
             }
             scan.accepted_len = length - piece.len();
         }

@@ -8,7 +8,7 @@ use crate::ledger::test_message::TestMessage;
 
 /// The messages that the server is responsible for: acked and not bounced.
 fn accepted_messages<'a>(index: &'a HistoryIndex<'_>) -> impl Iterator<Item = &'a TestMessage> {
-    index.acked.difference(&index.bounced)
+    index.acked_messages.difference(&index.bounced_messages)
 }
 
 /// Rule C1: acked messages that are missing from an archive.
@@ -28,28 +28,32 @@ pub(super) fn lost_messages(index: &HistoryIndex<'_>) -> Vec<String> {
 /// Rule C1: acked messages that never reached the recipient. A recipient that lost a session is exempt, because it finds them in its
 /// archive.
 pub(super) fn undelivered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
-    let missing = accepted_messages(index).filter(|it| !index.has_lost_session(it.to) && !index.received.contains(it));
+    let missing =
+        accepted_messages(index).filter(|it| !index.has_lost_session(it.to) && !index.received_messages.contains(it));
     missing.map(|test_message| format!("{test_message:?} was acked but never delivered")).collect()
 }
 
 /// Rule C10: acks for messages that were never sent.
 pub(super) fn invalid_acks(index: &HistoryIndex<'_>) -> Vec<String> {
-    let never_sent =
-        index.acked.difference(&index.sent).map(|test_message| format!("{test_message:?} was acked but never sent"));
+    let never_sent = index
+        .acked_messages
+        .difference(&index.sent_messages)
+        .map(|test_message| format!("{test_message:?} was acked but never sent"));
     let invalid_acks = index.accounts().filter(|(_, account)| account.events.contains(&Event::InvalidAck));
     never_sent.chain(invalid_acks.map(|(owner, _)| format!("{owner} got acks for more stanzas than it sent"))).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{row, set_archive, test_message, violated_rules};
+    use super::super::tests::{archived_message, set_archive, test_message, violated_rules};
     use super::*;
     use crate::ledger::check::Rule;
-    use crate::ledger::history::Account;
+    use crate::ledger::history::AccountHistory;
 
     #[test]
     fn acked_message_missing_from_an_archive_is_reported_lost() {
-        let lost = |account: &mut Account| set_archive(account, vec![row(9, 1), row(10, 2)]);
+        let lost =
+            |account: &mut AccountHistory| set_archive(account, vec![archived_message(9, 1), archived_message(10, 2)]);
         assert_eq!(violated_rules(|_, two| lost(two)), [Rule::NothingLost]);
         assert_eq!(violated_rules(|one, _| lost(one)), [Rule::NothingLost]);
     }
@@ -66,9 +70,9 @@ mod tests {
 
     #[test]
     fn unacked_or_refused_messages_may_be_missing() {
-        let missing = |two: &mut Account| {
+        let missing = |two: &mut AccountHistory| {
             two.events.pop();
-            set_archive(two, vec![row(9, 1), row(10, 2)]);
+            set_archive(two, vec![archived_message(9, 1), archived_message(10, 2)]);
         };
         let unacked = violated_rules(|one, two| {
             missing(two);

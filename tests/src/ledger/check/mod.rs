@@ -21,7 +21,7 @@ mod presence;
 
 use std::collections::{BTreeSet, HashSet};
 
-use super::history::{Account, Event, History};
+use super::history::{AccountHistory, Event, History};
 use super::test_message::TestMessage;
 
 /// A guarantee that a history is checked against.
@@ -65,7 +65,7 @@ impl Rule {
             Rule::NothingLost => durable::lost_messages(index),
             Rule::AllDelivered => durable::undelivered_messages(index),
             Rule::AcksValid => durable::invalid_acks(index),
-            Rule::NoDuplicates => once::duplicates(index),
+            Rule::NoDuplicates => once::duplicate_messages(index),
             Rule::InOrder => ordered::reordered_messages(index),
             Rule::PresenceKept => presence::spurious_unavailable_presence(index),
             Rule::NothingAltered => integrity::altered_messages(index),
@@ -84,7 +84,7 @@ pub struct Violation {
 }
 
 /// Checks a history against every rule, and returns the violations.
-pub fn check(history: &History) -> Vec<Violation> {
+pub fn find_violations(history: &History) -> Vec<Violation> {
     let index = HistoryIndex::new(history);
     let violations_of =
         |rule: Rule| rule.violations(&index).into_iter().map(move |description| Violation { rule, description });
@@ -93,27 +93,27 @@ pub fn check(history: &History) -> Vec<Violation> {
 
 /// Whether the deployment under test archives messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Archives {
+pub enum ArchiveMode {
     /// All messages are archived.
     Enabled,
     /// There are no archives, so a message exists only in transit.
     None,
 }
 
-/// Like [`check`], but also for deployments without archives.
-pub fn check_with(archives: Archives, history: &History) -> Vec<Violation> {
-    let mut violations = check(history);
-    violations.retain(|it| archives == Archives::Enabled || it.rule != Rule::NothingLost);
+/// Like [`find_violations`], but also for deployments without archives.
+pub fn find_violations_with(archives: ArchiveMode, history: &History) -> Vec<Violation> {
+    let mut violations = find_violations(history);
+    violations.retain(|it| archives == ArchiveMode::Enabled || it.rule != Rule::NothingLost);
     violations
 }
 
 /// A history, with the events of all accounts aggregated.
 struct HistoryIndex<'a> {
     history: &'a History,
-    sent: BTreeSet<TestMessage>,
-    acked: BTreeSet<TestMessage>,
-    bounced: BTreeSet<TestMessage>,
-    received: BTreeSet<TestMessage>,
+    sent_messages: BTreeSet<TestMessage>,
+    acked_messages: BTreeSet<TestMessage>,
+    bounced_messages: BTreeSet<TestMessage>,
+    received_messages: BTreeSet<TestMessage>,
 }
 
 impl<'a> HistoryIndex<'a> {
@@ -123,33 +123,33 @@ impl<'a> HistoryIndex<'a> {
         };
         Self {
             history,
-            sent: collect_messages(
-                |event| if let Event::Sent(test_message) = event { Some(*test_message) } else { None },
-            ),
-            acked: collect_messages(
-                |event| if let Event::Acked(test_message) = event { Some(*test_message) } else { None },
-            ),
-            bounced: collect_messages(|event| {
+            sent_messages: collect_messages(|event| {
+                if let Event::Sent(test_message) = event { Some(*test_message) } else { None }
+            }),
+            acked_messages: collect_messages(|event| {
+                if let Event::Acked(test_message) = event { Some(*test_message) } else { None }
+            }),
+            bounced_messages: collect_messages(|event| {
                 if let Event::Bounced(test_message) = event { Some(*test_message) } else { None }
             }),
-            received: collect_messages(|event| {
+            received_messages: collect_messages(|event| {
                 if let Event::Received(test_message) = event { Some(*test_message) } else { None }
             }),
         }
     }
 
     /// Every account with its number.
-    fn accounts(&self) -> impl Iterator<Item = (u32, &'a Account)> {
+    fn accounts(&self) -> impl Iterator<Item = (u32, &'a AccountHistory)> {
         self.history.0.iter().map(|(number, account)| (*number, account))
     }
 
     /// Whether a message was sent, with `owner` as its sender or recipient.
     fn is_sent_by_or_to(&self, test_message: &TestMessage, owner: u32) -> bool {
-        self.sent.contains(test_message) && (test_message.from == owner || test_message.to == owner)
+        self.sent_messages.contains(test_message) && (test_message.from == owner || test_message.to == owner)
     }
 
     /// The messages in an account's archive that belong there, in archive order.
-    fn archived_messages(&self, owner: u32, account: &'a Account) -> impl Iterator<Item = TestMessage> {
+    fn archived_messages(&self, owner: u32, account: &'a AccountHistory) -> impl Iterator<Item = TestMessage> {
         account
             .archive
             .iter()
@@ -167,17 +167,17 @@ impl<'a> HistoryIndex<'a> {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
     /// Messages sent.
-    pub sent: usize,
+    pub sent_count: usize,
     /// Messages acked by the server.
-    pub acked: usize,
+    pub acked_count: usize,
     /// Messages that came back as errors.
-    pub bounced: usize,
+    pub bounced_count: usize,
     /// Messages sent again in a new session.
-    pub resent: usize,
+    pub resent_count: usize,
     /// Messages received.
-    pub received: usize,
+    pub received_count: usize,
     /// Messages redelivered in a later session. This is allowed, but should be rare.
-    pub redelivered: usize,
+    pub redelivered_count: usize,
     /// Connections lost.
     pub disconnections: usize,
     /// Sessions that were resumed.
@@ -185,23 +185,23 @@ pub struct Summary {
     /// Sessions that could not be resumed and were replaced.
     pub new_sessions: usize,
     /// Rows in all archives.
-    pub archived: usize,
+    pub archived_count: usize,
 }
 
 /// Counts the events in a history.
-pub fn summary(history: &History) -> Summary {
+pub fn summarize(history: &History) -> Summary {
     let mut summary = Summary::default();
     for account in history.0.values() {
         let mut seen = HashSet::new();
         for event in &account.events {
             match event {
-                Event::Sent(_) => summary.sent += 1,
-                Event::Acked(_) => summary.acked += 1,
-                Event::Bounced(_) => summary.bounced += 1,
-                Event::Resent(_) => summary.resent += 1,
+                Event::Sent(_) => summary.sent_count += 1,
+                Event::Acked(_) => summary.acked_count += 1,
+                Event::Bounced(_) => summary.bounced_count += 1,
+                Event::Resent(_) => summary.resent_count += 1,
                 Event::Received(test_message) => {
-                    summary.received += 1;
-                    summary.redelivered += usize::from(!seen.insert(*test_message));
+                    summary.received_count += 1;
+                    summary.redelivered_count += usize::from(!seen.insert(*test_message));
                 }
                 Event::Disconnected => summary.disconnections += 1,
                 Event::Resumed => summary.resumptions += 1,
@@ -209,7 +209,7 @@ pub fn summary(history: &History) -> Summary {
                 Event::Altered(_) | Event::Unavailable(_) | Event::InvalidAck => {}
             }
         }
-        summary.archived += account.archive.len();
+        summary.archived_count += account.archive.len();
     }
     summary
 }
@@ -223,13 +223,13 @@ mod tests {
         TestMessage { from: 1, to: 2, sequence }
     }
 
-    pub fn row(id: u32, sequence: u32) -> ArchivedMessage {
+    pub fn archived_message(id: u32, sequence: u32) -> ArchivedMessage {
         ArchivedMessage { id: format!("{id:x}"), test_message: Ok(test_message(sequence)) }
     }
 
-    fn account(events: Vec<Event>, archive: Vec<ArchivedMessage>) -> Account {
-        let reverse_ids = Some(archive.iter().rev().map(|row| row.id.clone()).collect());
-        Account { events, archive, reverse_ids }
+    fn account_history(events: Vec<Event>, archive: Vec<ArchivedMessage>) -> AccountHistory {
+        let archive_ids_newest_first = Some(archive.iter().rev().map(|row| row.id.clone()).collect());
+        AccountHistory { events, archive, archive_ids_newest_first }
     }
 
     /// A valid history in which account 1 sends three messages to account 2.
@@ -237,28 +237,31 @@ mod tests {
         use Event::{Acked, Received, Sent};
         let one = (1..=3).flat_map(|n| [Sent(test_message(n)), Acked(test_message(n))]).collect();
         let two = (1..=3).map(|n| Received(test_message(n))).collect();
-        let archive = || vec![row(9, 1), row(10, 2), row(0x100, 3)];
-        History([(1, account(one, archive())), (2, account(two, archive()))].into())
+        let archive = || vec![archived_message(9, 1), archived_message(10, 2), archived_message(0x100, 3)];
+        History([(1, account_history(one, archive())), (2, account_history(two, archive()))].into())
     }
 
     /// The rules that a valid history violates after `mutate` has modified it.
-    pub fn violated_rules(mutate: impl FnOnce(&mut Account, &mut Account)) -> Vec<Rule> {
+    pub fn violated_rules(mutate: impl FnOnce(&mut AccountHistory, &mut AccountHistory)) -> Vec<Rule> {
         let mut history = valid_history();
         let mut two = history.0.remove(&2).expect("the item exists");
         mutate(history.0.get_mut(&1).expect("the item exists"), &mut two);
         history.0.insert(2, two);
-        check(&history).into_iter().map(|violation| violation.rule).collect()
+        find_violations(&history).into_iter().map(|violation| violation.rule).collect()
     }
 
-    pub fn set_archive(account: &mut Account, archive: Vec<ArchivedMessage>) {
-        *account = self::account(account.events.clone(), archive);
+    pub fn set_archive(account: &mut AccountHistory, archive: Vec<ArchivedMessage>) {
+        *account = self::account_history(account.events.clone(), archive);
     }
 
     #[test]
     fn valid_history_violates_no_rule() {
-        assert_eq!(check(&valid_history()), []);
-        let summary = summary(&valid_history());
-        assert_eq!((summary.sent, summary.acked, summary.received, summary.archived), (3, 3, 3, 6));
+        assert_eq!(find_violations(&valid_history()), []);
+        let summary = summarize(&valid_history());
+        assert_eq!(
+            (summary.sent_count, summary.acked_count, summary.received_count, summary.archived_count),
+            (3, 3, 3, 6)
+        );
     }
 
     #[test]
@@ -266,7 +269,7 @@ mod tests {
         let mut history = valid_history();
         let two = history.0.get_mut(&2).expect("the item exists");
         two.events.extend([Event::Disconnected, Event::NewSession, Event::Received(test_message(3))]);
-        let summary = summary(&history);
-        assert_eq!((summary.redelivered, summary.new_sessions, summary.disconnections), (1, 1, 1));
+        let summary = summarize(&history);
+        assert_eq!((summary.redelivered_count, summary.new_sessions, summary.disconnections), (1, 1, 1));
     }
 }

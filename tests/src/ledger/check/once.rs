@@ -6,7 +6,7 @@ use super::HistoryIndex;
 use crate::ledger::history::Event;
 
 /// Rule C2: messages that are archived twice, or delivered twice in one session.
-pub(super) fn duplicates(index: &HistoryIndex<'_>) -> Vec<String> {
+pub(super) fn duplicate_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     let mut violations = Vec::new();
     for (owner, account) in index.accounts() {
         let mut seen = HashSet::new();
@@ -28,14 +28,14 @@ pub(super) fn duplicates(index: &HistoryIndex<'_>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{row, test_message, violated_rules};
+    use super::super::tests::{archived_message, test_message, violated_rules};
     use super::*;
     use crate::ledger::check::Rule;
-    use crate::ledger::history::Account;
+    use crate::ledger::history::AccountHistory;
 
     #[test]
     fn message_archived_twice_is_reported_as_a_duplicate() {
-        let twice = |account: &mut Account| account.archive.push(row(0x101, 3));
+        let twice = |account: &mut AccountHistory| account.archive.push(archived_message(0x101, 3));
         assert!(violated_rules(|_, two| twice(two)).contains(&Rule::NoDuplicates));
         assert!(violated_rules(|one, _| twice(one)).contains(&Rule::NoDuplicates));
     }

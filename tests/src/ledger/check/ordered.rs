@@ -10,7 +10,7 @@ use crate::ledger::test_message::TestMessage;
 pub(super) fn reordered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     let mut violations = Vec::new();
     for (owner, account) in index.accounts() {
-        for (test_message, newest) in out_of_order(index.archived_messages(owner, account)) {
+        for (test_message, newest) in find_out_of_order(index.archived_messages(owner, account)) {
             violations.push(format!("{test_message:?} follows {newest} in the archive of {owner}"));
         }
         let received = account
@@ -18,7 +18,7 @@ pub(super) fn reordered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
             .iter()
             .filter_map(|it| if let Event::Received(test_message) = it { Some(*test_message) } else { None });
         violations.extend(
-            out_of_order(received)
+            find_out_of_order(received)
                 .into_iter()
                 .map(|(test_message, newest)| format!("{test_message:?} was delivered after {newest}")),
         );
@@ -27,7 +27,7 @@ pub(super) fn reordered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
 }
 
 /// The messages that follow a newer message of the same conversation, each with that message's sequence number.
-fn out_of_order(test_messages: impl Iterator<Item = TestMessage>) -> Vec<(TestMessage, u32)> {
+fn find_out_of_order(test_messages: impl Iterator<Item = TestMessage>) -> Vec<(TestMessage, u32)> {
     let (mut seen, mut newest) = (HashSet::new(), HashMap::<(u32, u32), u32>::new());
     let mut late = Vec::new();
     for test_message in test_messages.filter(|test_message| seen.insert(*test_message)) {
@@ -42,14 +42,17 @@ fn out_of_order(test_messages: impl Iterator<Item = TestMessage>) -> Vec<(TestMe
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{row, set_archive, violated_rules};
+    use super::super::tests::{archived_message, set_archive, violated_rules};
     use crate::ledger::check::Rule;
 
     #[test]
     fn reordered_messages_are_a_violation() {
         assert_eq!(violated_rules(|_, two| two.events.swap(0, 2)), [Rule::InOrder, Rule::InOrder]);
         assert_eq!(
-            violated_rules(|_, two| set_archive(two, vec![row(9, 2), row(10, 1), row(0x100, 3)])),
+            violated_rules(|_, two| set_archive(
+                two,
+                vec![archived_message(9, 2), archived_message(10, 1), archived_message(0x100, 3)]
+            )),
             [Rule::InOrder]
         );
     }

@@ -1,10 +1,10 @@
 //! Tests that each REST API route enforces the caller's role and domain (threats T44, T49).
 
 use serde_json::{Value, json};
-use vesta_tests::deployment::{DOMAIN, Single};
-use vesta_tests::run;
+use vesta_tests::deployment::{DOMAIN, SingleServer};
+use vesta_tests::run_async_test;
 
-use super::{Api, OTHER_DOMAIN, console_url, http_client, options};
+use super::{ApiClient, OTHER_DOMAIN, console_url, http_client, server_options};
 
 const ROLES: [&str; 4] = ["viewer", "user-manager", "operator", "administrator"];
 
@@ -32,13 +32,13 @@ fn example_request(path: &str, method: &str, operation: &Value) -> (String, Valu
 
 #[test]
 fn every_route_rejects_missing_expired_lower_role_and_other_domain_tokens() {
-    run(async {
-        let server = Single::start_with(&options("")).await;
-        server.access.add_user(&format!("romeo@{DOMAIN}")).await;
-        let api = async |grant: &str| Api::new(&server.process, &server.access, grant).await;
+    run_async_test(async {
+        let server = SingleServer::start_with(&server_options("")).await;
+        server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+        let api = async |grant: &str| ApiClient::new(&server.process, &server.endpoints, grant).await;
         let (expired, other_domain) =
             (api("administrator --lifetime 0s").await, api(&format!("administrator --domain {OTHER_DOMAIN}")).await);
-        let anonymous = Api { url: console_url(&server.process), token: String::new(), http: http_client() };
+        let anonymous = ApiClient { url: console_url(&server.process), token: String::new(), http: http_client() };
         let mut by_role = Vec::new();
         for role in ROLES {
             by_role.push(api(role).await);
@@ -66,16 +66,17 @@ fn every_route_rejects_missing_expired_lower_role_and_other_domain_tokens() {
 
 #[test]
 fn a_role_cannot_be_used_to_gain_a_higher_one() {
-    run(async {
-        let server = Single::start_with(&options("")).await;
+    run_async_test(async {
+        let server = SingleServer::start_with(&server_options("")).await;
         for account in [format!("ann@{DOMAIN}"), format!("bob@{OTHER_DOMAIN}")] {
-            server.access.add_user(&account).await;
-            server.access.ctl_with_retry(&["role", "grant", &account, "administrator"], "").await;
+            server.endpoints.add_user(&account).await;
+            server.endpoints.run_ctl_with_retry(&["role", "grant", &account, "administrator"], "").await;
         }
-        let manager = Api::new(&server.process, &server.access, "user-manager").await;
+        let manager = ApiClient::new(&server.process, &server.endpoints, "user-manager").await;
         let password = json!({ "password": "mine now" });
         assert_eq!(manager.request(&format!("PUT /users/ann@{DOMAIN}/password"), password.clone()).await.0, 403);
-        let local = Api::new(&server.process, &server.access, &format!("administrator --domain {OTHER_DOMAIN}")).await;
+        let local =
+            ApiClient::new(&server.process, &server.endpoints, &format!("administrator --domain {OTHER_DOMAIN}")).await;
         assert_eq!(local.request(&format!("PUT /users/bob@{OTHER_DOMAIN}/password"), password).await.0, 403);
         local.request_ok("POST /tokens", json!({ "name": "wider", "role": "administrator" })).await;
         assert_eq!(local.get_field_values("/tokens", "domain").await, [OTHER_DOMAIN, OTHER_DOMAIN]);

@@ -1,17 +1,17 @@
 //! Tests the administration commands on SQLite and PostgreSQL.
 
 use serde_json::{Value, json};
-use vesta_tests::deployment::{Access, Cluster, DOMAIN, PASSWORD, Single};
-use vesta_tests::player::Player;
-use vesta_tests::{run, until};
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, PASSWORD, SingleServer};
+use vesta_tests::player::TestClient;
+use vesta_tests::{poll_until, run_async_test};
 
-use super::{Api, new_user, options, to_xml, wait_for_text};
+use super::{ApiClient, new_user, server_options, to_xml, wait_for_text};
 
 const ROMEO: &str = "romeo@vesta.example";
 const JULIET: &str = "juliet@vesta.example";
 const ROOM: &str = "garden@rooms.vesta.example";
 
-async fn check_all_commands(api: &Api, access: &Access) {
+async fn check_all_commands(api: &ApiClient, access: &Endpoints) {
     let (mut romeo, mut juliet) = (new_user(access, "romeo", 0).await, new_user(access, "juliet", 1).await);
     check_account_commands(api, access).await;
     Box::pin(check_session_commands(api, &mut romeo, &mut juliet)).await;
@@ -25,7 +25,7 @@ async fn check_all_commands(api: &Api, access: &Access) {
     romeo.receive_until_closed().await;
 }
 
-async fn check_account_commands(api: &Api, access: &Access) {
+async fn check_account_commands(api: &ApiClient, access: &Endpoints) {
     for name in ["paris", "peter", "prince"] {
         api.request_ok(
             "POST /users",
@@ -42,7 +42,7 @@ async fn check_account_commands(api: &Api, access: &Access) {
     let paris = format!("/users/paris@{DOMAIN}");
     assert_eq!(api.get(&format!("{paris}/profile")).await["name"], "paris");
     let can_log_in = async || {
-        let mut paris = Player::new("paris", access.client(&format!("paris@{DOMAIN}"), 0));
+        let mut paris = TestClient::new("paris", access.client_config(&format!("paris@{DOMAIN}"), 0));
         paris.try_log_in().await.is_ok()
     };
     api.request_ok(&format!("PUT {paris}/lock"), Value::Null).await;
@@ -61,7 +61,7 @@ async fn check_account_commands(api: &Api, access: &Access) {
     assert_eq!(api.request(&format!("GET {paris}"), Value::Null).await.0, 404);
 }
 
-async fn check_session_commands(api: &Api, romeo: &mut Player, juliet: &mut Player) {
+async fn check_session_commands(api: &ApiClient, romeo: &mut TestClient, juliet: &mut TestClient) {
     assert_eq!(api.get_field_values("/sessions", "session").await, [format!("{JULIET}/pc"), format!("{ROMEO}/pc")]);
     api.request_ok("POST /messages", json!({ "to": ROMEO, "body": "<only> you" })).await;
     wait_for_text(romeo, "&lt;only").await;
@@ -76,7 +76,7 @@ async fn check_session_commands(api: &Api, romeo: &mut Player, juliet: &mut Play
     assert!(api.get_field_values(&format!("/users/{ROMEO}/devices"), "id").await.is_empty());
 }
 
-async fn check_room_commands(api: &Api, romeo: &mut Player) {
+async fn check_room_commands(api: &ApiClient, romeo: &mut TestClient) {
     api.request_ok("POST /rooms", json!({ "room": ROOM, "owner": [JULIET], "title": "Garden" })).await;
     assert_eq!(api.get_field_values("/rooms", "title").await, ["Garden"]);
     romeo.send(&format!("<presence to='{ROOM}/Romeo'><x xmlns='http://jabber.org/protocol/muc'/></presence>")).await;
@@ -93,7 +93,7 @@ async fn check_room_commands(api: &Api, romeo: &mut Player) {
     assert_eq!(api.get_field_values(&format!("/rooms/{ROOM}/affiliations"), "affiliation").await, ["owner", "outcast"]);
 }
 
-async fn check_pubsub_commands(api: &Api) {
+async fn check_pubsub_commands(api: &ApiClient) {
     let nodes = format!("/domains/{DOMAIN}/nodes");
     api.request_ok(&format!("POST {nodes}"), json!({ "node": "news", "settings": ["title=News"] })).await;
     assert_eq!(api.get_field_values(&nodes, "title").await, ["News"]);
@@ -104,7 +104,7 @@ async fn check_pubsub_commands(api: &Api) {
     assert!(api.get_field_values(&nodes, "node").await.is_empty());
 }
 
-async fn check_archive_commands(api: &Api, romeo: &mut Player, juliet: &mut Player) {
+async fn check_archive_commands(api: &ApiClient, romeo: &mut TestClient, juliet: &mut TestClient) {
     api.request_ok(&format!("PUT /users/{ROMEO}/trace"), Value::Null).await;
     for body in ["It is the East", "and Juliet is the sun", "Arise, fair SUN: light"] {
         romeo.send(&format!("<message to='{JULIET}' type='chat'><body>{body}</body></message>")).await;
@@ -130,36 +130,39 @@ async fn check_archive_commands(api: &Api, romeo: &mut Player, juliet: &mut Play
     assert!(to_xml(&wait_for_text(juliet, "urn:xmpp:mam:2").await).contains("<fin"));
 }
 
-async fn check_statistics_commands(api: &Api) {
+async fn check_statistics_commands(api: &ApiClient) {
     api.request_ok(&format!("POST /domains/{DOMAIN}/analytics/refresh"), Value::Null).await;
     let sum = async |name| {
         let days = api.get_field_values(&format!("/domains/{DOMAIN}/analytics/daily?days=2"), name).await;
         days.iter().map(|value| value.parse::<u64>().expect("a number")).sum::<u64>()
     };
-    until("the roll-ups", async || (sum("messages").await == 4 && sum("storage").await > 0).then_some(())).await;
+    poll_until("the roll-ups", async || (sum("messages").await == 4 && sum("storage").await > 0).then_some(())).await;
     assert!(sum("daily_active").await >= 2 && sum("logins").await >= 2 && sum("new_accounts").await == 4);
     assert_eq!(api.get_field_values(&format!("/domains/{DOMAIN}/analytics/rooms"), "room").await, [ROOM]);
-    until("the managers' reports", async || (api.get("/cluster/load").await["sessions"] == 2).then_some(())).await;
+    poll_until("the managers' reports", async || (api.get("/cluster/load").await["sessions"] == 2).then_some(())).await;
     assert!(api.get_field_values("/cluster/certificates", "name").await.contains(&DOMAIN.into()));
     assert_eq!(api.get("/cluster").await["shards_without_leader"], 0);
 }
 
 #[test]
 fn commands_work_in_a_single_process() {
-    run(async {
-        let server = Single::start_with(&options("storage.search_index = true")).await;
-        Box::pin(check_all_commands(&Api::new(&server.process, &server.access, "administrator").await, &server.access))
-            .await;
+    run_async_test(async {
+        let server = SingleServer::start_with(&server_options("storage.search_index = true")).await;
+        Box::pin(check_all_commands(
+            &ApiClient::new(&server.process, &server.endpoints, "administrator").await,
+            &server.endpoints,
+        ))
+        .await;
     });
 }
 
 #[test]
 fn commands_work_at_any_router_of_a_cluster() {
-    run(async {
-        let cluster = Cluster::start_with(&options("storage.search_index = true")).await;
+    run_async_test(async {
+        let cluster = Cluster::start_with(&server_options("storage.search_index = true")).await;
         Box::pin(check_all_commands(
-            &Api::new(&cluster.routers[2].process, &cluster.access, "administrator").await,
-            &cluster.access,
+            &ApiClient::new(&cluster.routers[2].process, &cluster.endpoints, "administrator").await,
+            &cluster.endpoints,
         ))
         .await;
     });
@@ -167,9 +170,9 @@ fn commands_work_at_any_router_of_a_cluster() {
 
 #[test]
 fn ctl_prints_json_and_reports_failures_by_exit_code() {
-    run(async {
-        let server = Single::start_with(&options("")).await;
-        let ctl = async |line: &str| server.access.ctl(&line.split(' ').collect::<Vec<_>>(), "secret\n").await;
+    run_async_test(async {
+        let server = SingleServer::start_with(&server_options("")).await;
+        let ctl = async |line: &str| server.endpoints.run_ctl(&line.split(' ').collect::<Vec<_>>(), "secret\n").await;
         let json = async |line: &str| serde_json::from_str::<Value>(&ctl(line).await.stdout).unwrap();
         assert!(json(&format!("user add {ROMEO} --json")).await["message"].is_string());
         assert_eq!(json(&format!("--json user list {DOMAIN}")).await["items"][0]["account"], ROMEO);
@@ -188,6 +191,8 @@ fn ctl_prints_json_and_reports_failures_by_exit_code() {
         {
             assert_eq!(ctl(line).await.code, Some(code), "{line}");
         }
-        assert!(vesta_tests::process::vesta(&["completions", "bash"], "").await.expect_success().contains("reindex"));
+        assert!(
+            vesta_tests::process::run_vesta(&["completions", "bash"], "").await.expect_success().contains("reindex")
+        );
     });
 }

@@ -1,12 +1,12 @@
 //! Tests the web console's login, CSRF protection and login throttling (threats T44 to T46).
 
 use reqwest::{RequestBuilder, Response};
-use vesta_tests::deployment::{Cluster, DOMAIN, PASSWORD, Single};
-use vesta_tests::run;
+use vesta_tests::deployment::{Cluster, DOMAIN, PASSWORD, SingleServer};
+use vesta_tests::run_async_test;
 
-use super::{console_url, http_client, options};
+use super::{console_url, http_client, server_options};
 
-const ANN: &str = "ann@vesta.example";
+const ANN_JID: &str = "ann@vesta.example";
 
 fn form_request(url: &str, fields: &[(&str, &str)]) -> RequestBuilder {
     http_client().post(url).body(url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish())
@@ -21,14 +21,14 @@ fn header(response: &Response, name: &str) -> String {
 }
 
 fn login_request(url: &str, password: &str) -> RequestBuilder {
-    form_request(&format!("{url}/login"), &[("account", ANN), ("password", password)])
+    form_request(&format!("{url}/login"), &[("account", ANN_JID), ("password", password)])
 }
 
 #[test]
 fn pages_need_a_login_and_changes_need_csrf_token_and_origin() {
-    run(async {
-        let server = Single::start_with(&options("administration.admins = ['ann@vesta.example']")).await;
-        server.access.add_user(ANN).await;
+    run_async_test(async {
+        let server = SingleServer::start_with(&server_options("administration.admins = ['ann@vesta.example']")).await;
+        server.endpoints.add_user(ANN_JID).await;
         let url = console_url(&server.process);
         for path in [
             "/",
@@ -65,7 +65,7 @@ fn pages_need_a_login_and_changes_need_csrf_token_and_origin() {
         };
         assert_eq!([add("", &url).await, add("wrong", &url).await, add(token, "https://evil.example").await], [403; 3]);
         assert_eq!(get("/export/user.remove?account=ann@vesta.example").await.status(), 400);
-        assert_eq!(server.access.ctl_with_retry(&["user", "list", DOMAIN], "").await.trim(), ANN);
+        assert_eq!(server.endpoints.run_ctl_with_retry(&["user", "list", DOMAIN], "").await.trim(), ANN_JID);
         assert_eq!(add(token, &url).await, 303);
         assert_eq!(
             send(form_request(&format!("{url}/logout"), &[("_csrf", token)]).header("cookie", cookie)).await.status(),
@@ -77,13 +77,13 @@ fn pages_need_a_login_and_changes_need_csrf_token_and_origin() {
 
 #[test]
 fn console_sessions_and_login_throttle_are_shared_by_all_routers() {
-    run(async {
-        let cluster = Cluster::start_with(&options("")).await;
+    run_async_test(async {
+        let cluster = Cluster::start_with(&server_options("")).await;
         let urls: Vec<_> = cluster.routers.iter().map(|router| console_url(&router.process)).collect();
-        let link = cluster.access.ctl_with_retry(&["console", "setup"], "").await;
+        let link = cluster.endpoints.run_ctl_with_retry(&["console", "setup"], "").await;
         let fields = [
             ("token", link.trim().split_once('=').unwrap().1),
-            ("account", ANN),
+            ("account", ANN_JID),
             ("password", PASSWORD),
             ("repeated", PASSWORD),
         ];
@@ -102,9 +102,9 @@ fn console_sessions_and_login_throttle_are_shared_by_all_routers() {
         }
         assert_eq!(send(login_request(&urls[1], PASSWORD)).await.status(), 429);
         let warnings =
-            cluster.access.ctl_with_retry(&["cluster", "warnings", "--search", "login has failed"], "").await;
+            cluster.endpoints.run_ctl_with_retry(&["cluster", "warnings", "--search", "login has failed"], "").await;
         assert!(cluster.routers.iter().all(|router| warnings.contains(&router.name)), "{warnings}");
-        cluster.access.ctl_with_retry(&["user", "passwd", ANN], "another\n").await;
+        cluster.endpoints.run_ctl_with_retry(&["user", "passwd", ANN_JID], "another\n").await;
         assert_eq!(status(&urls[0]).await, 401);
     });
 }

@@ -14,13 +14,13 @@ mod xmpp;
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use vesta_client::xmpp::Element;
-use vesta_tests::deployment::{Access, DOMAIN, Options};
-use vesta_tests::player::Player;
+use vesta_tests::deployment::{DOMAIN, Endpoints, Options};
+use vesta_tests::player::TestClient;
 use vesta_tests::process::Process;
 
 const OTHER_DOMAIN: &str = "other.example";
 
-fn options(overrides: &str) -> Options {
+fn server_options(overrides: &str) -> Options {
     Options {
         hosts: vec![OTHER_DOMAIN.into()],
         ..Options::with_overrides(&format!("console.http = '127.0.0.1:0'\n{overrides}"))
@@ -28,7 +28,7 @@ fn options(overrides: &str) -> Options {
 }
 
 pub fn console_url(process: &Process) -> String {
-    let log = process.log();
+    let log = process.read_log();
     let line = log.lines().rfind(|line| line.contains("the console is open")).expect("the console listens");
     line.split('"').nth(1).expect("a URL").to_owned()
 }
@@ -38,17 +38,17 @@ fn http_client() -> reqwest::Client {
 }
 
 /// The REST API of one router, with one token.
-struct Api {
+struct ApiClient {
     url: String,
     token: String,
     http: reqwest::Client,
 }
 
-impl Api {
+impl ApiClient {
     /// Creates a token and an API client that uses it. `grant` is the role, followed by any options of `vesta ctl token create`.
-    async fn new(process: &Process, access: &Access, grant: &str) -> Self {
+    async fn new(process: &Process, access: &Endpoints, grant: &str) -> Self {
         let arguments: Vec<_> = ["--json", "token", "create", "test"].into_iter().chain(grant.split(' ')).collect();
-        let issued: Value = serde_json::from_str(&access.ctl_with_retry(&arguments, "").await).expect("JSON");
+        let issued: Value = serde_json::from_str(&access.run_ctl_with_retry(&arguments, "").await).expect("JSON");
         Self {
             url: console_url(process),
             token: issued["token"].as_str().expect("a token").into(),
@@ -85,15 +85,15 @@ impl Api {
     }
 }
 
-async fn new_user(access: &Access, name: &str, manager: usize) -> Player {
+async fn new_user(access: &Endpoints, name: &str, manager: usize) -> TestClient {
     access.add_user(&format!("{name}@{DOMAIN}")).await;
-    Player::online(name, access.client(&format!("{name}@{DOMAIN}/pc"), manager)).await
+    TestClient::new_online(name, access.client_config(&format!("{name}@{DOMAIN}/pc"), manager)).await
 }
 
 fn to_xml(element: &Element) -> String {
     String::from_utf8_lossy(&element.to_bytes("")).replace('"', "'")
 }
 
-async fn wait_for_text(player: &mut Player, words: &str) -> Element {
+async fn wait_for_text(player: &mut TestClient, words: &str) -> Element {
     player.wait_for(words, |it| to_xml(it).contains(words)).await
 }

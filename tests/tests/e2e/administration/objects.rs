@@ -2,11 +2,11 @@
 
 use reqwest::StatusCode;
 use serde_json::{Value, json};
-use vesta_tests::deployment::{Cluster, DOMAIN, Single};
-use vesta_tests::process::vesta;
-use vesta_tests::run;
+use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer};
+use vesta_tests::process::run_vesta;
+use vesta_tests::run_async_test;
 
-use super::{Api, options};
+use super::{ApiClient, server_options};
 
 /// Returns `object` with only the keys that `fields` also has.
 fn select_fields(object: &Value, fields: &Value) -> Value {
@@ -15,9 +15,9 @@ fn select_fields(object: &Value, fields: &Value) -> Value {
 
 #[test]
 fn objects_round_trip_and_patch_changes_only_the_given_fields() {
-    run(async {
-        let single = Single::start_with(&options("")).await;
-        let api = Api::new(&single.process, &single.access, "administrator").await;
+    run_async_test(async {
+        let single = SingleServer::start_with(&server_options("")).await;
+        let api = ApiClient::new(&single.process, &single.endpoints, "administrator").await;
         let (romeo, room) = (format!("romeo@{DOMAIN}"), format!("garden@rooms.{DOMAIN}"));
         let (groups, nodes) = (format!("/domains/{DOMAIN}/groups"), format!("/domains/{DOMAIN}/nodes"));
         let new_room = json!({
@@ -92,7 +92,7 @@ fn objects_round_trip_and_patch_changes_only_the_given_fields() {
     });
 }
 
-async fn check_lists(api: &Api) {
+async fn check_list_routes(api: &ApiClient) {
     let owner = format!("anna@{DOMAIN}");
     for name in ["hannah", "anna", "joann_a", "bob"] {
         api.request_ok(
@@ -142,27 +142,28 @@ async fn check_lists(api: &Api) {
 
 #[test]
 fn lists_support_totals_sorting_and_search_on_sqlite() {
-    run(async {
-        let single = Single::start_with(&options("")).await;
-        check_lists(&Api::new(&single.process, &single.access, "administrator").await).await;
+    run_async_test(async {
+        let single = SingleServer::start_with(&server_options("")).await;
+        check_list_routes(&ApiClient::new(&single.process, &single.endpoints, "administrator").await).await;
     });
 }
 
 #[test]
 fn lists_support_totals_sorting_and_search_on_postgres() {
-    run(async {
-        let cluster = Cluster::start_with(&options("")).await;
-        check_lists(&Api::new(&cluster.routers[0].process, &cluster.access, "administrator").await).await;
+    run_async_test(async {
+        let cluster = Cluster::start_with(&server_options("")).await;
+        check_list_routes(&ApiClient::new(&cluster.routers[0].process, &cluster.endpoints, "administrator").await)
+            .await;
     });
 }
 
 #[test]
 fn ctl_runs_the_same_command_with_and_without_json() {
-    run(async {
-        let single = Single::start_with(&options("modules.invitations.accounts = 'administrators'")).await;
-        let (access, data) = (&single.access, single.access.admin_data_directory.to_str().expect("a path"));
-        let ctl = async |line: &str| access.ctl_with_retry(&Vec::from_iter(line.split(' ')), "").await;
-        let api = Api::new(&single.process, access, "administrator").await;
+    run_async_test(async {
+        let single = SingleServer::start_with(&server_options("modules.invitations.accounts = 'administrators'")).await;
+        let (access, data) = (&single.endpoints, single.endpoints.admin_data_directory.to_str().expect("a path"));
+        let ctl = async |line: &str| access.run_ctl_with_retry(&Vec::from_iter(line.split(' ')), "").await;
+        let api = ApiClient::new(&single.process, access, "administrator").await;
         for (name, json) in [("plain", ""), ("json", "--json ")] {
             for (command, line) in [
                 ("group.create", format!("group create {DOMAIN} {name}")),
@@ -184,7 +185,7 @@ fn ctl_runs_the_same_command_with_and_without_json() {
 
         let (room, owner) = (format!("secret@rooms.{DOMAIN}"), format!("romeo@{DOMAIN}"));
         let refused =
-            vesta(&["ctl", "--data", data, "room", "create", &room, "--owner", &owner, "membersOnly=1"], "").await;
+            run_vesta(&["ctl", "--data", data, "room", "create", &room, "--owner", &owner, "membersOnly=1"], "").await;
         assert!(refused.stderr.contains("there is no setting \"membersOnly\""), "{}", refused.stderr);
         let misspelt = json!({ "room": room, "owner": [owner], "settings": ["membersOnly=1"] });
         assert_eq!(api.request("POST /rooms", misspelt).await.0, StatusCode::BAD_REQUEST);
@@ -194,9 +195,9 @@ fn ctl_runs_the_same_command_with_and_without_json() {
 
 #[test]
 fn a_refused_request_changes_no_room_and_reveals_no_password() {
-    run(async {
-        let single = Single::start_with(&options("")).await;
-        let api = Api::new(&single.process, &single.access, "administrator").await;
+    run_async_test(async {
+        let single = SingleServer::start_with(&server_options("")).await;
+        let api = ApiClient::new(&single.process, &single.endpoints, "administrator").await;
         let (room, owner, long) = (format!("garden@rooms.{DOMAIN}"), [format!("romeo@{DOMAIN}")], "x".repeat(20_000));
         let is_refused = async |route: &str, body| api.request(route, body).await.0.is_client_error();
         for (name, value) in [("subject", json!(long)), ("persistent", json!(false))] {
@@ -214,6 +215,8 @@ fn a_refused_request_changes_no_room_and_reveals_no_password() {
         assert_eq!(api.get(&path).await, before);
         assert!(is_refused(&format!("GET {path}/settings?with_password=true"), Value::Null).await);
         assert!(!api.get("/audit").await.to_string().contains("nightingale"));
-        assert!(single.access.ctl_with_retry(&["room", "show", &room], "").await.contains("roomsecret=nightingale"));
+        assert!(
+            single.endpoints.run_ctl_with_retry(&["room", "show", &room], "").await.contains("roomsecret=nightingale")
+        );
     });
 }

@@ -1,9 +1,9 @@
 //! Tests that command output escapes user-supplied text (threat T60).
 
 use serde_json::Value;
-use vesta_tests::deployment::{DOMAIN, Single};
-use vesta_tests::process::vesta;
-use vesta_tests::run;
+use vesta_tests::deployment::{DOMAIN, SingleServer};
+use vesta_tests::process::run_vesta;
+use vesta_tests::run_async_test;
 
 const TEXT_WITH_CONTROLS: &str = "a\nforged\trow\u{9b}2J\u{202e}\u{2028}z";
 const ESCAPED_TEXT: &str = r"a\nforged\trow\u{9b}2J\u{202e}\u{2028}z";
@@ -14,12 +14,12 @@ fn assert_escaped(output: &str) {
 
 #[test]
 fn user_text_cannot_forge_rows_or_inject_terminal_escapes() {
-    run(async {
-        let server = Single::start().await;
-        let ctl = async |arguments: &[&str]| server.access.ctl_with_retry(arguments, "").await;
+    run_async_test(async {
+        let server = SingleServer::start().await;
+        let ctl = async |arguments: &[&str]| server.endpoints.run_ctl_with_retry(arguments, "").await;
         let (service, owner) = (format!("rooms.{DOMAIN}"), format!("romeo@{DOMAIN}"));
         let [garden, plain] = ["garden", "plain"].map(|name| format!("{name}@{service}"));
-        server.access.add_user(&owner).await;
+        server.endpoints.add_user(&owner).await;
         for (room, title) in [(&garden, TEXT_WITH_CONTROLS), (&plain, "Caf\u{e9} \\ \"2\"")] {
             ctl(&["room", "create", room, "--owner", &owner, &format!("roomname={title}")]).await;
         }
@@ -41,7 +41,7 @@ fn user_text_cannot_forge_rows_or_inject_terminal_escapes() {
             &["cluster", "decommission", TEXT_WITH_CONTROLS],
             &["--json", "webhook", "remove", TEXT_WITH_CONTROLS],
         ] {
-            let output = server.access.ctl(arguments, "").await;
+            let output = server.endpoints.run_ctl(arguments, "").await;
             assert_escaped(&(output.stdout + &output.stderr));
         }
     });
@@ -49,7 +49,7 @@ fn user_text_cannot_forge_rows_or_inject_terminal_escapes() {
 
 #[test]
 fn an_import_report_escapes_imported_text() {
-    run(async {
+    run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
         let (file, data) = (directory.path().join("users.csv"), directory.path().join("data"));
         std::fs::write(
@@ -59,7 +59,7 @@ fn an_import_report_escapes_imported_text() {
         .unwrap();
         let arguments = ["import", "csv", file.to_str().unwrap(), "--data", data.to_str().unwrap()];
         for options in [&[][..], &["--json"]] {
-            let report = vesta(&[&arguments, options].concat(), "").await.expect_success();
+            let report = run_vesta(&[&arguments, options].concat(), "").await.expect_success();
             assert!(report.contains("forged"), "{report}");
             assert_escaped(&report);
         }

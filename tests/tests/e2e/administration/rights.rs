@@ -3,23 +3,23 @@
 
 use reqwest::StatusCode;
 use serde_json::{Value, json};
-use vesta_tests::deployment::{Cluster, DOMAIN, Options, PASSWORD, Single};
-use vesta_tests::process::vesta;
-use vesta_tests::run;
+use vesta_tests::deployment::{Cluster, DOMAIN, Options, PASSWORD, SingleServer};
+use vesta_tests::process::run_vesta;
+use vesta_tests::run_async_test;
 
-use super::{Api, OTHER_DOMAIN, console_url, http_client, options};
-use crate::plugins::ctl;
+use super::{ApiClient, OTHER_DOMAIN, console_url, http_client, server_options};
+use crate::plugins::run_ctl;
 
-const ANN: &str = "ann@vesta.example";
+const ANN_JID: &str = "ann@vesta.example";
 
 /// Logs in to the console, and returns the cookie and an API token that was created there.
-async fn log_in(url: &str) -> (String, Api) {
+async fn log_in(url: &str) -> (String, ApiClient) {
     let post = |path: &str, fields: &[(&str, &str)]| {
         http_client()
             .post(format!("{url}{path}"))
             .body(url::form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish())
     };
-    let response = post("/login", &[("account", ANN), ("password", PASSWORD)]).send().await.expect("a response");
+    let response = post("/login", &[("account", ANN_JID), ("password", PASSWORD)]).send().await.expect("a response");
     let cookie =
         response.headers()["set-cookie"].to_str().expect("text").split(';').next().expect("a cookie").to_owned();
     let page = async |request: reqwest::RequestBuilder| {
@@ -30,16 +30,16 @@ async fn log_in(url: &str) -> (String, Api) {
     let created =
         page(post("/run/token.create", &[("_csrf", csrf), ("name", "mine"), ("role", "administrator")])).await;
     let token = created[created.find("vesta_").expect("a token")..][..70].to_owned();
-    (cookie, Api { url: url.into(), token, http: http_client() })
+    (cookie, ApiClient { url: url.into(), token, http: http_client() })
 }
 
 #[test]
 fn revoked_console_sessions_and_tokens_stay_invalid_after_access_is_restored() {
-    run(async {
-        let cluster = Cluster::start_with(&options("")).await;
-        let (access, url) = (&cluster.access, console_url(&cluster.routers[1].process));
-        access.add_user(ANN).await;
-        ctl(access, &format!("role grant {ANN} administrator")).await;
+    run_async_test(async {
+        let cluster = Cluster::start_with(&server_options("")).await;
+        let (access, url) = (&cluster.endpoints, console_url(&cluster.routers[1].process));
+        access.add_user(ANN_JID).await;
+        run_ctl(access, &format!("role grant {ANN_JID} administrator")).await;
         for (commands, expected) in [
             (&["user unlock ANN", "role grant ANN administrator"][..], 200),
             (&["user lock ANN", "user unlock ANN"], 401),
@@ -49,7 +49,10 @@ fn revoked_console_sessions_and_tokens_stay_invalid_after_access_is_restored() {
             let (cookie, api) = log_in(&url).await;
             for command in commands {
                 access
-                    .ctl_with_retry(&Vec::from_iter(command.replace("ANN", ANN).split(' ')), &format!("{PASSWORD}\n"))
+                    .run_ctl_with_retry(
+                        &Vec::from_iter(command.replace("ANN", ANN_JID).split(' ')),
+                        &format!("{PASSWORD}\n"),
+                    )
                     .await;
             }
             let page = http_client().get(format!("{url}/users")).header("cookie", cookie).send().await.unwrap();
@@ -61,70 +64,72 @@ fn revoked_console_sessions_and_tokens_stay_invalid_after_access_is_restored() {
 
 #[test]
 fn child_token_expires_and_is_revoked_with_its_parent() {
-    run(async {
-        let server = Single::start_with(&options("")).await;
-        let parent = Api::new(&server.process, &server.access, "administrator --lifetime 1h").await;
+    run_async_test(async {
+        let server = SingleServer::start_with(&server_options("")).await;
+        let parent = ApiClient::new(&server.process, &server.endpoints, "administrator --lifetime 1h").await;
         let first = parent.get("/tokens").await["items"][0].take();
         let (request, mut chain) =
             (json!({ "name": "child", "role": "administrator", "lifetime": "3000d" }), vec![parent]);
         while let (StatusCode::OK, issued) = chain[chain.len() - 1].request("POST /tokens", request.clone()).await {
-            chain.push(Api {
+            chain.push(ApiClient {
                 url: chain[0].url.clone(),
                 token: issued["token"].as_str().unwrap().into(),
                 http: http_client(),
             });
         }
         assert_eq!(chain[0].get_field_values("/tokens", "expires").await, [first["expires"].as_str().unwrap(); 8]);
-        ctl(&server.access, &format!("token revoke {}", first["id"].as_str().unwrap())).await;
+        run_ctl(&server.endpoints, &format!("token revoke {}", first["id"].as_str().unwrap())).await;
         for api in &chain {
             assert_eq!(api.request("GET /users", Value::Null).await.0, 401);
         }
-        assert!(!ctl(&server.access, "token list").await.contains("child"));
+        assert!(!run_ctl(&server.endpoints, "token list").await.contains("child"));
     });
 }
 
 #[test]
 fn account_privileged_by_a_setting_cannot_be_changed_by_a_lower_role() {
-    run(async {
-        let server = Single::start_with(&options("")).await;
-        let (access, password) = (&server.access, json!({ "password": "taken over" }));
-        let manager = Api::new(&server.process, access, "user-manager").await;
-        let tenant = Api::new(&server.process, access, &format!("administrator --domain {DOMAIN}")).await;
-        let passwd = async |api: &Api| api.request(&format!("PUT /users/{ANN}/password"), password.clone()).await.0;
-        access.add_user(ANN).await;
+    run_async_test(async {
+        let server = SingleServer::start_with(&server_options("")).await;
+        let (access, password) = (&server.endpoints, json!({ "password": "taken over" }));
+        let manager = ApiClient::new(&server.process, access, "user-manager").await;
+        let tenant = ApiClient::new(&server.process, access, &format!("administrator --domain {DOMAIN}")).await;
+        let passwd =
+            async |api: &ApiClient| api.request(&format!("PUT /users/{ANN_JID}/password"), password.clone()).await.0;
+        access.add_user(ANN_JID).await;
         for key in ["modules.muc.administrators", "modules.pubsub.administrators"] {
-            ctl(access, &format!("setting set {key} {ANN},vacant@{DOMAIN} --domain {DOMAIN}")).await;
+            run_ctl(access, &format!("setting set {key} {ANN_JID},vacant@{DOMAIN} --domain {DOMAIN}")).await;
             assert_eq!(passwd(&manager).await, 403, "{key}");
             let vacant = json!({ "account": format!("vacant@{DOMAIN}"), "password": "mine" });
             assert_eq!(manager.request("POST /users", vacant).await.0, 403, "{key}");
             let invited = json!({ "invited": format!("vacant@{DOMAIN}") });
             assert_eq!(manager.request("POST /invitations", invited).await.0, 403, "{key}");
             let switch = key.replace("administrators", "enabled");
-            ctl(access, &format!("setting set {switch} false --domain {DOMAIN}")).await;
+            run_ctl(access, &format!("setting set {switch} false --domain {DOMAIN}")).await;
             assert_eq!(passwd(&manager).await, 403, "{switch}");
             assert_eq!(passwd(&tenant).await, 200, "{key}");
-            ctl(access, &format!("setting reset {key} --domain {DOMAIN}")).await;
+            run_ctl(access, &format!("setting reset {key} --domain {DOMAIN}")).await;
         }
         assert_eq!(passwd(&manager).await, 200);
 
         let (route, stranger) =
             ("PUT /settings/modules.muc.administrators", json!({ "value": format!("ben@{OTHER_DOMAIN}") }));
         assert_eq!(tenant.request(route, stranger).await.0, 403);
-        ctl(access, &format!("setting set modules.muc.administrators {ANN} --domain {OTHER_DOMAIN}")).await;
+        run_ctl(access, &format!("setting set modules.muc.administrators {ANN_JID} --domain {OTHER_DOMAIN}")).await;
         assert_eq!(passwd(&tenant).await, 403);
     });
 }
 
 #[test]
 fn two_hosts_cannot_claim_the_same_service_domain() {
-    run(async {
+    run_async_test(async {
         let eu = format!("eu.{DOMAIN}");
-        let server = Single::start_with(&Options { hosts: vec![eu.clone()], ..options("") }).await;
-        let tenant = Api::new(&server.process, &server.access, &format!("administrator --domain {DOMAIN}")).await;
+        let server = SingleServer::start_with(&Options { hosts: vec![eu.clone()], ..server_options("") }).await;
+        let tenant =
+            ApiClient::new(&server.process, &server.endpoints, &format!("administrator --domain {DOMAIN}")).await;
         let claim = async |name: &str| {
             tenant.request("PUT /settings/modules.muc.additional_services", json!({ "value": name })).await
         };
-        ctl(&server.access, &format!("setting set modules.muc.enabled false --domain {eu}")).await;
+        run_ctl(&server.endpoints, &format!("setting set modules.muc.enabled false --domain {eu}")).await;
         for name in ["rooms.eu", "ROOMS.EU", "pubsub.eu", "eu", "pubsub"] {
             let (status, problem) = claim(name).await;
             assert!(
@@ -134,7 +139,7 @@ fn two_hosts_cannot_claim_the_same_service_domain() {
         }
         assert_eq!(claim("rooms.eu.").await.0, 400);
         assert_eq!(claim("rooms.us").await.0, 200);
-        let refused = server.access.ctl(&["domain", "add", &format!("us.{DOMAIN}")], "").await;
+        let refused = server.endpoints.run_ctl(&["domain", "add", &format!("us.{DOMAIN}")], "").await;
         assert!(refused.stderr.contains("cannot be a service of"), "{refused:?}");
 
         let file = server.directory().join("checked.toml");
@@ -145,7 +150,7 @@ fn two_hosts_cannot_claim_the_same_service_domain() {
                 "[[hosts]]\ndomain = 'a.test'\nmodules.muc.additional_services = {services}\n[[hosts]]\ndomain = '{other}.a.test'"
             );
             std::fs::write(&file, hosts).unwrap();
-            let checked = vesta(&["config", "check", file.to_str().unwrap()], "").await;
+            let checked = run_vesta(&["config", "check", file.to_str().unwrap()], "").await;
             assert_eq!(checked.code == Some(0), is_good, "{services}: {checked:?}");
         }
     });
@@ -153,30 +158,30 @@ fn two_hosts_cannot_claim_the_same_service_domain() {
 
 #[test]
 fn service_domain_with_stored_data_cannot_move_to_another_host() {
-    run(async {
-        let server = Single::start_with(&options("")).await;
-        let (access, eu) = (&server.access, format!("eu.{DOMAIN}"));
-        let tenant = Api::new(&server.process, access, &format!("administrator --domain {DOMAIN}")).await;
+    run_async_test(async {
+        let server = SingleServer::start_with(&server_options("")).await;
+        let (access, eu) = (&server.endpoints, format!("eu.{DOMAIN}"));
+        let tenant = ApiClient::new(&server.process, access, &format!("administrator --domain {DOMAIN}")).await;
         let claim = async |name: &str| {
             tenant.request("PUT /settings/modules.muc.additional_services", json!({ "value": name })).await.0
         };
-        let refusal = async |command: String| access.ctl(&Vec::from_iter(command.split(' ')), "").await.stderr;
-        access.add_user(ANN).await;
-        ctl(access, &format!("domain add {eu}")).await;
-        ctl(access, &format!("room create den@rooms.{eu} --owner {ANN}")).await;
-        ctl(access, &format!("pubsub create pubsub.{eu} news")).await;
-        ctl(access, &format!("setting set modules.muc.enabled false --domain {eu}")).await;
+        let refusal = async |command: String| access.run_ctl(&Vec::from_iter(command.split(' ')), "").await.stderr;
+        access.add_user(ANN_JID).await;
+        run_ctl(access, &format!("domain add {eu}")).await;
+        run_ctl(access, &format!("room create den@rooms.{eu} --owner {ANN_JID}")).await;
+        run_ctl(access, &format!("pubsub create pubsub.{eu} news")).await;
+        run_ctl(access, &format!("setting set modules.muc.enabled false --domain {eu}")).await;
         assert!(refusal(format!("domain remove {eu}")).await.contains("den@rooms."));
         assert!(refusal(format!("domain add rooms.{eu}")).await.contains("holds data of"));
-        ctl(access, &format!("setting reset modules.muc.enabled --domain {eu}")).await;
-        ctl(access, &format!("room close den@rooms.{eu}")).await;
+        run_ctl(access, &format!("setting reset modules.muc.enabled --domain {eu}")).await;
+        run_ctl(access, &format!("room close den@rooms.{eu}")).await;
 
         // A disabled module claims the service domain, and would take it over once the other host is removed.
-        ctl(access, &format!("setting set modules.muc.enabled false --domain {DOMAIN}")).await;
+        run_ctl(access, &format!("setting set modules.muc.enabled false --domain {DOMAIN}")).await;
         assert_eq!(claim("pubsub.eu").await, 200);
         assert!(refusal(format!("domain remove {eu}")).await.contains("holds data of"));
         assert_eq!(claim("chat").await, 200);
-        ctl(access, &format!("domain remove {eu}")).await;
+        run_ctl(access, &format!("domain remove {eu}")).await;
         assert_eq!(claim("pubsub.eu").await, 409);
         assert_eq!(claim("rooms.eu").await, 200);
     });
@@ -184,36 +189,40 @@ fn service_domain_with_stored_data_cannot_move_to_another_host() {
 
 #[test]
 fn invitation_is_revoked_when_its_issuer_loses_access() {
-    run(async {
-        let server = Single::start_with(&options("")).await;
-        let (access, url) = (&server.access, console_url(&server.process));
-        ctl(access, "setting set modules.invitations.accounts administrators").await;
-        access.add_user(ANN).await;
+    run_async_test(async {
+        let server = SingleServer::start_with(&server_options("")).await;
+        let (access, url) = (&server.endpoints, console_url(&server.process));
+        run_ctl(access, "setting set modules.invitations.accounts administrators").await;
+        access.add_user(ANN_JID).await;
         for commands in [&["user lock ANN", "user unlock ANN"][..], &["role revoke ANN"], &["user remove ANN"]] {
-            ctl(access, &format!("role grant {ANN} administrator")).await;
+            run_ctl(access, &format!("role grant {ANN_JID} administrator")).await;
             let api = log_in(&url).await.1;
             assert_eq!(api.request("POST /invitations", json!({ "invited": OTHER_DOMAIN })).await.0, 200);
-            assert!(ctl(access, &format!("invite list {OTHER_DOMAIN}")).await.contains(ANN));
+            assert!(run_ctl(access, &format!("invite list {OTHER_DOMAIN}")).await.contains(ANN_JID));
             for command in commands {
-                ctl(access, &command.replace("ANN", ANN)).await;
+                run_ctl(access, &command.replace("ANN", ANN_JID)).await;
             }
-            assert_eq!(ctl(access, &format!("invite list {OTHER_DOMAIN}")).await, "", "{commands:?}");
+            assert_eq!(run_ctl(access, &format!("invite list {OTHER_DOMAIN}")).await, "", "{commands:?}");
         }
     });
 }
 
 #[test]
-fn a_refused_change_of_provider_changes_nothing() {
-    run(async {
-        let server = Single::start_with(&options("")).await;
-        let access = &server.access;
-        access.add_user(ANN).await;
-        ctl(access, &format!("role grant {ANN} administrator")).await;
-        let (api, route) = (log_in(&console_url(&server.process)).await.1, format!("PUT /users/{ANN}/provider"));
+fn rejected_provider_change_has_no_effect() {
+    run_async_test(async {
+        let server = SingleServer::start_with(&server_options("")).await;
+        let access = &server.endpoints;
+        access.add_user(ANN_JID).await;
+        run_ctl(access, &format!("role grant {ANN_JID} administrator")).await;
+        let (api, route) = (log_in(&console_url(&server.process)).await.1, format!("PUT /users/{ANN_JID}/provider"));
         let (status, problem) = api.request(&route, json!({ "provider": "internal", "password": PASSWORD })).await;
         assert!(status == 400 && problem.to_string().contains("your own account"), "{problem}");
         assert!(
-            access.ctl(&["user", "set-provider", ANN, "ldap"], "").await.stderr.contains("not among the providers")
+            access
+                .run_ctl(&["user", "set-provider", ANN_JID, "ldap"], "")
+                .await
+                .stderr
+                .contains("not among the providers")
         );
         assert_eq!(api.request("GET /roles", Value::Null).await.0, 200);
     });

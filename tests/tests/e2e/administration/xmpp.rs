@@ -1,15 +1,15 @@
 //! Tests service administration through ad-hoc commands (XEP-0133).
 
-use vesta_tests::deployment::{DOMAIN, Single};
-use vesta_tests::player::Player;
-use vesta_tests::run;
+use vesta_tests::deployment::{DOMAIN, SingleServer};
+use vesta_tests::player::TestClient;
+use vesta_tests::run_async_test;
 
-use super::{new_user, options, to_xml, wait_for_text};
+use super::{new_user, server_options, to_xml, wait_for_text};
 
 const COMMANDS_NS: &str = "http://jabber.org/protocol/commands";
 
 /// Executes an ad-hoc command and returns the response's XML. Without `fields`, no form is submitted, so the command is only started.
-async fn execute_ad_hoc_command(player: &mut Player, name: &str, fields: Option<&[(&str, &str)]>) -> String {
+async fn execute_ad_hoc_command(player: &mut TestClient, name: &str, fields: Option<&[(&str, &str)]>) -> String {
     let field = |(name, value): &(&str, &str)| format!("<field var='{name}'><value>{value}</value></field>");
     let form = fields.map(|fields| {
         format!("<x xmlns='jabber:x:data' type='submit'>{}</x>", String::from_iter(fields.iter().map(field)))
@@ -21,7 +21,7 @@ async fn execute_ad_hoc_command(player: &mut Player, name: &str, fields: Option<
     to_xml(&player.send_iq(&format!("type='set' to='{DOMAIN}'"), &command).await)
 }
 
-async fn list_commands(player: &mut Player) -> String {
+async fn list_commands(player: &mut TestClient) -> String {
     to_xml(
         &player
             .send_iq(
@@ -34,10 +34,11 @@ async fn list_commands(player: &mut Player) -> String {
 
 #[test]
 fn only_administrators_can_run_admin_commands() {
-    run(async {
-        let mut server = Single::start_with(&options("administration.admins = ['ann@vesta.example']")).await;
+    run_async_test(async {
+        let mut server =
+            SingleServer::start_with(&server_options("administration.admins = ['ann@vesta.example']")).await;
         let (mut ann, mut romeo) =
-            (new_user(&server.access, "ann", 0).await, new_user(&server.access, "romeo", 0).await);
+            (new_user(&server.endpoints, "ann", 0).await, new_user(&server.endpoints, "romeo", 0).await);
         assert!(!list_commands(&mut romeo).await.contains("admin#"));
         let offered = list_commands(&mut ann).await;
         let names: Vec<_> = offered.split("admin#").skip(1).map(|rest| rest.split('\'').next().unwrap()).collect();

@@ -3,18 +3,18 @@
 use std::net::SocketAddr;
 
 use tokio::net::TcpStream;
-use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
+use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
 use vesta_tests::pki::Ca;
 use vesta_tests::process::{Process, ProcessOptions, system_program};
 use vesta_tests::raw::RawConnection;
-use vesta_tests::{http, run, until};
+use vesta_tests::{http, poll_until, run_async_test};
 
 use super::{
-    ROOM, groupchat_xml, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_state,
+    ROOM, groupchat_xml, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_bridge_status,
     wait_until_connected, world_writable_directory, write_file,
 };
-use crate::federation::user::{User, xml};
-use crate::plugins::{ctl, online};
+use crate::federation::user::{User, to_xml};
+use crate::plugins::{online_users, run_ctl};
 
 async fn connect_irc_user(address: SocketAddr, nick: &str) -> RawConnection<TcpStream> {
     let mut irc = RawConnection::connect(address).await;
@@ -27,7 +27,7 @@ async fn connect_irc_user(address: SocketAddr, nick: &str) -> RawConnection<TcpS
 
 #[test]
 fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
-    run(async {
+    run_async_test(async {
         let (directory, plain, tls) = (world_writable_directory(), free_address(None), free_address(None));
         let (path, ca) = (directory.path(), Ca::new(directory.path(), "ca"));
         ca.issue_for_loopback(path);
@@ -44,27 +44,27 @@ fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
             "components.listen = ['{}']\n[[bridges.irc]]\ncomponent.domain = 'irc.{DOMAIN}'\nurl = 'ircs://{tls}'\nca_file = {:?}\n\
              line_interval = '20ms'\nlinks = [{{ room = '{ROOM}', channel = '#cell' }}]",
             free_address(None),
-            ca.file
+            ca.certificate_path
         );
-        let mut single = Single::start_with(&Options::with_overrides(&options)).await;
-        wait_for_state(&single.access, "the missing room to be reported", |it| {
+        let mut single = SingleServer::start_with(&Options::with_overrides(&options)).await;
+        wait_for_bridge_status(&single.endpoints, "the missing room to be reported", |it| {
             it["description"].as_str().is_some_and(|it| it.contains("cannot join the room"))
         })
         .await;
-        ctl(&single.access, &format!("room create {ROOM} --owner prince@{DOMAIN} changesubject=1")).await;
-        wait_until_connected(&single.access).await;
+        run_ctl(&single.endpoints, &format!("room create {ROOM} --owner prince@{DOMAIN} changesubject=1")).await;
+        wait_until_connected(&single.endpoints).await;
         let ([mut romeo], mut friar) =
-            (online(&single.access, ["romeo"]).await, connect_irc_user(plain, "Friar").await);
+            (online_users(&single.endpoints, ["romeo"]).await, connect_irc_user(plain, "Friar").await);
         romeo.join_room(ROOM, "romeo").await;
         friar.read_until("* romeo has joined").await;
         let from_friar = format!("from='{ROOM}/Friar'");
-        romeo.expect(&["<presence", &from_friar]).await;
+        romeo.expect_stanza(&["<presence", &from_friar]).await;
 
         friar.send(b"PRIVMSG #cell :\x0304caf\xe9 <&\x07\r\nPRIVMSG #cell :\x01ACTION prays\x01\r\nTOPIC #cell :Herbs\r\nPRIVMSG xmpp :romeo: psst\r\n").await;
-        romeo.expect(&[&from_friar, ">café &lt;&amp;<"]).await;
-        romeo.expect(&[&from_friar, ">/me prays<"]).await;
-        romeo.expect(&["<subject>Herbs<"]).await;
-        romeo.expect(&[&from_friar, "type='chat'", ">psst<"]).await;
+        romeo.expect_stanza(&[&from_friar, ">café &lt;&amp;<"]).await;
+        romeo.expect_stanza(&[&from_friar, ">/me prays<"]).await;
+        romeo.expect_stanza(&["<subject>Herbs<"]).await;
+        romeo.expect_stanza(&[&from_friar, "type='chat'", ">psst<"]).await;
 
         romeo.send(groupchat_xml("1", &format!("<body>one&#13;QUIT :bye&#10;{}end</body>", "é".repeat(500))));
         romeo.send(groupchat_xml("2", "<body>/me sighs</body>"));
@@ -86,28 +86,31 @@ fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
             "{text}"
         );
         friar.send("NICK Laurence\r\n").await;
-        romeo.expect(&[&from_friar, "type='unavailable'"]).await;
-        romeo.expect(&["<presence", &format!("from='{ROOM}/Laurence'")]).await;
+        romeo.expect_stanza(&[&from_friar, "type='unavailable'"]).await;
+        romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/Laurence'")]).await;
 
         ngircd.kill().await;
-        romeo.expect(&[&format!("from='{ROOM}/Laurence'"), "type='unavailable'"]).await;
-        wait_for_state(&single.access, "the outage to be reported", |it| it["status"] == "failing").await;
+        romeo.expect_stanza(&[&format!("from='{ROOM}/Laurence'"), "type='unavailable'"]).await;
+        wait_for_bridge_status(&single.endpoints, "the outage to be reported", |it| it["status"] == "failing").await;
         let _ngircd = launch_system_program("ngircd", &arguments, path, tls).await;
         let mut namesake = connect_irc_user(plain, "romeo").await;
-        romeo.expect(&["<presence", &format!("from='{ROOM}/romeo|irc'")]).await;
-        assert_eq!(romeo.unmatched.iter().filter(|it| xml(it).contains("sighs")).count(), 1);
+        romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/romeo|irc'")]).await;
+        assert_eq!(romeo.unmatched_stanzas.iter().filter(|it| to_xml(it).contains("sighs")).count(), 1);
 
         single.process.kill().await;
         single.restart().await;
-        let mut romeo = User::online(single.access.client(&romeo.bare_jid, 0)).await;
+        let mut romeo = User::new_online(single.endpoints.client_config(&romeo.bare_jid, 0)).await;
         romeo.join_room(ROOM, "montague").await;
-        romeo.expect(&["<presence", &format!("from='{ROOM}/romeo'")]).await;
+        romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/romeo'")]).await;
         namesake.send("PRIVMSG #cell :again\r\nPART #cell\r\n").await;
-        romeo.expect(&[">again<"]).await;
-        romeo.expect(&[&format!("from='{ROOM}/romeo'"), "type='unavailable'"]).await;
+        romeo.expect_stanza(&[">again<"]).await;
+        romeo.expect_stanza(&[&format!("from='{ROOM}/romeo'"), "type='unavailable'"]).await;
         assert_eq!(
-            http::metric(single.http, &format!("vesta_bridge_connected{{bridge=\"irc.{DOMAIN}\",side=\"remote\"}}"))
-                .await,
+            http::fetch_metric(
+                single.http_address,
+                &format!("vesta_bridge_connected{{bridge=\"irc.{DOMAIN}\",side=\"remote\"}}")
+            )
+            .await,
             Some(1)
         );
     });
@@ -116,7 +119,7 @@ fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
 #[test]
 #[ignore = "needs InspIRCd and Atheme: tests/run --full bridges"]
 fn the_bridge_logs_in_with_sasl() {
-    run(async {
+    run_async_test(async {
         let (directory, clients, link) = (world_writable_directory(), free_address(None), free_address(None));
         let (path, link_port) = (directory.path(), link.port());
         let modules = ["cap", "sasl", "services_account", "spanningtree"]
@@ -181,7 +184,7 @@ fn the_bridge_logs_in_with_sasl() {
             &ProcessOptions::default(),
         );
         let mut owner = connect_irc_user(clients, "relay").await;
-        Box::pin(until("the services", async || {
+        Box::pin(poll_until("the services", async || {
             owner.send("ISON NickServ\r\nPING :asked\r\n").await;
             owner.read_until(":asked").await.contains(":NickServ").then_some(())
         }))
@@ -195,14 +198,14 @@ fn the_bridge_logs_in_with_sasl() {
         )
         .await;
         let mut bridge = start_bridge("irc", &file);
-        wait_for_state(&single.access, "the refusal", |it| {
+        wait_for_bridge_status(&single.endpoints, "the refusal", |it| {
             it["description"].as_str().is_some_and(|it| it.contains("the login is refused"))
         })
         .await;
         bridge.kill().await;
         std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("wrong", "sesame-1234")).unwrap();
         let _bridge = start_bridge("irc", &file);
-        wait_until_connected(&single.access).await;
+        wait_until_connected(&single.endpoints).await;
         owner.send("WHOIS xmpp\r\n").await;
         assert!(owner.read_until(" 318 ").await.contains("xmpp relay :is logged in as"));
     });

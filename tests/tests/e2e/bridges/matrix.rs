@@ -4,16 +4,16 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use vesta_tests::deployment::free_address;
-use vesta_tests::process::{run_program, vesta};
-use vesta_tests::{http, run, until};
+use vesta_tests::process::{run_program, run_vesta};
+use vesta_tests::{http, poll_until, run_async_test};
 use vesta_xmpp::{Element, ns};
 
 use super::{
-    ROOM, groupchat_xml, launch, start_bridge, start_server_with_bridge_config, wait_for_state, wait_until_connected,
-    world_writable_directory, write_file,
+    ROOM, groupchat_xml, launch, start_bridge, start_server_with_bridge_config, wait_for_bridge_status,
+    wait_until_connected, world_writable_directory, write_file,
 };
-use crate::federation::user::{User, xml};
-use crate::plugins::online;
+use crate::federation::user::{User, to_xml};
+use crate::plugins::online_users;
 
 const IMAGE_BYTES: &[u8] = b"\x89PNG and so on";
 
@@ -58,8 +58,8 @@ impl MatrixUser {
     }
 
     /// Waits for an event whose JSON contains all these parts, and returns the newest such event.
-    async fn expect(&self, parts: &[&str]) -> Value {
-        until(&format!("{parts:?}"), async || {
+    async fn wait_for_event(&self, parts: &[&str]) -> Value {
+        poll_until(&format!("{parts:?}"), async || {
             self.events().await.into_iter().find(|it| parts.iter().all(|part| it.to_string().contains(part)))
         })
         .await
@@ -73,7 +73,7 @@ fn stanza_id(message: &Element) -> &str {
 #[test]
 #[ignore = "needs Synapse: tests/run --full bridges"]
 fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
-    run(async {
+    run_async_test(async {
         let (directory, homeserver, listen) = (world_writable_directory(), free_address(None), free_address(None));
         let keys = format!(
             "url = 'http://{homeserver}'\nserver_name = 'matrix.test'\ntoken = 'sixteen bytes or more'\nlisten = '{listen}'\nprivate_ranges = ['127.0.0.1']\n\
@@ -83,7 +83,7 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
         let registration = write_file(
             path,
             "bridge.yaml",
-            &vesta(&["bridge", "matrix", "--config", &file, "--registration"], "").await.expect_success(),
+            &run_vesta(&["bridge", "matrix", "--config", &file, "--registration"], "").await.expect_success(),
         );
         let fast = json!({ "per_second": 1000, "burst_count": 1000 });
         let config = json!({
@@ -116,7 +116,7 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
             .unwrap()
             .into();
         let _bridge = start_bridge("matrix", &file);
-        wait_for_state(&single.access, "the advice", |it| {
+        wait_for_bridge_status(&single.endpoints, "the advice", |it| {
             it["description"].as_str().is_some_and(|it| it.contains("Invite @_xmpp_bridge:matrix.test"))
         })
         .await;
@@ -127,23 +127,24 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
                 json!({ "user_id": "@_xmpp_bridge:matrix.test" }),
             )
             .await;
-        wait_until_connected(&single.access).await;
-        let [mut romeo] = online(&single.access, ["romeo"]).await;
+        wait_until_connected(&single.endpoints).await;
+        let [mut romeo] = online_users(&single.endpoints, ["romeo"]).await;
         romeo.join_room(ROOM, "Romeo").await;
 
         // Messages and corrections from XMPP reach Matrix.
         romeo.send(groupchat_xml("m1", "<body>But soft</body>"));
-        let (echo, event) = (romeo.expect(&["id='m1'"]).await, juliet.expect(&["But soft", "@_xmpp_romeo_"]).await);
+        let (echo, event) =
+            (romeo.expect_stanza(&["id='m1'"]).await, juliet.wait_for_event(&["But soft", "@_xmpp_romeo_"]).await);
         let event = event["event_id"].as_str().unwrap();
-        juliet.expect(&["m.room.member", "\"displayname\":\"Romeo\"", "\"join\""]).await;
+        juliet.wait_for_event(&["m.room.member", "\"displayname\":\"Romeo\"", "\"join\""]).await;
         romeo.send(groupchat_xml("m2", "<body>But, soft!</body><replace xmlns='urn:xmpp:message-correct:0' id='m1'/>"));
-        juliet.expect(&["m.replace", "\"m.new_content\"", "But, soft!", event]).await;
+        juliet.wait_for_event(&["m.replace", "\"m.new_content\"", "But, soft!", event]).await;
 
         // Replies, edits and reactions from Matrix reach XMPP.
         let reply = json!({ "msgtype": "m.text", "body": "Ay <me>\u{1}", "m.relates_to": { "m.in_reply_to": { "event_id": event } } });
         let matrix_event_id = juliet.send("send/m.room.message", reply).await;
         let bridged_message = romeo
-            .expect(&[
+            .expect_stanza(&[
                 &format!("from='{ROOM}/Juliet C.'"),
                 "Ay &lt;me",
                 &format!("<reply xmlns='urn:xmpp:reply:0' id='{}'", stanza_id(&echo)),
@@ -151,16 +152,18 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
             .await;
         let edit = json!({ "msgtype": "m.text", "body": "* O", "m.new_content": { "msgtype": "m.text", "body": "O" }, "m.relates_to": { "rel_type": "m.replace", "event_id": matrix_event_id } });
         juliet.send("send/m.room.message", edit).await;
-        romeo.expect(&[">O<", &format!("<replace xmlns='urn:xmpp:message-correct:0' id='{matrix_event_id}'")]).await;
+        romeo
+            .expect_stanza(&[">O<", &format!("<replace xmlns='urn:xmpp:message-correct:0' id='{matrix_event_id}'")])
+            .await;
         let reaction = juliet
             .send(
                 "send/m.reaction",
                 json!({ "m.relates_to": { "rel_type": "m.annotation", "event_id": event, "key": "🌹" } }),
             )
             .await;
-        romeo.expect(&["<reaction>🌹<", stanza_id(&echo)]).await;
+        romeo.expect_stanza(&["<reaction>🌹<", stanza_id(&echo)]).await;
         juliet.send(&format!("redact/{reaction}"), json!({})).await;
-        romeo.expect(&[&format!("<reactions xmlns='urn:xmpp:reactions:0' id='{}'/>", stanza_id(&echo))]).await;
+        romeo.expect_stanza(&[&format!("<reactions xmlns='urn:xmpp:reactions:0' id='{}'/>", stanza_id(&echo))]).await;
 
         let quoted =
             "<fallback xmlns='urn:xmpp:fallback:0' for='urn:xmpp:reply:0'><body start='0' end='4'/></fallback>";
@@ -171,7 +174,7 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
                 stanza_id(&bridged_message)
             ),
         ));
-        juliet.expect(&["\"body\":\"She speaks\"", "m.in_reply_to", &matrix_event_id]).await;
+        juliet.wait_for_event(&["\"body\":\"She speaks\"", "m.in_reply_to", &matrix_event_id]).await;
         romeo.send(groupchat_xml(
             "m4",
             &format!(
@@ -179,15 +182,15 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
                 stanza_id(&bridged_message)
             ),
         ));
-        juliet.expect(&["m.annotation", "🌙", &matrix_event_id]).await;
+        juliet.wait_for_event(&["m.annotation", "🌙", &matrix_event_id]).await;
         romeo.send(groupchat_xml(
             "m5",
             &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{}'/><body>retracted</body>", stanza_id(&echo)),
         ));
-        juliet.expect(&["\"type\":\"m.room.redaction\"", event]).await;
+        juliet.wait_for_event(&["\"type\":\"m.room.redaction\"", event]).await;
         juliet.send(&format!("redact/{matrix_event_id}"), json!({})).await;
         romeo
-            .expect(&[
+            .expect_stanza(&[
                 "Juliet C.",
                 &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{}'", stanza_id(&bridged_message)),
             ])
@@ -203,7 +206,7 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
                 json!({ "msgtype": "m.image", "body": "../a b.png", "url": uploaded["content_uri"] }),
             )
             .await;
-        let link = romeo.expect(&["jabber:x:oob", "a%20b.png"]).await.child(ns::CLIENT, "body").unwrap().text();
+        let link = romeo.expect_stanza(&["jabber:x:oob", "a%20b.png"]).await.child(ns::CLIENT, "body").unwrap().text();
         let link = link.strip_prefix(&format!("http://{listen}")).unwrap();
         assert!(
             http::get(listen, link).await.is_some_and(|(status, body)| status == 200 && body.contains("a picture"))
@@ -221,7 +224,7 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
             )
             .await
             .unwrap();
-        let image = juliet.expect(&["m.image", "rose.png"]).await;
+        let image = juliet.wait_for_event(&["m.image", "rose.png"]).await;
         assert_eq!(
             juliet
                 .request(
@@ -243,18 +246,18 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
         // Messages survive a restart of Synapse or Vesta, without duplicates.
         synapse.kill().await;
         romeo.send(groupchat_xml("m7", "<body>while Synapse is away</body>"));
-        wait_for_state(&single.access, "the outage", |it| it["status"] == "failing").await;
+        wait_for_bridge_status(&single.endpoints, "the outage", |it| it["status"] == "failing").await;
         let _synapse = launch(python.trim().as_ref(), &arguments, path, homeserver).await;
-        juliet.expect(&["while Synapse is away"]).await;
-        assert_eq!(romeo.unmatched.iter().filter(|it| xml(it).contains("She speaks")).count(), 1);
+        juliet.wait_for_event(&["while Synapse is away"]).await;
+        assert_eq!(romeo.unmatched_stanzas.iter().filter(|it| to_xml(it).contains("She speaks")).count(), 1);
         single.process.kill().await;
         juliet.send("send/m.room.message", json!({ "msgtype": "m.emote", "body": "waits for Vesta" })).await;
         single.restart().await;
-        let mut romeo = User::online(single.access.client(&romeo.bare_jid, 0)).await;
+        let mut romeo = User::new_online(single.endpoints.client_config(&romeo.bare_jid, 0)).await;
         romeo.join_room(ROOM, "Romeo").await;
         romeo.send(groupchat_xml("m8", "<body>back</body>"));
-        romeo.expect(&[">/me waits for Vesta<"]).await;
-        juliet.expect(&["\"body\":\"back\""]).await;
+        romeo.expect_stanza(&[">/me waits for Vesta<"]).await;
+        juliet.wait_for_event(&["\"body\":\"back\""]).await;
         for text in ["while Synapse is away", "waits for Vesta", "She speaks"] {
             assert_eq!(
                 juliet.events().await.iter().filter(|it| it["content"].to_string().contains(text)).count(),
@@ -270,9 +273,9 @@ fn matrix_bridge_relays_both_ways_and_recovers_from_restarts() {
                 json!({ "algorithm": "m.megolm.v1.aes-sha2" }),
             )
             .await;
-        romeo.expect(&["end-to-end encrypted"]).await;
-        juliet.expect(&["m.notice", "end-to-end encrypted"]).await;
-        wait_for_state(&single.access, "the refusal", |it| {
+        romeo.expect_stanza(&["end-to-end encrypted"]).await;
+        juliet.wait_for_event(&["m.notice", "end-to-end encrypted"]).await;
+        wait_for_bridge_status(&single.endpoints, "the refusal", |it| {
             it["description"].as_str().is_some_and(|it| it.contains("encrypted"))
         })
         .await;

@@ -8,12 +8,12 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use serde_json::Value;
-use vesta_tests::deployment::{Access, DOMAIN, Options, Single, free_address};
+use vesta_tests::deployment::{DOMAIN, Endpoints, Options, SingleServer, free_address};
+use vesta_tests::poll_until;
 use vesta_tests::process::{Process, ProcessOptions, system_program};
-use vesta_tests::until;
 
 use crate::login::ctl_json;
-use crate::plugins::ctl;
+use crate::plugins::run_ctl;
 
 const ROOM: &str = "garden@rooms.vesta.example";
 
@@ -39,8 +39,8 @@ async fn launch(program: &Path, arguments: &[&str], directory: &Path, listen_add
         &directory.join(format!("{name}.log")),
         &ProcessOptions::default(),
     );
-    until(name, async || {
-        assert!(process.is_running(), "{}", process.log());
+    poll_until(name, async || {
+        assert!(process.is_running(), "{}", process.read_log());
         tokio::net::TcpStream::connect(listen_address).await.ok()
     })
     .await;
@@ -57,24 +57,24 @@ pub async fn launch_system_program(
 }
 
 /// Waits until the only bridge's row in `vesta ctl bridge list` satisfies `predicate`, and returns the row.
-async fn wait_for_state(access: &Access, description: &str, predicate: impl Fn(&Value) -> bool) -> Value {
-    until(description, async || Some(ctl_json(access, "bridge list").await["items"][0].clone()).filter(&predicate))
+async fn wait_for_bridge_status(access: &Endpoints, description: &str, predicate: impl Fn(&Value) -> bool) -> Value {
+    poll_until(description, async || Some(ctl_json(access, "bridge list").await["items"][0].clone()).filter(&predicate))
         .await
 }
 
-async fn wait_until_connected(access: &Access) {
-    wait_for_state(access, "the bridge to connect", |it| it["status"] == "connected").await;
+async fn wait_until_connected(access: &Endpoints) {
+    wait_for_bridge_status(access, "the bridge to connect", |it| it["status"] == "connected").await;
 }
 
 /// Starts a server with the room, and writes the configuration file for a separate bridge process. `keys` is extra TOML for the bridge's
 /// table. Returns the server and the file's path.
-async fn start_server_with_bridge_config(protocol: &str, keys: &str) -> (Single, String) {
+async fn start_server_with_bridge_config(protocol: &str, keys: &str) -> (SingleServer, String) {
     let (listen, domain) = (free_address(None), format!("{protocol}.{DOMAIN}"));
     let options = format!(
         "modules.muc.limits.messages_per_minute = 30000\n[components]\nlisten = ['{listen}']\n[[components.external]]\ndomain = '{domain}'\nsecret = 'hush'"
     );
-    let single = Single::start_with(&Options::with_overrides(&options)).await;
-    ctl(&single.access, &format!("room create {ROOM} --owner prince@{DOMAIN} changesubject=1")).await;
+    let single = SingleServer::start_with(&Options::with_overrides(&options)).await;
+    run_ctl(&single.endpoints, &format!("room create {ROOM} --owner prince@{DOMAIN} changesubject=1")).await;
     let table = format!(
         "[[bridges.{protocol}]]\ncomponent = {{ domain = '{domain}', server = 'tcp://{listen}', secret = 'hush' }}\n{keys}"
     );

@@ -4,25 +4,25 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use tempfile::TempDir;
-use vesta_tests::deployment::{Access, DOMAIN, free_address};
+use vesta_tests::deployment::{DOMAIN, Endpoints, free_address};
 use vesta_tests::pki::Ca;
 use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
-use vesta_tests::run;
+use vesta_tests::run_async_test;
 
 use super::{
-    ROOM, groupchat_xml, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_state,
+    ROOM, groupchat_xml, launch_system_program, start_bridge, start_server_with_bridge_config, wait_for_bridge_status,
     wait_until_connected, world_writable_directory, write_file,
 };
-use crate::federation::user::{User, xml};
-use crate::fixtures::address;
-use crate::plugins::{ctl, online};
+use crate::federation::user::{User, to_xml};
+use crate::fixtures::account_jid;
+use crate::plugins::{online_users, run_ctl};
 
 const PUBSUB_SERVICE: &str = "pubsub.vesta.example";
 
 struct Broker {
     process: Option<Process>,
     directory: TempDir,
-    plain_address: SocketAddr,
+    plaintext_address: SocketAddr,
     /// The TOML settings that point the bridge at the broker's TLS listener.
     tls_settings: String,
 }
@@ -41,18 +41,19 @@ impl Broker {
         write_file(directory.path(), "mosquitto.conf", &config);
         let mut broker = Self {
             process: None,
-            tls_settings: format!("url = 'mqtts://{tls}'\nca_file = {:?}\n", ca.file),
+            tls_settings: format!("url = 'mqtts://{tls}'\nca_file = {:?}\n", ca.certificate_path),
             directory,
-            plain_address,
+            plaintext_address: plain_address,
         };
-        broker.resume().await;
+        broker.start_process().await;
         broker
     }
 
-    async fn resume(&mut self) {
+    async fn start_process(&mut self) {
         let config = self.directory.path().join("mosquitto.conf").display().to_string();
-        self.process =
-            Some(launch_system_program("mosquitto", &["-c", &config], self.directory.path(), self.plain_address).await);
+        self.process = Some(
+            launch_system_program("mosquitto", &["-c", &config], self.directory.path(), self.plaintext_address).await,
+        );
     }
 
     async fn stop(&mut self) {
@@ -63,7 +64,10 @@ impl Broker {
     async fn publish(&self, input: &str, arguments: &str) {
         run_program(
             "sh",
-            &["-c", &format!("{input} mosquitto_pub -h 127.0.0.1 -p {} -q 1 {arguments}", self.plain_address.port())],
+            &[
+                "-c",
+                &format!("{input} mosquitto_pub -h 127.0.0.1 -p {} -q 1 {arguments}", self.plaintext_address.port()),
+            ],
         )
         .await;
     }
@@ -72,7 +76,7 @@ impl Broker {
     async fn subscribe(&self, name: &str, arguments: &str) -> Process {
         let arguments = format!(
             "-oL mosquitto_sub -h 127.0.0.1 -p {} -d -v -q 1 -c -i {name} {arguments}",
-            self.plain_address.port()
+            self.plaintext_address.port()
         );
         let log = self.directory.path().join(format!("{name}.log"));
         let mut process = Process::start_program(
@@ -87,8 +91,8 @@ impl Broker {
     }
 }
 
-async fn create_node(access: &Access) {
-    ctl(access, &format!("pubsub create {PUBSUB_SERVICE} home max_items=10000 publish_model=open")).await;
+async fn create_node(access: &Endpoints) {
+    run_ctl(access, &format!("pubsub create {PUBSUB_SERVICE} home max_items=10000 publish_model=open")).await;
 }
 
 fn pubsub_xml(request: &str) -> String {
@@ -96,7 +100,7 @@ fn pubsub_xml(request: &str) -> String {
 }
 
 async fn check_topic_mapping(version: &str) {
-    let (broker, romeo_address) = (Broker::start().await, address("romeo"));
+    let (broker, romeo_address) = (Broker::start().await, account_jid("romeo"));
     let routes = format!(
         "{{ subscribe = 'home/#', publish = 'home', node = '{PUBSUB_SERVICE}/home' }}, {{ subscribe = 'talk/+', publish = 'talk/xmpp', room = '{ROOM}' }}, \
          {{ subscribe = 'alarm/#', publish = 'orders', chat = ['{romeo_address}'], qos = 0 }}, {{ subscribe = 'status/+', presence = ['{romeo_address}'] }}"
@@ -106,8 +110,8 @@ async fn check_topic_mapping(version: &str) {
         &format!("{}version = '{version}'\nstatus_topic = 'bridge'\nroutes = [{routes}]", broker.tls_settings),
     )
     .await;
-    create_node(&single.access).await;
-    let [mut romeo, mut tybalt] = online(&single.access, ["romeo", "tybalt"]).await;
+    create_node(&single.endpoints).await;
+    let [mut romeo, mut tybalt] = online_users(&single.endpoints, ["romeo", "tybalt"]).await;
     let to_service = format!("type='set' to='{PUBSUB_SERVICE}'");
     romeo.send_iq(&to_service, &pubsub_xml(&format!("<subscribe node='home' jid='{}'/>", romeo.full_jid))).await;
     romeo.join_room(ROOM, "romeo").await;
@@ -117,9 +121,9 @@ async fn check_topic_mapping(version: &str) {
         broker.subscribe("watcher", "-t talk/xmpp -t orders -t home/lamp -t bridge").await,
         start_bridge("mqtt", &file),
     );
-    romeo.expect(&["<item id='home/hall'", ">19<"]).await;
-    romeo.expect(&["<presence", &format!("from='{ROOM}/mqtt'")]).await;
-    wait_until_connected(&single.access).await;
+    romeo.expect_stanza(&["<item id='home/hall'", ">19<"]).await;
+    romeo.expect_stanza(&["<presence", &format!("from='{ROOM}/mqtt'")]).await;
+    wait_until_connected(&single.endpoints).await;
 
     romeo.send(groupchat_xml("1", "<body>good night</body>"));
     watcher.wait_for_log("talk/xmpp good night").await;
@@ -129,16 +133,16 @@ async fn check_topic_mapping(version: &str) {
 
     broker.publish("head -c 3000000 /dev/zero |", "-t home/huge -s").await;
     broker.publish(r"printf '\377\000<' |", "-t home/camera -s").await;
-    romeo.expect(&["topic='home/camera'", "encoding='base64'", ">/wA8<"]).await;
+    romeo.expect_stanza(&["topic='home/camera'", "encoding='base64'", ">/wA8<"]).await;
     broker.publish("", "-r -n -t home/hall").await;
-    romeo.expect(&["<retract id='home/hall'"]).await;
+    romeo.expect_stanza(&["<retract id='home/hall'"]).await;
     broker.publish("", "-t talk/Owl -m '<hoot>'").await;
-    romeo.expect(&[&format!("from='{ROOM}/talk/Owl'"), "&lt;hoot"]).await;
+    romeo.expect_stanza(&[&format!("from='{ROOM}/talk/Owl'"), "&lt;hoot"]).await;
     broker.publish("", "-t alarm/fire -m run").await;
-    let alarm = romeo.expect(&[&format!("from='alarm+fire@mqtt.{DOMAIN}"), ">run<"]).await;
-    tybalt.chat(alarm.attribute("from").expect("a sender"), "burn");
-    tybalt.expect(&["<forbidden"]).await;
-    romeo.chat(alarm.attribute("from").expect("a sender"), "extinguish");
+    let alarm = romeo.expect_stanza(&[&format!("from='alarm+fire@mqtt.{DOMAIN}"), ">run<"]).await;
+    tybalt.send_chat(alarm.attribute("from").expect("a sender"), "burn");
+    tybalt.expect_stanza(&["<forbidden"]).await;
+    romeo.send_chat(alarm.attribute("from").expect("a sender"), "extinguish");
     watcher.wait_for_log("orders extinguish").await;
 
     let (mut device, door) = (
@@ -146,18 +150,18 @@ async fn check_topic_mapping(version: &str) {
         format!("status+door@mqtt.{DOMAIN}"),
     );
     broker.publish("", "-t status/door -m online").await;
-    romeo.expect(&["<presence", &door, "<status>online<"]).await;
+    romeo.expect_stanza(&["<presence", &door, "<status>online<"]).await;
     romeo.send(format!("<presence type='subscribe' to='{door}'/>"));
-    romeo.expect(&[&door, "type='subscribed'"]).await;
+    romeo.expect_stanza(&[&door, "type='subscribed'"]).await;
     device.kill().await;
-    romeo.expect(&[&door, "type='unavailable'"]).await;
+    romeo.expect_stanza(&[&door, "type='unavailable'"]).await;
 
-    let count = |text| romeo.unmatched.iter().filter(|it| xml(it).contains(text)).count();
+    let count = |text| romeo.unmatched_stanzas.iter().filter(|it| to_xml(it).contains(text)).count();
     assert_eq!([count("good night"), count("home/lamp"), count("stale"), count("home/huge")], [1, 1, 0, 0]);
     assert!(
-        watcher.log().matches("home/lamp on").count() == 1
-            && !watcher.log().contains("hoot")
-            && bridge.log().contains("larger than 64 KiB")
+        watcher.read_log().matches("home/lamp on").count() == 1
+            && !watcher.read_log().contains("hoot")
+            && bridge.read_log().contains("larger than 64 KiB")
     );
     bridge.kill().await;
     watcher.wait_for_log("bridge offline").await;
@@ -165,38 +169,38 @@ async fn check_topic_mapping(version: &str) {
 
 #[test]
 fn topics_are_bridged_both_ways_with_mqtt_5() {
-    run(check_topic_mapping("5"));
+    run_async_test(check_topic_mapping("5"));
 }
 
 #[test]
 fn topics_are_bridged_both_ways_with_mqtt_3() {
-    run(check_topic_mapping("3.1.1"));
+    run_async_test(check_topic_mapping("3.1.1"));
 }
 
 #[test]
 fn nothing_acknowledged_is_lost_when_any_side_restarts() {
-    run(async {
+    run_async_test(async {
         let mut broker = Broker::start().await;
         let routes = format!(
             "{{ subscribe = 'in', chat = ['{}'] }}, {{ subscribe = 'home/#', node = '{PUBSUB_SERVICE}/home' }}, {{ publish = 'out', room = '{ROOM}' }}",
-            address("juliet")
+            account_jid("juliet")
         );
         let (mut single, file) =
             start_server_with_bridge_config("mqtt", &format!("{}routes = [{routes}]", broker.tls_settings)).await;
-        single.access.add_user(&address("juliet")).await;
+        single.endpoints.add_user(&account_jid("juliet")).await;
         let (mut bridge, mut watcher) = (start_bridge("mqtt", &file), broker.subscribe("watcher", "-t out").await);
-        wait_until_connected(&single.access).await;
+        wait_until_connected(&single.endpoints).await;
 
         // The node is missing, so its message stays unacknowledged and outlives the bridge.
         broker.publish("", "-t home/early -m kept").await;
-        wait_for_state(&single.access, "the refusal", |it| {
+        wait_for_bridge_status(&single.endpoints, "the refusal", |it| {
             it["description"].as_str().is_some_and(|it| it.contains("delivery to XMPP"))
         })
         .await;
         bridge.kill().await;
-        create_node(&single.access).await;
+        create_node(&single.endpoints).await;
         bridge = start_bridge("mqtt", &file);
-        wait_until_connected(&single.access).await;
+        wait_until_connected(&single.endpoints).await;
 
         broker.publish("seq 1 100 |", "-t in -l").await;
         single.process.kill().await;
@@ -204,19 +208,20 @@ fn nothing_acknowledged_is_lost_when_any_side_restarts() {
         single.restart().await;
         broker.publish("seq 201 300 |", "-t in -l").await;
         broker.stop().await;
-        let [mut romeo] = online(&single.access, ["romeo"]).await;
+        let [mut romeo] = online_users(&single.endpoints, ["romeo"]).await;
         romeo.join_room(ROOM, "romeo").await;
         romeo.send(groupchat_xml("1", "<body>while the broker is away</body>"));
-        broker.resume().await;
+        broker.start_process().await;
         watcher.wait_for_log("out while the broker is away").await;
         broker.publish("seq 301 400 |", "-t in -l").await;
         bridge.kill().await;
         let _bridge = start_bridge("mqtt", &file);
 
         let (mut juliet, mut numbers) =
-            (User::online(single.access.client(&address("juliet"), 0)).await, BTreeSet::new());
+            (User::new_online(single.endpoints.client_config(&account_jid("juliet"), 0)).await, BTreeSet::new());
         while numbers.len() < 400 {
-            numbers.insert(juliet.expect(&["<body>"]).await.child(vesta_xmpp::ns::CLIENT, "body").unwrap().text());
+            numbers
+                .insert(juliet.expect_stanza(&["<body>"]).await.child(vesta_xmpp::ns::CLIENT, "body").unwrap().text());
         }
         assert!(
             romeo

@@ -8,30 +8,32 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use vesta_client::component::{Component, Link};
 use vesta_client::{Backoff, Error, stanza};
-use vesta_tests::deployment::{Cluster, DOMAIN, Options, Single, free_address};
+use vesta_tests::deployment::{Cluster, DOMAIN, Options, SingleServer, free_address};
 use vesta_tests::process::{Process, ProcessOptions};
-use vesta_tests::{run, until, within};
+use vesta_tests::{poll_until, run_async_test, with_timeout};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, IqType, Jid, ns};
 
 use super::peer_status;
-use super::user::{User, xml};
-use crate::fixtures::address;
+use super::user::{User, to_xml};
+use crate::fixtures::account_jid;
 
-pub const COMPONENT: &str = "gate.vesta.example";
+pub const COMPONENT_DOMAIN: &str = "gate.vesta.example";
 const PRIVILEGE_NS: &str = "urn:xmpp:privilege:2";
 const DELEGATION_NS: &str = "urn:xmpp:delegation:2";
 
 /// Options for a server with one component. `grants` is extra TOML for the component's table.
-pub fn options(listen: SocketAddr, grants: &str) -> Options {
+pub fn server_options(listen: SocketAddr, grants: &str) -> Options {
     Options::with_overrides(&format!(
-        "[components]\nlisten = ['{listen}']\n[[components.external]]\ndomain = '{COMPONENT}'\nsecret = 'secret'\n{grants}"
+        "[components]\nlisten = ['{listen}']\n[[components.external]]\ndomain = '{COMPONENT_DOMAIN}'\nsecret = 'secret'\n{grants}"
     ))
 }
 
 fn new_component(listen: SocketAddr, secret: &str) -> Component {
     let backoff = Backoff { first: Duration::from_millis(100), longest: Duration::from_secs(1), attempts_max: None };
-    Component::new(COMPONENT, secret, "127.0.0.1", listen.port()).expect("a domain").with_reconnect(Some(backoff))
+    Component::new(COMPONENT_DOMAIN, secret, "127.0.0.1", listen.port())
+        .expect("a domain")
+        .with_reconnect(Some(backoff))
 }
 
 fn with_echo_handler(component: Component, name: &'static str) -> Component {
@@ -44,7 +46,7 @@ fn with_echo_handler(component: Component, name: &'static str) -> Component {
 async fn start_component(component: Component) -> (Link, JoinSet<Result<(), Error>>) {
     let ((connected, mut connections), mut task, link) = (mpsc::unbounded_channel(), JoinSet::new(), component.link());
     task.spawn(component.on_connect(move |_| std::future::ready(connected.send(()).map_err(|_| Error::Closed))).run());
-    assert!(within("the handshake", connections.recv()).await.is_some(), "{:?}", task.join_next().await);
+    assert!(with_timeout("the handshake", connections.recv()).await.is_some(), "{:?}", task.join_next().await);
     (link, task)
 }
 
@@ -54,32 +56,32 @@ fn parse_element(text: &str) -> Element {
 
 #[test]
 fn a_component_serves_its_own_domain_and_reconnects() {
-    run(async {
+    run_async_test(async {
         let (listen, direct) = (free_address(None), free_address(None));
-        let mut single = Single::start_with(&Options {
-            base: format!("components.direct_tls = ['{direct}']"),
-            ..options(listen, "")
+        let mut single = SingleServer::start_with(&Options {
+            base_config: format!("components.direct_tls = ['{direct}']"),
+            ..server_options(listen, "")
         })
         .await;
-        single.access.add_user(&address("romeo")).await;
-        let mut romeo = User::online(single.access.client(&address("romeo"), 0)).await;
-        romeo.chat(COMPONENT, "early");
-        romeo.expect(&["id='early'", "<service-unavailable"]).await;
+        single.endpoints.add_user(&account_jid("romeo")).await;
+        let mut romeo = User::new_online(single.endpoints.client_config(&account_jid("romeo"), 0)).await;
+        romeo.send_chat(COMPONENT_DOMAIN, "early");
+        romeo.expect_stanza(&["id='early'", "<service-unavailable"]).await;
         assert!(new_component(listen, "wrong").run().await.unwrap_err().to_string().contains("not-authorized"));
 
         let (link, task) = start_component(with_echo_handler(
-            new_component(direct, "secret").with_tls(single.access.trust()).with_software("gate", "7"),
+            new_component(direct, "secret").with_tls(single.endpoints.trust()).with_software("gate", "7"),
             "echo",
         ))
         .await;
-        romeo.chat(&format!("bot@{COMPONENT}"), "hello");
-        romeo.expect(&[&format!("from='bot@{COMPONENT}'"), ">echo:hello<"]).await;
+        romeo.send_chat(&format!("bot@{COMPONENT_DOMAIN}"), "hello");
+        romeo.expect_stanza(&[&format!("from='bot@{COMPONENT_DOMAIN}'"), ">echo:hello<"]).await;
         for (to, namespace, expected) in [
-            (DOMAIN, ns::DISCO_ITEMS, COMPONENT),
-            (COMPONENT, ns::DISCO_INFO, "generic"),
-            (COMPONENT, ns::VERSION, ">gate<"),
-            (COMPONENT, ns::PING, "'result'"),
-            (COMPONENT, "urn:other", "<service-unavailable"),
+            (DOMAIN, ns::DISCO_ITEMS, COMPONENT_DOMAIN),
+            (COMPONENT_DOMAIN, ns::DISCO_INFO, "generic"),
+            (COMPONENT_DOMAIN, ns::VERSION, ">gate<"),
+            (COMPONENT_DOMAIN, ns::PING, "'result'"),
+            (COMPONENT_DOMAIN, "urn:other", "<service-unavailable"),
         ] {
             let answer =
                 romeo.send_iq(&format!("type='get' to='{to}'"), &format!("<query xmlns='{namespace}'/>")).await;
@@ -94,15 +96,17 @@ fn a_component_serves_its_own_domain_and_reconnects() {
 
         single.process.terminate().await;
         single.restart().await;
-        until("the component to return", async || {
-            (peer_status(&single.access, COMPONENT).await["status"] == "connected").then_some(())
+        poll_until("the component to return", async || {
+            (peer_status(&single.endpoints, COMPONENT_DOMAIN).await["status"] == "connected").then_some(())
         })
         .await;
         drop(task);
         let (link, mut task) = start_component(new_component(listen, "secret").with_reconnect(None)).await;
-        link.send(stanza::chat(account, "forged").with_from(Jid::parse(&address("juliet")).unwrap())).await.unwrap();
+        link.send(stanza::chat(account, "forged").with_from(Jid::parse(&account_jid("juliet")).unwrap()))
+            .await
+            .unwrap();
         assert!(
-            within("the end", task.join_next())
+            with_timeout("the end", task.join_next())
                 .await
                 .unwrap()
                 .unwrap()
@@ -115,9 +119,9 @@ fn a_component_serves_its_own_domain_and_reconnects() {
 
 #[test]
 fn senders_are_balanced_across_component_instances() {
-    run(async {
+    run_async_test(async {
         let listen = [free_address(None), free_address(None)];
-        let mut options = options(listen[0], "");
+        let mut options = server_options(listen[0], "");
         options.node_overrides.insert("manager-1".into(), format!("components.listen = ['{}']", listen[1]));
         let mut cluster = Cluster::start_with(&options).await;
         let _instances = (
@@ -127,12 +131,13 @@ fn senders_are_balanced_across_component_instances() {
         let mut users = BTreeMap::new();
         // Add users until each component instance has received a message from one.
         for number in 0..30 {
-            cluster.access.add_user(&address(&format!("u{number}"))).await;
+            cluster.endpoints.add_user(&account_jid(&format!("u{number}"))).await;
             let mut instances = BTreeSet::new();
             for _ in 0..2 {
-                let mut user = User::online(cluster.access.client(&address(&format!("u{number}")), 0)).await;
-                user.chat(COMPONENT, "hello");
-                let is_second = xml(&user.expect(&[":hello<"]).await).contains("second:");
+                let mut user =
+                    User::new_online(cluster.endpoints.client_config(&account_jid(&format!("u{number}")), 0)).await;
+                user.send_chat(COMPONENT_DOMAIN, "hello");
+                let is_second = to_xml(&user.expect_stanza(&[":hello<"]).await).contains("second:");
                 instances.insert(is_second);
                 users.insert(is_second, user);
             }
@@ -143,25 +148,25 @@ fn senders_are_balanced_across_component_instances() {
         }
         cluster.managers[1].process.kill().await;
         let user = users.get_mut(&true).unwrap();
-        user.chat(COMPONENT, "again");
-        user.expect(&[">first:again<"]).await;
+        user.send_chat(COMPONENT_DOMAIN, "again");
+        user.expect_stanza(&[">first:again<"]).await;
     });
 }
 
 #[test]
 fn component_gets_only_granted_privileges_and_delegations() {
-    run(async {
+    run_async_test(async {
         let listen = free_address(None);
         let grants = "privileges = { roster = 'both', message = true, presence = true, iq = { 'vcard-temp' = 'get' } }\ndelegations = ['urn:example:oracle']";
-        let single = Single::start_with(&options(listen, grants)).await;
+        let single = SingleServer::start_with(&server_options(listen, grants)).await;
         let (seen, mut inbox) = mpsc::unbounded_channel();
         let record_text = move |text: String| std::future::ready(seen.send(text).map_err(|_| Error::Closed));
         let (messages, presences, pushes) = (record_text.clone(), record_text.clone(), record_text);
         let gate = new_component(listen, "secret")
-            .on_message(move |_, it| messages(xml(&it.stanza.to_element().unwrap())))
+            .on_message(move |_, it| messages(to_xml(&it.stanza.to_element().unwrap())))
             .on_presence(move |_, it| presences(format!("presence of {}", it.from)))
             .on_request(ns::ROSTER, move |_, it| {
-                std::future::ready(Ok(pushes(xml(&it.payload)).into_inner().ok().and(None)))
+                std::future::ready(Ok(pushes(to_xml(&it.payload)).into_inner().ok().and(None)))
             })
             .on_request(DELEGATION_NS, async |_, request| {
                 let inner = request.payload.children().flat_map(Element::children).next().unwrap();
@@ -175,24 +180,23 @@ fn component_gets_only_granted_privileges_and_delegations() {
             });
         let (link, task) = start_component(gate).await;
         let mut expect =
-            async |part: &str| within(part, async { while !inbox.recv().await.unwrap().contains(part) {} }).await;
+            async |part: &str| with_timeout(part, async { while !inbox.recv().await.unwrap().contains(part) {} }).await;
         expect("type='outgoing'").await;
         expect("urn:example:oracle").await;
-        single.access.add_user(&address("romeo")).await;
-        let mut romeo = User::online(single.access.client(&address("romeo"), 0)).await;
+        single.endpoints.add_user(&account_jid("romeo")).await;
+        let mut romeo = User::new_online(single.endpoints.client_config(&account_jid("romeo"), 0)).await;
         expect(&format!("presence of {}", romeo.full_jid)).await;
 
         let account = Jid::parse(&romeo.bare_jid).unwrap();
-        let contact = parse_element(&format!("<query xmlns='{}'><item jid='friar@{COMPONENT}'/></query>", ns::ROSTER));
+        let contact =
+            parse_element(&format!("<query xmlns='{}'><item jid='friar@{COMPONENT_DOMAIN}'/></query>", ns::ROSTER));
         link.request(IqType::Set, account.clone(), &contact).await.unwrap();
-        romeo.expect(&["jabber:iq:roster", "friar@"]).await;
+        romeo.expect_stanza(&["jabber:iq:roster", "friar@"]).await;
         expect("friar@").await;
         assert!(
-            xml(&link
-                .request(IqType::Get, account.clone(), &Element::new(ns::ROSTER, "query"))
-                .await
-                .unwrap()
-                .unwrap())
+            to_xml(
+                &link.request(IqType::Get, account.clone(), &Element::new(ns::ROSTER, "query")).await.unwrap().unwrap()
+            )
             .contains("friar@")
         );
 
@@ -202,7 +206,7 @@ fn component_gets_only_granted_privileges_and_delegations() {
                 "<privileged_iq xmlns='{PRIVILEGE_NS}'><iq xmlns='jabber:client' type='{kind}' id='inner'><vCard xmlns='vcard-temp'/></iq></privileged_iq>"
             ))
         };
-        let card = xml(&link.request(IqType::Get, account.clone(), &wrapped("get")).await.unwrap().unwrap());
+        let card = to_xml(&link.request(IqType::Get, account.clone(), &wrapped("get")).await.unwrap().unwrap());
         assert!(card.contains("Montague") && card.contains("id='inner'"), "{card}");
         assert!(
             link.request(IqType::Set, account.clone(), &wrapped("set"))
@@ -217,7 +221,7 @@ fn component_gets_only_granted_privileges_and_delegations() {
             let mut message = Envelope::new(vesta_xmpp::StanzaType::Message(vesta_xmpp::MessageType::Normal))
                 .with_to(Jid::parse(DOMAIN).unwrap());
             let inner = format!(
-                "<message xmlns='jabber:client' type='chat' from='{from}' to='friar@{COMPONENT}'><body>on behalf</body></message>"
+                "<message xmlns='jabber:client' type='chat' from='{from}' to='friar@{COMPONENT_DOMAIN}'><body>on behalf</body></message>"
             );
             message.append(&parse_element(&format!(
                 "<privilege xmlns='{PRIVILEGE_NS}'><forwarded xmlns='{}'>{inner}</forwarded></privilege>",
@@ -226,9 +230,9 @@ fn component_gets_only_granted_privileges_and_delegations() {
             link.send(message).await.unwrap();
             expect(outcome).await;
         }
-        romeo.expect(&["<sent", ">on behalf<"]).await;
+        romeo.expect_stanza(&["<sent", ">on behalf<"]).await;
 
-        for to in [String::new(), format!("to='{DOMAIN}'"), format!("to='{}'", address("juliet"))] {
+        for to in [String::new(), format!("to='{DOMAIN}'"), format!("to='{}'", account_jid("juliet"))] {
             assert!(
                 romeo
                     .send_iq(&format!("type='get' {to}"), "<question xmlns='urn:example:oracle'/>")
@@ -238,8 +242,8 @@ fn component_gets_only_granted_privileges_and_delegations() {
             );
         }
         drop(task);
-        until("the component to leave", async || {
-            (peer_status(&single.access, COMPONENT).await["status"] == "failing").then_some(())
+        poll_until("the component to leave", async || {
+            (peer_status(&single.endpoints, COMPONENT_DOMAIN).await["status"] == "failing").then_some(())
         })
         .await;
         assert!(
@@ -253,26 +257,26 @@ fn component_gets_only_granted_privileges_and_delegations() {
 
 #[test]
 fn a_slixmpp_component_echoes_and_uses_its_privileges() {
-    run(async {
+    run_async_test(async {
         let listen = free_address(None);
-        let single = Single::start_with(&options(listen, "privileges.roster = 'both'")).await;
-        single.access.add_user(&address("romeo")).await;
+        let single = SingleServer::start_with(&server_options(listen, "privileges.roster = 'both'")).await;
+        single.endpoints.add_user(&account_jid("romeo")).await;
         let (script, port) = (concat!(env!("CARGO_MANIFEST_DIR"), "/slixmpp/component.py"), listen.port().to_string());
         let log = single.directory().join("slixmpp.log");
         let _slixmpp = Process::start_program(
             "slixmpp",
-            &crate::slixmpp::python().await,
-            &[script, COMPONENT, "secret", &port],
+            &crate::slixmpp::python_path().await,
+            &[script, COMPONENT_DOMAIN, "secret", &port],
             &log,
             &ProcessOptions::default(),
         );
-        until("slixmpp to connect", async || {
-            (peer_status(&single.access, COMPONENT).await["status"] == "connected").then_some(())
+        poll_until("slixmpp to connect", async || {
+            (peer_status(&single.endpoints, COMPONENT_DOMAIN).await["status"] == "connected").then_some(())
         })
         .await;
-        let mut romeo = User::online(single.access.client(&address("romeo"), 0)).await;
-        romeo.chat(&format!("bot@{COMPONENT}"), "hello");
-        romeo.expect(&["jabber:iq:roster", &format!("bot@{COMPONENT}")]).await;
-        romeo.expect(&[">hello, with 1 contact<"]).await;
+        let mut romeo = User::new_online(single.endpoints.client_config(&account_jid("romeo"), 0)).await;
+        romeo.send_chat(&format!("bot@{COMPONENT_DOMAIN}"), "hello");
+        romeo.expect_stanza(&["jabber:iq:roster", &format!("bot@{COMPONENT_DOMAIN}")]).await;
+        romeo.expect_stanza(&[">hello, with 1 contact<"]).await;
     });
 }

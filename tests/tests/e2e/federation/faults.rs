@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use vesta_tests::deployment::{Cluster, Options, free_address};
-use vesta_tests::{http, run, until};
+use vesta_tests::{http, poll_until, run_async_test};
 
 use super::user::{User, exercise_features};
 use super::{FederatedDomain, TestCa, peer_status};
@@ -19,40 +19,45 @@ async fn start_federated_cluster(
 ) -> Cluster {
     let mut options = Options {
         shares_cluster_permit,
-        ..site.options(ca, &(other.route_setting() + "[modules.offline]\nmessages_max = 100000"))
+        ..site.server_options(ca, &(other.route_setting() + "[modules.offline]\nmessages_max = 100000"))
     };
     options.node_overrides.insert("manager-1".into(), format!("federation.starttls = ['{}']", free_address(None)));
     let mut cluster = Cluster::start_with(&options).await;
-    site.add_users(&mut cluster.access).await;
+    site.add_users(&mut cluster.endpoints).await;
     cluster
 }
 
 #[test]
 #[ignore = "two clusters and an outage of a minute: tests/run --full federation"]
 fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
-    run(async {
+    run_async_test(async {
         let ca = TestCa::new("CA");
         let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| FederatedDomain::new(domain, &ca));
         let (mut verona, mut mantua) = (
             start_federated_cluster(&verona, &mantua, &ca, false).await,
             start_federated_cluster(&mantua, &verona, &ca, true).await,
         );
-        exercise_features(verona.access.client("juliet@verona.test", 1), mantua.access.client("juliet@mantua.test", 1))
-            .await;
+        exercise_features(
+            verona.endpoints.client_config("juliet@verona.test", 1),
+            mantua.endpoints.client_config("juliet@mantua.test", 1),
+        )
+        .await;
 
         let connected_manager =
-            usize::from(peer_status(&verona.access, "mantua.test").await["managers"][0] == "manager-1");
-        let (mut sender, sent) =
-            (User::online(verona.access.client("romeo@verona.test", 1 - connected_manager)).await, Cell::new(0));
+            usize::from(peer_status(&verona.endpoints, "mantua.test").await["managers"][0] == "manager-1");
+        let (mut sender, sent) = (
+            User::new_online(verona.endpoints.client_config("romeo@verona.test", 1 - connected_manager)).await,
+            Cell::new(0),
+        );
         let traffic = async {
             loop {
-                sender.chat("romeo@mantua.test", &sent.replace(sent.get() + 1).to_string());
+                sender.send_chat("romeo@mantua.test", &sent.replace(sent.get() + 1).to_string());
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
         let more_traffic = async || {
             let goal = sent.get() + 100;
-            until("more messages", async || (sent.get() > goal).then_some(())).await;
+            poll_until("more messages", async || (sent.get() > goal).then_some(())).await;
         };
         let faults = async {
             more_traffic().await;
@@ -62,7 +67,11 @@ fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
             let mut counts = Vec::new();
             for _ in 0..2 {
                 for router in &verona.routers {
-                    counts.push(http::metric(router.http, "vesta_peer_stanzas_total{outcome=\"sent\"}").await.unwrap());
+                    counts.push(
+                        http::fetch_metric(router.http_address, "vesta_peer_stanzas_total{outcome=\"sent\"}")
+                            .await
+                            .unwrap(),
+                    );
                 }
                 more_traffic().await;
             }
@@ -84,17 +93,17 @@ fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
             () = traffic => {}
             () = faults => {}
         }
-        verona.access.ctl_with_retry(&["federation", "test", "mantua.test"], "").await;
-        until("the queue to be empty", async || {
-            (peer_status(&verona.access, "mantua.test").await["queued"] == 0).then_some(())
+        verona.endpoints.run_ctl_with_retry(&["federation", "test", "mantua.test"], "").await;
+        poll_until("the queue to be empty", async || {
+            (peer_status(&verona.endpoints, "mantua.test").await["queued"] == 0).then_some(())
         })
         .await;
-        sender.chat("romeo@mantua.test", "end");
-        let mut recipient = User::online(mantua.access.client("romeo@mantua.test", 0)).await;
+        sender.send_chat("romeo@mantua.test", "end");
+        let mut recipient = User::new_online(mantua.endpoints.client_config("romeo@mantua.test", 0)).await;
         sender.send_iq("type='get'", "<ping xmlns='urn:xmpp:ping'/>").await;
-        assert_eq!(sender.unmatched.iter().find(|it| it.attribute("type") == Some("error")), None);
+        assert_eq!(sender.unmatched_stanzas.iter().find(|it| it.attribute("type") == Some("error")), None);
         for id in (0..sent.get()).map(|number| number.to_string()).chain(["end".into()]) {
-            assert_eq!(recipient.expect(&["<body"]).await.attribute("id"), Some(id.as_str()));
+            assert_eq!(recipient.expect_stanza(&["<body"]).await.attribute("id"), Some(id.as_str()));
         }
         println!("{} messages arrived once and in order", sent.get());
     });

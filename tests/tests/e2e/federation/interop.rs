@@ -6,16 +6,16 @@ use std::path::Path;
 use rcgen::ExtendedKeyUsagePurpose::ClientAuth;
 use tokio::process::Command;
 use vesta_client::{Config, Security, Trust};
-use vesta_tests::deployment::{Certificate, PASSWORD, Single, free_address};
-use vesta_tests::player::Player;
-use vesta_tests::process::{Process, ProcessOptions, system_program, vesta};
+use vesta_tests::deployment::{Certificate, PASSWORD, SingleServer, free_address};
+use vesta_tests::player::TestClient;
+use vesta_tests::process::{Process, ProcessOptions, run_vesta, system_program};
 use vesta_tests::raw::RawConnection;
-use vesta_tests::{sandbox, until};
+use vesta_tests::{poll_until, sandbox};
 
-use super::components::{COMPONENT, options};
+use super::components::{COMPONENT_DOMAIN, server_options};
 use super::user::{User, exercise_features};
 use super::{FederatedDomain, TestCa, peer_status};
-use crate::fixtures::address;
+use crate::fixtures::account_jid;
 
 /// The remote server's ports for clients and servers. The remote server and Vesta find each other through SRV records.
 const C2S_PORT: u16 = 6222;
@@ -42,8 +42,10 @@ fn write_file(directory: &Path, name: &str, text: &str) -> String {
 }
 
 async fn wait_for_port(port: u16) {
-    until(&format!("port {port} to open"), async || tokio::net::TcpStream::connect(("127.0.0.1", port)).await.ok())
-        .await;
+    poll_until(&format!("port {port} to open"), async || {
+        tokio::net::TcpStream::connect(("127.0.0.1", port)).await.ok()
+    })
+    .await;
 }
 
 /// Starts dnsmasq with an SRV record for each (service, domain, port), and the same for the domain's `rooms.` subdomain. The target has an
@@ -78,7 +80,7 @@ async fn start_dns(directory: &Path, records: &[(&str, &str, u16)]) -> Process {
 
 fn start_prosody(
     directory: &Path,
-    Certificate { certificate, key, .. }: &Certificate,
+    Certificate { certificate_path: certificate, key_path: key, .. }: &Certificate,
     ca: &str,
     is_dialback: bool,
 ) -> Process {
@@ -103,7 +105,7 @@ fn start_prosody(
 
 fn start_ejabberd(
     directory: &Path,
-    Certificate { certificate, key, .. }: &Certificate,
+    Certificate { certificate_path: certificate, key_path: key, .. }: &Certificate,
     ca: &str,
     is_dialback: bool,
 ) -> Process {
@@ -152,7 +154,7 @@ fn check_federation(server: fn(&Path, &Certificate, &str, bool) -> Process, is_d
         let _dns =
             start_dns(directory.path(), &[("xmpp-server", "verona.example", site.address.port()), peer_record]).await;
         let certificate = issuer.issue("mantua.example", &[]);
-        let server = server(directory.path(), &certificate, &trusted.file(), is_dialback);
+        let server = server(directory.path(), &certificate, &trusted.certificate_path(), is_dialback);
         let verona =
             site.start(&trusted, &format!("private_ranges = ['127.0.0.1', '::1']\ndialback = {is_dialback}")).await;
         wait_for_port(C2S_PORT).await;
@@ -167,7 +169,7 @@ fn check_federation(server: fn(&Path, &Certificate, &str, bool) -> Process, is_d
             mechanisms: vec![vesta_xmpp::sasl::Mechanism::Plain],
             ..juliet.with_trust(Trust::Only(vec![certificate.der]))
         };
-        let mut registrant = Player::new("Juliet", juliet.clone());
+        let mut registrant = TestClient::new("Juliet", juliet.clone());
         registrant.connect().await;
         registrant.start_tls().await;
         registrant.open_stream().await;
@@ -176,21 +178,21 @@ fn check_federation(server: fn(&Path, &Certificate, &str, bool) -> Process, is_d
         );
         assert_eq!(registrant.send_iq("type='set'", &account).await.attribute("type"), Some("result"));
 
-        let [mut romeo, _] = exercise_features(verona.access.client("romeo@verona.example", 0), juliet).await;
-        println!("{}", verona.access.ctl(&["federation", "test", "mantua.example"], "").await.expect_success());
-        let status = peer_status(&verona.access, "mantua.example").await;
+        let [mut romeo, _] = exercise_features(verona.endpoints.client_config("romeo@verona.example", 0), juliet).await;
+        println!("{}", verona.endpoints.run_ctl(&["federation", "test", "mantua.example"], "").await.expect_success());
+        let status = peer_status(&verona.endpoints, "mantua.example").await;
         assert!(
             ["incoming", "outgoing"]
                 .iter()
                 .all(|it| status[it] == if is_dialback { "dialback" } else { "certificate" }),
             "{status}"
         );
-        assert!(!server.log().contains("unsupported-stanza-type"), "the peer has closed a stream");
-        romeo.chat("nobody@nowhere.example", "lost");
-        romeo.expect(&["id='lost'", "<remote-server-not-found"]).await;
+        assert!(!server.read_log().contains("unsupported-stanza-type"), "the peer has closed a stream");
+        romeo.send_chat("nobody@nowhere.example", "lost");
+        romeo.expect_stanza(&["id='lost'", "<remote-server-not-found"]).await;
 
         let check =
-            vesta(&["check", "dns", "--config", &format!("{}/vesta.toml", verona.directory().display())], "").await;
+            run_vesta(&["check", "dns", "--config", &format!("{}/vesta.toml", verona.directory().display())], "").await;
         let lines = [
             "ok\t_xmpp-server._tcp.rooms.verona.example\txmpp.example",
             "missing\t_xmpp-server._tcp.pubsub.verona.example\tadd: SRV",
@@ -228,7 +230,7 @@ fn federates_with_ejabberd_by_dialback() {
 fn biboumi_bridges_a_room_to_irc() {
     sandbox::run(async {
         let listen = free_address(None);
-        let single = Single::start_with(&options(listen, "")).await;
+        let single = SingleServer::start_with(&server_options(listen, "")).await;
         let directory = single.directory();
         let config = "[Global]\nName = irc.example\nInfo = test\nListen = 127.0.0.1\nMotdPhrase = hello\n[Options]\nDNS = no\nIdent = no\nPAM = no\n";
         let _ngircd = launch(
@@ -238,13 +240,13 @@ fn biboumi_bridges_a_room_to_irc() {
             &[],
         );
         let config = format!(
-            "hostname={COMPONENT}\npassword=secret\nport={}\nidentd_port=0\ndb_name={}/biboumi.db\n",
+            "hostname={COMPONENT_DOMAIN}\npassword=secret\nport={}\nidentd_port=0\ndb_name={}/biboumi.db\n",
             listen.port(),
             directory.display()
         );
         let _biboumi = launch("biboumi", &[&write_file(directory, "biboumi.cfg", &config)], directory, &[]);
-        until("biboumi to connect", async || {
-            (peer_status(&single.access, COMPONENT).await["status"] == "connected").then_some(())
+        poll_until("biboumi to connect", async || {
+            (peer_status(&single.endpoints, COMPONENT_DOMAIN).await["status"] == "connected").then_some(())
         })
         .await;
         wait_for_port(6667).await;
@@ -254,13 +256,15 @@ fn biboumi_bridges_a_room_to_irc() {
         irc.read_until(" 001 ").await;
         irc.send("JOIN #cell\r\n").await;
         irc.read_until(" 366 ").await;
-        single.access.add_user(&address("romeo")).await;
-        let (mut romeo, room) =
-            (User::online(single.access.client(&address("romeo"), 0)).await, format!("#cell%127.0.0.1@{COMPONENT}"));
+        single.endpoints.add_user(&account_jid("romeo")).await;
+        let (mut romeo, room) = (
+            User::new_online(single.endpoints.client_config(&account_jid("romeo"), 0)).await,
+            format!("#cell%127.0.0.1@{COMPONENT_DOMAIN}"),
+        );
         romeo.join_room(&room, "romeo").await;
         romeo.send(format!("<message to='{room}' type='groupchat'><body>Good morrow</body></message>"));
         assert!(irc.read_until("Good morrow").await.contains("PRIVMSG #cell :Good morrow"));
         irc.send("PRIVMSG #cell :Benedicite\r\n").await;
-        romeo.expect(&[&format!("from='{room}/friar'"), ">Benedicite<"]).await;
+        romeo.expect_stanza(&[&format!("from='{room}/friar'"), ">Benedicite<"]).await;
     });
 }

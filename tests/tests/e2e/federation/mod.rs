@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair};
 use serde_json::Value;
 use tempfile::TempDir;
-use vesta_tests::deployment::{Access, Certificate, Options, Single, free_address};
+use vesta_tests::deployment::{Certificate, Endpoints, Options, SingleServer, free_address};
 
 /// A CA that issues certificates with only the serverAuth usage, as public CAs do.
 struct TestCa {
@@ -34,11 +34,11 @@ impl TestCa {
         parameters.distinguished_name.push(DnType::CommonName, name);
         let issuer = CertifiedIssuer::self_signed(parameters, KeyPair::generate().expect("a key")).expect("a CA");
         let ca = Self { issuer, directory: tempfile::tempdir().expect("a directory") };
-        std::fs::write(ca.file(), ca.issuer.pem()).expect("a writable directory");
+        std::fs::write(ca.certificate_path(), ca.issuer.pem()).expect("a writable directory");
         ca
     }
 
-    fn file(&self) -> String {
+    fn certificate_path(&self) -> String {
         self.directory.path().join("ca.pem").display().to_string()
     }
 
@@ -48,11 +48,12 @@ impl TestCa {
         parameters.distinguished_name.push(DnType::CommonName, domain);
         parameters.extended_key_usages = [&[ExtendedKeyUsagePurpose::ServerAuth], usages].concat();
         let pair = KeyPair::generate().expect("a key");
-        let [certificate, key] = ["crt", "key"].map(|it| self.directory.path().join(format!("{domain}.{it}")));
-        std::fs::write(&certificate, parameters.signed_by(&pair, &self.issuer).expect("a certificate").pem())
+        let [certificate_path, key_path] =
+            ["crt", "key"].map(|it| self.directory.path().join(format!("{domain}.{it}")));
+        std::fs::write(&certificate_path, parameters.signed_by(&pair, &self.issuer).expect("a certificate").pem())
             .expect("a writable directory");
-        std::fs::write(&key, pair.serialize_pem()).expect("a writable directory");
-        Certificate { der: self.issuer.der().clone(), certificate, key }
+        std::fs::write(&key_path, pair.serialize_pem()).expect("a writable directory");
+        Certificate { der: self.issuer.der().clone(), certificate_path, key_path }
     }
 }
 
@@ -69,12 +70,13 @@ impl FederatedDomain {
     }
 
     /// The server options for this site. `federation` is extra TOML for the `[federation]` table.
-    fn options(&self, trusted: &TestCa, federation: &str) -> Options {
-        let Self { domain, certificate: Certificate { certificate, key, .. }, address } = self;
+    fn server_options(&self, trusted: &TestCa, federation: &str) -> Options {
+        let Self { domain, certificate: Certificate { certificate_path: certificate, key_path: key, .. }, address } =
+            self;
         Options::with_overrides(&format!(
             "hosts = [{{ domain = '{domain}', certificate = {certificate:?}, key = {key:?} }}]\n\
              [federation]\nstarttls = ['{address}']\nca = ['{}']\n{federation}",
-            trusted.file()
+            trusted.certificate_path()
         ))
     }
 
@@ -84,13 +86,13 @@ impl FederatedDomain {
     }
 
     /// Starts a single process with the accounts `romeo` and `juliet`.
-    async fn start(&self, trusted: &TestCa, federation: &str) -> Single {
-        let mut single = Single::start_with(&self.options(trusted, federation)).await;
-        self.add_users(&mut single.access).await;
+    async fn start(&self, trusted: &TestCa, federation: &str) -> SingleServer {
+        let mut single = SingleServer::start_with(&self.server_options(trusted, federation)).await;
+        self.add_users(&mut single.endpoints).await;
         single
     }
 
-    async fn add_users(&self, access: &mut Access) {
+    async fn add_users(&self, access: &mut Endpoints) {
         access.certificate = self.certificate.clone();
         for name in ["romeo", "juliet"] {
             access.add_user(&format!("{name}@{}", self.domain)).await;
@@ -100,9 +102,9 @@ impl FederatedDomain {
 
 /// Returns the last row of `vesta ctl federation list` for the peer `domain`. That row belongs to the local virtual host, not to its MUC
 /// service.
-async fn peer_status(access: &Access, domain: &str) -> Value {
+async fn peer_status(access: &Endpoints, domain: &str) -> Value {
     let list: Value =
-        serde_json::from_str(&access.ctl_with_retry(&["--json", "federation", "list"], "").await).expect("JSON");
+        serde_json::from_str(&access.run_ctl_with_retry(&["--json", "federation", "list"], "").await).expect("JSON");
     list["items"]
         .as_array()
         .and_then(|items| items.iter().rfind(|it| it["peer"] == domain))

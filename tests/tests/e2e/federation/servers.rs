@@ -1,40 +1,41 @@
 //! Tests federation between two single-process servers that reach each other by static routes.
 
 use vesta_client::{Security, Stream};
-use vesta_tests::deployment::{Single, free_address};
+use vesta_tests::deployment::{SingleServer, free_address};
 use vesta_tests::raw::RawConnection;
-use vesta_tests::{run, until};
+use vesta_tests::{poll_until, run_async_test};
 use vesta_xmpp::ns;
 
-use super::user::{User, exercise_features, xml};
+use super::user::{User, exercise_features, to_xml};
 use super::{FederatedDomain, TestCa, peer_status};
 
 const ROMEO: &str = "romeo@verona.test";
 const JULIET: &str = "juliet@mantua.test";
 
 /// Starts the servers `verona.test` and `mantua.test`. `settings` is extra federation TOML for the first.
-async fn start_pair(ca: &TestCa, settings: &str) -> [Single; 2] {
+async fn start_server_pair(ca: &TestCa, settings: &str) -> [SingleServer; 2] {
     let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| FederatedDomain::new(domain, ca));
     [verona.start(ca, &(mantua.route_setting() + settings)).await, mantua.start(ca, &verona.route_setting()).await]
 }
 
 #[test]
 fn users_chat_across_servers_with_certificates() {
-    run(async {
+    run_async_test(async {
         let ca = TestCa::new("CA");
-        let [verona, mantua] = start_pair(&ca, "").await;
+        let [verona, mantua] = start_server_pair(&ca, "").await;
         let [mut romeo, mut juliet] =
-            exercise_features(verona.access.client(ROMEO, 0), mantua.access.client(JULIET, 0)).await;
-        assert_eq!(peer_status(&verona.access, "mantua.test").await["outgoing"], "certificate");
-        let steps = verona.access.ctl(&["federation", "test", "mantua.test"], "").await.expect_success();
+            exercise_features(verona.endpoints.client_config(ROMEO, 0), mantua.endpoints.client_config(JULIET, 0))
+                .await;
+        assert_eq!(peer_status(&verona.endpoints, "mantua.test").await["outgoing"], "certificate");
+        let steps = verona.endpoints.run_ctl(&["federation", "test", "mantua.test"], "").await.expect_success();
         assert!(steps.contains("bidirectional, stream management, deduplication"), "{steps}");
 
-        let mut phone = User::online(verona.access.client(ROMEO, 0)).await;
+        let mut phone = User::new_online(verona.endpoints.client_config(ROMEO, 0)).await;
         phone.send_iq("type='set'", "<enable xmlns='urn:xmpp:carbons:2'/>").await;
-        juliet.chat(&romeo.full_jid, "copied");
-        phone.expect(&["<received", ">copied<"]).await;
+        juliet.send_chat(&romeo.full_jid, "copied");
+        phone.expect_stanza(&["<received", ">copied<"]).await;
         phone.send_iq("type='set'", "<query xmlns='urn:xmpp:mam:2'/>").await;
-        phone.expect(&["urn:xmpp:mam:2", ">hello<", &format!("to='{JULIET}'")]).await;
+        phone.expect_stanza(&["urn:xmpp:mam:2", ">hello<", &format!("to='{JULIET}'")]).await;
 
         let pubsub = |verb: &str| format!("<pubsub xmlns='{}'>{verb}</pubsub>", ns::PUBSUB);
         let service = "type='set' to='pubsub.verona.test'";
@@ -46,63 +47,67 @@ fn users_chat_across_servers_with_certificates() {
                 &pubsub("<publish node='news'><item><a xmlns='urn:example'>banished</a></item></publish>"),
             )
             .await;
-        juliet.expect(&["from='pubsub.verona.test'", ">banished<"]).await;
+        juliet.expect_stanza(&["from='pubsub.verona.test'", ">banished<"]).await;
 
         // Romeo's client acts as the push app server of an account on `mantua.test`.
-        let mut push_user = User::online(mantua.access.client("romeo@mantua.test", 0)).await;
+        let mut push_user = User::new_online(mantua.endpoints.client_config("romeo@mantua.test", 0)).await;
         push_user
             .send_iq("type='set'", &format!("<enable xmlns='urn:xmpp:push:0' jid='{}' node='device'/>", romeo.full_jid))
             .await;
         push_user.send("</stream:stream>");
-        until("the session to end", async || {
-            (!mantua.access.ctl_with_retry(&["session", "list"], "").await.contains(&push_user.full_jid)).then_some(())
+        poll_until("the session to end", async || {
+            (!mantua.endpoints.run_ctl_with_retry(&["session", "list"], "").await.contains(&push_user.full_jid))
+                .then_some(())
         })
         .await;
-        juliet.chat(&push_user.bare_jid, "wake");
-        romeo.expect(&["node='device'", "urn:xmpp:push:0"]).await;
+        juliet.send_chat(&push_user.bare_jid, "wake");
+        romeo.expect_stanza(&["node='device'", "urn:xmpp:push:0"]).await;
 
         romeo.send_iq("type='set'", &format!("<block xmlns='urn:xmpp:blocking'><item jid='{JULIET}'/></block>")).await;
-        juliet.chat(ROMEO, "blocked");
-        juliet.expect(&["id='blocked'", "<service-unavailable"]).await;
+        juliet.send_chat(ROMEO, "blocked");
+        juliet.expect_stanza(&["id='blocked'", "<service-unavailable"]).await;
     });
 }
 
 #[test]
 fn dialback_works_only_where_it_is_allowed() {
-    run(async {
+    run_async_test(async {
         let (trusted, unknown) = (TestCa::new("CA"), TestCa::new("Unknown CA"));
         let [verona, mantua] = ["verona.test", "mantua.test"].map(|domain| FederatedDomain::new(domain, &unknown));
         let (verona, mantua) = (
             verona.start(&trusted, &mantua.route_setting()).await,
             mantua.start(&trusted, &(verona.route_setting() + "dialback = true")).await,
         );
-        let test = verona.access.ctl(&["federation", "test", "mantua.test"], "").await;
+        let test = verona.endpoints.run_ctl(&["federation", "test", "mantua.test"], "").await;
         assert!(test.code == Some(1) && test.stdout.contains("its CA is not trusted"), "{test:?}");
-        let test = mantua.access.ctl(&["federation", "test", "verona.test"], "").await;
+        let test = mantua.endpoints.run_ctl(&["federation", "test", "verona.test"], "").await;
         assert!(test.code == Some(1) && test.stdout.contains("your certificate is not valid"), "{test:?}");
 
-        verona.access.ctl_with_retry(&["setting", "set", "federation.dialback_domains", "mantua.test"], "").await;
-        for (access, other) in [(&verona.access, "mantua.test"), (&mantua.access, "verona.test")] {
-            until("the setting to apply", async || {
-                (access.ctl(&["federation", "test", other], "").await.code == Some(0)).then_some(())
+        verona
+            .endpoints
+            .run_ctl_with_retry(&["setting", "set", "federation.dialback_domains", "mantua.test"], "")
+            .await;
+        for (access, other) in [(&verona.endpoints, "mantua.test"), (&mantua.endpoints, "verona.test")] {
+            poll_until("the setting to apply", async || {
+                (access.run_ctl(&["federation", "test", other], "").await.code == Some(0)).then_some(())
             })
             .await;
         }
-        exercise_features(verona.access.client(ROMEO, 0), mantua.access.client(JULIET, 0)).await;
-        assert_eq!(peer_status(&verona.access, "mantua.test").await["incoming"], "dialback");
+        exercise_features(verona.endpoints.client_config(ROMEO, 0), mantua.endpoints.client_config(JULIET, 0)).await;
+        assert_eq!(peer_status(&verona.endpoints, "mantua.test").await["incoming"], "dialback");
     });
 }
 
 #[test]
 fn queued_messages_survive_a_crash_and_the_peers_outage_in_order() {
-    run(async {
+    run_async_test(async {
         let ca = TestCa::new("CA");
-        let [mut verona, mut mantua] = start_pair(&ca, "").await;
+        let [mut verona, mut mantua] = start_server_pair(&ca, "").await;
         mantua.process.terminate().await;
-        let mut romeo = User::online(verona.access.client(ROMEO, 0)).await;
-        (0..300).for_each(|number| romeo.chat(JULIET, &number.to_string()));
-        until("all to be queued", async || {
-            (peer_status(&verona.access, "mantua.test").await["queued"] == 300).then_some(())
+        let mut romeo = User::new_online(verona.endpoints.client_config(ROMEO, 0)).await;
+        (0..300).for_each(|number| romeo.send_chat(JULIET, &number.to_string()));
+        poll_until("all to be queued", async || {
+            (peer_status(&verona.endpoints, "mantua.test").await["queued"] == 300).then_some(())
         })
         .await;
         // This write commits after the queue's writes, so its response shows that the queue is on disk.
@@ -110,12 +115,12 @@ fn queued_messages_survive_a_crash_and_the_peers_outage_in_order() {
         verona.process.kill().await;
         verona.restart().await;
         mantua.restart().await;
-        let mut juliet = User::online(mantua.access.client(JULIET, 0)).await;
+        let mut juliet = User::new_online(mantua.endpoints.client_config(JULIET, 0)).await;
         for number in 0..300 {
-            assert_eq!(juliet.expect(&["<body"]).await.attribute("id"), Some(number.to_string().as_str()));
+            assert_eq!(juliet.expect_stanza(&["<body"]).await.attribute("id"), Some(number.to_string().as_str()));
         }
-        until("the queue to be empty", async || {
-            (peer_status(&verona.access, "mantua.test").await["queued"] == 0).then_some(())
+        poll_until("the queue to be empty", async || {
+            (peer_status(&verona.endpoints, "mantua.test").await["queued"] == 0).then_some(())
         })
         .await;
     });
@@ -123,25 +128,27 @@ fn queued_messages_survive_a_crash_and_the_peers_outage_in_order() {
 
 #[test]
 fn unreachable_peer_delays_no_other_traffic_and_its_stanzas_bounce() {
-    run(async {
+    run_async_test(async {
         let (ca, silent) = (TestCa::new("CA"), std::net::TcpListener::bind(free_address(None)).unwrap());
         let settings = format!(
             "routes.'silent.test' = '{}'\nqueue_timeout = '2s'\ndeny = ['spam.test']",
             silent.local_addr().unwrap()
         );
-        let [verona, mut mantua] = start_pair(&ca, &settings).await;
-        let (mut romeo, mut juliet) =
-            (User::online(verona.access.client(ROMEO, 0)).await, User::online(mantua.access.client(JULIET, 0)).await);
-        romeo.chat("nobody@silent.test", "silent");
-        romeo.chat("nobody@rooms.spam.test", "denied");
-        romeo.chat("nobody@127.0.0.1", "private");
-        romeo.chat(JULIET, "prompt");
-        juliet.expect(&[">prompt<"]).await;
-        romeo.expect(&["id='silent'", "<remote-server-timeout"]).await;
-        romeo.expect(&["id='denied'", "<remote-server-not-found"]).await;
-        romeo.expect(&["id='private'", "<remote-server-not-found"]).await;
+        let [verona, mut mantua] = start_server_pair(&ca, &settings).await;
+        let (mut romeo, mut juliet) = (
+            User::new_online(verona.endpoints.client_config(ROMEO, 0)).await,
+            User::new_online(mantua.endpoints.client_config(JULIET, 0)).await,
+        );
+        romeo.send_chat("nobody@silent.test", "silent");
+        romeo.send_chat("nobody@rooms.spam.test", "denied");
+        romeo.send_chat("nobody@127.0.0.1", "private");
+        romeo.send_chat(JULIET, "prompt");
+        juliet.expect_stanza(&[">prompt<"]).await;
+        romeo.expect_stanza(&["id='silent'", "<remote-server-timeout"]).await;
+        romeo.expect_stanza(&["id='denied'", "<remote-server-not-found"]).await;
+        romeo.expect_stanza(&["id='private'", "<remote-server-not-found"]).await;
         assert!(
-            peer_status(&verona.access, "127.0.0.1").await["description"]
+            peer_status(&verona.endpoints, "127.0.0.1").await["description"]
                 .to_string()
                 .contains("only private addresses")
         );
@@ -150,47 +157,50 @@ fn unreachable_peer_delays_no_other_traffic_and_its_stanzas_bounce() {
         juliet.join_room("garden@rooms.verona.test", "juliet").await;
         mantua.process.kill().await;
         romeo.send("<message to='garden@rooms.verona.test' type='groupchat'><body>Juliet?</body></message>");
-        let unavailable = romeo.expect(&["from='garden@rooms.verona.test/juliet'", "type='unavailable'"]).await;
-        assert!(xml(&unavailable).contains("code='333'"), "{unavailable:?}");
+        let unavailable = romeo.expect_stanza(&["from='garden@rooms.verona.test/juliet'", "type='unavailable'"]).await;
+        assert!(to_xml(&unavailable).contains("code='333'"), "{unavailable:?}");
     });
 }
 
 #[test]
 fn a_stanza_beyond_the_peers_limit_bounces_and_the_next_one_arrives() {
-    run(async {
+    run_async_test(async {
         let ca = TestCa::new("CA");
-        let [verona, mantua] = start_pair(&ca, "stanza = '10000 B'").await;
-        let mut romeo = User::online(verona.access.client(ROMEO, 0)).await;
-        let mut juliet = User::online(mantua.access.client(JULIET, 0)).await;
+        let [verona, mantua] = start_server_pair(&ca, "stanza = '10000 B'").await;
+        let mut romeo = User::new_online(verona.endpoints.client_config(ROMEO, 0)).await;
+        let mut juliet = User::new_online(mantua.endpoints.client_config(JULIET, 0)).await;
         juliet.send(format!(
             "<message to='{ROMEO}' type='chat' id='large'><body>{}</body></message>",
             "x".repeat(20_000)
         ));
-        juliet.chat(ROMEO, "small");
-        juliet.expect(&["id='large'", "<policy-violation"]).await;
-        assert_eq!(romeo.expect(&["<body"]).await.attribute("id"), Some("small"));
+        juliet.send_chat(ROMEO, "small");
+        juliet.expect_stanza(&["id='large'", "<policy-violation"]).await;
+        assert_eq!(romeo.expect_stanza(&["<body"]).await.attribute("id"), Some("small"));
     });
 }
 
 #[test]
-fn a_peer_ahead_of_its_rate_is_read_later_and_loses_nothing() {
-    run(async {
+fn peer_over_its_rate_limit_is_throttled_without_losing_stanzas() {
+    run_async_test(async {
         let ca = TestCa::new("CA");
-        let [verona, mantua] = start_pair(&ca, "stanzas_per_second = 10.0").await;
-        let mut romeo = User::online(verona.access.client(ROMEO, 0)).await;
-        let juliet = User::online(mantua.access.client(JULIET, 0)).await;
-        (0..30).for_each(|number| juliet.chat(ROMEO, &number.to_string()));
+        let [verona, mantua] = start_server_pair(&ca, "stanzas_per_second = 10.0").await;
+        let mut romeo = User::new_online(verona.endpoints.client_config(ROMEO, 0)).await;
+        let juliet = User::new_online(mantua.endpoints.client_config(JULIET, 0)).await;
+        (0..30).for_each(|number| juliet.send_chat(ROMEO, &number.to_string()));
         for number in 0..30 {
-            assert_eq!(romeo.expect(&["<body"]).await.attribute("id"), Some(number.to_string().as_str()));
+            assert_eq!(romeo.expect_stanza(&["<body"]).await.attribute("id"), Some(number.to_string().as_str()));
         }
-        assert!(vesta_tests::http::metric(verona.http, "xmpp_server_limits_total{limit=\"Rate\"}").await > Some(0));
+        assert!(
+            vesta_tests::http::fetch_metric(verona.http_address, "xmpp_server_limits_total{limit=\"Rate\"}").await
+                > Some(0)
+        );
     });
 }
 
 /// Threats T54 and T55. The test acts as the server of `mantua.test`, at first without a client certificate.
 #[test]
 fn forged_senders_and_unrequested_dialback_answers_end_the_stream() {
-    run(async {
+    run_async_test(async {
         let (ca, direct) = (TestCa::new("CA"), free_address(None));
         let (verona, mantua) = (FederatedDomain::new("verona.test", &ca), FederatedDomain::new("mantua.test", &ca));
         let single =
@@ -205,7 +215,7 @@ fn forged_senders_and_unrequested_dialback_answers_end_the_stream() {
         plain.send(format!("{header}{}", message(JULIET, ROMEO))).await;
         assert!(plain.read_until_closed().await.contains("<not-authorized"));
         let answer = "<db:result from='mantua.test' to='verona.test' type='valid'/>".to_owned();
-        let mut config = single.access.client(ROMEO, 0);
+        let mut config = single.endpoints.client_config(ROMEO, 0);
         config.server = vesta_client::Server::Discover;
         let config = config.with_server("127.0.0.1", direct.port(), Security::DirectTls);
         for (sent, condition) in [(answer, "<unsupported-stanza-type"), (message(JULIET, ROMEO), "<not-authorized")] {
@@ -225,8 +235,8 @@ fn forged_senders_and_unrequested_dialback_answers_end_the_stream() {
         let (chain, key) = {
             use rustls::pki_types::pem::PemObject;
             (
-                vec![PemObject::from_pem_file(&mantua.certificate.certificate).unwrap()],
-                PemObject::from_pem_file(&mantua.certificate.key).unwrap(),
+                vec![PemObject::from_pem_file(&mantua.certificate.certificate_path).unwrap()],
+                PemObject::from_pem_file(&mantua.certificate.key_path).unwrap(),
             )
         };
         let tls = tls

@@ -12,14 +12,14 @@ use vesta_client::xmpp::stanza_error::Condition;
 use vesta_client::xmpp::{Element, IqType, MessageType, StanzaType, ns};
 use vesta_client::{Client, Config, Error, account, blocking, commands, search, stanza};
 use vesta_tests::deployment::PASSWORD;
-use vesta_tests::until;
+use vesta_tests::poll_until;
 
-use super::next;
+use super::next_item;
 use super::server::{Server, User};
 
 type CheckResult = Result<(), Error>;
 
-pub async fn check(server: &Server, romeo: &User, juliet: &User) {
+pub async fn check_client_apis(server: &Server, romeo: &User, juliet: &User) {
     check_discovery(server, romeo, juliet).await.expect("discovery");
     check_pubsub(server, romeo, juliet).await.expect("pubsub");
     check_profile(server, romeo, juliet).await.expect("profile");
@@ -44,13 +44,13 @@ async fn check_discovery(server: &Server, romeo: &User, juliet: &User) -> CheckR
     juliet.advertise(["urn:example:rose"]);
     juliet.send_presence().await;
     romeo.subscribe(&juliet.account).await?;
-    next(&mut requests).await;
+    next_item(&mut requests).await;
     juliet.approve_subscription(&romeo.account).await?;
-    assert!(romeo.capabilities(&next(&mut presence).await).await?.has("urn:example:rose"));
+    assert!(romeo.capabilities(&next_item(&mut presence).await).await?.has("urn:example:rose"));
     // Prosody and ejabberd learn which PEP nodes a contact wants only from that contact's presence.
     let mut requests = romeo.stanzas(|it| it.kind == StanzaType::Presence(vesta_xmpp::PresenceType::Subscribe));
     juliet.subscribe(&romeo.account).await?;
-    next(&mut requests).await;
+    next_item(&mut requests).await;
     romeo.approve_subscription(&juliet.account).await?;
     Ok(())
 }
@@ -65,13 +65,13 @@ async fn check_pubsub(server: &Server, romeo: &User, juliet: &User) -> CheckResu
     assert_eq!(owner_node.configuration().await?.field("pubsub#title").expect("a title").values, ["Verona"]);
     assert!(reader_node.subscribe().await?);
     let item = Item { id: owner_node.publish(None, payload.clone()).await?, payload: Some(payload.clone()) };
-    assert_eq!(next(&mut notifications).await.change, Change::Published(item.clone()));
+    assert_eq!(next_item(&mut notifications).await.change, Change::Published(item.clone()));
     assert_eq!(
         (reader_node.items(None).await?, reader_node.item(&item.id).await?),
         (vec![item.clone()], Some(item.clone()))
     );
     owner_node.retract(&item.id).await?;
-    assert_eq!(next(&mut notifications).await.change, Change::Retracted(item.id));
+    assert_eq!(next_item(&mut notifications).await.change, Change::Retracted(item.id));
     reader_node.unsubscribe().await?;
     assert!(reader_node.publish(None, payload.clone()).await.is_err());
     owner_node.set_affiliation(&juliet.account, "publisher").await?;
@@ -90,7 +90,7 @@ async fn check_profile(server: &Server, romeo: &User, juliet: &User) -> CheckRes
     romeo.send_presence().await;
     let avatar = Avatar { media_type: "image/png".into(), bytes: (0..=255).collect() };
     juliet.set_avatar(Some(&avatar)).await?;
-    while !matches!(next(&mut changes).await.change, Change::Published(Item { payload: Some(it), .. }) if it.children().next().is_some())
+    while !matches!(next_item(&mut changes).await.change, Change::Published(Item { payload: Some(it), .. }) if it.children().next().is_some())
     {
     }
     assert_eq!(romeo.avatar(&juliet.account).await?, Some(avatar));
@@ -110,25 +110,25 @@ async fn check_rooms(server: &Server, romeo: &User, juliet: &User) -> CheckResul
     room.set_options(&[("muc#roomconfig_roomname", "The garden")]).await?;
     assert_eq!(room.configuration().await?.field("muc#roomconfig_roomname").expect("a name").values, ["The garden"]);
     room.set_affiliation(&juliet.account, Affiliation::Member, None).await?;
-    assert_eq!(romeo.room(&address).affiliated(Affiliation::Member).await?.len(), 1);
+    assert_eq!(romeo.room(&address).list_by_affiliation(Affiliation::Member).await?.len(), 1);
     let bookmark =
         Bookmark { nick: Some("Jule".into()), name: Some("Garden".into()), ..Bookmark::new(address.clone()) };
     juliet.set_bookmark(&bookmark).await?;
     let (stored, joined) = juliet.autojoin().await?.remove(0);
-    assert_eq!((stored, room.with_role(Role::Participant).await?[0].nick.as_deref()), (bookmark, Some("Jule")));
+    assert_eq!((stored, room.list_by_role(Role::Participant).await?[0].nick.as_deref()), (bookmark, Some("Jule")));
     // The test's Prosody and ejabberd have no message moderation.
     if server.implementation == "vesta" {
         let mut messages = romeo.messages();
         joined?.send("Spam").await?;
         let spam = loop {
-            if let it = next(&mut messages).await
+            if let it = next_item(&mut messages).await
                 && it.body.is_some()
             {
                 break it;
             }
         };
         room.moderate(spam.reference.as_deref().expect("the room's id"), None).await?;
-        assert_eq!(next(&mut messages).await.retracts, spam.reference);
+        assert_eq!(next_item(&mut messages).await.retracts, spam.reference);
     }
     juliet.remove_bookmark(&address).await?;
     assert_eq!(juliet.bookmarks().await?, []);
@@ -138,7 +138,7 @@ async fn check_rooms(server: &Server, romeo: &User, juliet: &User) -> CheckResul
 /// The next chat message.
 pub async fn next_chat(messages: &mut vesta_client::extension::Subscription<message::Message>) -> message::Message {
     loop {
-        if let message = next(messages).await
+        if let message = next_item(messages).await
             && message.kind == MessageType::Chat
         {
             return message;
@@ -154,7 +154,7 @@ async fn check_messages(romeo: &User, juliet: &User) -> CheckResult {
     romeo.chat(to(), "Helo").await?;
     let first = next_chat(&mut juliet_messages).await;
     let id = first.id.clone().expect("an id");
-    for answer in [first.displayed(), first.react(["🌹"]), first.reply("Who?")] {
+    for answer in [first.displayed_marker(), first.react(["🌹"]), first.reply("Who?")] {
         juliet.send(answer).await?;
     }
     assert_eq!(next_chat(&mut romeo_messages).await.displayed, first.id);
@@ -189,8 +189,8 @@ async fn check_extensions(romeo: &User, juliet: &User) -> CheckResult {
         (juliet.messages_with::<NumberPayload>(), stanza::chat(juliet.jid.clone(), "seven"));
     message.append(&NumberPayload(7).to_element());
     romeo.send(message).await?;
-    assert_eq!(next(&mut numbers).await, (romeo.jid.clone(), NumberPayload(7)));
-    let double = juliet.handle(|_, NumberPayload(number)| async move { Ok(Some(NumberPayload(2 * number))) });
+    assert_eq!(next_item(&mut numbers).await, (romeo.jid.clone(), NumberPayload(7)));
+    let double = juliet.handle_requests(|_, NumberPayload(number)| async move { Ok(Some(NumberPayload(2 * number))) });
     let ask = async {
         assert_eq!(romeo.call(IqType::Get, juliet.jid.clone(), &NumberPayload(21)).await?, Some(NumberPayload(42)));
         assert!(is_refused(
@@ -209,9 +209,9 @@ async fn check_settings(server: &Server, romeo: &User) -> CheckResult {
     let (tybalt, mut changes) = (server.jid("tybalt@"), romeo.block_list_changes());
     assert_eq!(romeo.block_list().await?, []);
     romeo.block(&tybalt).await?;
-    assert_eq!(next(&mut changes).await, blocking::Change::Blocked(romeo.block_list().await?));
+    assert_eq!(next_item(&mut changes).await, blocking::Change::Blocked(romeo.block_list().await?));
     romeo.unblock(&tybalt).await?;
-    assert_eq!(next(&mut changes).await, blocking::Change::Unblocked(vec![tybalt]));
+    assert_eq!(next_item(&mut changes).await, blocking::Change::Unblocked(vec![tybalt]));
     // The test's Prosody has no push notifications.
     if server.implementation != "prosody" {
         romeo.enable_push(&server.jid("pubsub."), "phone", &[("secret", "hush")]).await?;
@@ -225,25 +225,30 @@ async fn check_accounts(server: &Server, romeo: &User) -> CheckResult {
     assert!(is_refused(account::register(&server.config("romeo")).await, Condition::Conflict));
     // A new role resets the account's stream, and the client logs in again.
     let mut prince = None;
-    if let Some(vesta) = &server.vesta {
-        vesta.access.add_user(server.jid("prince@").as_str()).await;
+    if let Some(vesta) = &server.vesta_server {
+        vesta.endpoints.add_user(server.jid("prince@").as_str()).await;
         prince = Some(
-            User::online(vesta_client::Config { reconnect: Some(Default::default()), ..server.config("prince") }).await,
+            User::new_online(vesta_client::Config { reconnect: Some(Default::default()), ..server.config("prince") })
+                .await,
         );
-        vesta.access.ctl_with_retry(&["role", "grant", server.jid("prince@").as_str(), "administrator"], "").await;
+        vesta
+            .endpoints
+            .run_ctl_with_retry(&["role", "grant", server.jid("prince@").as_str(), "administrator"], "")
+            .await;
     }
     let administrator = prince.as_ref().unwrap_or(romeo);
-    until("the commands", async || administrator.commands(server.jid("")).await.ok().filter(|it| !it.is_empty())).await;
+    poll_until("the commands", async || administrator.commands(server.jid("")).await.ok().filter(|it| !it.is_empty()))
+        .await;
     let (stage, nurse) = (administrator.execute(server.jid(""), ADD_USER_NODE).await?, server.jid("nurse@"));
     assert!(stage.submit(&[("colour", "red")]).await.is_err());
     let done =
         stage.submit(&[("accountjid", nurse.as_str()), ("password", PASSWORD), ("password-verify", PASSWORD)]).await?;
     assert_eq!(done.command.status, Some(commands::Status::Completed));
-    User::online(server.config("nurse")).await.change_password("a new password").await?;
+    User::new_online(server.config("nurse")).await.change_password("a new password").await?;
     assert!(Client::connect(server.config("nurse")).await.is_err());
     let changed = Config { password: "a new password".into(), ..server.config("nurse") };
-    let removal = User::online(changed.clone()).await.remove_account().await;
+    let removal = User::new_online(changed.clone()).await.remove_account().await;
     assert!(!matches!(removal, Err(Error::Refused(_))), "{removal:?}");
-    until("the removal", async || Client::connect(changed.clone()).await.err()).await;
+    poll_until("the removal", async || Client::connect(changed.clone()).await.err()).await;
     Ok(())
 }

@@ -8,7 +8,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use vesta_client::calls::CallEvent;
 use vesta_tests::process::{Process, ProcessOptions};
-use vesta_tests::{run, within};
+use vesta_tests::{run_async_test, with_timeout};
 
 use super::programs::start_example;
 use super::server::Server;
@@ -34,12 +34,12 @@ try {
 
 #[test]
 fn call_example_echoes_audio_back_to_chromium() {
-    run(Box::pin(async {
-        let server = Server::vesta("").await;
+    run_async_test(Box::pin(async {
+        let server = Server::start_vesta("").await;
         let ((romeo, juliet), listener, mut tasks) =
-            (server.romeo_and_juliet().await, TcpListener::bind("127.0.0.1:0").await.unwrap(), JoinSet::new());
+            (server.log_in_romeo_and_juliet().await, TcpListener::bind("127.0.0.1:0").await.unwrap(), JoinSet::new());
         let (mut presence, mut callee) = (juliet.stanzas(|_| true), start_example(&server, "call", &["127.0.0.1"]));
-        super::next(&mut presence).await;
+        super::next_item(&mut presence).await;
         let ((sender, mut signals), url) = (mpsc::channel(1), format!("http://{}/", listener.local_addr().unwrap()));
         let signal = move |text: String| async move {
             let (reply, answer) = oneshot::channel::<String>();
@@ -50,7 +50,7 @@ fn call_example_echoes_audio_back_to_chromium() {
             axum::serve(listener, Router::new().route("/", get(Html(CALL_PAGE_HTML))).route("/signal", post(signal)))
                 .into_future(),
         );
-        let directory = server.single().directory();
+        let directory = server.vesta_server().directory();
         let flags = format!(
             "--headless --no-sandbox --disable-gpu --disable-background-networking --disable-component-update --proxy-server=127.0.0.1:9 \
              --use-fake-device-for-media-stream --use-fake-ui-for-media-stream --allow-loopback-in-peer-connection --remote-debugging-port=0 \
@@ -65,15 +65,15 @@ fn call_example_echoes_audio_back_to_chromium() {
             &ProcessOptions::default(),
         );
 
-        let (offer, reply) = within("the offer", signals.recv()).await.unwrap();
-        let mut call = within("the ringing", romeo.ring(&juliet.account, &offer)).await.expect(&offer).unwrap();
-        let event = within("the answer", call.next()).await.unwrap();
+        let (offer, reply) = with_timeout("the offer", signals.recv()).await.unwrap();
+        let mut call = with_timeout("the ringing", romeo.ring(&juliet.account, &offer)).await.expect(&offer).unwrap();
+        let event = with_timeout("the answer", call.next()).await.unwrap();
         let CallEvent::Answered(answer) = event else { panic!("{event:?}") };
         reply.send(answer).unwrap();
-        let candidate = within("a candidate", signals.recv()).await.unwrap().0;
+        let candidate = with_timeout("a candidate", signals.recv()).await.unwrap().0;
         assert!(candidate.starts_with("candidate:"), "{candidate}");
         call.add_candidate("0", &candidate).await.unwrap();
-        assert_eq!(within("audio", signals.recv()).await.unwrap().0, "the audio has come back");
+        assert_eq!(with_timeout("audio", signals.recv()).await.unwrap().0, "the audio has come back");
         call.hang_up().await.unwrap();
         callee.wait_for_log("the call has ended: success").await;
         chromium.terminate().await;

@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::io::AsyncWriteExt;
 use vesta_client::files::{Options, OutgoingFile, Protocol, TransferError};
 use vesta_client::xmpp::{Element, bytestreams};
-use vesta_tests::deployment::{self, Cluster, DOMAIN, Single, free_address};
-use vesta_tests::{run, within};
+use vesta_tests::deployment::{self, Cluster, DOMAIN, SingleServer, free_address};
+use vesta_tests::{run_async_test, with_timeout};
 
-use super::next;
+use super::next_item;
 use super::server::{RAISED_LIMIT_SETTINGS, User};
 use crate::bridges::{launch_system_program, write_file};
 
@@ -23,14 +23,14 @@ pub fn outgoing_file(name: &str, bytes: &[u8]) -> OutgoingFile {
     OutgoingFile::new(name, bytes.len() as u64, Cursor::new(bytes.to_vec()))
 }
 
-pub fn options(protocol: Protocol, in_band_only: bool) -> Options {
+pub fn transfer_options(protocol: Protocol, in_band_only: bool) -> Options {
     let mut options = Options::default();
     (options.protocol, options.in_band_only) = (Some(protocol), in_band_only);
     options
 }
 
 /// Sends a file, and returns whether the transfer was in-band, which the size of the first chunk reveals.
-async fn transfer(from: &User, to: &User, bytes: &[u8], sending: Options, receiving: &Options) -> bool {
+async fn transfer_file(from: &User, to: &User, bytes: &[u8], sending: Options, receiving: &Options) -> bool {
     let (mut offers, directory, first) =
         (to.file_offers(), tempfile::tempdir().expect("a directory"), Arc::new(AtomicU64::new(0)));
     let (source, seen) = (directory.path().join("résumé <1>.bin"), first.clone());
@@ -39,29 +39,35 @@ async fn transfer(from: &User, to: &User, bytes: &[u8], sending: Options, receiv
         sending.on_progress(move |bytes| _ = seen.compare_exchange(0, bytes, Ordering::Relaxed, Ordering::Relaxed));
     let mut file = OutgoingFile::open(&source).await.expect("the file");
     file.info.name.insert_str(0, "../");
-    let receive = async { next(&mut offers).await.save_in(directory.path(), receiving).await };
-    let (sent, saved) =
-        within("a transfer", Box::pin(async { tokio::join!(from.send_file(to.jid.clone(), file, &sending), receive) }))
-            .await;
+    let receive = async { next_item(&mut offers).await.save_in(directory.path(), receiving).await };
+    let (sent, saved) = with_timeout(
+        "a transfer",
+        Box::pin(async { tokio::join!(from.send_file(to.jid.clone(), file, &sending), receive) }),
+    )
+    .await;
     assert_eq!((sent.expect("sent"), saved.expect("received")), ((), directory.path().join("résumé _1_.bin")));
     assert!(std::fs::read(directory.path().join("résumé _1_.bin")).expect("the file") == bytes);
     first.load(Ordering::Relaxed) == 4096
 }
 
-pub async fn check(romeo: &User, juliet: &User) {
+pub async fn check_file_transfers(romeo: &User, juliet: &User) {
     let (bytes, plain) = (generate_file_content(150_001), Options::default());
     for protocol in [Protocol::Jingle, Protocol::StreamInitiation] {
-        let mut direct = options(protocol, false);
+        let mut direct = transfer_options(protocol, false);
         direct.direct_address = Some(Ipv4Addr::LOCALHOST.into());
-        assert!(!transfer(romeo, juliet, &bytes, options(protocol, false), &plain).await, "{protocol:?} by proxy");
-        assert!(!transfer(romeo, juliet, &bytes, direct, &plain).await);
-        assert!(transfer(romeo, juliet, &bytes, options(protocol, true), &plain).await);
         assert!(
-            transfer(romeo, juliet, &bytes, options(protocol, false), &options(protocol, true)).await,
+            !transfer_file(romeo, juliet, &bytes, transfer_options(protocol, false), &plain).await,
+            "{protocol:?} by proxy"
+        );
+        assert!(!transfer_file(romeo, juliet, &bytes, direct, &plain).await);
+        assert!(transfer_file(romeo, juliet, &bytes, transfer_options(protocol, true), &plain).await);
+        assert!(
+            transfer_file(romeo, juliet, &bytes, transfer_options(protocol, false), &transfer_options(protocol, true))
+                .await,
             "{protocol:?} falls back"
         );
-        transfer(romeo, juliet, &[], options(protocol, false), &plain).await;
-        Box::pin(check_failures(romeo, juliet, &options(protocol, false))).await;
+        transfer_file(romeo, juliet, &[], transfer_options(protocol, false), &plain).await;
+        Box::pin(check_transfer_failures(romeo, juliet, &transfer_options(protocol, false))).await;
     }
     let (url, mut downloaded) =
         (romeo.upload(outgoing_file("a b.bin", &bytes), &plain).await.expect("the upload"), Vec::new());
@@ -70,15 +76,15 @@ pub async fn check(romeo: &User, juliet: &User) {
 }
 
 /// Checks that declined, corrupt and cancelled transfers fail and leave no file behind.
-async fn check_failures(romeo: &User, juliet: &User, options: &Options) {
+async fn check_transfer_failures(romeo: &User, juliet: &User, options: &Options) {
     let (mut offers, directory) = (juliet.file_offers(), tempfile::tempdir().expect("a directory"));
     let send = |file| romeo.send_file(juliet.jid.clone(), file, options);
-    let (sent, ()) = tokio::join!(send(outgoing_file("a", b"a")), async { drop(next(&mut offers).await) });
+    let (sent, ()) = tokio::join!(send(outgoing_file("a", b"a")), async { drop(next_item(&mut offers).await) });
     assert!(matches!(sent, Err(TransferError::Declined)), "{sent:?}");
     let mut corrupt = outgoing_file("a", b"a");
     corrupt.info.hashes = vec![("sha-256".into(), vec![0; 32]), ("md5".into(), vec![0; 16])];
     let (_, saved) =
-        tokio::join!(send(corrupt), async { next(&mut offers).await.save_in(directory.path(), options).await });
+        tokio::join!(send(corrupt), async { next_item(&mut offers).await.save_in(directory.path(), options).await });
     assert!(matches!(saved, Err(TransferError::Corrupt("hash"))), "{saved:?}");
     let (mut writer, reader) = tokio::io::duplex(1024);
     let cancel = async {
@@ -88,28 +94,29 @@ async fn check_failures(romeo: &User, juliet: &User, options: &Options) {
         }
     };
     let ((), saved) = tokio::join!(cancel, async {
-        within("the cancellation", next(&mut offers).await.save_in(directory.path(), options)).await
+        with_timeout("the cancellation", next_item(&mut offers).await.save_in(directory.path(), options)).await
     });
     assert!(saved.is_err() && directory.path().read_dir().expect("a directory").next().is_none());
 }
 
 #[test]
 fn the_proxy_is_off_by_default_and_files_then_go_in_band() {
-    run(Box::pin(async {
-        let single = Single::start().await;
-        single.access.add_user(&format!("romeo@{DOMAIN}")).await;
-        let online = || User::online(single.access.client(&format!("romeo@{DOMAIN}"), 0));
+    run_async_test(Box::pin(async {
+        let single = SingleServer::start().await;
+        single.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+        let online = || User::new_online(single.endpoints.client_config(&format!("romeo@{DOMAIN}"), 0));
         let (phone, laptop) = (online().await, online().await);
         assert!(phone.find_services(bytestreams::NAMESPACE).await.unwrap().is_empty());
         assert!(
-            transfer(&phone, &laptop, &generate_file_content(10_000), Options::default(), &Options::default()).await
+            transfer_file(&phone, &laptop, &generate_file_content(10_000), Options::default(), &Options::default())
+                .await
         );
     }));
 }
 
 #[test]
 fn the_proxy_works_across_connection_managers() {
-    run(Box::pin(async {
+    run_async_test(Box::pin(async {
         let [public, first, second] = [(); 3].map(|()| free_address(None));
         let mut settings = deployment::Options::with_overrides(&format!(
             "{RAISED_LIMIT_SETTINGS}proxy = {{ enabled = true, public_host = '127.0.0.1', public_port = {} }}",
@@ -130,16 +137,16 @@ fn the_proxy_works_across_connection_managers() {
             public,
         )
         .await;
-        cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
-        let online = |manager| User::online(cluster.access.client(&format!("romeo@{DOMAIN}"), manager));
+        cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+        let online = |manager| User::new_online(cluster.endpoints.client_config(&format!("romeo@{DOMAIN}"), manager));
         let (phone, laptop) = (online(0).await, online(1).await);
         for protocol in [Protocol::Jingle, Protocol::StreamInitiation] {
             assert!(
-                !transfer(
+                !transfer_file(
                     &phone,
                     &laptop,
                     &generate_file_content(5_000_000),
-                    options(protocol, false),
+                    transfer_options(protocol, false),
                     &Options::default()
                 )
                 .await

@@ -1,9 +1,9 @@
 //! Runs the code samples from the manual's page about the client library.
 
 use vesta_client::xmpp::payload::muc::join::Join;
-use vesta_tests::{run, within};
+use vesta_tests::{run_async_test, with_timeout};
 
-use super::next;
+use super::next_item;
 use super::server::Server;
 use crate::bridges::write_file;
 
@@ -18,10 +18,10 @@ mod room;
 
 #[test]
 fn sample_bot_handles_more_offline_messages_than_its_subscription_buffers() {
-    run(Box::pin(async {
+    run_async_test(Box::pin(async {
         const OFFLINE_MESSAGE_COUNT: usize = 1_500;
-        let server = Server::vesta("modules.offline.messages_max = 2000").await;
-        let (romeo, juliet) = server.romeo_and_juliet().await;
+        let server = Server::start_vesta("modules.offline.messages_max = 2000").await;
+        let (romeo, juliet) = server.log_in_romeo_and_juliet().await;
         juliet.close().await;
         let mut reactions = romeo.stanzas(|it| it.payload.as_ref().is_some_and(|it| &*it.name == "reactions"));
         for number in 0..OFFLINE_MESSAGE_COUNT {
@@ -31,7 +31,7 @@ fn sample_bot_handles_more_offline_messages_than_its_subscription_buffers() {
         let (bot, events) = vesta_client::Client::connect(server.config("juliet")).await.unwrap();
         let all_reactions = async {
             for _ in 0..OFFLINE_MESSAGE_COUNT {
-                next(&mut reactions).await;
+                next_item(&mut reactions).await;
             }
         };
         tokio::select! {
@@ -43,14 +43,14 @@ fn sample_bot_handles_more_offline_messages_than_its_subscription_buffers() {
 }
 
 #[test]
-fn the_manuals_functions_for_files_rooms_and_the_archive_work() {
-    run(Box::pin(async {
-        let server = Server::vesta("").await;
-        let ((romeo, juliet), downloads) = (server.romeo_and_juliet().await, tempfile::tempdir().unwrap());
+fn manual_examples_for_files_rooms_and_archive_work() {
+    run_async_test(Box::pin(async {
+        let server = Server::start_vesta("").await;
+        let ((romeo, juliet), downloads) = (server.log_in_romeo_and_juliet().await, tempfile::tempdir().unwrap());
         let (letter, mut messages) =
-            (write_file(server.single().directory(), "letter", "Dear Romeo"), romeo.messages());
+            (write_file(server.vesta_server().directory(), "letter", "Dear Romeo"), romeo.messages());
         Box::pin(files::share(&juliet, romeo.account.clone(), letter.as_ref())).await.unwrap();
-        let link = next(&mut messages).await.body.unwrap();
+        let link = next_item(&mut messages).await.body.unwrap();
         assert_eq!(archive::missed_texts(&romeo, None).await.unwrap(), [link]);
 
         let sent = async {
@@ -58,11 +58,11 @@ fn the_manuals_functions_for_files_rooms_and_the_archive_work() {
             files::send(&juliet, romeo.jid.clone(), letter.as_ref()).await.unwrap();
         };
         let both = Box::pin(async { tokio::join!(files::receive(&romeo, downloads.path()), sent) });
-        assert_eq!(std::fs::read(within("the transfer", both).await.0.unwrap()).unwrap(), b"Dear Romeo");
+        assert_eq!(std::fs::read(with_timeout("the transfer", both).await.0.unwrap()).unwrap(), b"Dear Romeo");
 
         let address = server.jid("garden@rooms.").to_bare();
         romeo.join(&address, "Romeo", Join::default()).await.unwrap().set_options(&[]).await.unwrap();
         room::greet(&juliet, &address).await.unwrap();
-        while next(&mut messages).await.body.as_deref() != Some("Hello") {}
+        while next_item(&mut messages).await.body.as_deref() != Some("Hello") {}
     }));
 }

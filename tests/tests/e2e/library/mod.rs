@@ -10,33 +10,33 @@ mod server;
 mod transports;
 
 use vesta_client::extension::Subscription;
-use vesta_tests::{run, within};
+use vesta_tests::{run_async_test, with_timeout};
 
 use self::server::Server;
 
-async fn next<T>(subscription: &mut Subscription<T>) -> T {
-    within(std::any::type_name::<T>(), subscription.next()).await.expect("the client keeps running")
+async fn next_item<T>(subscription: &mut Subscription<T>) -> T {
+    with_timeout(std::any::type_name::<T>(), subscription.next()).await.expect("the client keeps running")
 }
 
-async fn check_everything(server: Server) {
-    let (romeo, juliet) = server.romeo_and_juliet().await;
-    Box::pin(apis::check(&server, &romeo, &juliet)).await;
-    Box::pin(files::check(&romeo, &juliet)).await;
-    Box::pin(transports::check(&server, &romeo)).await;
+async fn check_all_client_features(server: Server) {
+    let (romeo, juliet) = server.log_in_romeo_and_juliet().await;
+    Box::pin(apis::check_client_apis(&server, &romeo, &juliet)).await;
+    Box::pin(files::check_file_transfers(&romeo, &juliet)).await;
+    Box::pin(transports::check_transports(&server, &romeo)).await;
 }
 
 #[test]
 fn works_with_vesta() {
-    run(Box::pin(async { check_everything(Server::vesta("").await).await }));
+    run_async_test(Box::pin(async { check_all_client_features(Server::start_vesta("").await).await }));
 }
 
 #[test]
 fn works_with_prosody() {
-    run(Box::pin(async { check_everything(Server::peer("prosody").await).await }));
+    run_async_test(Box::pin(async { check_all_client_features(Server::start_third_party("prosody").await).await }));
 }
 
 #[test]
 #[ignore = "needs ejabberd: tests/run --full library"]
 fn works_with_ejabberd() {
-    run(Box::pin(async { check_everything(Server::peer("ejabberd").await).await }));
+    run_async_test(Box::pin(async { check_all_client_features(Server::start_third_party("ejabberd").await).await }));
 }

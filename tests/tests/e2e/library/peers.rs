@@ -5,44 +5,49 @@ use std::path::Path;
 use vesta_client::files::{Options, Protocol};
 use vesta_tests::deployment::{DOMAIN, PASSWORD};
 use vesta_tests::process::{Process, ProcessOptions, run_program};
-use vesta_tests::{run, within};
+use vesta_tests::{run_async_test, with_timeout};
 
-use super::files::{generate_file_content, options, outgoing_file};
-use super::next;
+use super::files::{generate_file_content, outgoing_file, transfer_options};
+use super::next_item;
 use super::server::Server;
 
 async fn check_file_round_trip(program: &Path, arguments: &[&str]) {
-    let server = Server::vesta("").await;
-    let ((romeo, _), bytes, port) =
-        (server.romeo_and_juliet().await, generate_file_content(150_001), server.starttls.port().to_string());
+    let server = Server::start_vesta("").await;
+    let ((romeo, _), bytes, port) = (
+        server.log_in_romeo_and_juliet().await,
+        generate_file_content(150_001),
+        server.starttls_address.port().to_string(),
+    );
     let mut offers = romeo.file_offers();
     for method in ["socks5", "in-band"] {
         let (jid, log) =
-            (format!("juliet@{DOMAIN}/{method}"), server.single().directory().join(format!("{method}.log")));
+            (format!("juliet@{DOMAIN}/{method}"), server.vesta_server().directory().join(format!("{method}.log")));
         let arguments = [arguments, &[&port, &jid, PASSWORD, method]].concat();
         let (mut peer, mut returned) =
             (Process::start_program("the peer", program, &arguments, &log, &ProcessOptions::default()), Vec::new());
         peer.wait_for_log("ready").await;
-        let (to, options) =
-            (vesta_xmpp::Jid::parse(&jid).expect("a JID"), options(Protocol::StreamInitiation, method == "in-band"));
-        within("the file", romeo.send_file(to, outgoing_file("rose.bin", &bytes), &options))
+        let (to, options) = (
+            vesta_xmpp::Jid::parse(&jid).expect("a JID"),
+            transfer_options(Protocol::StreamInitiation, method == "in-band"),
+        );
+        with_timeout("the file", romeo.send_file(to, outgoing_file("rose.bin", &bytes), &options))
             .await
             .expect("the peer takes the file");
-        let offer = next(&mut offers).await;
+        let offer = next_item(&mut offers).await;
         assert_eq!((offer.file.name.as_str(), offer.file.size), ("rose.bin", 150_001));
-        within("the file", offer.accept(&mut returned, &Options::default())).await.expect("the file comes back");
+        with_timeout("the file", offer.accept(&mut returned, &Options::default())).await.expect("the file comes back");
         assert!(returned == bytes);
         // Both directions of the first round, and none of the second, have used the proxy.
-        let metrics = vesta_tests::http::get(server.single().http, "/metrics").await.expect("metrics").1;
+        let metrics = vesta_tests::http::get(server.vesta_server().http_address, "/metrics").await.expect("metrics").1;
         assert!(metrics.lines().any(|it| it.contains("\"activated\"") && it.ends_with(" 2")), "{method}");
     }
 }
 
 #[test]
-fn files_go_to_and_from_slixmpp() {
-    run(Box::pin(async {
+fn files_are_exchanged_with_slixmpp() {
+    run_async_test(Box::pin(async {
         check_file_round_trip(
-            &crate::slixmpp::python().await,
+            &crate::slixmpp::python_path().await,
             &[concat!(env!("CARGO_MANIFEST_DIR"), "/slixmpp/files.py")],
         )
         .await
@@ -51,8 +56,8 @@ fn files_go_to_and_from_slixmpp() {
 
 #[test]
 #[ignore = "needs Java and Maven: tests/run --full library"]
-fn files_go_to_and_from_smack() {
-    run(Box::pin(async {
+fn files_are_exchanged_with_smack() {
+    run_async_test(Box::pin(async {
         let classpath = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/interop/classpath"), &[]).await;
         check_file_round_trip("java".as_ref(), &["-classpath", classpath.trim(), "interop.FileEcho"]).await;
     }));

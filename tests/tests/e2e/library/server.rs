@@ -7,41 +7,49 @@ use tempfile::TempDir;
 use tokio::task::JoinSet;
 use vesta_client::xmpp::{BareJid, Jid};
 use vesta_client::{Client, Config, Security, Trust, account};
-use vesta_tests::deployment::{DOMAIN, Options, PASSWORD, Single, free_address};
+use vesta_tests::deployment::{DOMAIN, Options, PASSWORD, SingleServer, free_address};
 use vesta_tests::process::run_program;
 
-use super::next;
+use super::next_item;
 
 pub const RAISED_LIMIT_SETTINGS: &str = "limits.bytes_per_second = '1 GiB'\nlimits.stanzas_per_second = 100000.0\n";
 
 pub struct Server {
     pub implementation: &'static str,
     pub domain: &'static str,
-    pub starttls: SocketAddr,
+    pub starttls_address: SocketAddr,
     /// The WebSocket URL and the BOSH URL.
-    pub urls: [String; 2],
-    pub vesta: Option<Single>,
+    pub websocket_and_bosh_urls: [String; 2],
+    pub vesta_server: Option<SingleServer>,
     trust: Trust,
-    peer: Option<(PathBuf, TempDir)>,
+    third_party_server: Option<(PathBuf, TempDir)>,
 }
 
 impl Server {
-    pub async fn vesta(extra_settings: &str) -> Self {
+    pub async fn start_vesta(extra_settings: &str) -> Self {
         let (http, proxy) = (free_address(None), free_address(None));
         let options = format!(
             "{RAISED_LIMIT_SETTINGS}web.http = ['{http}']\nweb.public_url = 'http://{http}'\nclients.require_tls = false\nmodules.registration.enabled = true\nmodules.search.enabled = true\n\
              proxy = {{ enabled = true, listen = ['{proxy}'], public_host = '127.0.0.1' }}\n{extra_settings}"
         );
-        let single = Single::start_with(&Options::with_overrides(&options)).await;
-        let (starttls, trust, urls) = (
-            single.access.starttls[0],
-            single.access.trust(),
+        let single = SingleServer::start_with(&Options::with_overrides(&options)).await;
+        let (starttls_address, trust, websocket_and_bosh_urls) = (
+            single.endpoints.starttls_addresses[0],
+            single.endpoints.trust(),
             [format!("ws://{http}/ws"), format!("http://{http}/http-bind")],
         );
-        Self { implementation: "vesta", domain: DOMAIN, starttls, urls, vesta: Some(single), trust, peer: None }
+        Self {
+            implementation: "vesta",
+            domain: DOMAIN,
+            starttls_address,
+            websocket_and_bosh_urls,
+            vesta_server: Some(single),
+            trust,
+            third_party_server: None,
+        }
     }
 
-    pub async fn peer(implementation: &'static str) -> Self {
+    pub async fn start_third_party(implementation: &'static str) -> Self {
         let script = PathBuf::from(format!("{}/../loadtest/peers/{implementation}", env!("CARGO_MANIFEST_DIR")));
         let directory = tempfile::tempdir().expect("a directory");
         let script_output = run_program(&script, &["start", &directory.path().to_string_lossy(), "--services"]).await;
@@ -55,20 +63,21 @@ impl Server {
             address("http=").port(),
             Trust::Pinned(vec![crate::peers::fingerprint(&directory.path().join("clients.pem")).await]),
         );
-        let urls = [format!("ws://localhost:{port}/xmpp-websocket"), format!("http://localhost:{port}/http-bind")];
+        let websocket_and_bosh_urls =
+            [format!("ws://localhost:{port}/xmpp-websocket"), format!("http://localhost:{port}/http-bind")];
         Self {
             implementation,
             domain: "localhost",
-            starttls: address("starttls="),
-            urls,
-            vesta: None,
+            starttls_address: address("starttls="),
+            websocket_and_bosh_urls,
+            vesta_server: None,
             trust,
-            peer: Some((script, directory)),
+            third_party_server: Some((script, directory)),
         }
     }
 
-    pub fn single(&self) -> &Single {
-        self.vesta.as_ref().expect("the server is Vesta")
+    pub fn vesta_server(&self) -> &SingleServer {
+        self.vesta_server.as_ref().expect("the server is Vesta")
     }
 
     /// Returns `prefix` followed by the server's domain. `prefix` ends with `@` or `.`, or is empty.
@@ -78,25 +87,26 @@ impl Server {
 
     pub fn config(&self, name: &str) -> Config {
         let config = Config::new(&format!("{name}@{}", self.domain), PASSWORD).expect("a JID");
-        let config =
-            config.with_server("127.0.0.1", self.starttls.port(), Security::StartTls).with_trust(self.trust.clone());
+        let config = config
+            .with_server("127.0.0.1", self.starttls_address.port(), Security::StartTls)
+            .with_trust(self.trust.clone());
         let mut config = Config { require_tls: false, reconnect: None, ..config };
         // ejabberd 23.01 offers channel binding, but supports no binding type that works with TLS 1.3.
         config.mechanisms.retain(|it| self.implementation != "ejabberd" || !it.is_plus());
         config
     }
 
-    pub async fn romeo_and_juliet(&self) -> (User, User) {
+    pub async fn log_in_romeo_and_juliet(&self) -> (User, User) {
         for name in ["romeo", "juliet"] {
             account::register(&self.config(name)).await.expect("the registration");
         }
-        (User::online(self.config("romeo")).await, User::online(self.config("juliet")).await)
+        (User::new_online(self.config("romeo")).await, User::new_online(self.config("juliet")).await)
     }
 }
 
 impl Drop for Server {
     fn drop(&mut self) {
-        if let Some((script, directory)) = &self.peer
+        if let Some((script, directory)) = &self.third_party_server
             && let Err(error) = std::process::Command::new(script).arg("stop").arg(directory.path()).status()
         {
             eprintln!("cannot stop {}: {error}", self.implementation);
@@ -109,15 +119,15 @@ pub struct User {
     pub client: Client,
     pub jid: Jid,
     pub account: BareJid,
-    _events: JoinSet<()>,
+    _event_task: JoinSet<()>,
 }
 
 impl User {
-    pub async fn online(config: Config) -> Self {
+    pub async fn new_online(config: Config) -> Self {
         let ((client, events), mut tasks) = (Client::connect(config).await.expect("the login"), JoinSet::new());
         tasks.spawn(events.discard());
         let jid = Jid::from(client.jid().expect("a session"));
-        let user = Self { account: jid.to_bare(), client, jid, _events: tasks };
+        let user = Self { account: jid.to_bare(), client, jid, _event_task: tasks };
         user.send_presence().await;
         user
     }
@@ -127,7 +137,7 @@ impl User {
         let own = self.jid.clone();
         let mut presence = self.stanzas(move |it| it.from.as_ref() == Some(&own));
         self.set_available().await.expect("a session");
-        next(&mut presence).await;
+        next_item(&mut presence).await;
     }
 }
 

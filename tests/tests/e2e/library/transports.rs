@@ -4,8 +4,8 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use vesta_client::{Client, Config};
-use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
-use vesta_tests::run;
+use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
+use vesta_tests::run_async_test;
 
 use super::apis::next_chat;
 use super::server::{Server, User};
@@ -13,7 +13,7 @@ use crate::bridges::{launch_system_program, write_file};
 
 /// Checks that messages arrive intact and in order, in both directions.
 async fn exchange_messages(config: Config, romeo: &User) {
-    let juliet = User::online(config).await;
+    let juliet = User::new_online(config).await;
     for (from, to) in [(romeo, &juliet), (&juliet, romeo)] {
         let (mut messages, texts) = (to.messages(), (0..30).map(|it| "<é>".repeat(1 + 50 * it)));
         for text in texts.clone() {
@@ -26,8 +26,8 @@ async fn exchange_messages(config: Config, romeo: &User) {
     juliet.close().await;
 }
 
-pub async fn check(server: &Server, romeo: &User) {
-    for url in &server.urls {
+pub async fn check_transports(server: &Server, romeo: &User) {
+    for url in &server.websocket_and_bosh_urls {
         exchange_messages(
             server.config("juliet").with_url(format!("ws://{}", free_address(None))).with_url(url),
             romeo,
@@ -39,9 +39,9 @@ pub async fn check(server: &Server, romeo: &User) {
 
 #[test]
 fn every_transport_goes_through_socks5_and_http_proxies() {
-    run(Box::pin(async {
-        let (server, socks, http) = (Server::vesta("").await, free_address(None), free_address(None));
-        let ((romeo, _), directory) = (server.romeo_and_juliet().await, server.single().directory());
+    run_async_test(Box::pin(async {
+        let (server, socks, http) = (Server::start_vesta("").await, free_address(None), free_address(None));
+        let ((romeo, _), directory) = (server.log_in_romeo_and_juliet().await, server.vesta_server().directory());
         let _socks = launch_system_program(
             "microsocks",
             &["-i", "127.0.0.1", "-p", &socks.port().to_string(), "-u", "nurse", "-P", "p@ss"],
@@ -57,7 +57,11 @@ fn every_transport_goes_through_socks5_and_http_proxies() {
         let _http = launch_system_program("tinyproxy", &["-d", "-c", &settings], directory, http).await;
         for proxy in [format!("socks5://nurse:p%40ss@{socks}"), format!("http://nurse:pass@{http}")] {
             let config = server.config("juliet").with_proxy(&proxy).unwrap();
-            for config in [config.clone(), config.clone().with_url(&server.urls[0]), config.with_url(&server.urls[1])] {
+            for config in [
+                config.clone(),
+                config.clone().with_url(&server.websocket_and_bosh_urls[0]),
+                config.with_url(&server.websocket_and_bosh_urls[1]),
+            ] {
                 exchange_messages(config, &romeo).await;
             }
             let refused =
@@ -69,17 +73,17 @@ fn every_transport_goes_through_socks5_and_http_proxies() {
 
 #[test]
 fn client_discovers_a_secure_websocket_through_host_meta() {
-    run(Box::pin(async {
+    run_async_test(Box::pin(async {
         let (https, proxy, mut tasks) =
             (free_address(None), TcpListener::bind("127.0.0.1:0").await.unwrap(), JoinSet::new());
-        let single = Single::start_with(&Options::with_overrides(&format!(
+        let single = SingleServer::start_with(&Options::with_overrides(&format!(
             "web.https = ['{https}']\nweb.public_url = 'https://chat.{DOMAIN}'"
         )))
         .await;
-        single.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        single.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
         let config = single
-            .access
-            .client(&format!("romeo@{DOMAIN}"), 0)
+            .endpoints
+            .client_config(&format!("romeo@{DOMAIN}"), 0)
             .with_proxy(&format!("http://{}", proxy.local_addr().unwrap()))
             .unwrap();
         // This HTTP proxy replaces DNS and port 443: it forwards each `CONNECT` to the server's HTTPS listener.
@@ -94,7 +98,7 @@ fn client_discovers_a_secure_websocket_through_host_meta() {
                 });
             }
         };
-        let (romeo, ()) = tokio::join!(User::online(config.with_web_discovery()), forward);
+        let (romeo, ()) = tokio::join!(User::new_online(config.with_web_discovery()), forward);
         romeo.ping(None).await.unwrap();
     }));
 }

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 
 use tokio::net::{TcpSocket, TcpStream};
-use vesta_tests::deployment::{DOMAIN, Single};
-use vesta_tests::player::{Player, stream_header};
+use vesta_tests::deployment::{DOMAIN, SingleServer};
+use vesta_tests::player::{TestClient, stream_header};
 use vesta_tests::raw::RawConnection;
 use vesta_xmpp::ns;
 
@@ -33,7 +33,7 @@ async fn first_response(connections: &mut [RawConnection<TcpStream>]) -> String 
 }
 
 /// Requests an upload slot, and returns its PUT and GET paths.
-async fn request_slot(player: &mut Player, size: usize) -> [String; 2] {
+async fn request_slot(player: &mut TestClient, size: usize) -> [String; 2] {
     let request = format!("<request xmlns='{}' filename='f' size='{size}'/>", ns::HTTP_UPLOAD);
     let answer = player.send_iq(&format!("type='get' to='upload.{DOMAIN}'"), &request).await;
     let url = |name| answer.child(ns::HTTP_UPLOAD, "slot")?.child(ns::HTTP_UPLOAD, name)?.attribute("url");
@@ -41,7 +41,7 @@ async fn request_slot(player: &mut Player, size: usize) -> [String; 2] {
 }
 
 /// Uploads a file of `size` bytes, and returns its download path.
-async fn upload(player: &mut Player, web: SocketAddr, size: usize) -> String {
+async fn upload(player: &mut TestClient, web: SocketAddr, size: usize) -> String {
     let [put, get] = request_slot(player, size).await;
     let response = connect_and_send(1, web, &format_http_request(&format!("PUT {put}"), size, &"x".repeat(size)))
         .await
@@ -53,12 +53,12 @@ async fn upload(player: &mut Player, web: SocketAddr, size: usize) -> String {
 
 /// Slightly exceeds the limit `limit_name`, and returns the server's refusal. Returns `None` if this file does not test that limit.
 pub async fn exceed_limit(
-    server: &Single,
+    server: &SingleServer,
     [web, proxy]: [SocketAddr; 2],
     limit_name: &str,
     name: &str,
 ) -> Option<String> {
-    let (xmpp, mut stalled) = (server.access.starttls[0], Vec::new());
+    let (xmpp, mut stalled) = (server.endpoints.starttls_addresses[0], Vec::new());
     let create = format!("<body xmlns='{}' rid='1' to='{DOMAIN}'", ns::HTTP_BIND);
     let post = async |body: String| {
         connect_and_send(1, web, &format_http_request("POST /http-bind", body.len(), &body))

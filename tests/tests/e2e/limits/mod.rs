@@ -17,22 +17,22 @@ use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use vesta_tests::deployment::{DOMAIN, Options, Single, free_address};
-use vesta_tests::player::Player;
-use vesta_tests::process::vesta;
-use vesta_tests::run;
+use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
+use vesta_tests::player::TestClient;
+use vesta_tests::process::run_vesta;
+use vesta_tests::run_async_test;
 
 const LIMITS_PAGE: &str = include_str!("../../../../docs/operators/limits.md");
 const MEMORY_BYTES_MAX: u64 = 160 << 20;
 
 /// Limits that other tests cover, each with that test's name. They affect the whole process, take long to reach or cause no refusal.
-const TESTED_ELSEWHERE: [(&str, &str); 35] = [
+const LIMITS_TESTED_ELSEWHERE: [(&str, &str); 35] = [
     ("room messages for a [hibernating session](mobile.md#sleeping-phones)", "busy_room_loses_its_oldest_messages"),
     ("a response to a request", "large_iq_result_is_delivered"),
     ("a page of a list", "page_is_limited_by_serialized_item_size"),
     ("a room's messages of more than 4 KiB", "large_message_burst_is_limited_across_accounts"),
     ("`modules.push.registrations_max`", "registration_over_the_limit_replaces_the_oldest"),
-    ("`federation.stanzas_per_second`", "a_peer_ahead_of_its_rate"),
+    ("`federation.stanzas_per_second`", "peer_over_its_rate_limit_is_throttled"),
     ("`limits.connections`", "total_connection_limit_applies_across_addresses"),
     ("`limits.memory`", "f22_low_memory_refuses_new_logins_and_keeps_existing_sessions"),
     ("`limits.concurrent_logins`", "stalled_handshake_over_its_quota"),
@@ -65,7 +65,7 @@ const TESTED_ELSEWHERE: [(&str, &str); 35] = [
 ];
 
 /// Options with limits low enough to reach. Messages to `far.example` stay queued, because nothing listens at its address.
-fn options(proxy: SocketAddr) -> Options {
+fn server_options(proxy: SocketAddr) -> Options {
     let (listener, closed_address) = (free_address(None), free_address(None));
     let pubsub =
         "{ nodes_per_account = 2, items_max = 2, item_bytes_max = 100, bytes_max = 2000, subscribers_max = 2 }";
@@ -104,13 +104,13 @@ fn documented_limits() -> Vec<[&'static str; 3]> {
 }
 
 /// Creates an account and brings it online.
-async fn new_user(server: &Single, name: &str) -> Player {
-    server.access.add_user(&format!("{name}@{DOMAIN}")).await;
-    Player::online(name, server.access.client(&format!("{name}@{DOMAIN}/pc"), 0)).await
+async fn new_user(server: &SingleServer, name: &str) -> TestClient {
+    server.endpoints.add_user(&format!("{name}@{DOMAIN}")).await;
+    TestClient::new_online(name, server.endpoints.client_config(&format!("{name}@{DOMAIN}/pc"), 0)).await
 }
 
 /// Slightly exceeds the limit `limit_name`, and returns the server's refusal.
-async fn exceed_limit(server: &Single, listeners: [SocketAddr; 2], limit_name: &str, account: String) -> String {
+async fn exceed_limit(server: &SingleServer, listeners: [SocketAddr; 2], limit_name: &str, account: String) -> String {
     eprintln!("{account}: {limit_name}");
     if let Some(refusal) = connections::exceed_limit(server, listeners, limit_name, &account).await {
         return refusal;
@@ -122,23 +122,27 @@ async fn exceed_limit(server: &Single, listeners: [SocketAddr; 2], limit_name: &
 }
 
 #[test]
-fn each_limit_refuses_clearly_while_others_are_served() {
-    run(async {
+fn each_exceeded_limit_returns_a_clear_error_while_other_clients_are_served() {
+    run_async_test(async {
         let proxy = free_address(None);
-        let mut server = Single::start_with(&options(proxy)).await;
+        let mut server = SingleServer::start_with(&server_options(proxy)).await;
         let web = crate::web::listener_address(&mut server.process, "http").await;
         let (mut bystander, current) = (new_user(&server, "bystander").await, Cell::new(""));
         let round_trips = async {
             loop {
                 bystander.ping().await;
-                assert!(server.process.anonymous_bytes() < MEMORY_BYTES_MAX, "over the cap at {}", current.get());
+                assert!(
+                    server.process.anonymous_memory_bytes() < MEMORY_BYTES_MAX,
+                    "over the cap at {}",
+                    current.get()
+                );
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
         let probes = async {
             let mut mismatches = Vec::new();
             for (number, [name, _, outcome]) in documented_limits().into_iter().enumerate() {
-                if TESTED_ELSEWHERE.iter().any(|(row_name, _)| *row_name == name) {
+                if LIMITS_TESTED_ELSEWHERE.iter().any(|(row_name, _)| *row_name == name) {
                     continue;
                 }
                 current.set(name);
@@ -163,14 +167,14 @@ fn each_limit_refuses_clearly_while_others_are_served() {
 
 #[test]
 fn documented_limits_match_the_defaults_and_have_tests() {
-    run(async {
+    run_async_test(async {
         let defaults: toml::Value =
-            toml::from_str(&vesta(&["config", "print-default"], "").await.expect_success()).unwrap();
+            toml::from_str(&run_vesta(&["config", "print-default"], "").await.expect_success()).unwrap();
         for [name, default, _] in documented_limits().into_iter().filter(|[name, ..]| name.starts_with('`')) {
             let value = name.trim_matches('`').split('.').fold(&defaults, |table, key| &table[key]);
             assert_eq!(value.to_string().trim_matches('"'), default, "{name}");
         }
-        for (name, test) in TESTED_ELSEWHERE {
+        for (name, test) in LIMITS_TESTED_ELSEWHERE {
             assert!(documented_limits().iter().any(|[row_name, ..]| *row_name == name), "{name}");
             let mut search = std::process::Command::new("git");
             search.args(["grep", "--quiet", &format!("fn {test}"), ":/"]).current_dir(env!("CARGO_MANIFEST_DIR"));

@@ -1,22 +1,22 @@
 //! Tests the limits on stanzas that clients have not acknowledged.
 
-use vesta_tests::deployment::{DOMAIN, Single};
-use vesta_tests::player::Player;
+use vesta_tests::deployment::{DOMAIN, SingleServer};
+use vesta_tests::player::TestClient;
 use vesta_xmpp::ns;
 
 use super::new_user;
 use crate::login::to_xml;
 
 /// Logs in and enables stream management. The client sends no acks automatically.
-async fn stream_management_session(server: &Single, address: &str) -> Player {
-    let mut player = Player::logged_in(address, server.access.client(address, 0)).await;
+async fn stream_management_session(server: &SingleServer, address: &str) -> TestClient {
+    let mut player = TestClient::new_logged_in(address, server.endpoints.client_config(address, 0)).await;
     player.send("<enable xmlns='urn:xmpp:sm:3'/>").await;
     player.wait_for("stream management", |it| it.name() == "enabled").await;
     player
 }
 
 /// Sends `count` headline messages of 200 KB each.
-async fn flood(sender: &mut Player, to: &str, count: usize) {
+async fn send_message_flood(sender: &mut TestClient, to: &str, count: usize) {
     let message = format!("<message type='headline' to='{to}'><body>{}</body></message>", "x".repeat(200_000));
     for _ in 0..count {
         sender.send(&message).await;
@@ -24,31 +24,31 @@ async fn flood(sender: &mut Player, to: &str, count: usize) {
 }
 
 /// Slightly exceeds the limit `limit_name`, and returns the server's refusal. Returns `None` if this file does not test that limit.
-pub async fn exceed_limit(server: &Single, limit_name: &str, name: &str) -> Option<String> {
+pub async fn exceed_limit(server: &SingleServer, limit_name: &str, name: &str) -> Option<String> {
     let reader = format!("{name}-reader@{DOMAIN}");
     match limit_name {
         "unacknowledged stanzas of all sessions" => {
-            server.access.add_user(&reader).await;
+            server.endpoints.add_user(&reader).await;
             let (mut sender, mut sessions) = (new_user(server, name).await, Vec::new());
             for number in 0..6 {
                 sessions.push(stream_management_session(server, &format!("{reader}/{number}")).await);
-                flood(&mut sender, &format!("{reader}/{number}"), 15).await;
+                send_message_flood(&mut sender, &format!("{reader}/{number}"), 15).await;
             }
             sessions[0].ping().await;
             Some(to_xml(&sessions[5].wait_for("its end", |it| it.is(ns::STREAM, "error")).await))
         }
         "stanzas that a slow client has not acknowledged" => {
-            server.access.add_user(&reader).await;
+            server.endpoints.add_user(&reader).await;
             let (mut flooder, mut phone) =
                 (new_user(server, name).await, stream_management_session(server, &format!("{reader}/phone")).await);
             let address = phone.address().to_owned();
-            flood(&mut flooder, &address, 10).await;
+            send_message_flood(&mut flooder, &address, 10).await;
             for _ in 0..10 {
                 phone.wait_for("a message", |it| it.name() == "message").await;
             }
             phone.send("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
             phone.ping().await;
-            flood(&mut flooder, &address, 30).await;
+            send_message_flood(&mut flooder, &address, 30).await;
             let refusal = flooder.wait_for("a refusal", |it| it.attribute("type") == Some("error")).await;
             let mut friend = new_user(server, &format!("{name}-friend")).await;
             friend.send(&format!("<message id='hello' to='{address}'><body>Hello</body></message>")).await;

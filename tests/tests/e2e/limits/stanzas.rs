@@ -1,14 +1,14 @@
 //! Tests the limits that a client reaches with stanzas.
 
-use vesta_tests::deployment::{DOMAIN, Single};
-use vesta_tests::player::Player;
+use vesta_tests::deployment::{DOMAIN, SingleServer};
+use vesta_tests::player::TestClient;
 use vesta_xmpp::{Element, ns};
 
 use super::new_user;
 use crate::login::to_xml;
 
 /// Sends a stanza after replacing `ID` with a fresh id. Returns the answer: a response, a room's echo or a stream error.
-async fn send_and_get_answer(player: &mut Player, stanza: &str) -> Element {
+async fn send_and_get_answer(player: &mut TestClient, stanza: &str) -> Element {
     let id = player.fresh_id();
     player.try_send(&stanza.replacen("ID", &id, 1)).await;
     let is_answer = |it: &Element| {
@@ -18,7 +18,7 @@ async fn send_and_get_answer(player: &mut Player, stanza: &str) -> Element {
 }
 
 /// Sends the stanzas one by one, and returns the answer to the last. Returns "too early" if an earlier one is refused.
-async fn send_all_and_get_last_answer(player: &mut Player, stanzas: impl IntoIterator<Item = String>) -> String {
+async fn send_all_and_get_last_answer(player: &mut TestClient, stanzas: impl IntoIterator<Item = String>) -> String {
     let mut stanzas = Vec::from_iter(stanzas);
     let last = stanzas.pop().expect("a stanza");
     for stanza in stanzas {
@@ -32,7 +32,12 @@ async fn send_all_and_get_last_answer(player: &mut Player, stanzas: impl IntoIte
 
 /// Sends `accepted` messages that should pass, and one more that should bounce. Returns that bounce, or "too early" if an earlier message
 /// bounces.
-async fn send_until_bounce(player: &mut Player, to: impl Fn(usize) -> String, accepted: usize, body: &str) -> String {
+async fn send_until_bounce(
+    player: &mut TestClient,
+    to: impl Fn(usize) -> String,
+    accepted: usize,
+    body: &str,
+) -> String {
     for number in 0..=accepted {
         player
             .send(&format!("<message type='chat' id='{number}' to='{}'><body>{body}</body></message>", to(number)))
@@ -62,19 +67,19 @@ fn repeat_with_index(count: usize, stanza: impl Fn(usize) -> String) -> Vec<Stri
 }
 
 /// Slightly exceeds the limit `limit_name` from a new account, and returns the server's refusal.
-pub async fn exceed_limit(server: &Single, limit_name: &str, name: &str) -> String {
+pub async fn exceed_limit(server: &SingleServer, limit_name: &str, name: &str) -> String {
     let (mut player, limit_name) = (new_user(server, name).await, limit_name.trim_matches('`'));
     let filler = |bytes: usize| "x".repeat(bytes);
     let message = |children: String| format!("<message id='ID' to='nobody@nowhere.{DOMAIN}'>{children}</message>");
     let stanzas = match limit_name {
         "limits.stanza" => vec![message(filler(256 << 10))],
         "a stanza's depth" => vec![message("<x>".repeat(64))],
-        "a stanza as it is delivered" => return probe_escaped_id(&mut player).await,
+        "a stanza as it is delivered" => return exceed_limit_with_escaped_id(&mut player).await,
         "a presence" => vec![format!("<presence id='ID'><status>{}</status></presence>", filler(16 << 10))],
         "a stanza after rules and plug-ins" => {
             server
-                .access
-                .ctl_with_retry(&["rule", "add", "grow", "mask", "--pattern", "§", "--text", &filler(10_000)], "")
+                .endpoints
+                .run_ctl_with_retry(&["rule", "add", "grow", "mask", "--pattern", "§", "--text", &filler(10_000)], "")
                 .await;
             vec![message(format!("<body>{}</body>", "§".repeat(100_000)))]
         }
@@ -93,7 +98,7 @@ pub async fn exceed_limit(server: &Single, limit_name: &str, name: &str) -> Stri
                 iq_set("", format!("<query xmlns='jabber:iq:roster'><item jid='c{at}@a'>{groups}</item></query>"))
             })
         }
-        "modules.offline.messages_max" => return probe_offline_quota(server, &mut player).await,
+        "modules.offline.messages_max" => return exceed_offline_quota(server, &mut player).await,
         "modules.private.bytes_max" => {
             vec![iq_set("", format!("<query xmlns='jabber:iq:private'><a xmlns='a'>{}</a></query>", filler(1_000)))]
         }
@@ -135,11 +140,11 @@ pub async fn exceed_limit(server: &Single, limit_name: &str, name: &str) -> Stri
         "federation.queue_size" => {
             return send_until_bounce(&mut player, |_| "a@two.far.example".into(), 2, &filler(20_000)).await;
         }
-        "queues to other servers" => return probe_federation_queues(&mut player).await,
+        "queues to other servers" => return exceed_federation_queue_limit(&mut player).await,
         _ if limit_name.contains("muc") || limit_name.contains("occupant") || limit_name.contains("room") => {
-            room_probe_stanzas(limit_name, name)
+            stanzas_exceeding_room_limit(limit_name, name)
         }
-        _ => return probe_pubsub(server, &mut player, limit_name, name).await,
+        _ => return exceed_pubsub_limit(server, &mut player, limit_name, name).await,
     };
     send_all_and_get_last_answer(&mut player, stanzas).await
 }
@@ -153,37 +158,37 @@ fn slot_request(size: usize) -> String {
 
 /// Sends ids that grow when escaped: each quotation mark becomes 6 bytes. If delivered, the IQ result would end the bystander's stream,
 /// because its client library reads at most 1 MiB per stanza.
-async fn probe_escaped_id(player: &mut Player) -> String {
+async fn exceed_limit_with_escaped_id(player: &mut TestClient) -> String {
     let id = "\"".repeat(165_000);
     player.send(&format!("<iq type='result' to='bystander@{DOMAIN}/pc' id='{}'/>", "\"".repeat(250_000))).await;
     to_xml(&send_and_get_answer(player, &format!("<message to='bystander@{DOMAIN}' id='ID{id}'/>")).await)
         .replace("&quot;", "")
 }
 
-async fn probe_offline_quota(server: &Single, flooder: &mut Player) -> String {
+async fn exceed_offline_quota(server: &SingleServer, flooder: &mut TestClient) -> String {
     let absent = format!("absent@{DOMAIN}");
-    server.access.add_user(&absent).await;
+    server.endpoints.add_user(&absent).await;
     let refusal = send_until_bounce(flooder, |_| absent.clone(), 20, ".").await;
     assert!(
         send_until_bounce(&mut new_user(server, "friend").await, |_| absent.clone(), 2, "hello")
             .await
             .contains("service-unavailable")
     );
-    let mut recipient = Player::logged_in("absent", server.access.client(&absent, 0)).await;
+    let mut recipient = TestClient::new_logged_in("absent", server.endpoints.client_config(&absent, 0)).await;
     recipient.send("<presence/>").await;
     recipient.wait_for("the friend's message", |it| to_xml(it).contains("hello")).await;
     refusal
 }
 
 /// Opens queues to 2,049 domains, which takes at least one of the four shards over its share of the limit.
-async fn probe_federation_queues(player: &mut Player) -> String {
+async fn exceed_federation_queue_limit(player: &mut TestClient) -> String {
     for number in 0..2_049 {
         player.send(&format!("<message type='headline' to='a@{number}.far.example'/>")).await;
     }
     to_xml(&player.wait_for("a refusal", |it| to_xml(it).contains("resource-constraint")).await)
 }
 
-fn room_probe_stanzas(limit_name: &str, name: &str) -> Vec<String> {
+fn stanzas_exceeding_room_limit(limit_name: &str, name: &str) -> Vec<String> {
     let room = |at: usize| format!("{name}-{at}@rooms.{DOMAIN}");
     let join = |at| format!("<presence id='ID' to='{}/me'><x xmlns='{}'/></presence>", room(at), ns::MUC);
     let unlock =
@@ -230,7 +235,7 @@ fn room_probe_stanzas(limit_name: &str, name: &str) -> Vec<String> {
     [join(0), unlock].into_iter().chain(occupant_stanzas).collect()
 }
 
-async fn probe_pubsub(server: &Single, player: &mut Player, limit_name: &str, name: &str) -> String {
+async fn exceed_pubsub_limit(server: &SingleServer, player: &mut TestClient, limit_name: &str, name: &str) -> String {
     let service = if limit_name.starts_with("modules.pep") { String::new() } else { format!("pubsub.{DOMAIN}") };
     let create = |node: &str| pubsub_iq(&service, format!("<create node='{node}'/>"));
     let publish = |id: String, payload: &str, max_items: &str| {
@@ -265,7 +270,7 @@ async fn probe_pubsub(server: &Single, player: &mut Player, limit_name: &str, na
             let subscribe = |at| pubsub_iq(&service, format!("<subscribe node='full-{at}' jid='{name}@{DOMAIN}'/>"));
             let stanzas = repeat_with_index(4, subscribe);
             let refusal = send_all_and_get_last_answer(player, stanzas).await;
-            empty_pubsub_service(server).await;
+            clear_pubsub_service(server).await;
             return refusal;
         }
         _ => panic!("no test for the limit {limit_name}"),
@@ -274,7 +279,7 @@ async fn probe_pubsub(server: &Single, player: &mut Player, limit_name: &str, na
 }
 
 /// Creates nodes until the service refuses one. The nodes remain, because the next limit's probe uses them.
-async fn fill_pubsub_service(server: &Single) -> String {
+async fn fill_pubsub_service(server: &SingleServer) -> String {
     let create = |node: usize| pubsub_iq(&format!("pubsub.{DOMAIN}"), format!("<create node='full-{node}'/>"));
     for owner in 0..6 {
         send_all_and_get_last_answer(
@@ -286,11 +291,11 @@ async fn fill_pubsub_service(server: &Single) -> String {
     send_all_and_get_last_answer(&mut new_user(server, "late").await, [create(12)]).await
 }
 
-async fn empty_pubsub_service(server: &Single) {
+async fn clear_pubsub_service(server: &SingleServer) {
     for node in 0..12 {
         server
-            .access
-            .ctl_with_retry(&["pubsub", "delete", &format!("pubsub.{DOMAIN}"), &format!("full-{node}")], "")
+            .endpoints
+            .run_ctl_with_retry(&["pubsub", "delete", &format!("pubsub.{DOMAIN}"), &format!("full-{node}")], "")
             .await;
     }
 }

@@ -2,11 +2,11 @@
 
 use std::os::unix::fs::PermissionsExt;
 
-use vesta_tests::deployment::{DOMAIN, Options, Single};
+use vesta_tests::deployment::{DOMAIN, Options, SingleServer};
 use vesta_tests::pki::Ca;
-use vesta_tests::player::Player;
+use vesta_tests::player::TestClient;
 use vesta_tests::process::{Process, ProcessOptions, run_program, system_program};
-use vesta_tests::{sandbox, until};
+use vesta_tests::{poll_until, sandbox};
 
 use super::{assert_closed_with, ctl_json, login_outcome, user_agent, user_config};
 
@@ -69,24 +69,24 @@ fn users_nested_groups_and_disabled_accounts_work() {
             &directory.path().join("log"),
             &ProcessOptions::default(),
         );
-        until("Samba to listen", async || tokio::net::TcpStream::connect("127.0.0.1:636").await.ok()).await;
+        poll_until("Samba to listen", async || tokio::net::TcpStream::connect("127.0.0.1:636").await.ok()).await;
 
         let options = |extra_settings: &str| {
             Options::with_overrides(&format!(
                 "authentication.providers = ['ldap']\n[authentication.ldap]\nca_file = {:?}\nbase_dn = 'dc=verona,dc=example'\nsync_interval = '1s'\n\
              bind_dn = 'administrator@verona.example'\nbind_password = '{PASSWORD}'\nuser_filter = '(&(objectCategory=person)(objectClass=user))'\n{extra_settings}",
-                ca.file
+                ca.certificate_path
             ))
         };
-        let by_principal = Single::start_with(&options("urls = ['ldap://localhost']\nusername_attribute = 'userPrincipalName'\nusername_suffix = '@verona.example'")).await;
-        assert_eq!(login_outcome(&user_config(&by_principal.access, "ann", PASSWORD)).await, "PLAIN");
-        let server = Single::start_with(&options(
+        let by_principal = SingleServer::start_with(&options("urls = ['ldap://localhost']\nusername_attribute = 'userPrincipalName'\nusername_suffix = '@verona.example'")).await;
+        assert_eq!(login_outcome(&user_config(&by_principal.endpoints, "ann", PASSWORD)).await, "PLAIN");
+        let server = SingleServer::start_with(&options(
             "urls = ['ldaps://localhost']\nusername_attribute = 'sAMAccountName'\nshared_groups = ['Staff']",
         ))
         .await;
-        let access = &server.access;
+        let access = &server.endpoints;
         assert_eq!(login_outcome(&user_config(access, "ann", "wrong")).await, "not-authorized");
-        until("the synchronization", async || {
+        poll_until("the synchronization", async || {
             (ctl_json(access, &format!("ldap status {DOMAIN}")).await["groups"] == 1).then_some(())
         })
         .await;
@@ -95,8 +95,8 @@ fn users_nested_groups_and_disabled_accounts_work() {
 
         let phone = user_config(access, "ann", PASSWORD).with_device(user_agent("phone"));
         let (mut ann, mut ben) = (
-            Player::online("ann", phone.clone()).await,
-            Player::online("ben", user_config(access, "ben", PASSWORD)).await,
+            TestClient::new_online("ann", phone.clone()).await,
+            TestClient::new_online("ben", user_config(access, "ben", PASSWORD)).await,
         );
         tool(&["user", "disable", "ben"]).await;
         assert_closed_with(&mut ben, "disabled").await;

@@ -6,25 +6,25 @@ use vesta_client::login::TokenStore;
 use vesta_client::xmpp::sasl::{Hash, Mechanism, encode_base64, fast};
 use vesta_client::xmpp::{Element, ns};
 use vesta_client::{Backoff, Client, Event, Security};
-use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single};
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer};
 use vesta_tests::ledger::relay::Relay;
-use vesta_tests::player::Player;
+use vesta_tests::player::TestClient;
 use vesta_tests::process::{ProcessOptions, start_node_script};
-use vesta_tests::{postgres, run, within};
+use vesta_tests::{postgres, run_async_test, with_timeout};
 
 use super::{assert_closed_with, ctl_json, login_outcome, open_tls_stream, to_xml, user_agent, user_config};
 
-const ANN: &str = "ann@vesta.example";
+const ANN_JID: &str = "ann@vesta.example";
 const TOKEN_REQUEST: &str = "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>";
 
 /// Sends `<authenticate/>` from one device, and returns the answer.
 pub(super) async fn authenticate(
-    access: &Access,
+    access: &Endpoints,
     device: &str,
     mechanism: &str,
     message: &[u8],
     extra_xml: &str,
-) -> (Player, Element) {
+) -> (TestClient, Element) {
     let (mut player, _) = open_tls_stream(user_config(access, "ann", "")).await;
     let response = format!("<initial-response>{}</initial-response>", encode_base64(message));
     player.send(&format!("<authenticate xmlns='{}' mechanism='{mechanism}'>{response}<user-agent id='{device}'/>{extra_xml}</authenticate>", ns::SASL2)).await;
@@ -32,17 +32,17 @@ pub(super) async fn authenticate(
     (player, answer)
 }
 
-pub(super) async fn authenticate_with_password(access: &Access, extra_xml: &str) -> (Player, Element) {
+pub(super) async fn authenticate_with_password(access: &Endpoints, extra_xml: &str) -> (TestClient, Element) {
     authenticate(access, "phone", "PLAIN", format!("\0ann\0{PASSWORD}").as_bytes(), extra_xml).await
 }
 
 async fn authenticate_with_token(
-    access: &Access,
+    access: &Endpoints,
     device: &str,
     token: &str,
     attributes: &str,
     extra_xml: &str,
-) -> (Player, Element) {
+) -> (TestClient, Element) {
     let message = [b"ann\0", fast::client_proof(&token.into(), b"").expose()].concat();
     authenticate(
         access,
@@ -62,17 +62,17 @@ fn issued_token(success: &Element) -> String {
         .into()
 }
 
-async fn assert_token_refused(access: &Access, device: &str, token: &str, attributes: &str) {
+async fn assert_token_refused(access: &Endpoints, device: &str, token: &str, attributes: &str) {
     let answer = to_xml(&authenticate_with_token(access, device, token, attributes, "").await.1);
     assert!(answer.starts_with("<failure") && answer.contains("not-authorized"), "{answer}");
 }
 
 #[test]
 fn a_token_is_refused_when_replayed_superseded_stolen_or_revoked() {
-    run(async {
-        let server = Single::start().await;
-        let access = &server.access;
-        access.add_user(ANN).await;
+    run_async_test(async {
+        let server = SingleServer::start().await;
+        let access = &server.endpoints;
+        access.add_user(ANN_JID).await;
         let first = issued_token(&authenticate_with_password(access, TOKEN_REQUEST).await.1);
         assert_token_refused(access, "another device", &first, "").await;
         authenticate_with_token(access, "phone", &first, "count='1'", "").await;
@@ -87,28 +87,28 @@ fn a_token_is_refused_when_replayed_superseded_stolen_or_revoked() {
 
         for (command, undo) in [("passwd", None), ("lock", Some("unlock"))] {
             let token = issued_token(&authenticate_with_password(access, TOKEN_REQUEST).await.1);
-            access.ctl_with_retry(&["user", command, ANN], &format!("{PASSWORD}\n")).await;
+            access.run_ctl_with_retry(&["user", command, ANN_JID], &format!("{PASSWORD}\n")).await;
             assert_token_refused(access, "phone", &token, "").await;
             if let Some(undo) = undo {
-                access.ctl_with_retry(&["user", undo, ANN], "").await;
+                access.run_ctl_with_retry(&["user", undo, ANN_JID], "").await;
             }
         }
 
         for is_by_user in [true, false] {
             let (mut phone, success) =
                 authenticate_with_password(access, &format!("{TOKEN_REQUEST}<bind xmlns='{}'/>", ns::BIND2)).await;
-            let devices = ctl_json(access, &format!("user clients {ANN}")).await;
+            let devices = ctl_json(access, &format!("user clients {ANN_JID}")).await;
             let (device, id) = (&devices["items"][0], devices["items"][0]["id"].as_str().unwrap());
             assert!(device["connected"] == true && device["has_token"] == true, "{device}");
             if is_by_user {
-                let mut desk = Player::logged_in("desk", user_config(access, "ann", PASSWORD)).await;
+                let mut desk = TestClient::new_logged_in("desk", user_config(access, "ann", PASSWORD)).await;
                 assert!(
                     to_xml(&desk.send_iq("type='get'", "<list xmlns='urn:xmpp:cam:0'/>").await)
                         .contains(&format!("id='{id}' type='session' connected='true'"))
                 );
                 desk.send_iq("type='set'", &format!("<revoke xmlns='urn:xmpp:cam:0' id='{id}'/>")).await;
             } else {
-                access.ctl_with_retry(&["user", "revoke", ANN, id], "").await;
+                access.run_ctl_with_retry(&["user", "revoke", ANN_JID, id], "").await;
             }
             assert_closed_with(&mut phone, "revoked").await;
             assert_token_refused(access, "phone", &issued_token(&success), "").await;
@@ -118,10 +118,10 @@ fn a_token_is_refused_when_replayed_superseded_stolen_or_revoked() {
 
 #[test]
 fn sasl2_binds_enables_features_and_resumes_inline() {
-    run(async {
+    run_async_test(async {
         let cluster = Cluster::start().await;
-        let access = &cluster.access;
-        access.add_user(ANN).await;
+        let access = &cluster.endpoints;
+        access.add_user(ANN_JID).await;
         let features = "<enable xmlns='urn:xmpp:sm:3' resume='true'/><enable xmlns='urn:xmpp:carbons:2'/><inactive xmlns='urn:xmpp:csi:0'/>";
         let bind = format!("<bind xmlns='{}'><tag>Phone</tag>{features}</bind>", ns::BIND2);
         let (mut phone, success) = authenticate_with_password(access, &format!("{TOKEN_REQUEST}{bind}")).await;
@@ -131,10 +131,10 @@ fn sasl2_binds_enables_features_and_resumes_inline() {
         assert!(phone.receive_element().await.child(ns::BIND, "bind").is_none());
         phone.drop_connection();
 
-        let mut desk = Player::online("desk", user_config(access, "ann", PASSWORD)).await;
+        let mut desk = TestClient::new_online("desk", user_config(access, "ann", PASSWORD)).await;
         desk.send("<message to='ben@vesta.example' type='chat'><body>copied</body></message>").await;
         desk.ping().await;
-        let elsewhere = Access { starttls: access.starttls[1..].to_vec(), ..access.clone() };
+        let elsewhere = Endpoints { starttls_addresses: access.starttls_addresses[1..].to_vec(), ..access.clone() };
         let resume =
             format!("<resume xmlns='urn:xmpp:sm:3' h='0' previd='{}'/>{bind}", enabled.attribute("id").unwrap());
         let (mut phone, resumed) =
@@ -169,11 +169,11 @@ fn sasl2_binds_enables_features_and_resumes_inline() {
 
 #[test]
 fn the_client_library_resumes_with_its_token_and_falls_back_to_the_password() {
-    run(async {
-        let server = Single::start().await;
-        let (access, store) = (&server.access, Arc::new(Mutex::new(None)));
-        access.add_user(ANN).await;
-        let relay = Relay::start(access.direct_tls[0]).await;
+    run_async_test(async {
+        let server = SingleServer::start().await;
+        let (access, store) = (&server.endpoints, Arc::new(Mutex::new(None)));
+        access.add_user(ANN_JID).await;
+        let relay = Relay::start(access.direct_tls_addresses[0]).await;
         let mut config =
             user_config(access, "ann", PASSWORD).with_device(user_agent("phone")).with_token_store(store.clone());
         (config.server, config.reconnect) = (vesta_client::Server::Discover, Some(Backoff::default()));
@@ -181,8 +181,9 @@ fn the_client_library_resumes_with_its_token_and_falls_back_to_the_password() {
         let (client, mut events) = Client::connect(config.clone()).await.unwrap();
         client.ping(None).await.unwrap();
         let address = client.jid().unwrap();
-        relay.cut();
-        within("the resumption", async { while !matches!(events.next().await.unwrap(), Event::Resumed) {} }).await;
+        relay.cut_connections();
+        with_timeout("the resumption", async { while !matches!(events.next().await.unwrap(), Event::Resumed) {} })
+            .await;
         client.ping(None).await.unwrap();
         assert_eq!(ctl_json(access, &format!("session show {address}")).await["mechanism"], "HT-SHA-256-EXPR");
         assert!(client.session().unwrap().features.child(ns::CLIENT_STATE, "csi").is_some());
@@ -191,7 +192,7 @@ fn the_client_library_resumes_with_its_token_and_falls_back_to_the_password() {
         let without_password = vesta_client::Config { password: "".into(), ..config.clone() };
         assert_eq!(login_outcome(&without_password).await, "HT-SHA-256-EXPR");
         let revoked = store.load();
-        access.ctl_with_retry(&["user", "passwd", ANN], &format!("{PASSWORD}\n")).await;
+        access.run_ctl_with_retry(&["user", "passwd", ANN_JID], &format!("{PASSWORD}\n")).await;
         assert_eq!(login_outcome(&without_password).await, "not-authorized");
         assert!(store.load().is_none());
         store.save(revoked);
@@ -202,14 +203,15 @@ fn the_client_library_resumes_with_its_token_and_falls_back_to_the_password() {
 
 #[test]
 fn an_account_with_only_sha1_gains_the_stronger_verifiers() {
-    run(async {
+    run_async_test(async {
         let database = postgres::create_database().await;
-        let server = Single::start_with(&Options::with_overrides(&format!("storage.url = '{database}'"))).await;
-        server.access.add_user(ANN).await;
-        postgres::execute(&database, "DELETE FROM credentials WHERE hash <> (SELECT MIN(hash) FROM credentials)").await;
+        let server = SingleServer::start_with(&Options::with_overrides(&format!("storage.url = '{database}'"))).await;
+        server.endpoints.add_user(ANN_JID).await;
+        postgres::execute_sql(&database, "DELETE FROM credentials WHERE hash <> (SELECT MIN(hash) FROM credentials)")
+            .await;
         let only = |hash| vesta_client::Config {
             mechanisms: vec![Mechanism::Scram { hash, plus: true }],
-            ..user_config(&server.access, "ann", PASSWORD)
+            ..user_config(&server.endpoints, "ann", PASSWORD)
         };
         assert_eq!(login_outcome(&only(Hash::Sha512)).await, "not-authorized");
         assert_eq!(login_outcome(&only(Hash::Sha1).with_device(user_agent("phone"))).await, "SCRAM-SHA-1-PLUS");
@@ -221,17 +223,17 @@ fn an_account_with_only_sha1_gains_the_stronger_verifiers() {
 
 #[test]
 fn xmpp_js_logs_in_with_sasl2_and_resumes_with_fast() {
-    run(async {
-        let server = Single::start().await;
-        server.access.add_user(ANN).await;
+    run_async_test(async {
+        let server = SingleServer::start().await;
+        server.endpoints.add_user(ANN_JID).await;
         let process_options = ProcessOptions {
             environment: vec![(
                 "NODE_EXTRA_CA_CERTS".into(),
-                server.access.certificate.certificate.display().to_string(),
+                server.endpoints.certificate.certificate_path.display().to_string(),
             )],
             ..ProcessOptions::default()
         };
-        let url = format!("xmpp://{}", server.access.starttls[0]);
+        let url = format!("xmpp://{}", server.endpoints.starttls_addresses[0]);
         start_node_script(
             "fast.js",
             &[&url, DOMAIN, "ann", PASSWORD],

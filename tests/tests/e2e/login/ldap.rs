@@ -2,29 +2,29 @@
 
 use vesta_client::xmpp::sasl::encode_base64;
 use vesta_client::xmpp::{Element, ns};
-use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single};
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer};
 use vesta_tests::pki::Ca;
-use vesta_tests::player::Player;
-use vesta_tests::{run, until};
+use vesta_tests::player::TestClient;
+use vesta_tests::{poll_until, run_async_test};
 
 use super::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, group_ldif, person_ldif};
 use super::{
     assert_closed_with, ctl_json, login_outcome, offered_mechanisms, open_tls_stream, to_xml, user_agent, user_config,
 };
 
-pub(super) fn options(ca: &Ca, urls: &[String], extra_settings: &str) -> Options {
+pub(super) fn ldap_options(ca: &Ca, urls: &[String], extra_settings: &str) -> Options {
     Options::with_overrides(&format!(
         "modules.search.enabled = true\nauthentication.providers = ['ldap', 'internal']\n[authentication.ldap]\nurls = {urls:?}\nca_file = {:?}\n\
          base_dn = '{BASE_DN}'\nbind_dn = 'cn=vesta,{BASE_DN}'\nbind_password = '{SERVICE_PASSWORD}'\n{extra_settings}",
-        ca.file
+        ca.certificate_path
     ))
 }
 
-pub(super) fn ldap_user(access: &Access, name: &str) -> vesta_client::Config {
+pub(super) fn ldap_user_config(access: &Endpoints, name: &str) -> vesta_client::Config {
     user_config(access, name, &format!("{name}'s password"))
 }
 
-async fn plain_login(access: &Access, name: &str, password: &str) -> String {
+async fn plain_login(access: &Endpoints, name: &str, password: &str) -> String {
     let (mut player, _) = open_tls_stream(user_config(access, "x", "")).await;
     player
         .send(&format!(
@@ -36,7 +36,7 @@ async fn plain_login(access: &Access, name: &str, password: &str) -> String {
     to_xml(&player.receive_element().await)
 }
 
-async fn fetch_roster(player: &mut Player) -> Vec<String> {
+async fn fetch_roster(player: &mut TestClient) -> Vec<String> {
     let answer = player.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
     answer
         .children()
@@ -47,33 +47,33 @@ async fn fetch_roster(player: &mut Player) -> Vec<String> {
 
 #[test]
 fn logins_fail_over_between_ldap_servers_and_fail_temporarily_when_all_are_down() {
-    run(async {
+    run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
         let (ca, entries) = (Ca::new(directory.path(), "ca"), person_ldif("ann") + &person_ldif("ben"));
         let (mut first, mut second) = (Slapd::start(&ca, &entries).await, Slapd::start(&ca, &entries).await);
-        let server = Single::start_with(&options(
+        let server = SingleServer::start_with(&ldap_options(
             &ca,
-            &[format!("ldap://{}", first.ldap), format!("ldaps://{}", second.ldaps)],
+            &[format!("ldap://{}", first.ldap_address), format!("ldaps://{}", second.ldaps_address)],
             "",
         ))
         .await;
-        let access = &server.access;
+        let access = &server.endpoints;
         access.add_user("local@vesta.example").await;
-        assert_eq!(offered_mechanisms(&open_tls_stream(ldap_user(access, "ann")).await.1), ["PLAIN"]);
-        until("the first synchronization", async || {
+        assert_eq!(offered_mechanisms(&open_tls_stream(ldap_user_config(access, "ann")).await.1), ["PLAIN"]);
+        poll_until("the first synchronization", async || {
             ctl_json(access, &format!("ldap status {DOMAIN}")).await["finished"].as_str().map(drop)
         })
         .await;
         assert_eq!(ctl_json(access, &format!("user count {DOMAIN}")).await["users"], 1);
 
-        let mut ann = Player::online("ann", ldap_user(access, "ann")).await;
+        let mut ann = TestClient::new_online("ann", ldap_user_config(access, "ann")).await;
         assert!(
             to_xml(&ann.send_iq("type='get'", "<vCard xmlns='vcard-temp'/>").await).contains("<FN>ann Capulet</FN>")
         );
         assert_eq!(login_outcome(&user_config(access, "local", PASSWORD)).await, "PLAIN");
         assert!(
             access
-                .ctl(&["user", "passwd", "ann@vesta.example"], "other\n")
+                .run_ctl(&["user", "passwd", "ann@vesta.example"], "other\n")
                 .await
                 .stderr
                 .contains("the provider ldap manages")
@@ -94,10 +94,10 @@ fn logins_fail_over_between_ldap_servers_and_fail_temporarily_when_all_are_down(
         assert!(plain_login(access, "ANN", "ann's password").await.starts_with("<success"));
 
         first.process.kill().await;
-        assert_eq!(login_outcome(&ldap_user(access, "ben")).await, "PLAIN");
+        assert_eq!(login_outcome(&ldap_user_config(access, "ben")).await, "PLAIN");
         second.process.kill().await;
         for name in ["ben", "nobody"] {
-            assert_eq!(login_outcome(&ldap_user(access, name)).await, "temporary-auth-failure");
+            assert_eq!(login_outcome(&ldap_user_config(access, name)).await, "temporary-auth-failure");
         }
         assert_eq!(login_outcome(&user_config(access, "local", PASSWORD)).await, "PLAIN");
         assert!(
@@ -108,8 +108,8 @@ fn logins_fail_over_between_ldap_servers_and_fail_temporarily_when_all_are_down(
         );
         ann.ping().await;
         first.restart().await;
-        until("the directory to be back", async || {
-            (login_outcome(&ldap_user(access, "ben")).await == "PLAIN").then_some(())
+        poll_until("the directory to be back", async || {
+            (login_outcome(&ldap_user_config(access, "ben")).await == "PLAIN").then_some(())
         })
         .await;
     });
@@ -117,13 +117,13 @@ fn logins_fail_over_between_ldap_servers_and_fail_temporarily_when_all_are_down(
 
 #[test]
 fn ldap_server_with_an_untrusted_certificate_gets_no_password() {
-    run(async {
+    run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
         let slapd = Slapd::start(&Ca::new(directory.path(), "unknown"), &person_ldif("ann")).await;
-        let urls = [format!("ldap://{}", slapd.ldap), format!("ldaps://{}", slapd.ldaps)];
-        let server = Single::start_with(&options(&Ca::new(directory.path(), "ca"), &urls, "")).await;
-        assert_eq!(login_outcome(&ldap_user(&server.access, "ann")).await, "temporary-auth-failure");
-        let test = server.access.ctl(&["ldap", "test", DOMAIN], "").await;
+        let urls = [format!("ldap://{}", slapd.ldap_address), format!("ldaps://{}", slapd.ldaps_address)];
+        let server = SingleServer::start_with(&ldap_options(&Ca::new(directory.path(), "ca"), &urls, "")).await;
+        assert_eq!(login_outcome(&ldap_user_config(&server.endpoints, "ann")).await, "temporary-auth-failure");
+        let test = server.endpoints.run_ctl(&["ldap", "test", DOMAIN], "").await;
         assert!(test.code != Some(0) && test.stdout.contains("UnknownIssuer"), "{test:?}");
         assert_eq!(slapd.request_count(), 0);
     });
@@ -131,7 +131,7 @@ fn ldap_server_with_an_untrusted_certificate_gets_no_password() {
 
 #[test]
 fn groups_roles_rooms_and_removals_follow_the_directory() {
-    run(async {
+    run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
         let ca = Ca::new(directory.path(), "ca");
         let groups = [
@@ -143,10 +143,12 @@ fn groups_roles_rooms_and_removals_follow_the_directory() {
             Slapd::start(&ca, &(["ann", "ben", "cleo", "dan", "eve"].map(person_ldif).concat() + &groups.concat()))
                 .await;
         let extra_settings = "sync_interval = '1s'\npage_size = 2\nshared_groups = ['Staff']\nroom_members = ['sales@rooms.vesta.example=sales']\nroles.operator = ['Admins']";
-        let cluster = Cluster::start_with(&options(&ca, &[format!("ldaps://{}", slapd.ldaps)], extra_settings)).await;
-        let access = &cluster.access;
+        let cluster =
+            Cluster::start_with(&ldap_options(&ca, &[format!("ldaps://{}", slapd.ldaps_address)], extra_settings))
+                .await;
+        let access = &cluster.endpoints;
         access
-            .ctl_with_retry(&["room", "create", "sales@rooms.vesta.example", "--owner", "ann@vesta.example"], "")
+            .run_ctl_with_retry(&["room", "create", "sales@rooms.vesta.example", "--owner", "ann@vesta.example"], "")
             .await;
         let wait_for_list = async |command: &str, expected: &[&str]| {
             let names = async || {
@@ -154,26 +156,27 @@ fn groups_roles_rooms_and_removals_follow_the_directory() {
                     it.as_object().unwrap().values().next().unwrap().as_str().unwrap().replace("@vesta.example", "")
                 }))
             };
-            until(&format!("{command} to list {expected:?}"), async || (names().await == expected).then_some(())).await;
+            poll_until(&format!("{command} to list {expected:?}"), async || (names().await == expected).then_some(()))
+                .await;
         };
         wait_for_list("room affiliations sales@rooms.vesta.example", &["ann", "ben", "cleo"]).await;
         wait_for_list("role list", &["ann", "ben"]).await;
         wait_for_list(&format!("user list {DOMAIN}"), &["ann", "ben", "cleo"]).await;
 
-        let mut ann = Player::online("ann", ldap_user(access, "ann")).await;
+        let mut ann = TestClient::new_online("ann", ldap_user_config(access, "ann")).await;
         assert_eq!(fetch_roster(&mut ann).await, ["ben", "cleo"]);
         slapd.modify_entry("uid=cleo", "changetype: modify\nreplace: cn\ncn: Cleopatra").await;
         let search = "<query xmlns='jabber:iq:search'><email>cleo@mail.example</email></query>";
         assert!(
             to_xml(&ann.send_iq("type='set' to='search.vesta.example'", search).await).contains("cleo@vesta.example")
         );
-        until("the new name", async || {
+        poll_until("the new name", async || {
             (ctl_json(access, "user profile cleo@vesta.example").await["name"] == "Cleopatra").then_some(())
         })
         .await;
 
-        let phone = ldap_user(access, "ben").with_device(user_agent("phone"));
-        let mut ben = Player::online("ben", phone.clone()).await;
+        let phone = ldap_user_config(access, "ben").with_device(user_agent("phone"));
+        let mut ben = TestClient::new_online("ben", phone.clone()).await;
         slapd.modify_entry("uid=ben", "changetype: delete").await;
         assert_closed_with(&mut ben, "disabled").await;
         assert_eq!(login_outcome(&phone).await, "not-authorized");
@@ -181,21 +184,27 @@ fn groups_roles_rooms_and_removals_follow_the_directory() {
         wait_for_list("role list", &["ann"]).await;
         assert_eq!(fetch_roster(&mut ann).await, ["cleo"]);
 
-        let steps =
-            access.ctl_with_retry(&["ldap", "test", DOMAIN, "--user", "dan", "--password"], "dan's password\n").await;
+        let steps = access
+            .run_ctl_with_retry(&["ldap", "test", DOMAIN, "--user", "dan", "--password"], "dan's password\n")
+            .await;
         assert!(steps.contains("read 4 users and 3 groups") && steps.contains("the password is correct"), "{steps}");
     });
 }
 
 #[test]
-fn a_directory_is_set_up_at_run_time_without_showing_its_password() {
-    run(async {
+fn ldap_is_configured_at_run_time_without_revealing_its_password() {
+    run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
         let slapd = Slapd::start(&Ca::new(directory.path(), "ca"), &person_ldif("ann")).await;
-        let server = Single::start().await;
-        let (access, url, service) = (&server.access, format!("ldap://{}", slapd.ldap), format!("cn=vesta,{BASE_DN}"));
+        let server = SingleServer::start().await;
+        let (access, url, service) =
+            (&server.endpoints, format!("ldap://{}", slapd.ldap_address), format!("cn=vesta,{BASE_DN}"));
         assert!(
-            access.ctl(&["ldap", "configure", DOMAIN, "--logins", "on"], "").await.stderr.contains("urls must list")
+            access
+                .run_ctl(&["ldap", "configure", DOMAIN, "--logins", "on"], "")
+                .await
+                .stderr
+                .contains("urls must list")
         );
         let fields = [
             "--urls",
@@ -210,9 +219,11 @@ fn a_directory_is_set_up_at_run_time_without_showing_its_password() {
             "on",
             "--bind-password",
         ];
-        access.ctl_with_retry(&[&["ldap", "configure", DOMAIN], &fields[..]].concat(), SERVICE_PASSWORD).await;
-        until("the new provider", async || (login_outcome(&ldap_user(access, "ann")).await == "PLAIN").then_some(()))
-            .await;
+        access.run_ctl_with_retry(&[&["ldap", "configure", DOMAIN], &fields[..]].concat(), SERVICE_PASSWORD).await;
+        poll_until("the new provider", async || {
+            (login_outcome(&ldap_user_config(access, "ann")).await == "PLAIN").then_some(())
+        })
+        .await;
         for command in [format!("ldap show {DOMAIN}"), format!("setting list --domain {DOMAIN}"), "audit list".into()] {
             let shown = ctl_json(access, &command).await.to_string();
             assert!(shown.contains(&service) && !shown.contains(SERVICE_PASSWORD), "{shown}");
@@ -222,8 +233,8 @@ fn a_directory_is_set_up_at_run_time_without_showing_its_password() {
 
 #[test]
 #[ignore = "part of `tests/run --full directory`"]
-fn a_login_takes_two_requests_among_50000_users_with_a_group_of_5000() {
-    run(async {
+fn login_needs_only_two_ldap_requests_in_a_large_directory() {
+    run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
         let (ca, people) = (
             Ca::new(directory.path(), "ca"),
@@ -231,14 +242,14 @@ fn a_login_takes_two_requests_among_50000_users_with_a_group_of_5000() {
         );
         let slapd =
             Slapd::start(&ca, &(people + &group_ldif("Many", (0..5_000).map(|number| format!("uid=u{number}"))))).await;
-        let server = Single::start_with(&options(
+        let server = SingleServer::start_with(&ldap_options(
             &ca,
-            &[format!("ldaps://{}", slapd.ldaps)],
+            &[format!("ldaps://{}", slapd.ldaps_address)],
             "shared_groups = ['*']\nsync_interval = '1h'",
         ))
         .await;
-        let report = until("the synchronization", async || {
-            Some(ctl_json(&server.access, &format!("ldap status {DOMAIN}")).await)
+        let report = poll_until("the synchronization", async || {
+            Some(ctl_json(&server.endpoints, &format!("ldap status {DOMAIN}")).await)
                 .filter(|it| it["finished"].is_string())
         })
         .await;
@@ -246,11 +257,11 @@ fn a_login_takes_two_requests_among_50000_users_with_a_group_of_5000() {
             (&report["users"], &report["updated"], &report["problems"]),
             (&50_000.into(), &5_000.into(), &serde_json::json!([]))
         );
-        assert_eq!(login_outcome(&ldap_user(&server.access, "u49999")).await, "PLAIN");
+        assert_eq!(login_outcome(&ldap_user_config(&server.endpoints, "u49999")).await, "PLAIN");
         let before = slapd.request_count();
-        let mut member = Player::online("member", ldap_user(&server.access, "u7")).await;
+        let mut member = TestClient::new_online("member", ldap_user_config(&server.endpoints, "u7")).await;
         assert_eq!(slapd.request_count() - before, 2);
         assert_eq!(fetch_roster(&mut member).await.len(), 4_999);
-        assert_eq!(ctl_json(&server.access, &format!("ldap sync {DOMAIN}")).await["updated"], 0);
+        assert_eq!(ctl_json(&server.endpoints, &format!("ldap sync {DOMAIN}")).await["updated"], 0);
     });
 }

@@ -15,19 +15,19 @@ use vesta_client::xmpp::negotiation::initiating::Failure;
 use vesta_client::xmpp::sasl::Mechanism;
 use vesta_client::xmpp::{Element, ns};
 use vesta_client::{Config, Error, Stream};
-use vesta_tests::deployment::{Access, DOMAIN};
-use vesta_tests::player::Player;
+use vesta_tests::deployment::{DOMAIN, Endpoints};
+use vesta_tests::player::TestClient;
 
 pub fn to_xml(element: &Element) -> String {
     String::from_utf8_lossy(&element.to_bytes("")).replace('"', "'")
 }
 
 /// A client configuration that allows every SASL mechanism, including PLAIN.
-pub fn user_config(access: &Access, name: &str, password: &str) -> Config {
+pub fn user_config(access: &Endpoints, name: &str, password: &str) -> Config {
     Config {
         password: password.into(),
         mechanisms: Mechanism::ALL.to_vec(),
-        ..access.client(&format!("{name}@{DOMAIN}"), 0)
+        ..access.client_config(&format!("{name}@{DOMAIN}"), 0)
     }
 }
 
@@ -45,8 +45,8 @@ pub async fn login_outcome(config: &Config) -> String {
 }
 
 /// Opens a stream over TLS without authenticating. Returns the client and the stream features.
-pub async fn open_tls_stream(config: Config) -> (Player, Element) {
-    let mut player = Player::new("client", config);
+pub async fn open_tls_stream(config: Config) -> (TestClient, Element) {
+    let mut player = TestClient::new("client", config);
     player.connect().await;
     player.start_tls().await;
     player.open_stream().await;
@@ -58,12 +58,12 @@ fn offered_mechanisms(features: &Element) -> Vec<String> {
     features.child(ns::SASL, "mechanisms").into_iter().flat_map(Element::children).map(Element::text).collect()
 }
 
-pub async fn ctl_json(access: &Access, command: &str) -> Value {
+pub async fn ctl_json(access: &Endpoints, command: &str) -> Value {
     let arguments: Vec<_> = ["--json"].into_iter().chain(command.split(' ')).collect();
-    serde_json::from_str(&access.ctl_with_retry(&arguments, "").await).expect("JSON")
+    serde_json::from_str(&access.run_ctl_with_retry(&arguments, "").await).expect("JSON")
 }
 
-pub async fn assert_closed_with(player: &mut Player, reason: &str) {
+pub async fn assert_closed_with(player: &mut TestClient, reason: &str) {
     let last = player.receive_until_closed().await.pop().map(|error| to_xml(&error)).unwrap_or_default();
     assert!(last.contains("not-authorized") && last.contains(reason), "{last}");
 }

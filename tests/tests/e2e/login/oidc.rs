@@ -6,36 +6,36 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use vesta_client::xmpp::ns;
 use vesta_client::xmpp::sasl::{decode_base64, encode_base64};
-use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, free_address};
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, free_address};
 use vesta_tests::process::{Process, ProcessOptions, start_node_script};
-use vesta_tests::run;
+use vesta_tests::run_async_test;
 
 use super::{ctl_json, login_outcome, open_tls_stream, to_xml, user_agent, user_config};
 
 pub(super) const CLIENT_SECRET: &str = "a secret: with & and %";
 
-pub(super) async fn start(port: u16, log: &Path) -> Process {
+pub(super) async fn start_oidc_provider(port: u16, log: &Path) -> Process {
     let mut provider = start_node_script("provider.js", &[&port.to_string()], log, &ProcessOptions::default()).await;
     provider.wait_for_log("listening").await;
     provider
 }
 
-pub(super) fn bearer_token_config(access: &Access, name: &str, token: &str) -> vesta_client::Config {
+pub(super) fn bearer_token_config(access: &Endpoints, name: &str, token: &str) -> vesta_client::Config {
     let token = vesta_client::xmpp::Secret::from(token);
     user_config(access, name, "").with_access_token(move || std::future::ready(Ok(token.clone())))
 }
 
 #[test]
 fn only_valid_tokens_of_the_provider_log_in() {
-    run(async {
+    run_async_test(async {
         let (directory, address) = (tempfile::tempdir().unwrap(), free_address(None));
-        let mut provider = start(address.port(), &directory.path().join("first")).await;
+        let mut provider = start_oidc_provider(address.port(), &directory.path().join("first")).await;
         let settings = format!(
             "[authentication]\nproviders = ['oidc', 'internal']\noidc = {{ issuer = 'http://{address}', client_id = 'vesta', client_secret = '{CLIENT_SECRET}' }}"
         );
         let cluster = Cluster::start_with(&Options::with_overrides(&settings)).await;
         let (access, http) =
-            (&cluster.access, reqwest::Client::builder().no_proxy().pool_max_idle_per_host(0).build().unwrap());
+            (&cluster.endpoints, reqwest::Client::builder().no_proxy().pool_max_idle_per_host(0).build().unwrap());
         let mint = async |query: &str| {
             http.get(format!("http://{address}/mint?{query}")).send().await.unwrap().text().await.unwrap()
         };
@@ -106,10 +106,10 @@ fn only_valid_tokens_of_the_provider_log_in() {
         client.send(&auth(&mint("user=cleo&jwt={}").await)).await;
         assert_eq!(client.receive_element().await.name(), "success");
         assert_eq!(ctl_json(access, "user show cleo@vesta.example").await["status"], "active");
-        access.ctl_with_retry(&["user", "lock", "cleo@vesta.example"], "").await;
+        access.run_ctl_with_retry(&["user", "lock", "cleo@vesta.example"], "").await;
         assert_eq!(try_token("cleo", &mint("user=cleo&jwt={}").await).await, "account-disabled");
 
-        let steps = access.ctl_with_retry(&["oidc", "test", DOMAIN, "--token"], &jwt).await;
+        let steps = access.run_ctl_with_retry(&["oidc", "test", DOMAIN, "--token"], &jwt).await;
         assert!(
             steps.contains("accepts the client id and secret") && steps.contains("valid for ann@vesta.example"),
             "{steps}"
@@ -119,7 +119,7 @@ fn only_valid_tokens_of_the_provider_log_in() {
             (try_token("ann", &jwt).await, try_token("ben", &opaque).await),
             ("OAUTHBEARER".into(), "temporary-auth-failure".into())
         );
-        let _rotated = start(address.port(), &directory.path().join("second")).await;
+        let _rotated = start_oidc_provider(address.port(), &directory.path().join("second")).await;
         assert_eq!(try_token("ann", &mint("user=ann&jwt={}").await).await, "OAUTHBEARER");
         assert_eq!(try_token("ann", &jwt).await, "not-authorized");
     });

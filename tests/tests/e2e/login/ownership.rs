@@ -1,47 +1,47 @@
 //! Tests that each account belongs to one identity provider, and that only that provider's password logs in to it (threat T62).
 
-use vesta_tests::deployment::{Access, Cluster, DOMAIN, Options, PASSWORD, Single, free_address};
+use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer, free_address};
 use vesta_tests::pki::Ca;
-use vesta_tests::player::Player;
-use vesta_tests::{run, until};
+use vesta_tests::player::TestClient;
+use vesta_tests::{poll_until, run_async_test};
 
-use super::ldap::ldap_user;
+use super::ldap::ldap_user_config;
 use super::oidc::{CLIENT_SECRET, bearer_token_config};
 use super::policy::user_with_certificate;
 use super::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, group_ldif, person_ldif};
 use super::{assert_closed_with, ctl_json, ldap, login_outcome, oidc, open_tls_stream, to_xml, user_config};
-use crate::fixtures::address;
-use crate::plugins::ctl;
+use crate::fixtures::account_jid;
+use crate::plugins::run_ctl;
 
-async fn provider_of(access: &Access, name: &str) -> serde_json::Value {
-    ctl_json(access, &format!("user show {}", address(name))).await["provider"].take()
+async fn provider_of(access: &Endpoints, name: &str) -> serde_json::Value {
+    ctl_json(access, &format!("user show {}", account_jid(name))).await["provider"].take()
 }
 
-async fn set_providers(access: &Access, providers: &str) {
-    ctl(access, &format!("setting set authentication.providers {providers}")).await;
+async fn set_providers(access: &Endpoints, providers: &str) {
+    run_ctl(access, &format!("setting set authentication.providers {providers}")).await;
 }
 
 #[test]
 fn stored_password_stops_working_when_ldap_takes_over_the_account() {
-    run(async {
+    run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
         let (ca, admins) = (Ca::new(directory.path(), "ca"), group_ldif("admins", ["uid=bot"]));
         let mut slapd = Slapd::start(&ca, &["ann", "ben", "boss"].map(person_ldif).concat()).await;
         let settings = format!(
             "[authentication.ldap]\nurls = ['ldap://{}']\nca_file = {:?}\nbase_dn = '{BASE_DN}'\nbind_dn = 'cn=vesta,{BASE_DN}'\n\
              bind_password = '{SERVICE_PASSWORD}'\nroles.administrator = ['admins']",
-            slapd.ldap, ca.file
+            slapd.ldap_address, ca.certificate_path
         );
-        let server = Single::start_with(&Options::with_overrides(&settings)).await;
-        let access = &server.access;
+        let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+        let access = &server.endpoints;
         for name in ["ann", "ben", "boss", "bot"] {
-            access.add_user(&address(name)).await;
+            access.add_user(&account_jid(name)).await;
         }
-        ctl(access, &format!("role grant {} administrator", address("boss"))).await;
-        let mut ben = Player::online("ben", user_config(access, "ben", PASSWORD)).await;
+        run_ctl(access, &format!("role grant {} administrator", account_jid("boss"))).await;
+        let mut ben = TestClient::new_online("ben", user_config(access, "ben", PASSWORD)).await;
         set_providers(access, "ldap,internal").await;
-        until("the directory to take ann's account over", async || {
-            (login_outcome(&ldap_user(access, "ann")).await == "PLAIN").then_some(())
+        poll_until("the directory to take ann's account over", async || {
+            (login_outcome(&ldap_user_config(access, "ann")).await == "PLAIN").then_some(())
         })
         .await;
         assert_eq!(login_outcome(&user_config(access, "bot", PASSWORD)).await, "PLAIN");
@@ -56,15 +56,15 @@ fn stored_password_stops_working_when_ldap_takes_over_the_account() {
         let problems = ctl_json(access, &format!("ldap sync {DOMAIN}")).await["problems"].to_string();
         assert!(problems.contains("set-provider boss@") && problems.contains("set-provider bot@"), "{problems}");
         assert_closed_with(&mut ben, "another identity provider").await;
-        assert!(!ctl(access, "role list").await.contains("bot@"));
-        assert!(ctl(access, "audit list").await.contains("provider ldap"));
+        assert!(!run_ctl(access, "role list").await.contains("bot@"));
+        assert!(run_ctl(access, "audit list").await.contains("provider ldap"));
         for name in ["boss", "bot"] {
-            assert_eq!(login_outcome(&ldap_user(access, name)).await, "not-authorized", "{name}");
+            assert_eq!(login_outcome(&ldap_user_config(access, name)).await, "not-authorized", "{name}");
             assert_eq!(login_outcome(&user_config(access, name, PASSWORD)).await, "PLAIN", "{name}");
         }
 
-        ctl(access, &format!("user set-provider {} ldap", address("boss"))).await;
-        assert_eq!(login_outcome(&ldap_user(access, "boss")).await, "PLAIN");
+        run_ctl(access, &format!("user set-provider {} ldap", account_jid("boss"))).await;
+        assert_eq!(login_outcome(&ldap_user_config(access, "boss")).await, "PLAIN");
         assert_eq!(provider_of(access, "boss").await, "ldap");
         for name in ["ann", "ben", "boss"] {
             slapd.modify_entry(&format!("uid={name}"), "changetype: delete").await;
@@ -73,14 +73,14 @@ fn stored_password_stops_working_when_ldap_takes_over_the_account() {
         slapd.process.kill().await;
         assert_eq!(login_outcome(&user_config(access, "ann", PASSWORD)).await, "temporary-auth-failure");
         set_providers(access, "internal").await;
-        until("the host to forget the directory", async || {
+        poll_until("the host to forget the directory", async || {
             (login_outcome(&user_config(access, "ann", PASSWORD)).await == "not-authorized").then_some(())
         })
         .await;
-        let refused = access.ctl(&["user", "passwd", &address("ann")], "a new one\n").await;
+        let refused = access.run_ctl(&["user", "passwd", &account_jid("ann")], "a new one\n").await;
         assert!(refused.stderr.contains("the provider ldap manages"), "{refused:?}");
         access
-            .ctl_with_retry(&["user", "set-provider", &address("ann"), "internal", "--password"], "a new one\n")
+            .run_ctl_with_retry(&["user", "set-provider", &account_jid("ann"), "internal", "--password"], "a new one\n")
             .await;
         assert_eq!(provider_of(access, "ann").await, "internal");
         assert_ne!(login_outcome(&user_config(access, "ann", "a new one")).await, "not-authorized");
@@ -89,21 +89,21 @@ fn stored_password_stops_working_when_ldap_takes_over_the_account() {
 
 #[test]
 fn certificate_login_is_refused_once_the_user_is_deleted_from_ldap() {
-    run(async {
+    run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
         let ca = Ca::new(directory.path(), "ca");
         let mut slapd = Slapd::start(&ca, &person_ldif("ann")).await;
-        let mut options = ldap::options(&ca, &[format!("ldap://{}", slapd.ldap)], "");
-        let providers = format!("['certificate', 'ldap']\nauthentication.client_ca_file = {:?}", ca.file);
+        let mut options = ldap::ldap_options(&ca, &[format!("ldap://{}", slapd.ldap_address)], "");
+        let providers = format!("['certificate', 'ldap']\nauthentication.client_ca_file = {:?}", ca.certificate_path);
         options.overrides = options.overrides.replace("['ldap', 'internal']", &providers);
-        let server = Single::start_with(&options).await;
-        let certificate_user = |name| user_with_certificate(&server.access, name, &ca, &[&address(name)]);
-        let mut ann = Player::online("ann", certificate_user("ann")).await;
+        let server = SingleServer::start_with(&options).await;
+        let certificate_user = |name| user_with_certificate(&server.endpoints, name, &ca, &[&account_jid(name)]);
+        let mut ann = TestClient::new_online("ann", certificate_user("ann")).await;
         assert_eq!(login_outcome(&certificate_user("sensor")).await, "EXTERNAL");
 
         slapd.modify_entry("uid=ann", "changetype: delete").await;
         assert_eq!(login_outcome(&certificate_user("ann")).await, "account-disabled");
-        ctl_json(&server.access, &format!("ldap sync {DOMAIN}")).await;
+        ctl_json(&server.endpoints, &format!("ldap sync {DOMAIN}")).await;
         assert_closed_with(&mut ann, "disabled").await;
         slapd.process.kill().await;
         assert_eq!(login_outcome(&certificate_user("ann")).await, "account-disabled");
@@ -111,7 +111,7 @@ fn certificate_login_is_refused_once_the_user_is_deleted_from_ldap() {
     });
 }
 
-async fn register(access: &Access, name: &str) -> String {
+async fn register(access: &Endpoints, name: &str) -> String {
     let (mut player, _) = open_tls_stream(user_config(access, name, "")).await;
     let query =
         format!("<query xmlns='jabber:iq:register'><username>{name}</username><password>{PASSWORD}</password></query>");
@@ -121,16 +121,16 @@ async fn register(access: &Access, name: &str) -> String {
 
 #[test]
 fn oidc_login_cannot_take_over_a_self_registered_or_privileged_account() {
-    run(async {
+    run_async_test(async {
         let (directory, issuer) = (tempfile::tempdir().unwrap(), free_address(None));
-        let _provider = oidc::start(issuer.port(), &directory.path().join("log")).await;
+        let _provider = oidc::start_oidc_provider(issuer.port(), &directory.path().join("log")).await;
         let settings = format!(
             "modules.registration.enabled = true\nmodules.muc.administrators = ['warden@{DOMAIN}']\n\
              [authentication]\nproviders = ['oidc', 'internal']\n\
              oidc = {{ issuer = 'http://{issuer}', client_id = 'vesta', client_secret = '{CLIENT_SECRET}' }}"
         );
         let cluster = Cluster::start_with(&Options::with_overrides(&settings)).await;
-        let (access, http) = (&cluster.access, reqwest::Client::builder().no_proxy().build().unwrap());
+        let (access, http) = (&cluster.endpoints, reqwest::Client::builder().no_proxy().build().unwrap());
         let sign_on = async |name: &str, provider_username: &str| {
             let minted =
                 http.get(format!("http://{issuer}/mint?user={provider_username}&jwt={{}}")).send().await.unwrap();
@@ -139,22 +139,22 @@ fn oidc_login_cannot_take_over_a_self_registered_or_privileged_account() {
         assert!(register(access, "chief").await.contains("type='result'"));
         assert!(register(access, "warden").await.contains("<conflict"));
         for name in ["ann", "admin", "warden"] {
-            access.add_user(&address(name)).await;
+            access.add_user(&account_jid(name)).await;
         }
-        ctl(access, &format!("role grant {} administrator", address("admin"))).await;
+        run_ctl(access, &format!("role grant {} administrator", account_jid("admin"))).await;
         for (name, provider_username) in
             [("chief", "chief"), ("admin", "admin"), ("warden", "warden"), ("ann", "\u{ff41}nn")]
         {
             assert_eq!(sign_on(name, provider_username).await, "not-authorized", "{provider_username}");
         }
 
-        let mut stranger = Player::online("stranger", user_config(access, "chief", PASSWORD)).await;
-        ctl(access, &format!("user set-provider {} oidc", address("chief"))).await;
+        let mut stranger = TestClient::new_online("stranger", user_config(access, "chief", PASSWORD)).await;
+        run_ctl(access, &format!("user set-provider {} oidc", account_jid("chief"))).await;
         assert_closed_with(&mut stranger, "another identity provider").await;
         for name in ["chief", "ann"] {
             assert_eq!(sign_on(name, name).await, "OAUTHBEARER", "{name}");
             assert_eq!(login_outcome(&user_config(access, name, PASSWORD)).await, "not-authorized", "{name}");
-            let refused = access.ctl(&["user", "passwd", &address(name)], "mine\n").await;
+            let refused = access.run_ctl(&["user", "passwd", &account_jid(name)], "mine\n").await;
             assert!(refused.stderr.contains("the provider oidc manages"), "{refused:?}");
         }
     });
@@ -162,23 +162,23 @@ fn oidc_login_cannot_take_over_a_self_registered_or_privileged_account() {
 
 #[test]
 fn ldap_roles_are_revoked_when_the_provider_is_removed() {
-    run(async {
+    run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
         let ca = Ca::new(directory.path(), "ca");
         let slapd = Slapd::start(&ca, &[person_ldif("ann"), group_ldif("admins", ["uid=ann"])].concat()).await;
         let settings = format!(
             "[authentication.ldap]\nurls = ['ldap://{}']\nca_file = {:?}\nbase_dn = '{BASE_DN}'\nbind_dn = 'cn=vesta,{BASE_DN}'\n\
              bind_password = '{SERVICE_PASSWORD}'\nroles.administrator = ['admins']",
-            slapd.ldap, ca.file
+            slapd.ldap_address, ca.certificate_path
         );
-        let server = Single::start_with(&Options::with_overrides(&settings)).await;
-        let access = &server.access;
+        let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+        let access = &server.endpoints;
         set_providers(access, "ldap,internal").await;
-        until("ann's role", async || ctl(access, "role list").await.contains("ann@").then_some(())).await;
-        assert!(!access.ctl(&["console", "setup"], "").await.stderr.is_empty());
+        poll_until("ann's role", async || run_ctl(access, "role list").await.contains("ann@").then_some(())).await;
+        assert!(!access.run_ctl(&["console", "setup"], "").await.stderr.is_empty());
 
         set_providers(access, "internal").await;
-        assert_eq!(ctl(access, "role list").await, "");
-        assert!(ctl(access, "console setup").await.contains("/setup?token="));
+        assert_eq!(run_ctl(access, "role list").await, "");
+        assert!(run_ctl(access, "console setup").await.contains("/setup?token="));
     });
 }

@@ -12,8 +12,8 @@ pub const SERVICE_PASSWORD: &str = "service secret";
 
 pub struct Slapd {
     pub process: Process,
-    pub ldap: SocketAddr,
-    pub ldaps: SocketAddr,
+    pub ldap_address: SocketAddr,
+    pub ldaps_address: SocketAddr,
     directory: TempDir,
 }
 
@@ -56,19 +56,19 @@ impl Slapd {
             &["-q", "-f", &format!("{path}/slapd.conf"), "-l", &format!("{path}/data.ldif")],
         )
         .await;
-        let (ldap, ldaps) = (free_address(None), free_address(None));
-        Self { process: launch(&directory, ldap, ldaps).await, ldap, ldaps, directory }
+        let (ldap_address, ldaps_address) = (free_address(None), free_address(None));
+        Self { process: launch(&directory, ldap_address, ldaps_address).await, ldap_address, ldaps_address, directory }
     }
 
     pub async fn restart(&mut self) {
-        self.process = launch(&self.directory, self.ldap, self.ldaps).await;
+        self.process = launch(&self.directory, self.ldap_address, self.ldaps_address).await;
     }
 
     /// Applies an LDIF change to one entry.
     pub async fn modify_entry(&self, rdn: &str, change: &str) {
         let file = self.directory.path().join("change.ldif");
         std::fs::write(&file, format!("dn: {rdn},{BASE_DN}\n{change}\n")).expect("a writable directory");
-        let (url, root) = (format!("ldap://{}", self.ldap), format!("cn=root,{BASE_DN}"));
+        let (url, root) = (format!("ldap://{}", self.ldap_address), format!("cn=root,{BASE_DN}"));
         run_program(
             "ldapmodify",
             &["-x", "-H", &url, "-D", &root, "-w", "root", "-f", file.to_str().expect("a plain path")],
@@ -78,7 +78,11 @@ impl Slapd {
 
     /// The number of binds and searches that slapd has served.
     pub fn request_count(&self) -> usize {
-        self.process.log().lines().filter(|line| line.contains(" SRCH base=") || line.contains(" method=128")).count()
+        self.process
+            .read_log()
+            .lines()
+            .filter(|line| line.contains(" SRCH base=") || line.contains(" method=128"))
+            .count()
     }
 }
 
@@ -89,6 +93,6 @@ async fn launch(directory: &TempDir, ldap: SocketAddr, ldaps: SocketAddr) -> Pro
     let mut process =
         Process::start_program("slapd", &system_program("slapd"), &arguments, &log, &ProcessOptions::default());
     process.wait_for_log("slapd starting").await;
-    vesta_tests::until("slapd to listen", async || tokio::net::TcpStream::connect(ldaps).await.ok()).await;
+    vesta_tests::poll_until("slapd to listen", async || tokio::net::TcpStream::connect(ldaps).await.ok()).await;
     process
 }

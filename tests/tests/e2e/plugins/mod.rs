@@ -6,12 +6,12 @@ mod webhooks;
 
 use std::path::Path;
 
-use vesta_tests::deployment::{Access, DOMAIN, Options, Single};
-use vesta_tests::process::{Process, ProcessOptions, binary, run_program};
-use vesta_tests::{http, run, until};
+use vesta_tests::deployment::{DOMAIN, Endpoints, Options, SingleServer};
+use vesta_tests::process::{Process, ProcessOptions, run_program, vesta_binary_path};
+use vesta_tests::{http, poll_until, run_async_test};
 
 use crate::federation::user::User;
-use crate::fixtures::address;
+use crate::fixtures::account_jid;
 
 /// Starts a script with the Python interpreter that has gRPC installed. `script` is relative to the repository.
 async fn start_python(script: &str, arguments: &[&str], log: &Path) -> Process {
@@ -30,33 +30,35 @@ async fn start_python(script: &str, arguments: &[&str], log: &Path) -> Process {
     process
 }
 
-pub async fn online<const N: usize>(access: &Access, names: [&str; N]) -> [User; N] {
+pub async fn online_users<const N: usize>(access: &Endpoints, names: [&str; N]) -> [User; N] {
     let mut users = Vec::new();
     for (number, name) in names.iter().enumerate() {
-        access.add_user(&address(name)).await;
-        users.push(User::online(access.client(&address(name), number % access.starttls.len())).await);
+        access.add_user(&account_jid(name)).await;
+        users.push(
+            User::new_online(access.client_config(&account_jid(name), number % access.starttls_addresses.len())).await,
+        );
     }
     users.try_into().ok().expect("one for each name")
 }
 
 /// Runs `vesta ctl` with `command`, split at spaces, and returns its output.
-pub async fn ctl(access: &Access, command: &str) -> String {
-    access.ctl_with_retry(&Vec::from_iter(command.split(' ')), "").await
+pub async fn run_ctl(access: &Endpoints, command: &str) -> String {
+    access.run_ctl_with_retry(&Vec::from_iter(command.split(' ')), "").await
 }
 
 #[test]
 fn extension_adds_configuration_commands_jobs_routes_export_and_metrics() {
-    run(async {
+    run_async_test(async {
         let web = vesta_tests::deployment::free_address(None);
-        let mut single = Single::start_with(&Options::with_overrides(&format!("web.http = ['{web}']"))).await;
+        let mut single = SingleServer::start_with(&Options::with_overrides(&format!("web.http = ['{web}']"))).await;
         single.process.terminate().await;
         let (program, config) =
-            (binary().with_file_name("vesta-example-extension"), single.directory().join("extended.toml"));
+            (vesta_binary_path().with_file_name("vesta-example-extension"), single.directory().join("extended.toml"));
         let original = std::fs::read_to_string(single.directory().join("vesta.toml")).unwrap();
         std::fs::write(&config, original + "\n[extensions.brevity]\ncharacters_max = 5\n").unwrap();
-        let (config, data) = (config.to_str().unwrap(), single.access.admin_data_directory.to_str().unwrap());
+        let (config, data) = (config.to_str().unwrap(), single.endpoints.admin_data_directory.to_str().unwrap());
         assert!(
-            vesta_tests::process::vesta(&["config", "check", config], "")
+            vesta_tests::process::run_vesta(&["config", "check", config], "")
                 .await
                 .stderr
                 .contains("no extension \"brevity\"")
@@ -70,14 +72,15 @@ fn extension_adds_configuration_commands_jobs_routes_export_and_metrics() {
             &log,
             &ProcessOptions::default(),
         );
-        until("the server", async || http::get(single.http, "/readyz").await.filter(|it| it.0 == 200)).await;
-        let [mut romeo, mut juliet] = online(&single.access, ["romeo", "juliet"]).await;
-        romeo.chat(&juliet.bare_jid, "wherefore");
-        romeo.chat(&juliet.bare_jid, "why");
-        romeo.expect(&["id='wherefore'", "at most 5 characters"]).await;
-        juliet.expect(&[">why<"]).await;
+        poll_until("the server", async || http::get(single.http_address, "/readyz").await.filter(|it| it.0 == 200))
+            .await;
+        let [mut romeo, mut juliet] = online_users(&single.endpoints, ["romeo", "juliet"]).await;
+        romeo.send_chat(&juliet.bare_jid, "wherefore");
+        romeo.send_chat(&juliet.bare_jid, "why");
+        romeo.expect_stanza(&["id='wherefore'", "at most 5 characters"]).await;
+        juliet.expect_stanza(&[">why<"]).await;
         assert_eq!(run_program(&program, &["ctl", "--data", data, "brevity", "show", DOMAIN]).await.trim(), "5");
-        assert_eq!(http::metric(single.http, "brevity_refused_total").await, Some(1));
+        assert_eq!(http::fetch_metric(single.http_address, "brevity_refused_total").await, Some(1));
 
         let page = http::get(web, &format!("/modules/{DOMAIN}/brevity")).await.unwrap();
         assert!(page.0 == 200 && page.1.contains("At most 5 characters."), "{page:?}");
@@ -95,7 +98,7 @@ fn extension_adds_configuration_commands_jobs_routes_export_and_metrics() {
         };
         assert!(has_draft("before.zip").await);
         let job = "vesta_module_events_total{module=\"brevity\",event=\"job_done\"}";
-        until("the job", async || http::metric(single.http, job).await).await;
+        poll_until("the job", async || http::fetch_metric(single.http_address, job).await).await;
         assert!(!has_draft("after.zip").await);
     });
 }

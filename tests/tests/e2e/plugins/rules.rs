@@ -2,22 +2,22 @@
 
 use vesta_client::component::Component;
 use vesta_client::stanza;
-use vesta_tests::deployment::{DOMAIN, Single, free_address};
-use vesta_tests::{run, until};
+use vesta_tests::deployment::{DOMAIN, SingleServer, free_address};
+use vesta_tests::{poll_until, run_async_test};
 use vesta_xmpp::Jid;
 
-use super::{ctl, online};
-use crate::federation::components::{COMPONENT, options};
-use crate::federation::user::xml;
+use super::{online_users, run_ctl};
+use crate::federation::components::{COMPONENT_DOMAIN, server_options};
+use crate::federation::user::to_xml;
 
 #[test]
-fn rules_reject_mask_report_and_accept() {
-    run(async {
+fn rule_actions_reject_mask_report_and_accept_are_applied() {
+    run_async_test(async {
         let listen = free_address(None);
-        let single = Single::start_with(&options(listen, "")).await;
-        let access = &single.access;
+        let single = SingleServer::start_with(&server_options(listen, "")).await;
+        let access = &single.endpoints;
         let [mut romeo, mut juliet, mut tybalt, mut prince] =
-            online(access, ["romeo", "juliet", "tybalt", "prince"]).await;
+            online_users(access, ["romeo", "juliet", "tybalt", "prince"]).await;
         for command in [
             format!("group create {DOMAIN} capulets"),
             format!("group add {DOMAIN} capulets tybalt"),
@@ -30,7 +30,7 @@ fn rules_reject_mask_report_and_accept() {
             ),
             format!("rule add 5-friends auto-accept --senders {DOMAIN} --recipients {}", juliet.bare_jid),
         ] {
-            ctl(access, &command).await;
+            run_ctl(access, &command).await;
         }
         for (arguments, cause) in [
             ("x mask", "needs a pattern"),
@@ -39,50 +39,52 @@ fn rules_reject_mask_report_and_accept() {
             ("x drop --senders group:capulet@vesta.example", "group capulet@"),
             ("X! drop", "lower-case"),
         ] {
-            let errors =
-                access.ctl(&Vec::from_iter(["rule", "add"].into_iter().chain(arguments.split(' '))), "").await.stderr;
+            let errors = access
+                .run_ctl(&Vec::from_iter(["rule", "add"].into_iter().chain(arguments.split(' '))), "")
+                .await
+                .stderr;
             assert!(errors.contains(cause), "{errors}");
         }
 
         romeo.send(format!("<message to='{}' type='chat'><body>A PL4GUE and poison</body></message>", juliet.bare_jid));
-        juliet.expect(&[">A *** and poison<"]).await;
-        prince.expect(&["The rule 3-poison", &romeo.full_jid, "and poison"]).await;
-        prince.chat(&juliet.bare_jid, "plague");
-        juliet.expect(&[">plague<"]).await;
+        juliet.expect_stanza(&[">A *** and poison<"]).await;
+        prince.expect_stanza(&["The rule 3-poison", &romeo.full_jid, "and poison"]).await;
+        prince.send_chat(&juliet.bare_jid, "plague");
+        juliet.expect_stanza(&[">plague<"]).await;
         juliet.send("<presence><status>plague</status></presence>");
-        juliet.expect(&["<status>***<"]).await;
+        juliet.expect_stanza(&["<status>***<"]).await;
 
-        until("the group to be read", async || {
-            tybalt.chat(&romeo.bare_jid, "villain");
+        poll_until("the group to be read", async || {
+            tybalt.send_chat(&romeo.bare_jid, "villain");
             tybalt.send_iq(&format!("type='get' to='{}'", romeo.bare_jid), "<ping xmlns='urn:xmpp:ping'/>").await;
-            tybalt.unmatched.iter().any(|it| xml(it).contains("Peace!")).then_some(())
+            tybalt.unmatched_stanzas.iter().any(|it| to_xml(it).contains("Peace!")).then_some(())
         })
         .await;
-        tybalt.chat(&juliet.bare_jid, "cousin");
-        juliet.expect(&[">cousin<"]).await;
+        tybalt.send_chat(&juliet.bare_jid, "cousin");
+        juliet.expect_stanza(&[">cousin<"]).await;
 
         romeo.send(format!("<presence type='subscribe' to='{}'/>", juliet.bare_jid));
-        romeo.expect(&["type='subscribed'"]).await;
-        romeo.expect(&["<presence", &format!("from='{}'", juliet.full_jid)]).await;
+        romeo.expect_stanza(&["type='subscribed'"]).await;
+        romeo.expect_stanza(&["<presence", &format!("from='{}'", juliet.full_jid)]).await;
 
-        let component = Component::new(COMPONENT, "secret", "127.0.0.1", listen.port()).unwrap();
+        let component = Component::new(COMPONENT_DOMAIN, "secret", "127.0.0.1", listen.port()).unwrap();
         component.link().send(stanza::chat(Jid::parse(&juliet.bare_jid).unwrap(), "foreign plague")).await.unwrap();
         tokio::select! {
             ended = component.run() => panic!("{ended:?}"),
-            _ = juliet.expect(&[">foreign ***<"]) => {}
+            _ = juliet.expect_stanza(&[">foreign ***<"]) => {}
         }
     });
 }
 
 #[test]
 fn rule_between_two_users_also_applies_through_a_room() {
-    run(async {
-        let single = Single::start().await;
-        let [mut romeo, mut tybalt] = online(&single.access, ["romeo", "tybalt"]).await;
+    run_async_test(async {
+        let single = SingleServer::start().await;
+        let [mut romeo, mut tybalt] = online_users(&single.endpoints, ["romeo", "tybalt"]).await;
         let room = format!("street@rooms.{DOMAIN}");
-        ctl(&single.access, &format!("room create {room} --owner {}", romeo.bare_jid)).await;
-        ctl(
-            &single.access,
+        run_ctl(&single.endpoints, &format!("room create {room} --owner {}", romeo.bare_jid)).await;
+        run_ctl(
+            &single.endpoints,
             &format!(
                 "rule add feud reject --senders {} --recipients {} --text Peace!",
                 tybalt.bare_jid, romeo.bare_jid
@@ -91,22 +93,23 @@ fn rule_between_two_users_also_applies_through_a_room() {
         .await;
         for (user, nick) in [(&mut romeo, "R"), (&mut tybalt, "T")] {
             user.send(format!("<presence to='{room}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"));
-            user.expect(&["<subject"]).await;
+            user.expect_stanza(&["<subject"]).await;
         }
-        tybalt.chat(&format!("{room}/R"), "villain");
-        tybalt.expect(&["Peace!", "villain"]).await;
+        tybalt.send_chat(&format!("{room}/R"), "villain");
+        tybalt.expect_stanza(&["Peace!", "villain"]).await;
         let invitation =
             format!("<x xmlns='http://jabber.org/protocol/muc#user'><invite to='{}'/></x>", romeo.bare_jid);
         tybalt.send(format!("<message to='{room}'>{invitation}</message>"));
-        tybalt.expect(&["Peace!", "<invite"]).await;
-        romeo.chat(&format!("{room}/T"), "cousin");
-        tybalt.expect(&["cousin"]).await;
+        tybalt.expect_stanza(&["Peace!", "<invite"]).await;
+        romeo.send_chat(&format!("{room}/T"), "cousin");
+        tybalt.expect_stanza(&["cousin"]).await;
 
-        ctl(&single.access, &format!("rule add exile reject --senders {} --text Banished!", romeo.bare_jid)).await;
-        ctl(&single.access, &format!("rule add cousins allow --recipients {}", tybalt.bare_jid)).await;
-        romeo.chat(&format!("{room}/R"), "alone");
-        romeo.expect(&["Banished!"]).await;
-        romeo.chat(&format!("{room}/T"), "farewell");
-        tybalt.expect(&["farewell"]).await;
+        run_ctl(&single.endpoints, &format!("rule add exile reject --senders {} --text Banished!", romeo.bare_jid))
+            .await;
+        run_ctl(&single.endpoints, &format!("rule add cousins allow --recipients {}", tybalt.bare_jid)).await;
+        romeo.send_chat(&format!("{room}/R"), "alone");
+        romeo.expect_stanza(&["Banished!"]).await;
+        romeo.send_chat(&format!("{room}/T"), "farewell");
+        tybalt.expect_stanza(&["farewell"]).await;
     });
 }

@@ -2,14 +2,14 @@
 //! files.
 
 use vesta_client::xmpp::ns;
-use vesta_tests::deployment::Access;
-use vesta_tests::player::Player;
+use vesta_tests::deployment::Endpoints;
+use vesta_tests::player::TestClient;
 use vesta_tests::process::Process;
-use vesta_tests::transcript::Bindings;
+use vesta_tests::transcript::PlaceholderValues;
 
 use crate::administration::console_url;
 use crate::login::{ctl_json, login_outcome};
-use crate::plugins::ctl;
+use crate::plugins::run_ctl;
 
 const PUBLIC_URL: &str = "https://chat.vesta.example";
 /// Settings that open the listeners on free ports, and disable the expiry of uploaded files.
@@ -21,7 +21,7 @@ fn http_client() -> reqwest::Client {
     reqwest::Client::builder().no_proxy().build().expect("a client")
 }
 
-pub async fn write_data(access: &Access, host: &str, ids: &mut Bindings) {
+pub async fn write_data(access: &Endpoints, host: &str, ids: &mut PlaceholderValues) {
     for name in ["mercutio", "benvolio", "prince", "paris"] {
         access.add_user(&format!("{name}@{host}")).await;
     }
@@ -32,31 +32,31 @@ pub async fn write_data(access: &Access, host: &str, ids: &mut Bindings) {
         format!("group add {host} Court prince@{host}"),
         "domain add mantua.example".into(),
     ] {
-        ctl(access, &command).await;
+        run_ctl(access, &command).await;
     }
     let issued = ctl_json(access, "token create script viewer --lifetime 3650d").await;
     ids.0.insert("token".into(), issued["token"].as_str().expect("a token").into());
 }
 
-pub async fn verify_data(access: &Access, router: &Process, host: &str, ids: &Bindings) {
+pub async fn verify_data(access: &Endpoints, router: &Process, host: &str, ids: &PlaceholderValues) {
     for (command, expected) in [
         ("role list".into(), "prince@"),
         (format!("group show {host} Court"), "prince@"),
         ("domain list".into(), "mantua.example"),
         ("audit list".into(), "user.lock"),
     ] {
-        assert!(ctl(access, &command).await.contains(expected), "{command}");
+        assert!(run_ctl(access, &command).await.contains(expected), "{command}");
     }
     let users = http_client().get(format!("{}/api/v1/users", console_url(router))).bearer_auth(&ids.0["token"]);
     assert_eq!(users.send().await.expect("a response").status(), 200);
-    let paris = access.client(&format!("paris@{host}"), 0);
+    let paris = access.client_config(&format!("paris@{host}"), 0);
     assert_eq!(login_outcome(&paris).await, "not-authorized");
-    ctl(access, &format!("user unlock paris@{host}")).await;
-    Player::logged_in("paris", paris).await;
+    run_ctl(access, &format!("user unlock paris@{host}")).await;
+    TestClient::new_logged_in("paris", paris).await;
 }
 
-pub async fn upload(access: &Access, process: &mut Process, host: &str, ids: &mut Bindings) {
-    let mut user = Player::logged_in("prince", access.client(&format!("prince@{host}"), 0)).await;
+pub async fn upload(access: &Endpoints, process: &mut Process, host: &str, ids: &mut PlaceholderValues) {
+    let mut user = TestClient::new_logged_in("prince", access.client_config(&format!("prince@{host}"), 0)).await;
     let request = format!("<request xmlns='{}' filename='curse.txt' size='{}'/>", ns::HTTP_UPLOAD, FILE_CONTENT.len());
     let response = user.send_iq(&format!("type='get' to='upload.{host}'"), &request).await;
     let slot = response.child(ns::HTTP_UPLOAD, "slot").expect("a slot");
@@ -67,7 +67,7 @@ pub async fn upload(access: &Access, process: &mut Process, host: &str, ids: &mu
     ids.0.insert("file".into(), get.expect("a URL").into());
 }
 
-pub async fn download(process: &mut Process, ids: &Bindings) {
+pub async fn download(process: &mut Process, ids: &PlaceholderValues) {
     let response = http_client()
         .get(format!("http://{}{}", crate::web::listener_address(process, "http").await, ids.0["file"]))
         .send()

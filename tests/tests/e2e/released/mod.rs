@@ -9,10 +9,10 @@ mod recording;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use vesta_tests::deployment::{Access, Cluster, Options, Single};
-use vesta_tests::process::{Process, vesta};
-use vesta_tests::transcript::{Bindings, Transcript, run_with_bindings};
-use vesta_tests::{postgres, run};
+use vesta_tests::deployment::{Cluster, Endpoints, Options, SingleServer};
+use vesta_tests::process::{Process, run_vesta};
+use vesta_tests::transcript::{PlaceholderValues, Transcript, run_with_bindings};
+use vesta_tests::{postgres, run_async_test};
 
 /// A release, identified by its commit hash.
 #[derive(Clone, Copy, PartialEq)]
@@ -22,17 +22,17 @@ const FIRST_RELEASE: Release = Release("00025e8");
 const SECOND_RELEASE: Release = Release("9ea2409");
 
 impl Release {
-    fn file(self, name: &str) -> PathBuf {
+    fn file_path(self, name: &str) -> PathBuf {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(self.0).join(name)
     }
 
-    fn read(self, name: &str) -> String {
-        std::fs::read_to_string(self.file(name)).unwrap_or_else(|error| panic!("cannot read {name}: {error}"))
+    fn read_file(self, name: &str) -> String {
+        std::fs::read_to_string(self.file_path(name)).unwrap_or_else(|error| panic!("cannot read {name}: {error}"))
     }
 
     /// Loads one of the release's transcripts. They all share one virtual host.
     fn transcript(self, name: &str) -> Transcript {
-        let parsed = Transcript::parse("released", &self.read(&format!("{name}.xmpp")));
+        let parsed = Transcript::parse("released", &self.read_file(&format!("{name}.xmpp")));
         let mut transcript = parsed.unwrap_or_else(|error| panic!("{name}.xmpp: {error}"));
         transcript.name = name.into();
         transcript
@@ -42,25 +42,25 @@ impl Release {
         self.transcript("write").host
     }
 
-    fn options(self, data: Option<&str>) -> Options {
-        let (base, data_archive) = (self.read("vesta.toml"), data.map(|name| self.file(name)));
+    fn server_options(self, data: Option<&str>) -> Options {
+        let (base_config, data_archive) = (self.read_file("vesta.toml"), data.map(|name| self.file_path(name)));
         // The harness sets this key by its original name, which every release accepts.
-        let base = base.replace("\ndrain_timeout =", "\ndrain =");
+        let base_config = base_config.replace("\ndrain_timeout =", "\ndrain =");
         let overrides = if self == FIRST_RELEASE { "" } else { administration::WEB_SETTINGS }.into();
-        Options { base, data_archive, overrides, ..Options::with_hosts([self.host()]) }
+        Options { base_config, data_archive, overrides, ..Options::with_hosts([self.host()]) }
     }
 
     /// Loads the ids that the release's server sent to its clients during the recording.
-    fn client_ids(self, name: &str) -> Bindings {
-        Bindings(serde_json::from_str(&self.read(name)).expect("a JSON object of strings"))
+    fn load_recorded_ids(self, name: &str) -> PlaceholderValues {
+        PlaceholderValues(serde_json::from_str(&self.read_file(name)).expect("a JSON object of strings"))
     }
 
     /// Reads back all durable data. `router` serves the console.
-    async fn verify_stored_data(self, access: &Access, router: &Process, ids: &str) {
-        run_with_bindings(&self.transcript("read"), access, self.client_ids(ids)).await;
+    async fn verify_stored_data(self, access: &Endpoints, router: &Process, ids: &str) {
+        run_with_bindings(&self.transcript("read"), access, self.load_recorded_ids(ids)).await;
         if self != FIRST_RELEASE {
-            administration::verify_data(access, router, &self.host(), &self.client_ids(ids)).await;
-            run_with_bindings(&self.transcript("read_features"), access, self.client_ids(ids)).await;
+            administration::verify_data(access, router, &self.host(), &self.load_recorded_ids(ids)).await;
+            run_with_bindings(&self.transcript("read_features"), access, self.load_recorded_ids(ids)).await;
         }
     }
 
@@ -68,25 +68,29 @@ impl Release {
         let (database, mut psql) = (postgres::create_database().await, Command::new("psql"));
         run_to_success(
             psql.args(["--quiet", "--no-psqlrc", "-v", "ON_ERROR_STOP=1", &database, "-f"])
-                .arg(self.file("postgres.sql")),
+                .arg(self.file_path("postgres.sql")),
         );
-        let cluster = Cluster::start_with_routers(1, &self.options(Some("raft.tar.gz")), &database).await;
-        run_with_bindings(&self.transcript("read_session"), &cluster.access, self.client_ids("postgres-ids.json"))
-            .await;
-        self.verify_stored_data(&cluster.access, &cluster.routers[0].process, "postgres-ids.json").await;
+        let cluster = Cluster::start_with_routers(1, &self.server_options(Some("raft.tar.gz")), &database).await;
+        run_with_bindings(
+            &self.transcript("read_session"),
+            &cluster.endpoints,
+            self.load_recorded_ids("postgres-ids.json"),
+        )
+        .await;
+        self.verify_stored_data(&cluster.endpoints, &cluster.routers[0].process, "postgres-ids.json").await;
     }
 }
 
 #[test]
 fn server_reads_sqlite_data_backups_and_default_configurations_of_past_releases() {
-    run(async {
+    run_async_test(async {
         for (release, data) in
             [(FIRST_RELEASE, "sqlite.tar.gz"), (SECOND_RELEASE, "sqlite.tar.gz"), (SECOND_RELEASE, "backup.tar.gz")]
         {
-            let mut single = Single::start_with(&release.options(Some(data))).await;
-            release.verify_stored_data(&single.access, &single.process, "sqlite-ids.json").await;
+            let mut single = SingleServer::start_with(&release.server_options(Some(data))).await;
+            release.verify_stored_data(&single.endpoints, &single.process, "sqlite-ids.json").await;
             if release != FIRST_RELEASE {
-                administration::download(&mut single.process, &release.client_ids("sqlite-ids.json")).await;
+                administration::download(&mut single.process, &release.load_recorded_ids("sqlite-ids.json")).await;
             }
         }
     });
@@ -94,7 +98,7 @@ fn server_reads_sqlite_data_backups_and_default_configurations_of_past_releases(
 
 #[test]
 fn server_reads_postgres_and_raft_data_of_past_releases() {
-    run(async {
+    run_async_test(async {
         FIRST_RELEASE.verify_postgres_data().await;
         SECOND_RELEASE.verify_postgres_data().await;
     });
@@ -102,21 +106,21 @@ fn server_reads_postgres_and_raft_data_of_past_releases() {
 
 #[test]
 fn an_export_of_the_release_is_imported() {
-    run(async {
-        let mut single = Single::start_with(&SECOND_RELEASE.options(None)).await;
+    run_async_test(async {
+        let mut single = SingleServer::start_with(&SECOND_RELEASE.server_options(None)).await;
         assert!(single.process.terminate().await.success());
         let paths = [
-            SECOND_RELEASE.file("export.xml"),
-            single.access.admin_data_directory.clone(),
+            SECOND_RELEASE.file_path("export.xml"),
+            single.endpoints.admin_data_directory.clone(),
             single.directory().join("vesta.toml"),
         ];
         let [export, data, config] = paths.each_ref().map(|path| path.to_str().unwrap());
-        vesta(&["import", "xep0227", export, "--data", data, "--config", config], "").await.expect_success();
+        run_vesta(&["import", "xep0227", export, "--data", data, "--config", config], "").await.expect_success();
         single.restart().await;
         run_with_bindings(
             &SECOND_RELEASE.transcript("read_features"),
-            &single.access,
-            SECOND_RELEASE.client_ids("sqlite-ids.json"),
+            &single.endpoints,
+            SECOND_RELEASE.load_recorded_ids("sqlite-ids.json"),
         )
         .await;
     });

@@ -3,79 +3,84 @@
 use std::path::Path;
 use std::process::Command;
 
-use vesta_tests::deployment::{Access, Cluster, Single};
-use vesta_tests::player::Player;
-use vesta_tests::process::vesta;
-use vesta_tests::transcript::{Bindings, run_transcript, run_with_bindings};
-use vesta_tests::{http, postgres, run, until};
+use vesta_tests::deployment::{Cluster, Endpoints, SingleServer};
+use vesta_tests::player::TestClient;
+use vesta_tests::process::run_vesta;
+use vesta_tests::transcript::{PlaceholderValues, run_transcript, run_with_bindings};
+use vesta_tests::{http, poll_until, postgres, run_async_test};
 
 use super::{Release, SECOND_RELEASE, administration, run_to_success};
 
-const RELEASE: Release = SECOND_RELEASE;
+const RELEASE_TO_RECORD: Release = SECOND_RELEASE;
 /// More presence changes than a shard's Raft log holds before it takes a snapshot.
-const ENTRIES_FOR_A_SNAPSHOT: usize = 1_100;
+const ENTRIES_TO_TRIGGER_SNAPSHOT: usize = 1_100;
 
 fn write_release_file(name: &str, text: String) {
-    std::fs::write(RELEASE.file(name), text).expect("a writable directory");
+    std::fs::write(RELEASE_TO_RECORD.file_path(name), text).expect("a writable directory");
 }
 
-fn write_ids(name: &str, ids: &Bindings) {
+fn write_ids(name: &str, ids: &PlaceholderValues) {
     write_release_file(name, format!("{:#}\n", serde_json::json!(ids.0)));
 }
 
-async fn store_everything(access: &Access) -> Bindings {
-    let mut ids = run_transcript(&RELEASE.transcript("write"), access).await;
-    administration::write_data(access, &RELEASE.host(), &mut ids).await;
-    run_with_bindings(&RELEASE.transcript("write_features"), access, ids).await
+async fn write_fixture_data(access: &Endpoints) -> PlaceholderValues {
+    let mut ids = run_transcript(&RELEASE_TO_RECORD.transcript("write"), access).await;
+    administration::write_data(access, &RELEASE_TO_RECORD.host(), &mut ids).await;
+    run_with_bindings(&RELEASE_TO_RECORD.transcript("write_features"), access, ids).await
 }
 
 #[test]
 #[ignore = "records a new release's files: set RELEASE, and name its binary in VESTA_TEST_BINARY"]
-fn record_a_release() {
-    assert!(!RELEASE.file("raft.tar.gz").exists(), "release {} is already recorded", RELEASE.0);
-    run(async {
-        write_release_file("vesta.toml", vesta(&["config", "print-default"], "").await.expect_success());
-        record_single().await;
-        record_cluster().await;
+fn record_release_fixtures() {
+    assert!(
+        !RELEASE_TO_RECORD.file_path("raft.tar.gz").exists(),
+        "release {} is already recorded",
+        RELEASE_TO_RECORD.0
+    );
+    run_async_test(async {
+        write_release_file("vesta.toml", run_vesta(&["config", "print-default"], "").await.expect_success());
+        record_single_server_fixtures().await;
+        record_cluster_fixtures().await;
     });
 }
 
-async fn record_single() {
-    let mut single = Single::start_with(&RELEASE.options(None)).await;
-    let mut ids = store_everything(&single.access).await;
-    administration::upload(&single.access, &mut single.process, &RELEASE.host(), &mut ids).await;
+async fn record_single_server_fixtures() {
+    let mut single = SingleServer::start_with(&RELEASE_TO_RECORD.server_options(None)).await;
+    let mut ids = write_fixture_data(&single.endpoints).await;
+    administration::upload(&single.endpoints, &mut single.process, &RELEASE_TO_RECORD.host(), &mut ids).await;
     write_ids("sqlite-ids.json", &ids);
     let directory = single.directory();
     let paths = [
         directory.join("backup"),
-        RELEASE.file("export.xml"),
-        single.access.admin_data_directory.clone(),
+        RELEASE_TO_RECORD.file_path("export.xml"),
+        single.endpoints.admin_data_directory.clone(),
         directory.join("vesta.toml"),
     ];
     let [backup, export, data, config] = paths.each_ref().map(|path| path.to_str().expect("a plain path"));
     for (command, target) in [("backup", backup), ("export", export)] {
-        vesta(&[command, target, "--data", data, "--config", config], "").await.expect_success();
+        run_vesta(&[command, target, "--data", data, "--config", config], "").await.expect_success();
     }
     create_tar_archive(&paths[0], "backup.tar.gz");
     assert!(single.process.terminate().await.success());
-    create_tar_archive(&single.access.admin_data_directory, "sqlite.tar.gz");
+    create_tar_archive(&single.endpoints.admin_data_directory, "sqlite.tar.gz");
 }
 
-async fn record_cluster() {
+async fn record_cluster_fixtures() {
     let database = postgres::create_database().await;
-    let mut cluster = Cluster::start_with_routers(1, &RELEASE.options(None), &database).await;
-    let ids = store_everything(&cluster.access).await;
+    let mut cluster = Cluster::start_with_routers(1, &RELEASE_TO_RECORD.server_options(None), &database).await;
+    let ids = write_fixture_data(&cluster.endpoints).await;
     write_ids(
         "postgres-ids.json",
-        &run_with_bindings(&RELEASE.transcript("write_session"), &cluster.access, ids).await,
+        &run_with_bindings(&RELEASE_TO_RECORD.transcript("write_session"), &cluster.endpoints, ids).await,
     );
-    force_snapshot(&cluster.access).await;
+    force_snapshot(&cluster.endpoints).await;
     for manager in &mut cluster.managers {
         manager.process.kill().await;
     }
     let router = &mut cluster.routers[0];
-    let unlinked = async || (http::metric(router.http, "vesta_router_managers").await == Some(0)).then_some(());
-    until("the router to lose its connection managers", unlinked).await;
+    let unlinked =
+        async || (http::fetch_metric(router.http_address, "vesta_router_managers").await == Some(0)).then_some(());
+    poll_until("the router to lose its connection managers", unlinked).await;
     assert!(router.process.terminate().await.success());
     create_tar_archive(&router.data_directory(), "raft.tar.gz");
     let dump = run_to_success(Command::new("pg_dump").args(["--no-owner", "--no-privileges", &database]));
@@ -85,10 +90,10 @@ async fn record_cluster() {
 }
 
 /// Makes the shard of `write_session.xmpp`'s account take a snapshot.
-async fn force_snapshot(access: &Access) {
-    let address = format!("nurse@{}/busy", RELEASE.host());
-    let mut player = Player::online("nurse", access.client(&address, 0)).await;
-    for number in 0..ENTRIES_FOR_A_SNAPSHOT {
+async fn force_snapshot(access: &Endpoints) {
+    let address = format!("nurse@{}/busy", RELEASE_TO_RECORD.host());
+    let mut player = TestClient::new_online("nurse", access.client_config(&address, 0)).await;
+    for number in 0..ENTRIES_TO_TRIGGER_SNAPSHOT {
         player.send(&format!("<presence><status>{number}</status></presence>")).await;
         player.wait_for("its own presence", |it| it.name() == "presence").await;
     }
@@ -98,5 +103,5 @@ async fn force_snapshot(access: &Access) {
 fn create_tar_archive(directory: &Path, archive: &str) {
     let mut tar = Command::new("tar");
     tar.args(["--sparse", "--exclude=*.sock", "--owner=0", "--group=0", "--numeric-owner", "-czf"]);
-    run_to_success(tar.arg(RELEASE.file(archive)).arg("-C").arg(directory).arg("."));
+    run_to_success(tar.arg(RELEASE_TO_RECORD.file_path(archive)).arg("-C").arg(directory).arg("."));
 }

@@ -6,9 +6,9 @@ use std::path::Path;
 use serde_json::json;
 use vesta_tests::deployment::{Certificate, Cluster, DOMAIN, free_address};
 use vesta_tests::process::{Process, ProcessOptions, system_program};
-use vesta_tests::{run, until};
+use vesta_tests::{poll_until, run_async_test};
 
-use super::{listener_address, options};
+use super::{listener_address, server_options};
 
 fn start_pebble_program(program: &str, arguments: &str, directory: &Path) -> Process {
     let environment = [("PEBBLE_VA_NOSLEEP", "1"), ("PEBBLE_WFE_NONCEREJECT", "0")];
@@ -26,14 +26,14 @@ fn https_client(root: reqwest::Certificate, name: &str, address: SocketAddr) -> 
 
 #[test]
 fn one_manager_orders_the_acme_certificate_and_all_nodes_use_it() {
-    run(async {
+    run_async_test(async {
         let temporary = tempfile::tempdir().unwrap();
         let directory = temporary.path();
         let [acme, management, dns, dns_management, port_80] = [(); 5].map(|()| free_address(None));
         let pebble_certificate = Certificate::generate_for(directory, vec!["127.0.0.1".into()]);
         let config = json!({ "pebble": {
             "listenAddress": acme, "managementListenAddress": management, "httpPort": port_80.port(), "tlsPort": 1,
-            "certificate": pebble_certificate.certificate, "privateKey": pebble_certificate.key,
+            "certificate": pebble_certificate.certificate_path, "privateKey": pebble_certificate.key_path,
         }});
         std::fs::write(directory.join("pebble.json"), config.to_string()).unwrap();
         let arguments =
@@ -48,11 +48,11 @@ fn one_manager_orders_the_acme_certificate_and_all_nodes_use_it() {
 
         let settings = format!(
             "hosts = [{{ domain = '{DOMAIN}' }}]\nconsole.https = '127.0.0.1:0'\n[acme]\nenabled = true\nhttp = []\ndirectory = 'https://{acme}/dir'\nca = {:?}",
-            pebble_certificate.certificate
+            pebble_certificate.certificate_path
         );
         // This listener acts as the load balancer on port 80. ACME challenges wait in its backlog until the managers' addresses are known.
         let balancer = tokio::net::TcpListener::bind(port_80).await.unwrap();
-        let mut cluster = Cluster::start_with(&options(&settings)).await;
+        let mut cluster = Cluster::start_with(&server_options(&settings)).await;
         let first = listener_address(&mut cluster.managers[0].process, "http").await;
         let second = listener_address(&mut cluster.managers[1].process, "http").await;
         let balance = async {
@@ -73,21 +73,21 @@ fn one_manager_orders_the_acme_certificate_and_all_nodes_use_it() {
                 for name in [DOMAIN, "chat.vesta.example"] {
                     let (client, url) =
                         (https_client(root.clone(), name, https), format!("https://{name}:{}/ws", https.port()));
-                    until("a certificate from Pebble", async || client.get(&url).send().await.ok()).await;
+                    poll_until("a certificate from Pebble", async || client.get(&url).send().await.ok()).await;
                 }
             }
             for router in &cluster.routers {
-                let log = router.process.log();
+                let log = router.process.read_log();
                 let port = log.split("https://localhost:").nth(1).and_then(|rest| rest.split('"').next()).unwrap();
                 let client = https_client(root.clone(), DOMAIN, ([127, 0, 0, 1], 0).into());
                 let url = format!("https://{DOMAIN}:{port}/");
-                until("the certificate at the console", async || client.get(&url).send().await.ok()).await;
+                poll_until("the certificate at the console", async || client.get(&url).send().await.ok()).await;
             }
         };
         tokio::select! {
             () = balance => {}
             () = check => {}
         }
-        assert_eq!(pebble.log().matches("Issued certificate").count(), 2, "one order per name");
+        assert_eq!(pebble.read_log().matches("Issued certificate").count(), 2, "one order per name");
     });
 }

@@ -2,11 +2,11 @@
 
 use std::net::SocketAddr;
 
-use vesta_tests::deployment::{Cluster, DOMAIN, Single};
-use vesta_tests::run;
+use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer};
+use vesta_tests::run_async_test;
 use vesta_xmpp::{Element, ns};
 
-use super::{body_text, chat_xml, http_client, listener_address, online, options, plain_auth_xml};
+use super::{body_text, chat_xml, http_client, listener_address, online_client, plain_auth_xml, server_options};
 
 /// A client behind a round-robin load balancer.
 struct Client {
@@ -15,7 +15,7 @@ struct Client {
     rid: usize,
 }
 
-async fn post(manager: SocketAddr, request: String) -> Element {
+async fn post_bosh_request(manager: SocketAddr, request: String) -> Element {
     let response =
         http_client().post(format!("http://{manager}/http-bind/")).body(request).send().await.expect("a response");
     assert_eq!(response.status(), 200);
@@ -28,7 +28,8 @@ fn bosh_body(attributes: &str, payload: &str) -> String {
 
 impl Client {
     async fn log_in(managers: Vec<SocketAddr>) -> Self {
-        let created = post(managers[0], bosh_body(&format!("rid='100' to='{DOMAIN}' hold='1' wait='40'"), "")).await;
+        let created =
+            post_bosh_request(managers[0], bosh_body(&format!("rid='100' to='{DOMAIN}' hold='1' wait='40'"), "")).await;
         assert!(created.child(ns::STREAM, "features").is_some(), "{created:?}");
         let mut client = Self { managers, sid: created.attribute("sid").expect("a session").into(), rid: 100 };
         assert!(client.send("", &plain_auth_xml()).await.child(ns::SASL, "success").is_some());
@@ -47,20 +48,20 @@ impl Client {
     fn send(&mut self, attributes: &str, payload: &str) -> impl Future<Output = Element> + use<> {
         self.rid += 1;
         let request = bosh_body(&format!("sid='{}' rid='{}' {attributes}", self.sid, self.rid), payload);
-        post(self.managers[self.rid % self.managers.len()], request)
+        post_bosh_request(self.managers[self.rid % self.managers.len()], request)
     }
 }
 
 #[test]
 fn session_works_behind_a_round_robin_load_balancer() {
-    run(async {
-        let mut cluster = Cluster::start_with(&options("")).await;
+    run_async_test(async {
+        let mut cluster = Cluster::start_with(&server_options("")).await;
         let mut managers = Vec::new();
         for manager in &mut cluster.managers {
             managers.push(listener_address(&mut manager.process, "http").await);
         }
-        let mut juliet = online(&cluster.access, "juliet").await;
-        cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        let mut juliet = online_client(&cluster.endpoints, "juliet").await;
+        cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
         let mut romeo = Client::log_in(managers).await;
         for text in ["0", "1", "2", "3"] {
             let echo = async {
@@ -86,14 +87,14 @@ fn session_works_behind_a_round_robin_load_balancer() {
 
 /// The client's requests alternate between the session's manager and the other one.
 #[test]
-fn large_requests_pass_at_every_manager_after_login() {
-    run(async {
-        let mut cluster = Cluster::start_with(&options("")).await;
+fn large_requests_are_accepted_by_every_manager_after_login() {
+    run_async_test(async {
+        let mut cluster = Cluster::start_with(&server_options("")).await;
         let mut managers = Vec::new();
         for manager in &mut cluster.managers {
             managers.push(listener_address(&mut manager.process, "http").await);
         }
-        cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
         let mut client = Client::log_in(managers).await;
         let ping = format!(
             "<iq xmlns='jabber:client' type='get' id='p'><ping xmlns='{}'>{}</ping></iq>",
@@ -113,11 +114,11 @@ fn large_requests_pass_at_every_manager_after_login() {
 
 #[test]
 fn bad_requests_get_their_terminal_conditions() {
-    run(async {
-        let mut server = Single::start_with(&options("")).await;
+    run_async_test(async {
+        let mut server = SingleServer::start_with(&server_options("")).await;
         let http = listener_address(&mut server.process, "http").await;
-        let mut juliet = online(&server.access, "juliet").await;
-        server.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        let mut juliet = online_client(&server.endpoints, "juliet").await;
+        server.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
         for (request, condition) in [
             ("not XML".to_owned(), "bad-request"),
             (bosh_body("to='vesta.example'", ""), "bad-request"),
@@ -127,7 +128,7 @@ fn bad_requests_get_their_terminal_conditions() {
             (bosh_body(&format!("rid='1' sid='{}'", "0".repeat(48)), ""), "item-not-found"),
             (bosh_body("rid='1' to='vesta.example'", &" ".repeat(280_000)), "policy-violation"),
         ] {
-            assert_eq!(post(http, request).await.attribute("condition"), Some(condition));
+            assert_eq!(post_bosh_request(http, request).await.attribute("condition"), Some(condition));
         }
 
         let mut romeo = Client::log_in(vec![http]).await;
@@ -148,15 +149,15 @@ fn bad_requests_get_their_terminal_conditions() {
 
 /// The browser aborts a held request: in one round at the manager that owns the session, and in the next at the other manager.
 #[test]
-fn a_message_during_a_page_load_reaches_the_next_page() {
-    run(async {
-        let mut cluster = Cluster::start_with(&options("")).await;
+fn message_sent_during_a_page_reload_is_delivered_afterwards() {
+    run_async_test(async {
+        let mut cluster = Cluster::start_with(&server_options("")).await;
         let mut managers = Vec::new();
         for manager in &mut cluster.managers {
             managers.push(listener_address(&mut manager.process, "http").await);
         }
-        let mut juliet = online(&cluster.access, "juliet").await;
-        cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        let mut juliet = online_client(&cluster.endpoints, "juliet").await;
+        cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
         let mut romeo = Client::log_in(managers).await;
         for text in ["0", "1"] {
             tokio::select! {
@@ -176,14 +177,14 @@ fn a_message_during_a_page_load_reaches_the_next_page() {
 #[test]
 fn request_is_processed_although_its_connection_closes_immediately() {
     use std::io::Write;
-    run(async {
-        let mut cluster = Cluster::start_with(&options("")).await;
+    run_async_test(async {
+        let mut cluster = Cluster::start_with(&server_options("")).await;
         let mut managers = Vec::new();
         for manager in &mut cluster.managers {
             managers.push(listener_address(&mut manager.process, "http").await);
         }
-        let mut juliet = online(&cluster.access, "juliet").await;
-        cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
+        let mut juliet = online_client(&cluster.endpoints, "juliet").await;
+        cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
         let Client { managers, sid, rid } = Client::log_in(managers).await;
         for rid in rid + 1..rid + 21 {
             let xml = bosh_body(&format!("sid='{sid}' rid='{rid}'"), &chat_xml("juliet", &rid.to_string()));

@@ -5,14 +5,14 @@ use std::path::Path;
 
 use reqwest::Response;
 use tokio::io::AsyncWriteExt;
-use vesta_tests::deployment::{Cluster, DOMAIN, Single, free_address};
-use vesta_tests::player::Player;
+use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer, free_address};
+use vesta_tests::player::TestClient;
 use vesta_tests::process::{Process, ProcessOptions};
 use vesta_tests::raw::RawConnection;
-use vesta_tests::{run, until};
+use vesta_tests::{poll_until, run_async_test};
 use vesta_xmpp::ns;
 
-use super::{PUBLIC_URL, http_client, listener_address, online, options};
+use super::{PUBLIC_URL, http_client, listener_address, online_client, server_options};
 
 /// The PUT and GET paths of an upload slot.
 struct Slot {
@@ -20,7 +20,7 @@ struct Slot {
     get_path: String,
 }
 
-async fn request_slot(user: &mut Player, name: &str, size: usize, media_type: &str) -> Slot {
+async fn request_slot(user: &mut TestClient, name: &str, size: usize, media_type: &str) -> Slot {
     let request =
         format!("<request xmlns='{}' filename='{name}' size='{size}' content-type='{media_type}'/>", ns::HTTP_UPLOAD);
     let response = user.send_iq(&format!("type='get' to='upload.{DOMAIN}'"), &request).await;
@@ -34,12 +34,12 @@ async fn request_slot(user: &mut Player, name: &str, size: usize, media_type: &s
         .unwrap_or_else(|| panic!("{response:?}"))
 }
 
-async fn put(manager: SocketAddr, path: &str, bytes: &[u8]) -> u16 {
+async fn put_file(manager: SocketAddr, path: &str, bytes: &[u8]) -> u16 {
     let response = http_client().put(format!("http://{manager}{path}")).body(bytes.to_vec()).send().await;
     response.expect("a response").status().as_u16()
 }
 
-async fn get(manager: SocketAddr, path: &str, range: Option<&str>) -> Response {
+async fn get_file(manager: SocketAddr, path: &str, range: Option<&str>) -> Response {
     let mut request = http_client().get(format!("http://{manager}{path}"));
     if let Some(range) = range {
         request = request.header("Range", range);
@@ -54,35 +54,38 @@ fn count_files(directory: &Path) -> usize {
 
 #[test]
 fn upload_must_match_its_slot_and_active_content_is_served_as_an_attachment() {
-    run(async {
-        let mut server = Single::start_with(&options("")).await;
+    run_async_test(async {
+        let mut server = SingleServer::start_with(&server_options("")).await;
         let web = listener_address(&mut server.process, "http").await;
-        let mut romeo = online(&server.access, "romeo").await;
+        let mut romeo = online_client(&server.endpoints, "romeo").await;
         let Slot { put_path: path, get_path: link } = request_slot(&mut romeo, "ä &quot;1?.png", 10, "image/png").await;
-        assert_eq!(get(web, &link, None).await.status(), 404);
+        assert_eq!(get_file(web, &link, None).await.status(), 404);
         for altered in [link.clone(), format!("{link}?{}", "0".repeat(32)), path.replace(".png", ".html")] {
-            assert_eq!(put(web, &altered, b"0123456789").await, 403, "{altered}");
+            assert_eq!(put_file(web, &altered, b"0123456789").await, 403, "{altered}");
         }
-        assert_eq!([put(web, &path, b"012345678").await, put(web, &path, b"01234567890").await], [400, 400]);
+        assert_eq!([put_file(web, &path, b"012345678").await, put_file(web, &path, b"01234567890").await], [400, 400]);
         let mut broken = RawConnection::connect(web).await;
         broken
             .send(format!("PUT {path} HTTP/1.1\r\nHost: a\r\nContent-Length: 10\r\nExpect: 100-continue\r\n\r\n"))
             .await;
         assert!(broken.read_until("\r\n\r\n").await.starts_with("HTTP/1.1 100"));
         broken.send("01234").await;
-        assert_eq!(put(web, &path, b"9876543210").await, 409);
+        assert_eq!(put_file(web, &path, b"9876543210").await, 409);
         drop(broken);
-        until("the slot to be released", async || (put(web, &path, b"0123456789").await == 201).then_some(())).await;
-        assert_eq!(put(web, &path, b"9876543210").await, 409);
+        poll_until("the slot to be released", async || {
+            (put_file(web, &path, b"0123456789").await == 201).then_some(())
+        })
+        .await;
+        assert_eq!(put_file(web, &path, b"9876543210").await, 409);
 
-        let file = get(web, &link, None).await;
+        let file = get_file(web, &link, None).await;
         assert_eq!(file.headers()["content-type"], "image/png");
         assert_eq!(file.headers()["content-disposition"], "inline; filename*=UTF-8''%C3%A4%20%221%3F%2Epng");
         assert_eq!(file.text().await.unwrap(), "0123456789");
         for (range, status, text) in
             [("bytes=2-4", 206, "234"), ("bytes=-3", 206, "789"), ("bytes=8-99", 206, "89"), ("bytes=10-", 416, "")]
         {
-            let part = get(web, &link, Some(range)).await;
+            let part = get_file(web, &link, Some(range)).await;
             assert_eq!((part.status().as_u16(), part.text().await.unwrap().as_str()), (status, text), "{range}");
         }
 
@@ -90,8 +93,8 @@ fn upload_must_match_its_slot_and_active_content_is_served_as_an_attachment() {
             [("a.html", "text/html"), ("a.svg", "image/svg+xml"), ("a.png", "image/png, text/html")]
         {
             let slot = request_slot(&mut romeo, name, 8, media_type).await;
-            assert_eq!(put(web, &slot.put_path, b"<script>").await, 201);
-            let file = get(web, &slot.get_path, None).await;
+            assert_eq!(put_file(web, &slot.put_path, b"<script>").await, 201);
+            let file = get_file(web, &slot.get_path, None).await;
             let header = |name: &str| file.headers()[name].to_str().unwrap();
             assert_eq!(
                 [header("content-type"), header("x-content-type-options")],
@@ -105,30 +108,30 @@ fn upload_must_match_its_slot_and_active_content_is_served_as_an_attachment() {
 
 #[test]
 fn slots_and_files_expire() {
-    run(async {
+    run_async_test(async {
         let settings = "modules.upload = { slot_seconds = 5, keep_seconds = 5 }\nfiles.sweep_interval = '1s'";
-        let mut server = Single::start_with(&options(settings)).await;
+        let mut server = SingleServer::start_with(&server_options(settings)).await;
         let web = listener_address(&mut server.process, "http").await;
-        let mut romeo = online(&server.access, "romeo").await;
+        let mut romeo = online_client(&server.endpoints, "romeo").await;
         let (unused, used) =
             (request_slot(&mut romeo, "a", 1, "a/b").await, request_slot(&mut romeo, "b", 1, "a/b").await);
-        assert_eq!(put(web, &used.put_path, b"1").await, 201);
+        assert_eq!(put_file(web, &used.put_path, b"1").await, 201);
         server.process.wait_for_log("deleted expired files").await;
-        assert_eq!(count_files(&server.access.admin_data_directory.join("files")), 0);
-        assert_eq!(get(web, &used.get_path, None).await.status(), 404);
-        assert_eq!(put(web, &unused.put_path, b"1").await, 403);
+        assert_eq!(count_files(&server.endpoints.admin_data_directory.join("files")), 0);
+        assert_eq!(get_file(web, &used.get_path, None).await.status(), 404);
+        assert_eq!(put_file(web, &unused.put_path, b"1").await, 403);
     });
 }
 
 /// The account's buffer quota allows ten of the 24 uploads at a time.
 #[test]
 fn queued_uploads_do_not_block_others_on_the_same_connection() {
-    run(async {
+    run_async_test(async {
         const FILE_BYTES: usize = 1 << 20;
-        let mut server = Single::start_with(&options("limits.memory = '160 MiB'")).await;
+        let mut server = SingleServer::start_with(&server_options("limits.memory = '160 MiB'")).await;
         let (https, mut romeo) =
-            (listener_address(&mut server.process, "https").await, online(&server.access, "romeo").await);
-        let root = reqwest::Certificate::from_der(&server.access.certificate.der).unwrap();
+            (listener_address(&mut server.process, "https").await, online_client(&server.endpoints, "romeo").await);
+        let root = reqwest::Certificate::from_der(&server.endpoints.certificate.der).unwrap();
         let client = reqwest::Client::builder().no_proxy().resolve(DOMAIN, https).tls_certs_only([root]);
         let client = client.timeout(vesta_tests::WAIT_TIMEOUT).build().unwrap();
         let url = |path: &str| format!("https://{DOMAIN}:{}{path}", https.port());
@@ -150,21 +153,21 @@ fn queued_uploads_do_not_block_others_on_the_same_connection() {
 
 #[test]
 fn memory_does_not_grow_with_the_size_of_a_file() {
-    run(async {
+    run_async_test(async {
         const FILE_BYTES: usize = 100 << 20;
-        let mut server = Single::start_with(&options("")).await;
+        let mut server = SingleServer::start_with(&server_options("")).await;
         let web = listener_address(&mut server.process, "http").await;
-        let slot = request_slot(&mut online(&server.access, "romeo").await, "large", FILE_BYTES, "a/b").await;
-        let (before, mut peak) = (server.process.anonymous_bytes(), 0);
+        let slot = request_slot(&mut online_client(&server.endpoints, "romeo").await, "large", FILE_BYTES, "a/b").await;
+        let (before, mut peak) = (server.process.anonymous_memory_bytes(), 0);
         let mut upload = RawConnection::connect(web).await;
         upload.send(format!("PUT {} HTTP/1.1\r\nHost: a\r\nContent-Length: {FILE_BYTES}\r\n\r\n", slot.put_path)).await;
         for _ in 0..FILE_BYTES >> 20 {
             upload.0.write_all(&vec![7; 1 << 20]).await.unwrap();
-            peak = peak.max(server.process.anonymous_bytes());
+            peak = peak.max(server.process.anonymous_memory_bytes());
         }
         assert!(upload.read_until("\r\n\r\n").await.starts_with("HTTP/1.1 201"));
-        let (mut download, mut received) = (get(web, &slot.get_path, None).await, 0);
-        peak = peak.max(server.process.anonymous_bytes());
+        let (mut download, mut received) = (get_file(web, &slot.get_path, None).await, 0);
+        peak = peak.max(server.process.anonymous_memory_bytes());
         while let Some(chunk) = download.chunk().await.unwrap() {
             received += chunk.len();
         }
@@ -209,7 +212,7 @@ async fn start_s3_server(directory: &Path) -> (Process, SocketAddr) {
         &directory.join("log"),
         &ProcessOptions::default(),
     );
-    until("the bucket", async || {
+    poll_until("the bucket", async || {
         http_client().put(format!("http://{s3}/files")).send().await.ok()?.error_for_status().ok()
     })
     .await;
@@ -218,7 +221,7 @@ async fn start_s3_server(directory: &Path) -> (Process, SocketAddr) {
 
 #[test]
 fn file_in_s3_is_served_by_any_manager_and_deleted_with_its_account() {
-    run(async {
+    run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
         let (_weed, s3) = start_s3_server(directory.path()).await;
         let secret = directory.path().join("secret");
@@ -226,24 +229,29 @@ fn file_in_s3_is_served_by_any_manager_and_deleted_with_its_account() {
         let settings = format!(
             "[files]\ns3_bucket = 'files'\ns3_endpoint = 'http://{s3}'\ns3_access_key_id = 'id'\ns3_secret_file = {secret:?}\nsweep_interval = '1s'"
         );
-        let mut cluster = Cluster::start_with(&options(&settings)).await;
+        let mut cluster = Cluster::start_with(&server_options(&settings)).await;
         let first = listener_address(&mut cluster.managers[0].process, "http").await;
         let second = listener_address(&mut cluster.managers[1].process, "http").await;
-        let (mut romeo, mut juliet) = (online(&cluster.access, "romeo").await, online(&cluster.access, "juliet").await);
+        let (mut romeo, mut juliet) =
+            (online_client(&cluster.endpoints, "romeo").await, online_client(&cluster.endpoints, "juliet").await);
         let bytes: Vec<u8> = (0..12_000_000u32).map(|number| (number % 251) as u8).collect();
         let (large, small) =
             (request_slot(&mut romeo, "a", bytes.len(), "a/b").await, request_slot(&mut juliet, "b", 1, "a/b").await);
-        assert_eq!([put(first, &large.put_path, &bytes).await, put(second, &small.put_path, b"1").await], [201, 201]);
-        assert_eq!(put(first, &small.put_path, b"2").await, 409);
-        assert!(get(second, &large.get_path, None).await.bytes().await.unwrap() == bytes);
-        let part = get(second, &large.get_path, Some("bytes=6000000-6000009")).await;
+        assert_eq!(
+            [put_file(first, &large.put_path, &bytes).await, put_file(second, &small.put_path, b"1").await],
+            [201, 201]
+        );
+        assert_eq!(put_file(first, &small.put_path, b"2").await, 409);
+        assert!(get_file(second, &large.get_path, None).await.bytes().await.unwrap() == bytes);
+        let part = get_file(second, &large.get_path, Some("bytes=6000000-6000009")).await;
         assert_eq!(part.bytes().await.unwrap(), bytes[6_000_000..6_000_010]);
 
-        let objects = async || get(s3, "/files?list-type=2", None).await.text().await.unwrap().matches("<Key>").count();
+        let objects =
+            async || get_file(s3, "/files?list-type=2", None).await.text().await.unwrap().matches("<Key>").count();
         assert_eq!(objects().await, 2);
-        cluster.access.ctl_with_retry(&["user", "remove", &format!("romeo@{DOMAIN}")], "").await;
-        assert_eq!(get(second, &large.get_path, None).await.status(), 404);
-        until("the object to be deleted", async || (objects().await == 1).then_some(())).await;
-        assert_eq!(get(first, &small.get_path, None).await.text().await.unwrap(), "1");
+        cluster.endpoints.run_ctl_with_retry(&["user", "remove", &format!("romeo@{DOMAIN}")], "").await;
+        assert_eq!(get_file(second, &large.get_path, None).await.status(), 404);
+        poll_until("the object to be deleted", async || (objects().await == 1).then_some(())).await;
+        assert_eq!(get_file(first, &small.get_path, None).await.text().await.unwrap(), "1");
     });
 }

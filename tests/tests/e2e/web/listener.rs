@@ -1,18 +1,18 @@
 //! Tests behaviour common to all web routes: HTTP versions, discovery, CORS, and client addresses behind proxies.
 
 use serde_json::Value;
-use vesta_tests::deployment::{DOMAIN, Single};
+use vesta_tests::deployment::{DOMAIN, SingleServer};
 use vesta_tests::raw::RawConnection;
-use vesta_tests::run;
+use vesta_tests::run_async_test;
 
-use super::{http_client, listener_address, options};
+use super::{http_client, listener_address, server_options};
 
 #[test]
 fn host_meta_is_served_over_http_2_to_any_origin() {
-    run(async {
-        let mut server = Single::start_with(&options("web.public_ips = ['192.0.2.1']")).await;
+    run_async_test(async {
+        let mut server = SingleServer::start_with(&server_options("web.public_ips = ['192.0.2.1']")).await;
         let https = listener_address(&mut server.process, "https").await;
-        let root = reqwest::Certificate::from_der(&server.access.certificate.der).unwrap();
+        let root = reqwest::Certificate::from_der(&server.endpoints.certificate.der).unwrap();
         let client =
             reqwest::Client::builder().no_proxy().resolve(DOMAIN, https).tls_certs_only([root]).build().unwrap();
         let get =
@@ -37,8 +37,8 @@ fn host_meta_is_served_over_http_2_to_any_origin() {
 
 #[test]
 fn bosh_allows_only_configured_origins() {
-    run(async {
-        let mut server = Single::start_with(&options("web.origins = ['https://app.example.net']")).await;
+    run_async_test(async {
+        let mut server = SingleServer::start_with(&server_options("web.origins = ['https://app.example.net']")).await;
         let url = format!("http://{}/http-bind", listener_address(&mut server.process, "http").await);
         let preflight = async |origin| {
             http_client().request(reqwest::Method::OPTIONS, &url).header("Origin", origin).send().await.unwrap()
@@ -53,9 +53,9 @@ fn bosh_allows_only_configured_origins() {
 
 #[test]
 fn limits_apply_to_the_client_behind_a_trusted_proxy() {
-    run(async {
+    run_async_test(async {
         let settings = "clients.trusted_proxies = ['127.0.0.1']\nlimits.connections_per_address = 1";
-        let mut server = Single::start_with(&options(settings)).await;
+        let mut server = SingleServer::start_with(&server_options(settings)).await;
         let http = listener_address(&mut server.process, "http").await;
         let mut open = Vec::new();
         for (proxy_header, forwarded, status) in [

@@ -10,17 +10,17 @@ use std::net::SocketAddr;
 
 use tokio::net::TcpStream;
 use vesta_client::{Config, Stream};
-use vesta_tests::deployment::{Access, DOMAIN, Options};
-use vesta_tests::player::Player;
+use vesta_tests::deployment::{DOMAIN, Endpoints, Options};
+use vesta_tests::player::TestClient;
 use vesta_tests::process::Process;
-use vesta_tests::within;
+use vesta_tests::with_timeout;
 use vesta_xmpp::Element;
 use vesta_xmpp::scan::Item;
 
 const PUBLIC_URL: &str = "https://chat.vesta.example";
 
 /// Options that open the web listeners on free ports.
-fn options(extra_settings: &str) -> Options {
+fn server_options(extra_settings: &str) -> Options {
     Options::with_overrides(&format!(
         "web.http = ['127.0.0.1:0']\nweb.https = ['127.0.0.1:0']\nweb.public_url = '{PUBLIC_URL}'\n{extra_settings}"
     ))
@@ -29,7 +29,7 @@ fn options(extra_settings: &str) -> Options {
 /// The address of a process's listener for `scheme`.
 pub async fn listener_address(process: &mut Process, scheme: &str) -> SocketAddr {
     process.wait_for_log("web clients can connect").await;
-    let log = process.log();
+    let log = process.read_log();
     let (_, rest) = log.rsplit_once(&format!(" {scheme}=[")).expect("the address is logged");
     rest.split(']').next().and_then(|address| address.parse().ok()).expect("an address")
 }
@@ -39,16 +39,16 @@ fn http_client() -> reqwest::Client {
 }
 
 /// Creates the account, and brings it online over TCP.
-async fn online(access: &Access, name: &str) -> Player {
+async fn online_client(access: &Endpoints, name: &str) -> TestClient {
     access.add_user(&format!("{name}@{DOMAIN}")).await;
-    Player::online(name, access.client(&format!("{name}@{DOMAIN}/pc"), 1)).await
+    TestClient::new_online(name, access.client_config(&format!("{name}@{DOMAIN}/pc"), 1)).await
 }
 
 /// Connects a WebSocket, without opening an XMPP stream on it.
 async fn connect_websocket(address: SocketAddr, config: &Config, is_secure: bool) -> Stream {
     let mut stream = Stream::from_transport(TcpStream::connect(address).await.expect("the listener is open"), config);
     if is_secure {
-        stream.secure(config, false).await.expect("the TLS handshake");
+        stream.upgrade_to_tls(config, false).await.expect("the TLS handshake");
     }
     stream.upgrade_to_websocket(&format!("ws://{address}/ws")).await.expect("the upgrade");
     stream
@@ -57,7 +57,7 @@ async fn connect_websocket(address: SocketAddr, config: &Config, is_secure: bool
 /// Returns the next element called `name`, and skips everything before it.
 async fn next_element(stream: &mut Stream, name: &str) -> Element {
     loop {
-        let element = match within(name, stream.next()).await.expect("the stream stays open") {
+        let element = match with_timeout(name, stream.next()).await.expect("the stream stays open") {
             Item::Stanza(stanza) => stanza.to_element().expect("valid XML"),
             Item::Element(element) => element,
             _ => continue,

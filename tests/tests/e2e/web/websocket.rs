@@ -8,12 +8,15 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::client::ClientRequestBuilder;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use vesta_client::Stream;
-use vesta_tests::deployment::{Cluster, DOMAIN, Single};
+use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer};
 use vesta_tests::player::stream_header;
-use vesta_tests::{run, within};
+use vesta_tests::{run_async_test, with_timeout};
 use vesta_xmpp::Element;
 
-use super::{body_text, chat_xml, connect_websocket, listener_address, next_element, online, options, plain_auth_xml};
+use super::{
+    body_text, chat_xml, connect_websocket, listener_address, next_element, online_client, plain_auth_xml,
+    server_options,
+};
 
 const OPEN_FRAME: &str = "<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='vesta.example' version='1.0'/>";
 
@@ -35,10 +38,10 @@ async fn connect(
 
 #[test]
 fn bad_input_ends_only_its_own_connection() {
-    run(async {
-        let mut server = Single::start_with(&options("web.origins = ['https://App.example.net/']")).await;
+    run_async_test(async {
+        let mut server = SingleServer::start_with(&server_options("web.origins = ['https://App.example.net/']")).await;
         let (http, own) = (listener_address(&mut server.process, "http").await, "https://vesta.example");
-        let mut juliet = online(&server.access, "juliet").await;
+        let mut juliet = online_client(&server.endpoints, "juliet").await;
         assert_eq!(connect(http, "/ws", "chat", own).await.err(), Some(400));
         for origin in ["https://other.example", "null"] {
             assert_eq!(connect(http, "/ws", "xmpp", origin).await.err(), Some(403));
@@ -58,7 +61,7 @@ fn bad_input_ends_only_its_own_connection() {
             socket.send(message).await.unwrap();
             let mut elements = Vec::new();
             let close = loop {
-                match within("a frame", socket.next()).await.unwrap().unwrap() {
+                match with_timeout("a frame", socket.next()).await.unwrap().unwrap() {
                     Message::Close(frame) => break frame.unwrap(),
                     message => elements.push(Element::parse(&message.into_data()).expect("one document per frame")),
                 }
@@ -87,13 +90,13 @@ async fn resume(stream: &mut Stream, id: &str, handled: usize) {
 
 #[test]
 fn session_resumes_at_another_manager_and_over_tcp() {
-    run(async {
-        let mut cluster = Cluster::start_with(&options("")).await;
+    run_async_test(async {
+        let mut cluster = Cluster::start_with(&server_options("")).await;
         let first = listener_address(&mut cluster.managers[0].process, "https").await;
         let second = listener_address(&mut cluster.managers[1].process, "http").await;
-        let mut juliet = online(&cluster.access, "juliet").await;
-        cluster.access.add_user(&format!("romeo@{DOMAIN}")).await;
-        let config = cluster.access.client(&format!("romeo@{DOMAIN}/pc"), 1);
+        let mut juliet = online_client(&cluster.endpoints, "juliet").await;
+        cluster.endpoints.add_user(&format!("romeo@{DOMAIN}")).await;
+        let config = cluster.endpoints.client_config(&format!("romeo@{DOMAIN}/pc"), 1);
         let mut romeo = connect_websocket(first, &config, true).await;
         romeo.negotiate(&config).await.unwrap();
         romeo.send_raw(b"<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await.unwrap();
@@ -114,8 +117,11 @@ fn session_resumes_at_another_manager_and_over_tcp() {
         }
 
         juliet.send(&chat_xml("romeo", "3")).await;
-        romeo = Stream::from_transport(TcpStream::connect(cluster.access.direct_tls[1]).await.unwrap(), &config);
-        romeo.secure(&config, true).await.unwrap();
+        romeo = Stream::from_transport(
+            TcpStream::connect(cluster.endpoints.direct_tls_addresses[1]).await.unwrap(),
+            &config,
+        );
+        romeo.upgrade_to_tls(&config, true).await.unwrap();
         resume(&mut romeo, &id, 3).await;
         assert_eq!(body_text(&next_element(&mut romeo, "message").await), "3");
     });

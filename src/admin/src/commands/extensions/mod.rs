@@ -8,9 +8,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::error::{ErrorKind, Result, invalid, missing};
+use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
 use crate::registry::{Call, Input, Registry};
-use crate::types::{Done, done};
+use crate::types::{Done, done_response};
 
 pub(super) fn register(registry: &mut Registry) {
     plugins::register(registry);
@@ -20,8 +20,8 @@ pub(super) fn register(registry: &mut Registry) {
 
 /// One of the lists in `[plugins]`: gRPC plug-ins, webhooks or rules.
 trait ExtensionList {
-    /// One of [`crate::settings::PLUGIN_LISTS`].
-    const KEY: &str;
+    /// One of [`crate::settings::PLUGIN_LIST_KEYS`].
+    const SETTINGS_KEY: &str;
     const DISPLAY_NAME: &str;
 
     fn is_configured(config: &vesta_plugins::Config, name: &str) -> bool;
@@ -34,14 +34,14 @@ struct Named {
 }
 
 #[derive(Serialize, Deserialize, JsonSchema)]
-#[schemars(transform = crate::types::keep_missing_fields)]
+#[schemars(transform = crate::types::mark_fields_unchanged_if_omitted)]
 struct Switch {
     /// Whether it is in use.
     enabled: Option<bool>,
 }
 
 fn entry_scope<L: ExtensionList>(name: &str) -> String {
-    format!("{}/{name}", L::KEY)
+    format!("{}/{name}", L::SETTINGS_KEY)
 }
 
 /// The stored entry, if there is one.
@@ -59,17 +59,17 @@ async fn stored_entry<L: ExtensionList>(call: &Call, name: &str) -> Result<Optio
 }
 
 async fn require_entry<L: ExtensionList>(call: &Call, name: &str) -> Result<Input> {
-    stored_entry::<L>(call, name).await?.ok_or_else(|| missing(format!("{} {name}", L::DISPLAY_NAME)))
+    stored_entry::<L>(call, name).await?.ok_or_else(|| not_found_error(format!("{} {name}", L::DISPLAY_NAME)))
 }
 
-async fn save<L: ExtensionList>(call: &Call, name: &str, entry: Input) -> Result<()> {
-    call.put_entry(&entry_scope::<L>(name), L::KEY, Some(&Value::from(entry).to_string())).await
+async fn save_entry<L: ExtensionList>(call: &Call, name: &str, entry: Input) -> Result<()> {
+    call.put_entry(&entry_scope::<L>(name), L::SETTINGS_KEY, Some(&Value::from(entry).to_string())).await
 }
 
 /// Converts a form to its name and an entry to store, omitting null fields.
 fn form_to_entry(form: &impl Serialize) -> Result<(String, Input)> {
     let Ok(Value::Object(mut entry)) = serde_json::to_value(form) else {
-        return Err(invalid("the input is not an object"));
+        return Err(invalid_input("the input is not an object"));
     };
     entry.retain(|_, value| !value.is_null());
     Ok((entry.get("name").and_then(Value::as_str).unwrap_or_default().to_owned(), entry))
@@ -80,7 +80,7 @@ async fn add<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<Stri
     if stored_entry::<L>(call, &name).await?.is_some() {
         return Err(ErrorKind::Conflict.with_detail(format!("the {} {name} exists already", L::DISPLAY_NAME)));
     }
-    save::<L>(call, &name, entry).await?;
+    save_entry::<L>(call, &name, entry).await?;
     Ok(format!("Added the {} {name}.", L::DISPLAY_NAME))
 }
 
@@ -94,7 +94,7 @@ async fn update<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<S
             false => entry.insert(name, value),
         };
     }
-    save::<L>(call, &name, entry).await?;
+    save_entry::<L>(call, &name, entry).await?;
     Ok(format!("Changed the {} {name}.", L::DISPLAY_NAME))
 }
 
@@ -106,25 +106,25 @@ async fn replace<L: ExtensionList>(call: Call, form: impl Serialize) -> Result<D
     {
         entry.entry(key).or_insert(value);
     }
-    save::<L>(&call, &name, entry).await?;
-    done(format!("Changed the {} {name}.", L::DISPLAY_NAME))
+    save_entry::<L>(&call, &name, entry).await?;
+    done_response(format!("Changed the {} {name}.", L::DISPLAY_NAME))
 }
 
 async fn set_enabled<L: ExtensionList, const ENABLED: bool>(call: Call, Named { name }: Named) -> Result<Done> {
     let mut entry = require_entry::<L>(&call, &name).await?;
     entry.insert("enabled".into(), ENABLED.into());
-    save::<L>(&call, &name, entry).await?;
-    done(format!("{} the {} {name}.", if ENABLED { "Enabled" } else { "Disabled" }, L::DISPLAY_NAME))
+    save_entry::<L>(&call, &name, entry).await?;
+    done_response(format!("{} the {} {name}.", if ENABLED { "Enabled" } else { "Disabled" }, L::DISPLAY_NAME))
 }
 
 async fn remove<L: ExtensionList>(call: Call, Named { name }: Named) -> Result<Done> {
     require_entry::<L>(&call, &name).await?;
-    call.put_entry(&entry_scope::<L>(&name), L::KEY, None).await?;
-    done(format!("Removed the {} {name}.", L::DISPLAY_NAME))
+    call.put_entry(&entry_scope::<L>(&name), L::SETTINGS_KEY, None).await?;
+    done_response(format!("Removed the {} {name}.", L::DISPLAY_NAME))
 }
 
 /// Serializes a password field's real value instead of redacting it, so that the entry can be stored.
-fn expose<S: serde::Serializer>(
+fn serialize_unredacted<S: serde::Serializer>(
     secret: &Option<crate::types::Password>,
     serializer: S,
 ) -> std::result::Result<S::Ok, S::Error> {

@@ -13,45 +13,45 @@ use crate::commands::Nothing;
 use crate::error::Result;
 use crate::peers::Request;
 use crate::registry::{Call, Registry};
-use crate::types::{Page, Password, Period, done};
+use crate::types::{Page, Password, Period, done_response};
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add("plugin.list", "GET /plugins", Operator, "Plug-ins", list);
     let text = "Add plug-in. It sees the stanzas that it selects, and can send as any user.";
     registry.add("plugin.add", "POST /plugins", Administrator, text, |call: Call, form: PluginForm| async move {
-        done(add::<Plugins>(&call, form).await?)
+        done_response(add::<PluginList>(&call, form).await?)
     });
     let text = "Edit. Replaces all fields, but keeps the secret unless a new one is given.";
     registry.add("plugin.set", "PUT /plugins/{name}", Administrator, text, |call, form: PluginForm| {
-        replace::<Plugins>(call, form)
+        replace::<PluginList>(call, form)
     });
     registry.add(
         "plugin.enable",
         "POST /plugins/{name}/enable",
         Administrator,
         "Enable. Turns the plug-in on.",
-        set_enabled::<Plugins, true>,
+        set_enabled::<PluginList, true>,
     );
     registry.add(
         "plugin.disable",
         "POST /plugins/{name}/disable",
         Administrator,
         "Disable. Turns the plug-in off and keeps its settings.",
-        set_enabled::<Plugins, false>,
+        set_enabled::<PluginList, false>,
     );
     registry.add(
         "plugin.remove",
         "DELETE /plugins/{name}",
         Administrator,
         "Remove. Deletes the plug-in's registration.",
-        remove::<Plugins>,
+        remove::<PluginList>,
     );
 }
 
-struct Plugins;
+struct PluginList;
 
-impl ExtensionList for Plugins {
-    const KEY: &str = "grpc";
+impl ExtensionList for PluginList {
+    const SETTINGS_KEY: &str = "grpc";
     const DISPLAY_NAME: &str = "plug-in";
 
     fn is_configured(config: &vesta_plugins::Config, name: &str) -> bool {
@@ -82,7 +82,7 @@ struct PluginForm {
     /// Whether it checks passwords, at hosts with the provider plugin.
     authenticates: Option<bool>,
     /// A bearer token for each call.
-    #[serde(serialize_with = "super::expose")]
+    #[serde(serialize_with = "super::serialize_unredacted")]
     secret: Option<Password>,
 }
 

@@ -8,9 +8,9 @@ use vesta_xmpp::BareJid;
 
 use super::{ExtensionList, Named, add, remove, replace, set_enabled, update};
 use crate::access::Role::{Administrator, Operator};
-use crate::error::{Result, invalid, missing, optional};
+use crate::error::{Result, invalid_input, none_if_not_found, not_found_error};
 use crate::registry::{Call, Registry};
-use crate::types::{Domain, Done, Listing, Page, Saved, keep_missing_fields, saved};
+use crate::types::{Domain, Done, Listing, Page, Saved, mark_fields_unchanged_if_omitted, saved_response};
 
 pub(super) fn register(registry: &mut Registry) {
     registry.add("rule.list", "GET /rules", Operator, "Rules. Lists the rules that filter stanzas.", list);
@@ -21,7 +21,7 @@ pub(super) fn register(registry: &mut Registry) {
         "GET /rules/{name}",
         Operator,
         "Rule. Shows one rule's conditions and action.",
-        |call: Call, Named { name }| async move { find(&call, &name) },
+        |call: Call, Named { name }| async move { find_rule(&call, &name) },
     );
     registry.add(
         "rule.update",
@@ -36,22 +36,22 @@ pub(super) fn register(registry: &mut Registry) {
         "POST /rules/{name}/enable",
         Administrator,
         "Enable. Turns the rule on.",
-        set_enabled::<Rules, true>,
+        set_enabled::<RuleList, true>,
     );
     registry.add(
         "rule.disable",
         "POST /rules/{name}/disable",
         Administrator,
         "Disable. Turns the rule off and keeps its settings.",
-        set_enabled::<Rules, false>,
+        set_enabled::<RuleList, false>,
     );
-    registry.add("rule.remove", "DELETE /rules/{name}", Administrator, "Remove. Deletes the rule.", remove::<Rules>);
+    registry.add("rule.remove", "DELETE /rules/{name}", Administrator, "Remove. Deletes the rule.", remove::<RuleList>);
 }
 
-struct Rules;
+struct RuleList;
 
-impl ExtensionList for Rules {
-    const KEY: &str = "rules";
+impl ExtensionList for RuleList {
+    const SETTINGS_KEY: &str = "rules";
     const DISPLAY_NAME: &str = "rule";
 
     fn is_configured(config: &vesta_plugins::Config, name: &str) -> bool {
@@ -82,7 +82,7 @@ struct Form<A = Action> {
 }
 
 #[derive(Deserialize, JsonSchema)]
-#[schemars(transform = keep_missing_fields)]
+#[schemars(transform = mark_fields_unchanged_if_omitted)]
 struct RuleUpdate {
     #[serde(flatten)]
     form: Form<Option<Action>>,
@@ -90,17 +90,17 @@ struct RuleUpdate {
 
 async fn add_rule(call: Call, form: Form) -> Result<Saved<Row>> {
     check_groups(&call, &form).await?;
-    saved(add::<Rules>(&call, &form).await?, find(&call, &form.name)?)
+    saved_response(add::<RuleList>(&call, &form).await?, find_rule(&call, &form.name)?)
 }
 
 async fn update_rule(call: Call, RuleUpdate { form }: RuleUpdate) -> Result<Saved<Row>> {
     check_groups(&call, &form).await?;
-    saved(update::<Rules>(&call, &form).await?, find(&call, &form.name)?)
+    saved_response(update::<RuleList>(&call, &form).await?, find_rule(&call, &form.name)?)
 }
 
 async fn replace_rule(call: Call, form: Form) -> Result<Done> {
     check_groups(&call, &form).await?;
-    replace::<Rules>(call, form).await
+    replace::<RuleList>(call, form).await
 }
 
 /// Checks that the groups named in a rule exist. A rule with a mistyped group would silently match nobody.
@@ -109,9 +109,9 @@ async fn check_groups<A>(call: &Call, form: &Form<A>) -> Result<()> {
         let Some((name, domain)) = party.trim().strip_prefix("group:").and_then(|it| it.rsplit_once('@')) else {
             continue;
         };
-        let host = BareJid::parse(domain).map_err(|_| invalid(format!("{domain:?} is not a domain")))?;
-        let members = Group { domain: Domain(host), name: name.into() }.members(&call.for_modules()).await;
-        optional(members)?.ok_or_else(|| missing(format!("group {name}@{domain}")))?;
+        let host = BareJid::parse(domain).map_err(|_| invalid_input(format!("{domain:?} is not a domain")))?;
+        let members = Group { domain: Domain(host), name: name.into() }.members(&call.to_module_call()).await;
+        none_if_not_found(members)?.ok_or_else(|| not_found_error(format!("group {name}@{domain}")))?;
     }
     Ok(())
 }
@@ -129,7 +129,7 @@ struct Row {
     notify: Vec<String>,
 }
 
-fn rows(call: &Call) -> Vec<Row> {
+fn rule_rows(call: &Call) -> Vec<Row> {
     let row = |Rule { name, enabled, action, kinds, senders, recipients, pattern, text, notify }| Row {
         name,
         enabled,
@@ -144,10 +144,10 @@ fn rows(call: &Call) -> Vec<Row> {
     call.configuration.plugins().rules.into_iter().map(row).collect()
 }
 
-fn find(call: &Call, name: &str) -> Result<Row> {
-    rows(call).into_iter().find(|row| row.name == name).ok_or_else(|| missing(format!("rule {name}")))
+fn find_rule(call: &Call, name: &str) -> Result<Row> {
+    rule_rows(call).into_iter().find(|row| row.name == name).ok_or_else(|| not_found_error(format!("rule {name}")))
 }
 
 async fn list(call: Call, listing: Listing) -> Result<Page<Row>> {
-    listing.select_all(rows(&call), |row| &row.name)
+    listing.search_and_page_short_list(rule_rows(&call), |row| &row.name)
 }

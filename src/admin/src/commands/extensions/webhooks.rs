@@ -10,11 +10,12 @@ use vesta_storage::administration::webhooks::StoredDelivery;
 use super::{ExtensionList, Named, add, remove, replace, set_enabled, update};
 use crate::access::Role::Administrator;
 use crate::commands::federation::Step;
-use crate::error::{Result, invalid, missing};
+use crate::error::{Result, invalid_input, not_found_error};
 use crate::plugins::webhooks::new_delivery_id;
 use crate::registry::{Call, Registry};
 use crate::types::{
-    Done, Listing, Page, Paging, Password, Saved, Time, done, keep_missing_fields, now, print_only_first_field, saved,
+    Done, Listing, Page, Paging, Password, Saved, Time, done_response, mark_fields_unchanged_if_omitted, now,
+    print_only_first_field, saved_response,
 };
 
 pub(super) fn register(registry: &mut Registry) {
@@ -37,7 +38,7 @@ pub(super) fn register(registry: &mut Registry) {
     registry.add("webhook.update", "PATCH /webhooks/{name}", Administrator, text, update_webhook);
     let text = "Edit. Replaces all fields, but keeps the secret unless a new one is given.";
     registry.add("webhook.set", "PUT /webhooks/{name}", Administrator, text, |call, form: Form| {
-        replace::<Webhooks>(call, form)
+        replace::<WebhookList>(call, form)
     });
     registry.add(
         "webhook.test",
@@ -51,14 +52,14 @@ pub(super) fn register(registry: &mut Registry) {
         "POST /webhooks/{name}/enable",
         Administrator,
         "Enable. Turns the webhook on.",
-        set_enabled::<Webhooks, true>,
+        set_enabled::<WebhookList, true>,
     );
     registry.add(
         "webhook.disable",
         "POST /webhooks/{name}/disable",
         Administrator,
         "Disable. Turns the webhook off and keeps its settings.",
-        set_enabled::<Webhooks, false>,
+        set_enabled::<WebhookList, false>,
     );
     registry.add("webhook.remove", "DELETE /webhooks/{name}", Administrator, "Remove. Its queue is deleted.", delete);
     registry.add(
@@ -80,10 +81,10 @@ pub(super) fn register(registry: &mut Registry) {
 /// `webhook.add` returns this in place of a secret that the caller supplied. An update that sends it back keeps the secret.
 const SECRET_PLACEHOLDER: &str = "(as given)";
 
-struct Webhooks;
+struct WebhookList;
 
-impl ExtensionList for Webhooks {
-    const KEY: &str = "webhooks";
+impl ExtensionList for WebhookList {
+    const SETTINGS_KEY: &str = "webhooks";
     const DISPLAY_NAME: &str = "webhook";
 
     fn is_configured(config: &vesta_plugins::Config, name: &str) -> bool {
@@ -102,7 +103,7 @@ struct Form<U = String> {
     /// Whether events include the text of messages and reports.
     include_body: Option<bool>,
     /// The key of the signatures, instead of a generated one.
-    #[serde(serialize_with = "super::expose")]
+    #[serde(serialize_with = "super::serialize_unredacted")]
     secret: Option<Password>,
     #[serde(flatten)]
     switch: super::Switch,
@@ -120,7 +121,7 @@ struct Created {
 async fn create(call: Call, form: Form) -> Result<Created> {
     let (name, generated) = (form.name.clone(), form.secret.is_none().then(new_secret));
     let secret = form.secret.or(generated.as_deref().map(|it| Password(it.into())));
-    add::<Webhooks>(&call, Form { secret, ..form }).await?;
+    add::<WebhookList>(&call, Form { secret, ..form }).await?;
     Ok(Created {
         secret: generated.unwrap_or_else(|| SECRET_PLACEHOLDER.into()),
         webhook: get(call, Named { name }).await?,
@@ -128,7 +129,7 @@ async fn create(call: Call, form: Form) -> Result<Created> {
 }
 
 #[derive(Deserialize, JsonSchema)]
-#[schemars(transform = keep_missing_fields)]
+#[schemars(transform = mark_fields_unchanged_if_omitted)]
 struct WebhookUpdate {
     #[serde(flatten)]
     form: Form<Option<String>>,
@@ -136,23 +137,23 @@ struct WebhookUpdate {
 
 async fn update_webhook(call: Call, WebhookUpdate { mut form }: WebhookUpdate) -> Result<Saved<Row>> {
     form.secret.take_if(|secret| secret.expose() == SECRET_PLACEHOLDER.as_bytes());
-    saved(update::<Webhooks>(&call, &form).await?, get(call, Named { name: form.name }).await?)
+    saved_response(update::<WebhookList>(&call, &form).await?, get(call, Named { name: form.name }).await?)
 }
 
 async fn delete(call: Call, Named { name }: Named) -> Result<Done> {
     let store = call.store.clone();
-    let removed = remove::<Webhooks>(call, Named { name: name.clone() }).await?;
+    let removed = remove::<WebhookList>(call, Named { name: name.clone() }).await?;
     store.delete_deliveries(&name).await?;
     Ok(removed)
 }
 
-fn find(call: &Call, name: &str) -> Result<Webhook> {
+fn find_webhook(call: &Call, name: &str) -> Result<Webhook> {
     call.configuration
         .plugins()
         .webhooks
         .into_iter()
         .find(|it| it.name == name)
-        .ok_or_else(|| missing(format!("webhook {name}")))
+        .ok_or_else(|| not_found_error(format!("webhook {name}")))
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -173,7 +174,7 @@ async fn webhook_row(call: &Call, Webhook { name, enabled, url, events, include_
 }
 
 async fn get(call: Call, Named { name }: Named) -> Result<Row> {
-    webhook_row(&call, find(&call, &name)?).await
+    webhook_row(&call, find_webhook(&call, &name)?).await
 }
 
 async fn list(call: Call, listing: Listing) -> Result<Page<Row>> {
@@ -181,11 +182,11 @@ async fn list(call: Call, listing: Listing) -> Result<Page<Row>> {
     for webhook in call.configuration.plugins().webhooks {
         rows.push(webhook_row(&call, webhook).await?);
     }
-    listing.select_all(rows, |row| &row.name)
+    listing.search_and_page_short_list(rows, |row| &row.name)
 }
 
 async fn test_webhook(call: Call, Named { name }: Named) -> Result<Page<Step>> {
-    let sender = Sender::new(&find(&call, &name)?, &call.configuration.plugins()).map_err(invalid)?;
+    let sender = Sender::new(&find_webhook(&call, &name)?, &call.configuration.plugins()).map_err(invalid_input)?;
     let body = json!({ "type": "test", "timestamp": Time(now()), "data": {} }).to_string();
     Ok([Step::new((1, sender.send(&new_delivery_id(now()), &body, now()).await))].into_iter().collect())
 }
@@ -213,16 +214,16 @@ struct Delivery {
 }
 
 async fn list_deliveries(call: Call, DeliveryQuery { name, paging }: DeliveryQuery) -> Result<Page<Delivery>> {
-    find(&call, &name)?;
+    find_webhook(&call, &name)?;
     let rows = call.store.deliveries(&name, paging.cursor.as_deref().unwrap_or("~"), paging.fetch_limit()).await?;
-    let delivery = |StoredDelivery { id, event, status, attempts, created_at, due_at, response }| {
-        let next_attempt = (status == "pending").then_some(Time(due_at));
+    let delivery = |StoredDelivery { id, event, status, attempts, created_at, next_attempt_at, response }| {
+        let next_attempt = (status == "pending").then_some(Time(next_attempt_at));
         Delivery { created: Time(created_at), event, status, attempts, response, next_attempt, id }
     };
-    Ok(paging.page(rows.into_iter().map(delivery).collect(), |it| it.id.clone()))
+    Ok(paging.build_page(rows.into_iter().map(delivery).collect(), |it| it.id.clone()))
 }
 
 async fn retry_deliveries(call: Call, Named { name }: Named) -> Result<Done> {
-    find(&call, &name)?;
-    done(format!("Events to send again: {}.", call.store.retry_deliveries(&name, now()).await?))
+    find_webhook(&call, &name)?;
+    done_response(format!("Events to send again: {}.", call.store.retry_deliveries(&name, now()).await?))
 }

@@ -7,16 +7,16 @@ use vesta_telemetry::{Sampling, Span, Trace};
 use vesta_wire::attach::StreamDetails;
 use vesta_xmpp::client_state::ClientState;
 use vesta_xmpp::management::{Command, Refusal};
-use vesta_xmpp::negotiation::receiving::{Channel, Event, Input, Resumed};
+use vesta_xmpp::negotiation::receiving::{Event, Input, Resumed, TlsProperties};
 use vesta_xmpp::sasl::login::{Attempt, Credential, Verdict};
-use vesta_xmpp::sasl::{Hash, Question, SaslCondition};
+use vesta_xmpp::sasl::{CredentialQuery, Hash, SaslCondition};
 use vesta_xmpp::scan::Item;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, FullJid, StanzaError, StreamError, ns};
 
-use super::{Aborted, Negotiation, overload_error};
-use crate::connection::login_queue::{Overloaded, Step};
+use super::{AbortReason, Negotiation, overload_error};
+use crate::connection::login_queue::{LoginStep, Overloaded};
 use crate::connection::transport::Transport;
 use crate::metrics::ResultLabel;
 
@@ -28,41 +28,50 @@ pub(super) struct Login {
     denial_condition: Option<SaslCondition>,
     is_resumed: bool,
     /// The credential generation at the time of authentication. The router checks it before it grants a session.
-    generation: Option<u64>,
+    credential_generation: Option<u64>,
 }
 
 impl Negotiation {
     /// Passes the TLS connection's properties to the state machine, with the accounts that the client certificate authenticates.
     pub(super) fn set_tls_properties(&mut self, certificate_accounts: Vec<BareJid>) {
-        let (tls, mut channel) = (self.transport.as_ref().and_then(Transport::tls), Channel::default());
+        let (tls, mut channel) = (self.transport.as_ref().and_then(Transport::tls), TlsProperties::default());
         let group = tls.and_then(|tls| tls.negotiated_key_exchange_group()).map(|group| group.name());
         channel.is_tls13 = tls.is_some_and(|tls| tls.protocol_version() == Some(ProtocolVersion::TLSv1_3));
         channel.is_post_quantum = matches!(group, Some(NamedGroup::X25519MLKEM768 | NamedGroup::secp256r1MLKEM768));
         channel.certified = certificate_accounts;
-        self.machine.set_channel(channel);
+        self.state_machine.set_tls_properties(channel);
     }
 
-    fn stream_details(&self, flags: Vec<u16>) -> StreamDetails {
-        StreamDetails { login: self.describe_login(), flags, generation: self.login.generation }
+    fn stream_details(&self, inline_feature_slots: Vec<u16>) -> StreamDetails {
+        StreamDetails {
+            login_description: self.describe_login(),
+            inline_feature_slots,
+            credential_generation: self.login.credential_generation,
+        }
     }
 
-    /// Builds [`StreamDetails::login`]: the SASL mechanism, TLS version, key exchange group and device, separated by spaces.
+    /// Builds [`StreamDetails::login_description`]: the SASL mechanism, TLS version, key exchange group and device, separated by spaces.
     fn describe_login(&self) -> Bytes {
         let tls = self.transport.as_ref().and_then(Transport::tls);
         let version =
             tls.map_or("", |tls| if tls.protocol_version() == Some(ProtocolVersion::TLSv1_3) { "1.3" } else { "1.2" });
         let group = tls.and_then(|tls| tls.negotiated_key_exchange_group()?.name().as_str()).unwrap_or_default();
-        [self.machine.mechanism(), version, group, self.machine.device().unwrap_or_default()].join(" ").into()
+        [self.state_machine.mechanism(), version, group, self.state_machine.device().unwrap_or_default()]
+            .join(" ")
+            .into()
     }
 
     /// The hash functions for which an imported account has no verifier. Empty if the routers give no definite answer.
     pub(super) async fn missing_verifiers(&self, account: BareJid) -> Vec<Hash> {
         let mut missing = Vec::new();
         for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
-            let question = Credential::Question(Question::Salt { account: account.clone(), hash });
-            let verdict =
-                self.shared.uplink.verify(Box::new(Attempt::new(account.clone(), question)), true, self.login.trace);
-            match self.shared.login_queue.run(Step::Authenticate, verdict).await {
+            let question = Credential::Question(CredentialQuery::Salt { account: account.clone(), hash });
+            let verdict = self.shared.uplink.verify_credentials(
+                Box::new(Attempt::new(account.clone(), question)),
+                true,
+                self.login.trace,
+            );
+            match self.shared.login_queue.run(LoginStep::Authenticate, verdict).await {
                 Ok((Verdict::Denied(SaslCondition::InvalidMechanism), _)) => missing.push(hash),
                 Ok((Verdict::Salt { .. }, _)) => {}
                 _ => return Vec::new(),
@@ -71,12 +80,12 @@ impl Negotiation {
         missing
     }
 
-    pub(super) async fn verify(&mut self, attempt: Box<Attempt>) -> Result<Verdict, Aborted> {
+    pub(super) async fn verify_credentials(&mut self, attempt: Box<Attempt>) -> Result<Verdict, AbortReason> {
         self.flush().await?;
         let (account, is_upgrade) = (attempt.account.clone(), matches!(attempt.credential, Credential::Upgrade { .. }));
-        if !matches!(attempt.credential, Credential::Question(Question::Salt { .. })) {
+        if !matches!(attempt.credential, Credential::Question(CredentialQuery::Salt { .. })) {
             // Delay before the request, so that right and wrong passwords wait equally long (T11).
-            let delay = self.admitted.login_delay(&account).await;
+            let delay = self.admission_guard.login_delay(&account).await;
             if !delay.is_zero() {
                 sleep(delay).await;
             }
@@ -84,32 +93,32 @@ impl Negotiation {
         if self.login.trace.sampling != Sampling::OnDemand {
             self.login.trace = self.login.trace.sample_if_traced(account.as_str());
         }
-        let verdict = match self.admit_login(Step::Authenticate).await {
+        let verdict = match self.admit_login(LoginStep::Authenticate).await {
             Ok(()) => {
                 // The older `Ask` frame cannot add missing verifiers after a PLAIN login, so use it only if no account lacks any.
-                let is_internal = self.machine.policy().scram && !self.machine.policy().partial_verifiers;
-                let verdict = self.shared.uplink.verify(attempt, is_internal, self.login.trace);
-                self.shared.login_queue.run(Step::Authenticate, verdict).await
+                let is_internal = self.state_machine.policy().scram && !self.state_machine.policy().partial_verifiers;
+                let verdict = self.shared.uplink.verify_credentials(attempt, is_internal, self.login.trace);
+                self.shared.login_queue.run(LoginStep::Authenticate, verdict).await
             }
             Err(overloaded) => Err(overloaded),
         };
         let (verdict, generation) = verdict.unwrap_or((Verdict::Denied(SaslCondition::TemporaryAuthFailure), None));
         // A SASL upgrade task does not authenticate, so keep the credential generation of the original login.
         if !is_upgrade {
-            self.login.generation = generation;
+            self.login.credential_generation = generation;
         }
         self.login.denial_condition = if let Verdict::Denied(condition) = verdict { Some(condition) } else { None };
         let result = match &verdict {
             // No password was checked, so this counts as neither success nor failure.
             Verdict::Salt { .. } | Verdict::Denied(SaslCondition::InvalidMechanism) => return Ok(verdict),
             Verdict::Granted(grant) => {
-                self.authenticated = true;
-                self.admitted.record_login_success(&grant.account).await;
+                self.is_authenticated = true;
+                self.admission_guard.record_login_success(&grant.account).await;
                 ResultLabel::Success
             }
             Verdict::Denied(SaslCondition::TemporaryAuthFailure) | Verdict::Redirect(_) => ResultLabel::Unavailable,
             Verdict::Denied(_) => {
-                self.admitted.record_login_failure(&account).await;
+                self.admission_guard.record_login_failure(&account).await;
                 ResultLabel::Failure
             }
         };
@@ -122,18 +131,18 @@ impl Negotiation {
         account: BareJid,
         resource: Option<String>,
         flags: Vec<u16>,
-    ) -> Result<Result<FullJid, StanzaError>, Aborted> {
+    ) -> Result<Result<FullJid, StanzaError>, AbortReason> {
         self.flush().await?;
         let bound =
-            self.shared.uplink.bind(account, resource, self.stream, self.stream_details(flags), self.login.trace);
-        let bound = self.unless_disconnected(self.shared.admit_bind(bound)).await?;
-        let bound = bound.map_err(|Overloaded| Aborted::Failed(overload_error()))?;
+            self.shared.uplink.bind(account, resource, self.stream_id, self.stream_details(flags), self.login.trace);
+        let bound = self.abort_on_disconnect(self.shared.admit_bind(bound)).await?;
+        let bound = bound.map_err(|Overloaded| AbortReason::Failed(overload_error()))?;
         match bound {
             Err(error) if error.condition == Condition::NotAuthorized => {
                 let reason = error.text.unwrap_or_default();
-                Err(Aborted::Failed(StreamError::new(StreamCondition::NotAuthorized).with_text(reason)))
+                Err(AbortReason::Failed(StreamError::new(StreamCondition::NotAuthorized).with_text(reason)))
             }
-            bound => Ok(bound.map(|handle| self.bound.insert(handle).session().jid.clone())),
+            bound => Ok(bound.map(|handle| self.bound_session.insert(handle).session().jid.clone())),
         }
     }
 
@@ -143,24 +152,26 @@ impl Negotiation {
         account: BareJid,
         resource: String,
         requests: &[Element],
-    ) -> Result<Input, Aborted> {
+    ) -> Result<Input, AbortReason> {
         let enabled = requests.iter().filter(|it| {
-            it.name() == "enable" && self.machine.policy().bind_features.iter().any(|name| name == it.namespace())
+            it.name() == "enable" && self.state_machine.policy().bind_features.iter().any(|name| name == it.namespace())
         });
-        let mut flags: Vec<_> =
-            enabled.filter_map(|request| self.shared.bind_flags.load().get(request.namespace()).copied()).collect();
+        let mut flags: Vec<_> = enabled
+            .filter_map(|request| self.shared.bind2_feature_flags.load().get(request.namespace()).copied())
+            .collect();
         flags.sort_unstable();
         flags.dedup();
         let jid = match self.bind(account, Some(resource), flags).await? {
             Ok(jid) => jid,
             Err(error) => return Ok(Input::Bound(Err(error))),
         };
-        let (session, mut responses) = (self.bound.as_ref().ok_or(Aborted::Lost)?.session(), Vec::new());
+        let (session, mut responses) =
+            (self.bound_session.as_ref().ok_or(AbortReason::ConnectionLost)?.session(), Vec::new());
         if let Some(Command::Enable { resume, max }) =
             requests.iter().find_map(|request| Command::read(request).ok().flatten())
         {
             responses
-                .push(self.unless_disconnected(session.enable_inline(resume, max, &self.shared.resumption)).await?);
+                .push(self.abort_on_disconnect(session.enable_inline(resume, max, &self.shared.resumption)).await?);
         }
         if let Some(state) =
             requests.iter().filter(|request| request.namespace() == ns::CLIENT_STATE).find_map(ClientState::read)
@@ -170,41 +181,51 @@ impl Negotiation {
         Ok(Input::Bound(Ok((jid, responses))))
     }
 
-    pub(super) async fn resume(&mut self, account: BareJid, previous: &str, handled: u32) -> Result<Event, Aborted> {
+    pub(super) async fn resume(
+        &mut self,
+        account: BareJid,
+        previous: &str,
+        handled: u32,
+    ) -> Result<Event, AbortReason> {
         self.flush().await?;
         let span = Span::child_of(self.login.trace);
-        let resumed =
-            self.shared.uplink.resume(account.clone(), previous, handled, self.stream, self.stream_details(Vec::new()));
-        let resumed = self.unless_disconnected(self.shared.login_queue.run(Step::Resume, resumed)).await?;
+        let resumed = self.shared.uplink.resume(
+            account.clone(),
+            previous,
+            handled,
+            self.stream_id,
+            self.stream_details(Vec::new()),
+        );
+        let resumed = self.abort_on_disconnect(self.shared.login_queue.run(LoginStep::Resume, resumed)).await?;
         self.login.is_resumed = matches!(resumed, Ok(Ok(_)));
         span.end("resume", (!self.login.is_resumed).then_some("refused"), &[]);
         // Report overload as a stream error, because `<failed/>` would make the client abandon its session.
         let resumed = match resumed {
             Err(Overloaded) => {
                 self.shared.metrics.record_resumption_refused(&account, "overloaded");
-                return Err(Aborted::Failed(overload_error()));
+                return Err(AbortReason::Failed(overload_error()));
             }
             Ok(Err(Refusal::Failed { condition: Condition::ResourceConstraint, .. })) => {
                 let text = "This session cannot be resumed at the moment. Try again soon.";
-                return Err(Aborted::Failed(StreamError::new(StreamCondition::ResourceConstraint).with_text(text)));
+                return Err(AbortReason::Failed(StreamError::new(StreamCondition::ResourceConstraint).with_text(text)));
             }
             Ok(resumed) => resumed,
         };
         Ok(Event::Resumed(resumed.map(|(handle, handled)| {
             let jid = handle.session().jid.clone();
-            self.bound = Some(handle);
+            self.bound_session = Some(handle);
             Resumed { jid, handled }
         })))
     }
 
     /// Waits for a session, and aborts if the client disconnects first. The client may already have a session on another stream, which
     /// this one would replace.
-    async fn unless_disconnected<T>(&self, session: impl Future<Output = T>) -> Result<T, Aborted> {
-        let transport = self.transport.as_ref().ok_or(Aborted::Lost)?;
+    async fn abort_on_disconnect<T>(&self, session: impl Future<Output = T>) -> Result<T, AbortReason> {
+        let transport = self.transport.as_ref().ok_or(AbortReason::ConnectionLost)?;
         tokio::select! {
             biased;
             session = session => Ok(session),
-            () = transport.closed() => Err(Aborted::Lost),
+            () = transport.closed() => Err(AbortReason::ConnectionLost),
         }
     }
 
@@ -216,17 +237,17 @@ impl Negotiation {
         }
     }
 
-    pub(super) fn trace_outcome(&self, outcome: &Result<(), Aborted>) {
+    pub(super) fn trace_outcome(&self, outcome: &Result<(), AbortReason>) {
         let Login { trace, denial_condition, is_resumed, .. } = self.login;
         let outcome = match (outcome, denial_condition) {
             (Ok(()), _) if is_resumed => "resumed",
             (Ok(()), _) => "bound",
             (Err(_), Some(condition)) => condition.name(),
-            (Err(Aborted::Lost | Aborted::FinalOutputBuffered), None) => "abandoned",
-            (Err(Aborted::Failed(error)), None) => error.condition.name(),
+            (Err(AbortReason::ConnectionLost | AbortReason::FinalOutputBuffered), None) => "abandoned",
+            (Err(AbortReason::Failed(error)), None) => error.condition.name(),
         };
         if trace.is_some() {
-            self.shared.metrics.record_login(trace, self.machine.mechanism(), outcome);
+            self.shared.metrics.record_login(trace, self.state_machine.mechanism(), outcome);
         }
     }
 }

@@ -24,33 +24,33 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, StreamError, ns};
 
 use self::login::Login;
-use super::Shared;
+use super::ManagerState;
 use super::close::{self, END_TAG};
-use super::established::Established;
+use super::established::EstablishedConnection;
 use super::limits::AdmittedConnection;
-use super::login_queue::{Overloaded, Step};
+use super::login_queue::{LoginStep, Overloaded};
 use super::transport::{Encryption, Transport, framing_error};
 use super::whitespace;
 use crate::metrics::{LimitLabel, ResultLabel};
 use crate::tls;
-use crate::uplink::{self, BoundHandle};
+use crate::uplink::{self, BoundSessionHandle};
 
 /// Maximum bytes per read.
 const READ_BUFFER_BYTES: usize = 4096;
 /// Limit on the total bytes before authentication, as a multiple of the maximum element size (T2).
-const PRE_AUTH_BYTES_FACTOR: usize = 4;
+const PRE_AUTH_SIZE_LIMIT_MULTIPLIER: usize = 4;
 /// Limit on the whole negotiation, including waits for the server, as a multiple of the authentication timeout.
-const TOTAL_TIMEOUT_FACTOR: u32 = 4;
+const NEGOTIATION_TIMEOUT_MULTIPLIER: u32 = 4;
 
 /// The state of a stream that has not bound a resource yet.
 #[derive(Debug)]
 pub(super) struct Negotiation {
-    shared: Arc<Shared>,
-    admitted: AdmittedConnection,
+    shared: Arc<ManagerState>,
+    admission_guard: AdmittedConnection,
     /// The client's socket. `None` while a TLS handshake owns it.
     transport: Option<Transport>,
     scanner: Scanner,
-    machine: Receiving,
+    state_machine: Receiving,
     /// The bytes read. The scanner has processed the first `consumed_bytes` of them.
     input: Vec<u8>,
     consumed_bytes: usize,
@@ -61,11 +61,11 @@ pub(super) struct Negotiation {
     /// Fires at the client's deadline. All reads share one timer, because creating and dropping a timer are its main costs.
     deadline: Pin<Box<Sleep>>,
     output: Vec<u8>,
-    authenticated: bool,
+    is_authenticated: bool,
     /// Whether the connection has entered login admission.
     is_login_admitted: bool,
-    bound: Option<BoundHandle>,
-    stream: StreamId,
+    bound_session: Option<BoundSessionHandle>,
+    stream_id: StreamId,
     login: Login,
     /// The accepted `<preauth/>` (XEP-0445). Routers keep no state for the stream, so it is added to the registration.
     invitation: Option<Box<Element>>,
@@ -80,32 +80,33 @@ enum Progress {
 }
 
 /// Why a negotiation ended without a session.
-enum Aborted {
+enum AbortReason {
     /// The socket closed or TLS failed, so no error can be sent.
-    Lost,
+    ConnectionLost,
     /// The output buffer already holds the final bytes to send.
     FinalOutputBuffered,
     /// The I/O code detected an error. The negotiation state machine decides how to report it.
     Failed(StreamError),
 }
 
-impl From<io::Error> for Aborted {
+impl From<io::Error> for AbortReason {
     fn from(error: io::Error) -> Self {
-        framing_error(&error).map_or(Aborted::Lost, Aborted::Failed)
+        framing_error(&error).map_or(AbortReason::ConnectionLost, AbortReason::Failed)
     }
 }
 
 impl Negotiation {
-    pub(super) fn new(shared: Arc<Shared>, transport: Transport, admitted: AdmittedConnection) -> Self {
-        let mut machine = Receiving::new(shared.offer()).with_host_offers(shared.host_offers.load_full());
+    pub(super) fn new(shared: Arc<ManagerState>, transport: Transport, admission_guard: AdmittedConnection) -> Self {
+        let mut state_machine =
+            Receiving::new(shared.feature_offer()).with_host_offers(shared.features_by_host.load_full());
         if !shared.uplink.supports_login_frames() {
-            machine.disable_sasl2();
+            state_machine.disable_sasl2();
         }
         Self {
-            admitted,
+            admission_guard,
             transport: Some(transport),
             scanner: Scanner::new(shared.limits_before_auth()),
-            machine,
+            state_machine,
             invitation: None,
             input: Vec::new(),
             consumed_bytes: 0,
@@ -113,38 +114,39 @@ impl Negotiation {
             received_bytes: 0,
             deadline: Box::pin(sleep(shared.limits.authentication_timeout)),
             output: Vec::new(),
-            authenticated: false,
+            is_authenticated: false,
             is_login_admitted: false,
-            bound: None,
-            stream: uplink::next_stream_id(),
+            bound_session: None,
+            stream_id: uplink::next_stream_id(),
             login: Login::default(),
             shared,
         }
     }
 
     /// Negotiates until a session is bound or the connection ends.
-    pub(super) async fn run(mut self, encryption: Encryption) -> Option<Established> {
-        let total_timeout = self.shared.limits.authentication_timeout * TOTAL_TIMEOUT_FACTOR;
+    pub(super) async fn run(mut self, encryption: Encryption) -> Option<EstablishedConnection> {
+        let total_timeout = self.shared.limits.authentication_timeout * NEGOTIATION_TIMEOUT_MULTIPLIER;
         let stop = self.shared.stop.clone();
         let outcome = tokio::select! {
             outcome = tokio::time::timeout(total_timeout, self.negotiate(encryption)) => {
-                outcome.unwrap_or_else(|_| Err(Aborted::Failed(login_timeout_error())))
+                outcome.unwrap_or_else(|_| Err(AbortReason::Failed(login_timeout_error())))
             }
-            () = stop.cancelled() => Err(Aborted::Failed(StreamCondition::SystemShutdown.into())),
+            () = stop.cancelled() => Err(AbortReason::Failed(StreamCondition::SystemShutdown.into())),
         };
         self.trace_outcome(&outcome);
         // Log only attempted logins, not port scanners that send nothing.
-        if self.is_login_admitted && matches!(&outcome, Err(Aborted::Failed(error)) if *error == login_timeout_error())
+        if self.is_login_admitted
+            && matches!(&outcome, Err(AbortReason::Failed(error)) if *error == login_timeout_error())
         {
             tracing::info!(
                 "login timed out; the client may have asked its user for a password or about the certificate. See limits.login_timeout"
             );
         }
         match outcome {
-            Ok(()) => return self.establish(),
-            Err(Aborted::Lost) => return None,
-            Err(Aborted::FinalOutputBuffered) => {}
-            Err(Aborted::Failed(error)) => self.fail(error),
+            Ok(()) => return self.into_established(),
+            Err(AbortReason::ConnectionLost) => return None,
+            Err(AbortReason::FinalOutputBuffered) => {}
+            Err(AbortReason::Failed(error)) => self.fail(error),
         }
         if let Some(transport) = self.transport {
             close::close(transport, self.output, self.shared.limits.close_timeout).await;
@@ -152,10 +154,10 @@ impl Negotiation {
         None
     }
 
-    async fn negotiate(&mut self, encryption: Encryption) -> Result<(), Aborted> {
+    async fn negotiate(&mut self, encryption: Encryption) -> Result<(), AbortReason> {
         let bindings = match encryption {
             Encryption::Starttls => None,
-            Encryption::Direct => Some(self.direct_tls().await?),
+            Encryption::Direct => Some(self.accept_direct_tls().await?),
             Encryption::External => {
                 self.set_tls_properties(Vec::new());
                 Some(ChannelBindings::default())
@@ -168,11 +170,11 @@ impl Negotiation {
             let item = self.next_item().await?;
             let start = Instant::now();
             if let Item::Open(header) = &item {
-                let unusable = match self.machine.claimed_account(header) {
+                let unusable = match self.state_machine.claimed_account(header) {
                     Some(account) => Box::pin(self.missing_verifiers(account)).await,
                     None => Vec::new(),
                 };
-                self.machine.limit_scram(unusable);
+                self.state_machine.exclude_scram_hashes(unusable);
             }
             if let Progress::Established = self.step(Event::Item(item)).await? {
                 return Ok(());
@@ -182,19 +184,19 @@ impl Negotiation {
         }
     }
 
-    fn establish(self) -> Option<Established> {
-        let (mut transport, bound) = (self.transport?, self.bound?);
+    fn into_established(self) -> Option<EstablishedConnection> {
+        let (mut transport, bound) = (self.transport?, self.bound_session?);
         // Raise the limits only after binding, because the session limit per account bounds the number of large buffers.
         transport.set_element_limit(self.shared.limits.stanza_bytes_after_auth);
         let mut scanner = self.scanner;
         scanner.set_limits(self.shared.limits_after_auth());
         let leftover = self.input[self.consumed_bytes..].to_vec();
-        Some(Established::new(self.shared, transport, bound, scanner, leftover, self.admitted))
+        Some(EstablishedConnection::new(self.shared, transport, bound, scanner, leftover, self.admission_guard))
     }
 
     /// Passes `error` to the state machine and buffers the resulting output.
     fn fail(&mut self, error: StreamError) {
-        for action in self.machine.handle(Event::Failed(error), &mut crate::random::fill) {
+        for action in self.state_machine.handle(Event::Failed(error), &mut crate::random::fill) {
             match action {
                 Action::Send(bytes) => self.output.extend_from_slice(&bytes),
                 Action::Fail(error) => close::write_error(&mut self.output, &error),
@@ -203,14 +205,14 @@ impl Negotiation {
         }
     }
 
-    async fn next_item(&mut self) -> Result<Item, Aborted> {
+    async fn next_item(&mut self) -> Result<Item, AbortReason> {
         loop {
             if self.at_stream_start {
                 self.consumed_bytes += whitespace::count_leading(&self.input[self.consumed_bytes..]);
                 self.at_stream_start = self.consumed_bytes == self.input.len();
             }
             let mut rest = &self.input[self.consumed_bytes..];
-            let item = self.scanner.next(&mut rest).map_err(|error| Aborted::Failed(error.into()))?;
+            let item = self.scanner.next(&mut rest).map_err(|error| AbortReason::Failed(error.into()))?;
             self.consumed_bytes = self.input.len() - rest.len();
             if let Some(item) = item {
                 return Ok(item);
@@ -219,33 +221,33 @@ impl Negotiation {
         }
     }
 
-    async fn read(&mut self) -> Result<(), Aborted> {
+    async fn read(&mut self) -> Result<(), AbortReason> {
         self.input.clear();
         self.consumed_bytes = 0;
         self.input.reserve(READ_BUFFER_BYTES);
-        let transport = self.transport.as_mut().ok_or(Aborted::Lost)?;
+        let transport = self.transport.as_mut().ok_or(AbortReason::ConnectionLost)?;
         let count = tokio::select! {
             biased;
             count = transport.read_buf(&mut self.input) => count?,
-            () = self.deadline.as_mut() => return Err(Aborted::Failed(login_timeout_error())),
+            () = self.deadline.as_mut() => return Err(AbortReason::Failed(login_timeout_error())),
         };
         if count == 0 {
-            return Err(Aborted::Lost);
+            return Err(AbortReason::ConnectionLost);
         }
         self.shared.metrics.bytes_in.inc_by(count as u64);
-        if !self.authenticated {
+        if !self.is_authenticated {
             self.received_bytes += count;
-            if self.received_bytes > PRE_AUTH_BYTES_FACTOR * self.shared.limits.stanza_bytes_before_auth {
+            if self.received_bytes > PRE_AUTH_SIZE_LIMIT_MULTIPLIER * self.shared.limits.stanza_bytes_before_auth {
                 self.shared.metrics.record_limit(LimitLabel::Authentication);
                 let error = StreamError::new(StreamCondition::PolicyViolation);
-                return Err(Aborted::Failed(error.with_text("Too much data was sent before authentication.")));
+                return Err(AbortReason::Failed(error.with_text("Too much data was sent before authentication.")));
             }
         }
         Ok(())
     }
 
-    async fn flush(&mut self) -> Result<(), Aborted> {
-        let transport = self.transport.as_mut().ok_or(Aborted::Lost)?;
+    async fn flush(&mut self) -> Result<(), AbortReason> {
+        let transport = self.transport.as_mut().ok_or(AbortReason::ConnectionLost)?;
         transport.write_all(&self.output).await?;
         transport.flush().await?;
         self.shared.metrics.bytes_out.inc_by(self.output.len() as u64);
@@ -254,15 +256,15 @@ impl Negotiation {
     }
 
     /// Passes an event to the state machine and performs its actions until it needs another item.
-    async fn step(&mut self, event: Event) -> Result<Progress, Aborted> {
+    async fn step(&mut self, event: Event) -> Result<Progress, AbortReason> {
         self.trace_login(&event);
         let mut next = Some(Input::Event(event));
         while let Some(input) = next.take() {
-            for output in self.machine.step(input, &mut crate::random::fill) {
+            for output in self.state_machine.step(input, &mut crate::random::fill) {
                 let action = match output {
                     Output::Action(action) => action,
                     Output::Verify(attempt) => {
-                        next = Some(Input::Verdict(self.verify(attempt).await?));
+                        next = Some(Input::Verdict(self.verify_credentials(attempt).await?));
                         continue;
                     }
                     Output::Bind { account, resource, requests } => {
@@ -275,7 +277,7 @@ impl Negotiation {
                     Action::StartTls => next = Some(Input::Event(Event::TlsEstablished(self.start_tls().await?))),
                     Action::Restart => self.restart(),
                     // Unreachable: `Receiving::step` yields `Output::Verify` instead of `Action::Ask`.
-                    Action::Ask(_) => return Err(Aborted::Failed(StreamCondition::InternalServerError.into())),
+                    Action::Ask(_) => return Err(AbortReason::Failed(StreamCondition::InternalServerError.into())),
                     Action::Bind { account, resource } => {
                         next = Some(Input::Event(Event::Bound(self.bind(account, resource, Vec::new()).await?)))
                     }
@@ -286,17 +288,17 @@ impl Negotiation {
                         next = Some(Input::Event(Event::Registered(self.register(stanza).await?)))
                     }
                     Action::Established(jid) => {
-                        self.admitted.mark_logged_in(&jid.to_bare());
+                        self.admission_guard.mark_logged_in(&jid.to_bare());
                         self.flush().await?;
                         return Ok(Progress::Established);
                     }
                     Action::Fail(error) => {
                         close::write_error(&mut self.output, &error);
-                        return Err(Aborted::FinalOutputBuffered);
+                        return Err(AbortReason::FinalOutputBuffered);
                     }
                     Action::Close => {
                         self.output.extend_from_slice(END_TAG);
-                        return Err(Aborted::FinalOutputBuffered);
+                        return Err(AbortReason::FinalOutputBuffered);
                     }
                 }
             }
@@ -313,11 +315,15 @@ impl Negotiation {
 
     /// Runs STARTTLS. The client is queued before `<proceed/>`, where it costs almost nothing and can still be told to retry later. The
     /// handshake state is allocated on the heap, and only when the handshake starts.
-    async fn start_tls(&mut self) -> Result<ChannelBindings, Aborted> {
+    async fn start_tls(&mut self) -> Result<ChannelBindings, AbortReason> {
         let shared = self.shared.clone();
-        let bindings = match self.admit_login(Step::Handshake).await {
+        let bindings = match self.admit_login(LoginStep::Handshake).await {
             Ok(()) => {
-                shared.handshake(self.admitted.quota_key(), async { Box::pin(self.proceed_with_tls()).await }).await
+                shared
+                    .run_handshake_when_admitted(self.admission_guard.quota_key(), async {
+                        Box::pin(self.proceed_with_tls()).await
+                    })
+                    .await
             }
             Err(overloaded) => Err(overloaded),
         };
@@ -328,7 +334,7 @@ impl Negotiation {
 
     /// T6: bytes after `<starttls/>` were sent in plaintext, possibly by an attacker, so only whitespace is tolerated. The check comes
     /// before `<proceed/>` is sent, because the client's handshake may follow that.
-    async fn proceed_with_tls(&mut self) -> Result<ChannelBindings, Aborted> {
+    async fn proceed_with_tls(&mut self) -> Result<ChannelBindings, AbortReason> {
         let limit = self.shared.limits.stanza_bytes_before_auth;
         self.consumed_bytes += whitespace::count_leading(&self.input[self.consumed_bytes..]);
         let is_clean = match &self.transport {
@@ -337,7 +343,7 @@ impl Negotiation {
         };
         if self.consumed_bytes < self.input.len() || !is_clean {
             let error = StreamError::new(StreamCondition::PolicyViolation);
-            return Err(self.refuse_tls(&error.with_text("nothing may follow <starttls/> before <proceed/>")));
+            return Err(self.refuse_tls(&error.with_text("Nothing may follow <starttls/> before <proceed/>.")));
         }
         self.flush().await?;
         let mut stream = self.take_tcp()?;
@@ -346,18 +352,18 @@ impl Negotiation {
             tls::read_client_hello(stream).await
         };
         let hello = with_handshake_timeout(&self.shared, hello).await?;
-        self.accept(hello).await
+        self.accept_tls(hello).await
     }
 
     /// Sends `error` instead of `<proceed/>`.
-    fn refuse_tls(&mut self, error: &StreamError) -> Aborted {
+    fn refuse_tls(&mut self, error: &StreamError) -> AbortReason {
         self.output.clear();
         close::write_error(&mut self.output, error);
-        Aborted::FinalOutputBuffered
+        AbortReason::FinalOutputBuffered
     }
 
     /// Enters login admission once per connection, before the first expensive step.
-    async fn admit_login(&mut self, first: Step) -> Result<(), Overloaded> {
+    async fn admit_login(&mut self, first: LoginStep) -> Result<(), Overloaded> {
         if !std::mem::replace(&mut self.is_login_admitted, true) {
             self.shared.login_queue.admit(first).await?;
         }
@@ -365,28 +371,29 @@ impl Negotiation {
     }
 
     /// Runs a direct TLS handshake. A client that sends only part of its hello holds no login slot (T8).
-    async fn direct_tls(&mut self) -> Result<ChannelBindings, Aborted> {
+    async fn accept_direct_tls(&mut self) -> Result<ChannelBindings, AbortReason> {
         // Before TLS there is no way to send an error.
-        self.admit_login(Step::Handshake).await.map_err(|Overloaded| Aborted::Lost)?;
+        self.admit_login(LoginStep::Handshake).await.map_err(|Overloaded| AbortReason::ConnectionLost)?;
         let hello = Box::pin(self.read_client_hello()).await?;
         let shared = self.shared.clone();
-        let (quota_key, accepted) = (self.admitted.quota_key(), async { Box::pin(self.accept(hello)).await });
-        shared.handshake(quota_key, accepted).await.unwrap_or(Err(Aborted::Lost))
+        let (quota_key, accepted) =
+            (self.admission_guard.quota_key(), async { Box::pin(self.accept_tls(hello)).await });
+        shared.run_handshake_when_admitted(quota_key, accepted).await.unwrap_or(Err(AbortReason::ConnectionLost))
     }
 
-    async fn read_client_hello(&mut self) -> Result<Box<StartHandshake<TcpStream>>, Aborted> {
+    async fn read_client_hello(&mut self) -> Result<Box<StartHandshake<TcpStream>>, AbortReason> {
         let stream = self.take_tcp()?;
         with_handshake_timeout(&self.shared, tls::read_client_hello(stream)).await
     }
 
-    fn take_tcp(&mut self) -> Result<TcpStream, Aborted> {
+    fn take_tcp(&mut self) -> Result<TcpStream, AbortReason> {
         match self.transport.take() {
             Some(Transport::Tcp(stream)) => Ok(stream),
-            _ => Err(Aborted::Lost),
+            _ => Err(AbortReason::ConnectionLost),
         }
     }
 
-    async fn accept(&mut self, hello: Box<StartHandshake<TcpStream>>) -> Result<ChannelBindings, Aborted> {
+    async fn accept_tls(&mut self, hello: Box<StartHandshake<TcpStream>>) -> Result<ChannelBindings, AbortReason> {
         let client_ca = self.client_ca(hello.client_hello().server_name());
         let (start, limit) = (Instant::now(), self.shared.limits.handshake_timeout);
         let accepted =
@@ -400,7 +407,8 @@ impl Negotiation {
         let (stream, bindings) = accepted?;
         self.shared.metrics.record_handshake(ResultLabel::Success);
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
-        let certificate_accounts = client_ca.map(|(host, ca)| ca.accounts(chain, &host)).unwrap_or_default();
+        let certificate_accounts =
+            client_ca.map(|(host, ca)| ca.authenticated_accounts(chain, &host)).unwrap_or_default();
         self.transport = Some(Transport::Tls(stream));
         self.set_tls_properties(certificate_accounts);
         Ok(bindings)
@@ -408,10 +416,10 @@ impl Negotiation {
 
     /// The virtual host that a handshake addresses and its client CA, if that host accepts client certificates.
     fn client_ca(&self, server_name: Option<&str>) -> Option<(String, crate::ClientCa)> {
-        let is_addressed = |host: &str| match (self.machine.host(), server_name) {
+        let is_addressed = |host: &str| match (self.state_machine.host(), server_name) {
             (Some(addressed), _) => addressed.as_str() == host,
             (None, Some(name)) => tls::certificates::server_name(host).eq_ignore_ascii_case(name),
-            (None, None) => self.shared.offer().hosts.first().is_some_and(|first| first == host),
+            (None, None) => self.shared.feature_offer().hosts.first().is_some_and(|first| first == host),
         };
         self.shared
             .client_cas
@@ -421,27 +429,29 @@ impl Negotiation {
             .map(|(host, ca)| (host.clone(), ca.clone()))
     }
 
-    async fn register(&mut self, mut stanza: Envelope) -> Result<Envelope, Aborted> {
+    async fn register(&mut self, mut stanza: Envelope) -> Result<Envelope, AbortReason> {
         self.flush().await?;
         // The state machine has checked that any `to` names the stream's host.
-        let host = self.machine.host().cloned().ok_or(Aborted::Lost)?;
+        let host = self.state_machine.host().cloned().ok_or(AbortReason::ConnectionLost)?;
         let account = requested_account(&host, &stanza).unwrap_or(host);
-        self.admit_login(Step::Authenticate).await.map_err(|Overloaded| Aborted::Failed(overload_error()))?;
+        self.admit_login(LoginStep::Authenticate).await.map_err(|Overloaded| AbortReason::Failed(overload_error()))?;
         let preauth = stanza.payload_element().ok().flatten().filter(|payload| payload.is(ns::PREAUTH, "preauth"));
         let is_set = stanza.kind == StanzaType::Iq(IqType::Set) && preauth.is_none();
         if let (true, Some(invitation), Ok(Some(query))) = (is_set, &self.invitation, stanza.payload_element()) {
             stanza.content = query.with_child(Element::clone(invitation)).to_bytes(ns::CLIENT);
         }
-        if is_set && !self.admitted.begin_registration(Instant::now()) {
+        if is_set && !self.admission_guard.try_take_registration_quota(Instant::now()) {
             let text = "Too many accounts were registered from your address. Try again later.";
             let error = StanzaError::new(Condition::ResourceConstraint).with_text(text);
-            return stanza.error(&error).ok_or(Aborted::Lost);
+            return stanza.error(&error).ok_or(AbortReason::ConnectionLost);
         }
         let registered =
-            self.shared.login_queue.run(Step::Authenticate, self.shared.uplink.register(account, stanza)).await;
-        let answer = registered.map_err(|Overloaded| Aborted::Failed(overload_error()))?.ok_or(Aborted::Lost)?;
+            self.shared.login_queue.run(LoginStep::Authenticate, self.shared.uplink.register(account, stanza)).await;
+        let answer = registered
+            .map_err(|Overloaded| AbortReason::Failed(overload_error()))?
+            .ok_or(AbortReason::ConnectionLost)?;
         if is_set && answer.kind == StanzaType::Iq(IqType::Error) {
-            self.admitted.refund_registration(Instant::now());
+            self.admission_guard.refund_registration_quota(Instant::now());
         }
         if let Some(preauth) = preauth.filter(|_| !answer.kind.is_error()) {
             self.invitation = Some(Box::new(preauth));
@@ -460,17 +470,20 @@ fn overload_error() -> StreamError {
 }
 
 /// Runs one phase of a TLS handshake under the handshake timeout.
-async fn with_handshake_timeout<T>(shared: &Shared, part: impl Future<Output = io::Result<T>>) -> Result<T, Aborted> {
+async fn with_handshake_timeout<T>(
+    shared: &ManagerState,
+    part: impl Future<Output = io::Result<T>>,
+) -> Result<T, AbortReason> {
     match tokio::time::timeout(shared.limits.handshake_timeout, part).await {
         Ok(Ok(done)) => Ok(done),
         Ok(Err(error)) => {
             tracing::debug!(%error, "TLS handshake failed");
             shared.metrics.record_handshake(ResultLabel::Failure);
-            Err(Aborted::Lost)
+            Err(AbortReason::ConnectionLost)
         }
         Err(_) => {
             shared.metrics.record_limit(LimitLabel::Handshake);
-            Err(Aborted::Lost)
+            Err(AbortReason::ConnectionLost)
         }
     }
 }

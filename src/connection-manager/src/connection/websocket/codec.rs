@@ -14,20 +14,20 @@ use vesta_xmpp::stream_error::StreamCondition;
 /// Maximum payload of a control frame (RFC 6455 §5.5).
 const CONTROL_PAYLOAD_BYTES_MAX: u64 = 125;
 /// Pings are not answered while this many bytes are queued for a client that does not read.
-const PONG_BACKLOG_MAX: usize = 64 * 1024;
+const PONG_BACKLOG_BYTES_MAX: usize = 64 * 1024;
 
 /// The frame encoder and decoder of one connection. It does no I/O.
 #[derive(Debug, Default)]
 pub(super) struct Codec {
-    pub(super) message_limit: usize,
+    pub(super) message_bytes_max: usize,
     /// The received bytes of an incomplete frame.
     partial_frame: Vec<u8>,
     /// The fragments of a message, while one is incomplete.
     fragments: Option<Vec<u8>>,
     /// Decoded stream bytes that the reader has not consumed yet.
-    pub(super) decoded: Vec<u8>,
+    pub(super) decoded_input: Vec<u8>,
     /// Frames to send, of which `sent_bytes` are written.
-    pub(super) encoded: Vec<u8>,
+    pub(super) encoded_output: Vec<u8>,
     pub(super) sent_bytes: usize,
     /// The code for our close frame, set when the input has ended. Further input is discarded.
     pub(super) close_code: Option<CloseCode>,
@@ -47,8 +47,8 @@ fn protocol_error() -> Violation {
 }
 
 impl Codec {
-    pub(super) fn new(message_limit: usize) -> Self {
-        Self { message_limit, ..Self::default() }
+    pub(super) fn new(message_bytes_max: usize) -> Self {
+        Self { message_bytes_max, ..Self::default() }
     }
 
     pub(super) fn receive(&mut self, bytes: &mut [u8]) {
@@ -99,14 +99,14 @@ impl Codec {
             }
             (OpCode::Control(control), fragments) => {
                 self.fragments = fragments;
-                if control == Control::Ping && self.encoded.len() < PONG_BACKLOG_MAX {
+                if control == Control::Ping && self.encoded_output.len() < PONG_BACKLOG_BYTES_MAX {
                     self.send(OpCode::Control(Control::Pong), payload);
                 }
             }
         }
         // Frames without XML become whitespace, so that they reset the idle timer and count against the byte rate limit.
         let overhead = if matches!(header.opcode, OpCode::Control(_)) { end } else { start };
-        self.decoded.resize(self.decoded.len() + overhead, b' ');
+        self.decoded_input.resize(self.decoded_input.len() + overhead, b' ');
         Ok(Some(end))
     }
 
@@ -121,21 +121,21 @@ impl Codec {
         };
         let mask = header.mask.filter(|_| is_valid && !(header.rsv1 || header.rsv2 || header.rsv3));
         let buffered = self.fragments.as_ref().map_or(0, Vec::len);
-        if matches!(header.opcode, OpCode::Data(_)) && length > self.message_limit.saturating_sub(buffered) as u64 {
-            let text = format!("the message is larger than {} bytes", self.message_limit);
+        if matches!(header.opcode, OpCode::Data(_)) && length > self.message_bytes_max.saturating_sub(buffered) as u64 {
+            let text = format!("the message is larger than {} bytes", self.message_bytes_max);
             return Err(violation(CloseCode::Size, StreamCondition::PolicyViolation, &text));
         }
         mask.ok_or_else(protocol_error)
     }
 
     fn decode_message(&mut self, message: &[u8]) -> Result<(), Violation> {
-        framing::read_message(message, &mut self.decoded).map_err(|error| (CloseCode::Normal, error))
+        framing::read_message(message, &mut self.decoded_input).map_err(|error| (CloseCode::Normal, error))
     }
 
     /// Encodes the complete XML stream parts at the start of `bytes` as frames, and returns the number of bytes consumed.
     pub(super) fn encode(&mut self, bytes: &[u8]) -> usize {
         let (mut rest, mut document) = (bytes, Vec::new());
-        self.encoded.reserve(bytes.len() + bytes.len() / 4 + 32);
+        self.encoded_output.reserve(bytes.len() + bytes.len() / 4 + 32);
         while let Some(part) = framing::next_part(&mut rest) {
             // RFC 7395 §3.8: pings replace whitespace keepalives.
             let opcode =
@@ -150,8 +150,8 @@ impl Codec {
     fn send(&mut self, opcode: OpCode, payload: &[u8]) {
         if !self.has_sent_close {
             let header = FrameHeader { opcode, ..FrameHeader::default() };
-            header.format(payload.len() as u64, &mut self.encoded).expect("writing to a vector cannot fail");
-            self.encoded.extend_from_slice(payload);
+            header.format(payload.len() as u64, &mut self.encoded_output).expect("writing to a vector cannot fail");
+            self.encoded_output.extend_from_slice(payload);
         }
     }
 
@@ -190,8 +190,8 @@ mod tests {
         for size in 1..=bytes.len() {
             let mut codec = codec();
             bytes.clone().chunks_mut(size).for_each(|chunk| codec.receive(chunk));
-            assert_eq!(codec.decoded.trim_ascii(), b"<a>text</a>      <b/>");
-            assert_eq!(codec.encoded, b"\x8a\x02hi");
+            assert_eq!(codec.decoded_input.trim_ascii(), b"<a>text</a>      <b/>");
+            assert_eq!(codec.encoded_output, b"\x8a\x02hi");
             assert_eq!((codec.partial_frame.capacity(), codec.fragments, codec.close_code), (0, None, None));
         }
     }
@@ -218,6 +218,6 @@ mod tests {
     fn keepalive_becomes_a_ping() {
         let mut codec = codec();
         assert_eq!(codec.encode(b" <iq/>"), 6);
-        assert_eq!(codec.encoded, b"\x89\x00\x81\x1b<iq xmlns='jabber:client'/>");
+        assert_eq!(codec.encoded_output, b"\x89\x00\x81\x1b<iq xmlns='jabber:client'/>");
     }
 }

@@ -32,11 +32,11 @@ impl WebSocket {
     }
 
     pub(super) fn set_message_limit(&mut self, bytes: usize) {
-        self.codec.message_limit = bytes;
+        self.codec.message_bytes_max = bytes;
     }
 
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let Codec { encoded, sent_bytes, .. } = &mut self.codec;
+        let Codec { encoded_output: encoded, sent_bytes, .. } = &mut self.codec;
         while *sent_bytes < encoded.len() {
             match ready!(Pin::new(&mut self.inner).poll_write(cx, &encoded[*sent_bytes..]))? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
@@ -53,16 +53,16 @@ impl AsyncRead for WebSocket {
         let this = self.get_mut();
         loop {
             // Flush pongs and the reply to a close frame, without blocking the read.
-            if !this.codec.encoded.is_empty()
+            if !this.codec.encoded_output.is_empty()
                 && let Poll::Ready(Err(error)) = Pin::new(&mut *this).poll_flush(cx)
             {
                 return Poll::Ready(Err(error));
             }
             let codec = &mut this.codec;
-            if !codec.decoded.is_empty() {
-                let count = codec.decoded.len().min(buffer.remaining());
-                buffer.put_slice(&codec.decoded[..count]);
-                codec.decoded = codec.decoded[count..].to_vec();
+            if !codec.decoded_input.is_empty() {
+                let count = codec.decoded_input.len().min(buffer.remaining());
+                buffer.put_slice(&codec.decoded_input[..count]);
+                codec.decoded_input = codec.decoded_input[count..].to_vec();
                 return Poll::Ready(Ok(()));
             }
             if let Some(error) = codec.error.take() {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::task::Poll;
 
 use vesta_wire::Sequence;
-use vesta_wire::attach::{self, EndReason, Inbound};
+use vesta_wire::attach::{self, EndReason, InboundEvent};
 use vesta_xmpp::management::{self, Command, Resumable};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, StreamError};
@@ -17,15 +17,16 @@ use crate::uplink::resumption;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ResumptionConfig {
     /// The resumption timeout in seconds, from the loss of the connection. 0 disables resumption.
-    pub(crate) seconds: u32,
+    pub(crate) timeout_seconds: u32,
     /// The preferred address for resumption, if any.
     pub(crate) location: Option<String>,
 }
 
 impl ResumptionConfig {
     /// The resumption timeout in seconds to grant for an `<enable/>` with these attributes. `None` if resumption is not granted.
-    fn grant(&self, resume: bool, max: Option<u32>) -> Option<u32> {
-        Some(max.map_or(self.seconds, |max| max.min(self.seconds))).filter(|seconds| resume && *seconds > 0)
+    fn granted_timeout_seconds(&self, resume: bool, max: Option<u32>) -> Option<u32> {
+        Some(max.map_or(self.timeout_seconds, |max| max.min(self.timeout_seconds)))
+            .filter(|seconds| resume && *seconds > 0)
     }
 }
 
@@ -45,10 +46,12 @@ impl Session {
     ) -> Result<(), StreamError> {
         let mut state = self.state.lock();
         let state = &mut *state;
-        let (accepted, has_unaccepted) = (state.window.accepted(), state.window.len() > 0);
-        match (command, &mut state.management) {
+        let (accepted, has_unaccepted) =
+            (state.inbound_window.last_accepted_sequence(), state.inbound_window.len() > 0);
+        match (command, &mut state.stream_management) {
             (Command::Enable { resume, max }, None) => {
-                if state.enable(self, config.grant(*resume, *max), config).is_none() {
+                if state.enable_stream_management(self, config.granted_timeout_seconds(*resume, *max), config).is_none()
+                {
                     state.outgoing.push(|out| management::write_enabled(out, None));
                 }
             }
@@ -57,8 +60,8 @@ impl Session {
                 state.outgoing.push(|out| management::write_answer(out, handled));
             }
             (Command::Answer { handled }, Some(management)) => {
-                management.handle_ack(*handled, state.received)?;
-                state.delivered = management.acknowledged();
+                management.handle_ack(*handled, state.last_received_sequence)?;
+                state.last_delivered_sequence = management.last_acked_sequence();
                 state.send_pending(self);
             }
             (Command::Enable { .. }, Some(_)) | (Command::Resume { .. }, _) | (_, None) => {
@@ -79,42 +82,45 @@ impl Session {
     ) -> Element {
         let resumable = {
             let mut state = self.state.lock();
-            if state.received != Sequence(0) || state.management.is_some() {
-                return management::failed(Condition::UnexpectedRequest, None);
+            if state.last_received_sequence != Sequence(0) || state.stream_management.is_some() {
+                return management::failed_element(Condition::UnexpectedRequest, None);
             }
-            let resumable = state.enable(self, config.grant(resume, max), config);
-            state.management.iter_mut().for_each(|management| management.is_inline = true);
+            let resumable = state.enable_stream_management(self, config.granted_timeout_seconds(resume, max), config);
+            state.stream_management.iter_mut().for_each(|management| management.is_inline = true);
             resumable
         };
         std::future::poll_fn(|cx| {
             self.register_waker(cx);
             let state = self.state.lock();
-            let is_waiting =
-                state.is_writable() && state.management.as_ref().is_some_and(|management| management.is_enabling());
+            let is_waiting = state.is_writable()
+                && state.stream_management.as_ref().is_some_and(|management| management.is_enabling());
             if is_waiting { Poll::Pending } else { Poll::Ready(()) }
         })
         .await;
-        management::enabled(resumable.as_ref())
+        management::enabled_element(resumable.as_ref())
     }
 
     /// Appends a final ack with the number of handled stanzas, if the client enabled stream management.
     pub(crate) fn write_final_ack(&self, out: &mut Vec<u8>) {
         let state = self.state.lock();
-        if let Some(management) = &state.management {
-            management::write_answer(out, management.handled(state.window.accepted()));
+        if let Some(management) = &state.stream_management {
+            management::write_answer(out, management.handled_count(state.inbound_window.last_accepted_sequence()));
         }
     }
 
     /// Called at each sweep: requests an ack for unacked stanzas, and stops waiting for a client that sends none.
     pub(crate) fn sweep_acks(self: &Arc<Self>) {
         let mut state = self.state.lock();
-        if let Some(management) = state.management.as_mut().filter(|management| management.has_backlog()) {
+        if let Some(management) = state.stream_management.as_mut().filter(|management| management.has_backlog()) {
             management.count_stalled_sweep();
             state.send_pending(self);
         }
-        let received = state.received;
+        let received = state.last_received_sequence;
         if state.is_writable()
-            && state.management.as_mut().is_some_and(|management| management.should_request_ack_at_sweep(received))
+            && state
+                .stream_management
+                .as_mut()
+                .is_some_and(|management| management.should_request_ack_at_sweep(received))
         {
             state.outgoing.push(management::write_request);
             state.wake();
@@ -129,7 +135,8 @@ impl Session {
     /// Whether a detached session is long past its resumption timeout.
     pub(crate) fn is_past_expiry_grace(&self, now_s: u32) -> bool {
         let state = self.state.lock();
-        let seconds = state.management.as_ref().and_then(|management| management.resumption_timeout_s()).unwrap_or(0);
+        let seconds =
+            state.stream_management.as_ref().and_then(|management| management.resumption_timeout_s()).unwrap_or(0);
         matches!(state.phase, Phase::Detached { .. })
             && self.idle_seconds(now_s) > seconds.saturating_add(EXPIRY_GRACE_SECONDS)
     }
@@ -138,25 +145,31 @@ impl Session {
 impl State {
     /// Enables stream management. A resumable client gets `<enabled/>` only once the router has recorded the session as resumable. Until
     /// then all other output is buffered, so that both sides count from the same position.
-    fn enable(
+    fn enable_stream_management(
         &mut self,
         session: &Arc<Session>,
         timeout_s: Option<u32>,
         config: &ResumptionConfig,
     ) -> Option<Resumable> {
-        let sequence = self.window.last();
+        let sequence = self.inbound_window.last_sequence();
         let Some(max) = timeout_s else {
-            self.management = Some(Box::new(StreamManagement::new(sequence, self.received, Resumption::Never)));
+            self.stream_management =
+                Some(Box::new(StreamManagement::new(sequence, self.last_received_sequence, Resumption::Never)));
             return None;
         };
-        let (id, digest) = resumption::issue(session.id);
+        let (id, secret_digest) = resumption::issue_id(session.id);
         let resumable = Resumable { id, max, location: config.location.clone() };
         // The `Resumable` frame gets the next sequence number.
         let sequence = Sequence(sequence.0 + 1);
         let resumption = Resumption::Requested(sequence, Box::new(resumable.clone()));
-        self.management = Some(Box::new(StreamManagement::new(sequence, self.received, resumption)));
+        self.stream_management =
+            Some(Box::new(StreamManagement::new(sequence, self.last_received_sequence, resumption)));
         self.outgoing.set_barrier();
-        self.window.push(Inbound::Resumable(attach::Resumable { digest, seconds: max, sent_before: self.received }));
+        self.inbound_window.push(InboundEvent::Resumable(attach::ResumptionParameters {
+            secret_digest,
+            timeout_seconds: max,
+            sent_before_enable: self.last_received_sequence,
+        }));
         self.send_pending(session);
         Some(resumable)
     }
@@ -166,10 +179,10 @@ impl State {
         if self.phase != Phase::Live {
             return;
         }
-        let (accepted, has_unaccepted) = (self.window.accepted(), self.window.len() > 0);
-        let Some(management) = &mut self.management else { return };
+        let (accepted, has_unaccepted) = (self.inbound_window.last_accepted_sequence(), self.inbound_window.len() > 0);
+        let Some(management) = &mut self.stream_management else { return };
         let granted = management.take_resumption_grant(accepted);
-        let handled = management.handle_accepted(accepted, has_unaccepted);
+        let handled = management.handle_router_ack(accepted, has_unaccepted);
         if granted.is_none() && handled.is_none() {
             return;
         }
@@ -190,18 +203,18 @@ impl State {
     /// Whether the client may resume the session after its connection ends for `reason`. A session that the client closed, or that the
     /// server closed because of the client's input, cannot be resumed.
     pub(super) fn is_resumable_after(&self, reason: EndReason) -> bool {
-        let management = self.management.as_ref();
+        let management = self.stream_management.as_ref();
         matches!(reason, EndReason::Lost | EndReason::Draining)
             && management.is_some_and(|management| management.resumption_timeout_s().is_some())
     }
 
     /// Whether unacked stanzas remain to be sent to a new leader, which restores its outbox from them.
     pub(super) fn is_restoring(&self) -> bool {
-        self.management.as_ref().is_some_and(|management| management.is_restoring())
+        self.stream_management.as_ref().is_some_and(|management| management.is_restoring())
     }
 
     /// The next chunk of unacked stanzas to restore.
     pub(super) fn next_restore_chunk(&mut self) -> Option<(Sequence, Vec<Arc<Envelope>>)> {
-        self.management.as_mut()?.next_restore_chunk()
+        self.stream_management.as_mut()?.next_restore_chunk()
     }
 }

@@ -19,7 +19,9 @@ use std::task::{Context, Waker};
 
 use parking_lot::Mutex;
 use vesta_telemetry::Histogram;
-use vesta_wire::attach::{Announced, BoundSession, EndReason, Inbound, ResumedSession, Target, ToRouter};
+use vesta_wire::attach::{
+    AnnounceOutcome, BoundSession, DeliveryTarget, EndReason, InboundEvent, ResumedSession, ToRouter,
+};
 use vesta_wire::high_water::BroadcastEntry;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId, Term};
 use vesta_xmpp::management::{self, Counters};
@@ -28,10 +30,10 @@ use vesta_xmpp::{Envelope, FullJid, MessageType, StanzaType, StreamError};
 
 use super::link::{ReserveError, RouterLink};
 use super::management::{Resumption, StreamManagement};
-use super::outgoing::{Batch, Outgoing, OutgoingLimits};
+use super::outgoing::{Batch, OutgoingLimits, OutgoingQueue};
 use super::window::Window;
 pub(crate) use managed::ResumptionConfig;
-use received::ReceivedTracker;
+use received::ReceivedMessageTracker;
 
 /// A bound session, shared by its connection's task and the link tasks.
 #[derive(Debug)]
@@ -43,7 +45,7 @@ pub(crate) struct Session {
     /// The session's full JID.
     pub(crate) jid: FullJid,
     /// The stream's id, once the connection has taken over the session.
-    stream: AtomicU64,
+    stream_id: AtomicU64,
     /// When the client last sent data, in seconds of the manager's clock.
     last_contact_s: AtomicU32,
     state: Mutex<State>,
@@ -52,15 +54,15 @@ pub(crate) struct Session {
 #[derive(Debug, Default)]
 struct State {
     attachment: Attachment,
-    window: Window,
-    outgoing: Outgoing,
+    inbound_window: Window,
+    outgoing: OutgoingQueue,
     /// The last frame received from a router.
-    received: Sequence,
-    received_messages: ReceivedTracker,
+    last_received_sequence: Sequence,
+    received_messages: ReceivedMessageTracker,
     /// The last frame delivered to the client: acknowledged by it or, without XEP-0198, written to its socket.
-    delivered: Sequence,
+    last_delivered_sequence: Sequence,
     /// The last frame reported to the router as delivered.
-    reported_delivered: Sequence,
+    last_reported_delivery: Sequence,
     /// Wakes the connection's task.
     waker: Option<Waker>,
     /// The reason and error that end the connection. Set once.
@@ -69,10 +71,10 @@ struct State {
     /// When the last whitespace keepalive was sent, in seconds of the manager's clock.
     last_ping_s: u32,
     /// The XEP-0198 state, once the client has enabled stream management.
-    management: Option<Box<StreamManagement>>,
+    stream_management: Option<Box<StreamManagement>>,
     activity: Activity,
     /// Whether to wake the connection's task when the router next accepts an event.
-    wakes_on_accept: bool,
+    wakes_on_router_ack: bool,
 }
 
 /// The client's state (XEP-0352), and whether the router knows it.
@@ -96,7 +98,7 @@ pub(super) enum Attachment {
     #[default]
     Detached,
     /// The session will be announced to this term's leader as soon as this link has capacity.
-    ToAnnounce(Box<(Arc<RouterLink>, Term)>),
+    PendingAnnouncement(Box<(Arc<RouterLink>, Term)>),
     /// The session has been announced to this term's leader. The client's frames stay queued until the leader answers.
     Announced(Box<(Arc<RouterLink>, Term)>),
     /// The leader knows the session, and frames are exchanged over this link.
@@ -107,7 +109,7 @@ impl Attachment {
     fn link(&self) -> Option<&Arc<RouterLink>> {
         match self {
             Attachment::Detached => None,
-            Attachment::ToAnnounce(to) | Attachment::Announced(to) => Some(&to.0),
+            Attachment::PendingAnnouncement(to) | Attachment::Announced(to) => Some(&to.0),
             Attachment::Attached(link) => Some(link),
         }
     }
@@ -116,7 +118,7 @@ impl Attachment {
     /// session's announcement, so frames still in flight from another leader would collide with those numbers.
     fn accepts_frames_from(&self, link: &Arc<RouterLink>, term: Term) -> bool {
         match self {
-            Attachment::Detached | Attachment::ToAnnounce(_) => true,
+            Attachment::Detached | Attachment::PendingAnnouncement(_) => true,
             Attachment::Announced(to) => to.1 == term,
             Attachment::Attached(current) => Arc::ptr_eq(current, link),
         }
@@ -149,7 +151,7 @@ pub(crate) struct CloseCause {
 
 /// The outcome of delivering a frame to a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Delivery {
+pub(super) enum DeliveryOutcome {
     /// The frame is queued for the client.
     Queued,
     /// The frame is a duplicate, or belongs to another epoch of the session.
@@ -159,11 +161,11 @@ pub(super) enum Delivery {
     /// The session has since been announced to another leader, which must send the frame.
     Refused,
     /// An earlier frame is missing.
-    Gap,
+    SequenceGap,
     /// The client reads too slowly: its stream ends.
     Overflow {
         /// Whether the frame is kept for delivery after resumption.
-        is_kept: bool,
+        is_kept_for_resumption: bool,
     },
 }
 
@@ -171,13 +173,13 @@ pub(super) enum Delivery {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct QueueSizes {
     /// Stanzas that no router has accepted.
-    pub(crate) unaccepted: usize,
+    pub(crate) unaccepted_stanzas: usize,
     /// Bytes to be written to the client.
     pub(crate) outgoing_bytes: usize,
     /// The stanzas in those bytes.
     pub(crate) outgoing_stanzas: usize,
     /// 1 for a detached session and otherwise 0, so that the sum counts detached sessions.
-    pub(crate) detached: usize,
+    pub(crate) detached_sessions: usize,
 }
 
 /// Handlers for frames from routers.
@@ -188,29 +190,32 @@ impl Session {
     }
 
     /// Creates a session that `link`'s router has resumed on a new stream.
-    pub(super) fn resumed(resumed: ResumedSession, link: &Arc<RouterLink>, now_s: u32) -> Arc<Self> {
+    pub(super) fn from_resumed(resumed: ResumedSession, link: &Arc<RouterLink>, now_s: u32) -> Arc<Self> {
         let ResumedSession {
-            bound,
-            seconds,
-            accepted,
-            received_before,
-            delivered,
-            sent_before,
+            bound_session,
+            resumption_timeout_seconds,
+            last_accepted,
+            received_before_enable,
+            last_delivered: delivered,
+            sent_before_enable,
             received_messages,
             high_water_marks,
         } = resumed;
-        let counters = Counters::new(received_before.0, sent_before.0).with_acknowledged(delivered.0);
+        let counters = Counters::new(received_before_enable.0, sent_before_enable.0).with_acknowledged(delivered.0);
         let state = State {
             attachment: Attachment::Attached(link.clone()),
-            window: Window::from(accepted),
-            received: delivered,
-            received_messages: ReceivedTracker::new(received_messages, high_water_marks),
-            delivered,
-            reported_delivered: delivered,
-            management: Some(Box::new(StreamManagement::with_counters(counters, Resumption::Granted(seconds)))),
+            inbound_window: Window::starting_after(last_accepted),
+            last_received_sequence: delivered,
+            received_messages: ReceivedMessageTracker::new(received_messages, high_water_marks),
+            last_delivered_sequence: delivered,
+            last_reported_delivery: delivered,
+            stream_management: Some(Box::new(StreamManagement::with_counters(
+                counters,
+                Resumption::Granted(resumption_timeout_seconds),
+            ))),
             ..State::default()
         };
-        Self::with_state(bound, state, now_s)
+        Self::with_state(bound_session, state, now_s)
     }
 
     fn with_state(bound: BoundSession, state: State, now_s: u32) -> Arc<Self> {
@@ -218,7 +223,7 @@ impl Session {
             id: bound.session,
             epoch: bound.epoch,
             jid: bound.jid,
-            stream: AtomicU64::new(0),
+            stream_id: AtomicU64::new(0),
             last_contact_s: AtomicU32::new(now_s),
             state: Mutex::new(state),
         })
@@ -228,29 +233,30 @@ impl Session {
     pub(super) fn deliver(
         &self,
         (link, term): (&Arc<RouterLink>, Term),
-        target: &Target,
+        target: &DeliveryTarget,
         (stanza, entry): (&Arc<Envelope>, Option<BroadcastEntry>),
         limits: OutgoingLimits,
         write: impl FnOnce(&mut Vec<u8>),
-    ) -> Delivery {
+    ) -> DeliveryOutcome {
         let mut state = self.state.lock();
         if target.epoch != self.epoch {
-            return Delivery::Ignored;
+            return DeliveryOutcome::Ignored;
         }
         if !state.accepts_frames() {
-            return Delivery::SessionEnded;
+            return DeliveryOutcome::SessionEnded;
         }
         if !state.attachment.accepts_frames_from(link, term) {
-            return Delivery::Refused;
+            return DeliveryOutcome::Refused;
         }
-        if target.sequence <= state.received {
+        if target.sequence <= state.last_received_sequence {
             // The router missed our ack, so send it again.
-            state.reported_delivered = Sequence(state.reported_delivered.0.min(target.sequence.0.saturating_sub(1)));
-            return Delivery::Ignored;
+            state.last_reported_delivery =
+                Sequence(state.last_reported_delivery.0.min(target.sequence.0.saturating_sub(1)));
+            return DeliveryOutcome::Ignored;
         }
-        if target.sequence.0 != state.received.0 + 1 {
+        if target.sequence.0 != state.last_received_sequence.0 + 1 {
             let is_attached = matches!(state.attachment, Attachment::Attached(_));
-            return if is_attached { Delivery::Gap } else { Delivery::Refused };
+            return if is_attached { DeliveryOutcome::SequenceGap } else { DeliveryOutcome::Refused };
         }
         let is_written = state.is_writable();
         let overflows = is_written && !state.outgoing.has_capacity(limits);
@@ -259,32 +265,32 @@ impl Session {
             let error = StreamError::new(StreamCondition::ResourceConstraint).with_text("The client reads too slowly.");
             state.end_with(EndReason::Lost, error);
             if !state.accepts_frames() {
-                return Delivery::Overflow { is_kept: false };
+                return DeliveryOutcome::Overflow { is_kept_for_resumption: false };
             }
         }
         if is_written && !overflows {
             state.outgoing.push(write);
             state.wake();
         }
-        if let Some(management) = &mut state.management {
+        if let Some(management) = &mut state.stream_management {
             management.push_unacked(stanza.clone());
             if is_written && !overflows && management.should_request_ack_mid_batch(target.sequence) {
                 state.outgoing.push(management::write_request);
             }
         }
         if stanza.kind == StanzaType::Message(MessageType::Error) {
-            state.window.fail_trace(stanza);
+            state.inbound_window.fail_trace(stanza);
         }
-        state.received = target.sequence;
+        state.last_received_sequence = target.sequence;
         state.received_messages.record(stanza, entry);
-        if overflows { Delivery::Overflow { is_kept: true } } else { Delivery::Queued }
+        if overflows { DeliveryOutcome::Overflow { is_kept_for_resumption: true } } else { DeliveryOutcome::Queued }
     }
 
     /// Marks the client's input up to `sequence` as accepted. Returns whether this finishes the session.
     ///
     /// Does nothing unless the session is attached to `link`. A new leader expects every frame after the last accepted one that the
     /// session announced. A late ack from the old leader would drop some of those frames before they are retransmitted.
-    pub(super) fn accept(
+    pub(super) fn mark_accepted_up_to(
         self: &Arc<Self>,
         epoch: Epoch,
         sequence: Sequence,
@@ -296,23 +302,23 @@ impl Session {
         if epoch != self.epoch || !is_attached {
             return false;
         }
-        let was_full = !state.window.has_capacity();
-        state.window.end_traces(sequence, latency);
-        state.accept(sequence);
-        if was_full && state.window.has_capacity() {
+        let was_full = !state.inbound_window.has_capacity();
+        state.inbound_window.end_traces(sequence, latency);
+        state.mark_accepted_up_to(sequence);
+        if was_full && state.inbound_window.has_capacity() {
             state.wake();
         }
-        if state.window.has_unsent() {
+        if state.inbound_window.has_unsent() {
             state.send_pending(self);
         }
-        state.phase == Phase::Ended && state.window.len() == 0
+        state.phase == Phase::Ended && state.inbound_window.len() == 0
     }
 
     /// Handles the router's answer to an announcement. Returns whether this finishes the session.
     pub(super) fn handle_announce_reply(
         self: &Arc<Self>,
         epoch: Epoch,
-        outcome: Announced,
+        outcome: AnnounceOutcome,
         link: &Arc<RouterLink>,
         latency: &Histogram,
     ) -> bool {
@@ -322,13 +328,13 @@ impl Session {
             return false;
         }
         match outcome {
-            Announced::Continues { accepted, needs_restore, .. } => {
-                state.window.end_traces(accepted, latency);
-                state.accept(accepted);
-                state.window.rewind();
-                state.reported_delivered = Sequence(0);
-                let received = state.received;
-                if let Some(management) = &mut state.management {
+            AnnounceOutcome::Continues { last_accepted, needs_restore, .. } => {
+                state.inbound_window.end_traces(last_accepted, latency);
+                state.mark_accepted_up_to(last_accepted);
+                state.inbound_window.rewind();
+                state.last_reported_delivery = Sequence(0);
+                let received = state.last_received_sequence;
+                if let Some(management) = &mut state.stream_management {
                     management.schedule_restore(needs_restore.then_some(received));
                 }
                 if state.activity == Activity::Inactive {
@@ -340,14 +346,14 @@ impl Session {
                 state.attachment = Attachment::Attached(link.clone());
                 state.send_pending(self);
                 state.wake();
-                state.phase == Phase::Ended && state.window.len() == 0
+                state.phase == Phase::Ended && state.inbound_window.len() == 0
             }
-            Announced::Unknown => {
-                let error = StreamError::new(StreamCondition::Reset).with_text("the session was lost");
+            AnnounceOutcome::Unknown => {
+                let error = StreamError::new(StreamCondition::Reset).with_text("The session was lost.");
                 state.mark_removed(EndReason::Lost, error);
                 true
             }
-            Announced::NotLeader(_) => {
+            AnnounceOutcome::NotLeader(_) => {
                 state.attachment = Attachment::Detached;
                 false
             }
@@ -374,7 +380,7 @@ impl Session {
             return;
         };
         if force || !state.attachment.link().is_some_and(|current| Arc::ptr_eq(current, &link)) {
-            state.attachment = Attachment::ToAnnounce(Box::new((link, term)));
+            state.attachment = Attachment::PendingAnnouncement(Box::new((link, term)));
             state.send_pending(self);
         }
     }
@@ -388,32 +394,32 @@ impl Session {
 /// Methods called by the connection's task.
 impl Session {
     /// Assigns the session to `stream`.
-    pub(crate) fn set_stream(&self, stream: StreamId) {
-        self.stream.store(stream.0, Ordering::Relaxed);
+    pub(crate) fn set_stream_id(&self, stream: StreamId) {
+        self.stream_id.store(stream.0, Ordering::Relaxed);
     }
 
     /// Queues an event from the client for the router, and returns its sequence number.
-    pub(crate) fn submit(self: &Arc<Self>, event: Inbound) -> Sequence {
+    pub(crate) fn submit(self: &Arc<Self>, event: InboundEvent) -> Sequence {
         let mut state = self.state.lock();
         if state.phase == Phase::Live {
-            state.window.push(event);
+            state.inbound_window.push(event);
             state.send_pending(self);
         }
-        state.window.last()
+        state.inbound_window.last_sequence()
     }
 
     /// Handles the end of the connection, and tells the router if it does not know yet. Returns whether this finishes the session.
     pub(super) fn end(self: &Arc<Self>, reason: EndReason) -> bool {
         let mut state = self.state.lock();
         state.waker = None;
-        state.outgoing = Outgoing::default();
+        state.outgoing = OutgoingQueue::default();
         if state.phase == Phase::Live {
             let reason = state.close_cause.as_ref().map_or(reason, |cause| cause.reason);
             if state.is_resumable_after(reason) {
                 state.phase = Phase::Detached { is_reported: false };
             } else {
-                state.management = None;
-                state.window.push(Inbound::Ended(reason));
+                state.stream_management = None;
+                state.inbound_window.push(InboundEvent::Ended(reason));
                 state.phase = Phase::Ended;
             }
             state.send_pending(self);
@@ -426,7 +432,7 @@ impl Session {
     /// It drains the output itself.
     pub(crate) fn may_read(&self, outgoing_bytes: usize) -> bool {
         let state = self.state.lock();
-        state.has_read_capacity() && state.outgoing.bytes() < outgoing_bytes
+        state.has_read_capacity() && state.outgoing.byte_count() < outgoing_bytes
     }
 
     /// Registers the task's waker for the session's next event.
@@ -440,20 +446,21 @@ impl Session {
     /// Takes all output that is ready to be written.
     pub(crate) fn take_outgoing(&self) -> Option<Batch> {
         let mut state = self.state.lock();
-        let last = state.received;
-        if state.management.as_mut().is_some_and(|management| management.should_request_ack(last)) {
+        let last_sequence = state.last_received_sequence;
+        if state.stream_management.as_mut().is_some_and(|management| management.should_request_ack(last_sequence)) {
             state.outgoing.push(management::write_request);
         }
         let bytes = state.outgoing.take()?;
-        Some(Batch { bytes, last })
+        Some(Batch { bytes, last_sequence })
     }
 
     /// Records that a batch was written, and reports the delivery to the router.
     pub(crate) fn mark_written(self: &Arc<Self>, last: Sequence) {
         let mut state = self.state.lock();
         state.outgoing.mark_written();
-        let confirmed = state.management.as_ref().map_or(last, |management| last.min(management.acknowledged()));
-        state.delivered = state.delivered.max(confirmed);
+        let confirmed =
+            state.stream_management.as_ref().map_or(last, |management| last.min(management.last_acked_sequence()));
+        state.last_delivered_sequence = state.last_delivered_sequence.max(confirmed);
         state.send_pending(self);
     }
 
@@ -470,7 +477,7 @@ impl Session {
     /// Whether this manager is done with the session: the router has accepted its end, or has resumed it elsewhere.
     pub(crate) fn is_finished(&self) -> bool {
         let state = self.state.lock();
-        state.phase == Phase::Removed || state.phase == Phase::Ended && state.window.len() == 0
+        state.phase == Phase::Removed || state.phase == Phase::Ended && state.inbound_window.len() == 0
     }
 
     /// Asks the connection to end. The first caller's reason and error win.
@@ -491,7 +498,7 @@ impl Session {
     /// Sends a whitespace keepalive, unless output is already queued or one was sent less than `every_s` ago.
     pub(crate) fn ping(&self, now_s: u32, every_s: u32) {
         let mut state = self.state.lock();
-        let is_quiet = state.outgoing.bytes() == 0;
+        let is_quiet = state.outgoing.byte_count() == 0;
         if is_quiet && state.phase == Phase::Live && now_s.saturating_sub(state.last_ping_s) >= every_s {
             state.last_ping_s = now_s;
             state.outgoing.push(|out| out.push(b' '));
@@ -502,12 +509,12 @@ impl Session {
     /// The queue sizes in both directions.
     pub(crate) fn queue_sizes(&self) -> QueueSizes {
         let state = self.state.lock();
-        let detached = usize::from(matches!(state.phase, Phase::Detached { .. }));
+        let detached_sessions = usize::from(matches!(state.phase, Phase::Detached { .. }));
         QueueSizes {
-            unaccepted: state.window.len(),
-            outgoing_bytes: state.outgoing.bytes(),
-            outgoing_stanzas: state.outgoing.stanzas(),
-            detached,
+            unaccepted_stanzas: state.inbound_window.len(),
+            outgoing_bytes: state.outgoing.byte_count(),
+            outgoing_stanzas: state.outgoing.stanza_count(),
+            detached_sessions,
         }
     }
 }
@@ -520,12 +527,12 @@ impl State {
     }
 
     /// Marks the client's input up to `sequence` as accepted.
-    fn accept(&mut self, sequence: Sequence) {
-        let before = self.window.accepted();
-        self.window.accept(sequence);
-        if self.window.accepted() > before {
+    fn mark_accepted_up_to(&mut self, sequence: Sequence) {
+        let before = self.inbound_window.last_accepted_sequence();
+        self.inbound_window.mark_accepted_up_to(sequence);
+        if self.inbound_window.last_accepted_sequence() > before {
             self.notify_accepted();
-            if std::mem::take(&mut self.wakes_on_accept) {
+            if std::mem::take(&mut self.wakes_on_router_ack) {
                 self.wake();
             }
         }
@@ -556,7 +563,7 @@ impl State {
     fn mark_removed(&mut self, reason: EndReason, error: StreamError) {
         self.phase = Phase::Removed;
         self.attachment = Attachment::Detached;
-        self.window.clear();
+        self.inbound_window.clear();
         self.end_with(reason, error);
     }
 
@@ -567,9 +574,9 @@ impl State {
         while self.has_pending_frame() {
             match link.try_reserve() {
                 Ok(permit) => permit.send(self.next_frame(session)),
-                Err(ReserveError::Full) => return link.queue_stalled(session),
+                Err(ReserveError::Full) => return link.queue_stalled_session(session),
                 // The link's task also detects the loss, and reattaches all its sessions.
-                Err(ReserveError::Lost) => return self.attachment = Attachment::Detached,
+                Err(ReserveError::LinkLost) => return self.attachment = Attachment::Detached,
             }
         }
     }
@@ -577,19 +584,19 @@ impl State {
     fn has_pending_frame(&self) -> bool {
         match &self.attachment {
             Attachment::Detached | Attachment::Announced(_) => false,
-            Attachment::ToAnnounce(_) => true,
+            Attachment::PendingAnnouncement(_) => true,
             Attachment::Attached(_) => {
-                self.delivered > self.reported_delivered
+                self.last_delivered_sequence > self.last_reported_delivery
                     || self.may_send_event()
                     || self.is_restoring()
                     || self.has_activity_change()
-                    || self.may_send_detached()
+                    || self.may_report_detach()
             }
         }
     }
 
     fn next_frame(&mut self, session: &Session) -> ToRouter {
-        if let Attachment::ToAnnounce(to) = &self.attachment {
+        if let Attachment::PendingAnnouncement(to) = &self.attachment {
             let (to, term) = (to.clone(), to.1);
             self.attachment = Attachment::Announced(to);
             let (received_messages, marks) = self.received_messages.snapshot();
@@ -598,24 +605,28 @@ impl State {
                 session: session.id,
                 epoch: session.epoch,
                 jid: session.jid.clone(),
-                stream: StreamId(session.stream.load(Ordering::Relaxed)),
-                received: self.received,
-                delivered: self.delivered,
-                accepted: self.window.accepted(),
-                sent: self.window.last_sent(),
+                stream: StreamId(session.stream_id.load(Ordering::Relaxed)),
+                last_received: self.last_received_sequence,
+                last_delivered: self.last_delivered_sequence,
+                last_accepted: self.inbound_window.last_accepted_sequence(),
+                last_sent: self.inbound_window.last_sent(),
                 received_messages,
                 high_water_marks: marks,
             };
         }
-        if self.delivered > self.reported_delivered {
-            self.reported_delivered = self.delivered;
-            return ToRouter::Delivered { session: session.id, epoch: session.epoch, sequence: self.delivered };
+        if self.last_delivered_sequence > self.last_reported_delivery {
+            self.last_reported_delivery = self.last_delivered_sequence;
+            return ToRouter::Delivered {
+                session: session.id,
+                epoch: session.epoch,
+                sequence: self.last_delivered_sequence,
+            };
         }
-        if let Some((last, stanzas)) = self.next_restore_chunk() {
-            return ToRouter::Restore { session: session.id, epoch: session.epoch, last, stanzas };
+        if let Some((last_sequence, stanzas)) = self.next_restore_chunk() {
+            return ToRouter::Restore { session: session.id, epoch: session.epoch, last_sequence, stanzas };
         }
         if self.may_send_event()
-            && let Some((sequence, event)) = self.window.next_unsent()
+            && let Some((sequence, event)) = self.inbound_window.next_unsent()
         {
             return ToRouter::Inbound { session: session.id, epoch: session.epoch, sequence, event };
         }
@@ -633,7 +644,7 @@ mod tests {
 
     /// With the `Arc` counters, a session exactly fills the allocator's 256-byte size class. The next class has 320 bytes.
     #[test]
-    fn a_session_stays_small() {
+    fn session_struct_stays_within_its_size_limit() {
         let bytes = size_of::<Session>();
         assert!(bytes <= 240, "{bytes} bytes");
     }

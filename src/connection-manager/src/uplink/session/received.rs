@@ -6,9 +6,9 @@ use vesta_xmpp::Envelope;
 
 /// The received messages to the session's account, and its per-room high-water marks. It is pointer-sized until the first message arrives.
 #[derive(Debug, Default)]
-pub(super) struct ReceivedTracker(Option<Box<(ReceivedMessages, HighWaterMarks)>>);
+pub(super) struct ReceivedMessageTracker(Option<Box<(ReceivedMessages, HighWaterMarks)>>);
 
-impl ReceivedTracker {
+impl ReceivedMessageTracker {
     /// Restores the state of a resumed session.
     pub(super) fn new(entries: ReceivedMessages, marks: HighWaterMarks) -> Self {
         Self(Some(Box::new((entries, marks))))

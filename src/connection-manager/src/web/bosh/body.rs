@@ -13,7 +13,7 @@ const RID_MAX: u64 = (1 << 53) - 1;
 #[derive(Debug)]
 pub(super) struct Body {
     /// The element without its children.
-    pub(super) start: Element,
+    pub(super) start_tag: Element,
     pub(super) rid: u64,
     /// The children as raw XML. The stream's scanner validates them.
     pub(super) payload: Bytes,
@@ -27,13 +27,14 @@ impl Body {
         }
         let (tag, rest) = bytes.split_at(tag_length(bytes).filter(|length| *length <= START_TAG_BYTES_MAX)?);
         let (payload, end_tag) = rest.split_at(rest.iter().rposition(|byte| *byte == b'<').unwrap_or(0));
-        let start = Element::parse(&[tag, end_tag].concat()).ok().filter(|start| start.is(ns::HTTP_BIND, "body"))?;
-        let rid = start.attribute("rid")?.parse().ok().filter(|rid| *rid <= RID_MAX)?;
-        Some(Self { start, rid, payload: request.slice_ref(payload) })
+        let start_tag =
+            Element::parse(&[tag, end_tag].concat()).ok().filter(|start_tag| start_tag.is(ns::HTTP_BIND, "body"))?;
+        let rid = start_tag.attribute("rid")?.parse().ok().filter(|rid| *rid <= RID_MAX)?;
+        Some(Self { start_tag, rid, payload: request.slice_ref(payload) })
     }
 
     /// Extracts the session id from the first bytes of an incomplete request.
-    pub(super) fn session_id(beginning: &[u8]) -> Option<String> {
+    pub(super) fn peek_session_id(beginning: &[u8]) -> Option<String> {
         let bytes = without_declaration(beginning.trim_ascii_start());
         let tag = bytes[..tag_length(bytes).filter(|length| *length <= START_TAG_BYTES_MAX)?].strip_suffix(b">")?;
         let empty = [tag.strip_suffix(b"/").unwrap_or(tag), b"/>"].concat();
@@ -41,16 +42,16 @@ impl Body {
     }
 
     pub(super) fn attribute(&self, name: &str) -> Option<&str> {
-        self.start.attribute(name)
+        self.start_tag.attribute(name)
     }
 
-    pub(super) fn number(&self, name: &str) -> Option<u64> {
+    pub(super) fn numeric_attribute(&self, name: &str) -> Option<u64> {
         self.attribute(name)?.parse().ok()
     }
 
     /// Whether the request asks for a stream restart (XEP-0206 §5).
     pub(super) fn is_restart(&self) -> bool {
-        matches!(self.start.attribute_namespaced(ns::XBOSH, "restart"), Some("true" | "1"))
+        matches!(self.start_tag.attribute_namespaced(ns::XBOSH, "restart"), Some("true" | "1"))
     }
 }
 
@@ -79,20 +80,20 @@ impl Condition {
         }
     }
 
-    pub(super) fn response(self) -> Bytes {
-        response([("type", "terminate"), ("condition", self.name())], &[])
+    pub(super) fn to_response(self) -> Bytes {
+        build_response([("type", "terminate"), ("condition", self.name())], &[])
     }
 }
 
 const BODY_END_TAG: &[u8] = b"</body>";
 
-/// Returns the payload of a body built by [`response`], given the payload's length.
+/// Returns the payload of a body built by [`build_response`], given the payload's length.
 pub(super) fn payload_of(response: &Bytes, length: usize) -> Bytes {
     let end = response.len() - BODY_END_TAG.len();
     response.slice(end - length..end)
 }
 
-pub(super) fn response<'a>(attributes: impl IntoIterator<Item = (&'a str, &'a str)>, payload: &[u8]) -> Bytes {
+pub(super) fn build_response<'a>(attributes: impl IntoIterator<Item = (&'a str, &'a str)>, payload: &[u8]) -> Bytes {
     let mut out = Vec::with_capacity(payload.len() + 128);
     out.extend_from_slice(b"<body");
     write_attribute("xmlns", ns::HTTP_BIND, &mut out);

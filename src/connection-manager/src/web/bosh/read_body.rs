@@ -10,7 +10,7 @@ use hyper::body::{Body as _, Incoming};
 
 use super::body::{Body, Condition};
 use super::{LoginState, login_state};
-use crate::web::{HttpError, Web};
+use crate::web::{HttpError, WebServer};
 
 /// Allowance for the `<body/>` wrapper on top of the stanza size limit, before and after login.
 const WRAPPER_BYTES_BEFORE_LOGIN: usize = 4 * 1024;
@@ -27,7 +27,7 @@ pub(super) fn incomplete_body_error() -> HttpError {
     HttpError::new(StatusCode::BAD_REQUEST, "The request is incomplete.")
 }
 
-pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Result<Bytes, Refusal> {
+pub(super) async fn read(web: &WebServer, client: IpAddr, mut body: Incoming) -> Result<Bytes, Refusal> {
     let (limits, admission) = (&web.shared.limits, &web.shared.admission);
     let (pre_login_max, post_login_max) = (
         limits.stanza_bytes_before_auth + WRAPPER_BYTES_BEFORE_LOGIN,
@@ -50,23 +50,26 @@ pub(super) async fn read(web: &Web, client: IpAddr, mut body: Incoming) -> Resul
         }
         if bytes.len() > pre_login_max && account_permit.is_none() {
             // Charge the bytes to the client's address during the login lookup, which may have to ask another manager.
-            let permit = admission.budgets.small_requests.try_take(admission.quota_key(client), bytes.len() as u64);
+            let permit =
+                admission.budgets.small_request_bytes.try_take(admission.quota_key(client), bytes.len() as u64);
             let _lookup_permit = permit.ok_or_else(|| over_quota_error("address"))?;
-            let sid = Body::session_id(&bytes).ok_or(Refusal::Terminal(Condition::PolicyViolation))?;
+            let sid = Body::peek_session_id(&bytes).ok_or(Refusal::Terminal(Condition::PolicyViolation))?;
             let quota_key = match login_state(web, &sid).await {
-                LoginState::Account(account) => account,
+                LoginState::LoggedIn(account) => account,
                 LoginState::Pending => return Err(Refusal::Terminal(Condition::PolicyViolation)),
                 LoginState::NoSession => return Err(Refusal::Terminal(Condition::ItemNotFound)),
                 LoginState::Unknown => vesta_common::client_address::network_of(client).to_string(),
             };
-            let permit =
-                admission.budgets.large_requests.try_take(Some(quota_key), length.unwrap_or(post_login_max as u64));
+            let permit = admission
+                .budgets
+                .large_request_bytes
+                .try_take(Some(quota_key), length.unwrap_or(post_login_max as u64));
             (address_permit, account_permit) = (None, Some(permit.ok_or_else(|| over_quota_error("account"))?));
         }
         // A request that arrives in one piece is not buffered, so it needs no permit and is never refused.
         if address_permit.is_none() && account_permit.is_none() && !body.is_end_stream() {
             let amount = length.map_or(pre_login_max as u64, |length| length.min(pre_login_max as u64));
-            let permit = admission.budgets.small_requests.try_take(admission.quota_key(client), amount);
+            let permit = admission.budgets.small_request_bytes.try_take(admission.quota_key(client), amount);
             address_permit = Some(permit.ok_or_else(|| over_quota_error("address"))?);
         }
     }

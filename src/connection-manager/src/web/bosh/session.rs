@@ -15,7 +15,7 @@ use vesta_xmpp::ns;
 use super::body::{self, Body, Condition};
 
 /// The longest time that a request is held. Below the 60 s after which proxies commonly give up.
-pub(super) const WAIT_MAX: Duration = Duration::from_secs(50);
+pub(super) const LONG_POLL_WAIT_MAX: Duration = Duration::from_secs(50);
 /// The session ends when the client has had no request pending for this long.
 const INACTIVITY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The longest inactivity that a client may ask for (§10).
@@ -23,17 +23,17 @@ const PAUSE_MAX: Duration = Duration::from_secs(300);
 /// Limits on the unacked responses kept for a client that sends acks (§9.2): their number and their total bytes.
 const UNACKED_RESPONSES_AND_BYTES_MAX: (usize, usize) = (16, 1 << 20);
 /// The maximum number of simultaneous requests. At most one of them is held.
-const REQUESTS_MAX: usize = 2;
+const CONCURRENT_REQUESTS_MAX: usize = 2;
 /// Reads from the stream pause while this many bytes of output wait for a request.
 const OUTPUT_BYTES_MAX: usize = 256 * 1024;
 
-pub(super) type Reply = oneshot::Sender<Bytes>;
+pub(super) type ReplySender = oneshot::Sender<Bytes>;
 
 /// A request, and its retransmissions.
 #[derive(Debug)]
 struct Request {
     rid: u64,
-    reply: Reply,
+    reply: ReplySender,
     /// How many copies of the request have arrived and were not abandoned.
     attempts: u32,
 }
@@ -43,7 +43,7 @@ impl Request {
         self.attempts > 0 && !self.reply.is_closed()
     }
 
-    fn record_retransmission(&mut self, reply: Reply) {
+    fn record_retransmission(&mut self, reply: ReplySender) {
         (self.reply, self.attempts) = (reply, self.attempts.saturating_add(1));
     }
 }
@@ -66,21 +66,21 @@ pub(super) struct Session {
     stream_start: Vec<u8>,
     /// The attributes of the session creation response, until it is sent.
     creation_attributes: Vec<(&'static str, String)>,
-    wait: Duration,
+    wait_timeout: Duration,
     next_rid: u64,
     /// The held request, and the deadline for answering it.
     held_request: Option<(Request, Instant)>,
     /// A request that arrived before its predecessor.
-    out_of_order: Option<(Body, Request)>,
+    out_of_order_request: Option<(Body, Request)>,
     /// The last responses, for retransmission.
     sent_responses: VecDeque<SentResponse>,
     /// The id of the last response that the client has acked. `None` if the client does not send acks.
     last_acked_rid: Option<u64>,
-    inactivity: Duration,
+    inactivity_timeout: Duration,
     /// The serialized elements to send in the next response.
     output: Vec<u8>,
     /// Why the session ends, once the stream has an error or has ended.
-    condition: Option<Condition>,
+    terminal_condition: Option<Condition>,
     has_stream_ended: bool,
     is_finished: bool,
     last_response_at: Instant,
@@ -88,16 +88,17 @@ pub(super) struct Session {
 
 impl Session {
     /// Creates a session from its creation request, which is answered once the XMPP stream has sent its features.
-    pub(super) fn new(sid: &str, body: &Body, reply: Reply, now: Instant) -> Self {
+    pub(super) fn new(sid: &str, body: &Body, reply: ReplySender, now: Instant) -> Self {
         // §12: a polling session holds no request.
-        let hold = body.number("hold").unwrap_or(1).min(1);
-        let wait = body.number("wait").map_or(WAIT_MAX, Duration::from_secs).min(WAIT_MAX);
+        let hold = body.numeric_attribute("hold").unwrap_or(1).min(1);
+        let wait =
+            body.numeric_attribute("wait").map_or(LONG_POLL_WAIT_MAX, Duration::from_secs).min(LONG_POLL_WAIT_MAX);
         let creation_attributes = vec![
             ("xmlns:xmpp", ns::XBOSH.to_owned()),
             ("sid", sid.to_owned()),
             ("wait", wait.as_secs().to_string()),
             ("hold", hold.to_string()),
-            ("requests", REQUESTS_MAX.to_string()),
+            ("requests", CONCURRENT_REQUESTS_MAX.to_string()),
             ("inactivity", INACTIVITY_TIMEOUT.as_secs().to_string()),
             ("maxpause", PAUSE_MAX.as_secs().to_string()),
             ("ack", body.rid.to_string()),
@@ -107,21 +108,21 @@ impl Session {
             ("xmpp:restartlogic", "true".into()),
         ];
         let mut stream_start = Vec::new();
-        let header = framing::header_attributes(&body.start).filter(|(name, _)| matches!(*name, "to" | "xml:lang"));
+        let header = framing::header_attributes(&body.start_tag).filter(|(name, _)| matches!(*name, "to" | "xml:lang"));
         framing::write_stream_start(header.chain([("version", "1.0")]), &mut stream_start);
         Self {
             input: stream_start[..].into(),
             stream_start,
             creation_attributes,
-            wait: wait * hold as u32,
+            wait_timeout: wait * hold as u32,
             next_rid: body.rid + 1,
-            held_request: Some((Request { rid: body.rid, reply, attempts: 1 }, now + WAIT_MAX)),
-            out_of_order: None,
+            held_request: Some((Request { rid: body.rid, reply, attempts: 1 }, now + LONG_POLL_WAIT_MAX)),
+            out_of_order_request: None,
             sent_responses: VecDeque::new(),
-            last_acked_rid: body.number("ack").map(|_| 0),
-            inactivity: INACTIVITY_TIMEOUT,
+            last_acked_rid: body.numeric_attribute("ack").map(|_| 0),
+            inactivity_timeout: INACTIVITY_TIMEOUT,
             output: Vec::new(),
-            condition: None,
+            terminal_condition: None,
             has_stream_ended: false,
             is_finished: false,
             last_response_at: now,
@@ -137,12 +138,12 @@ impl Session {
         !self.has_stream_ended && self.output.len() < OUTPUT_BYTES_MAX
     }
 
-    /// When to call [`Session::expire`].
+    /// When to call [`Session::handle_timeout`].
     pub(super) fn deadline(&self) -> Instant {
-        self.held_request.as_ref().map_or(self.last_response_at + self.inactivity, |(_, until)| *until)
+        self.held_request.as_ref().map_or(self.last_response_at + self.inactivity_timeout, |(_, until)| *until)
     }
 
-    pub(super) fn expire(&mut self, now: Instant) {
+    pub(super) fn handle_timeout(&mut self, now: Instant) {
         match self.held_request {
             Some(_) => self.respond(Vec::new(), now),
             None => {
@@ -153,24 +154,24 @@ impl Session {
     }
 
     /// Handles a request by its id: in order, early, retransmitted or outside the window (§14.2, §14.3).
-    pub(super) fn request(&mut self, body: Body, reply: Reply, now: Instant) {
-        self.inactivity = INACTIVITY_TIMEOUT;
+    pub(super) fn handle_request(&mut self, body: Body, reply: ReplySender, now: Instant) {
+        self.inactivity_timeout = INACTIVITY_TIMEOUT;
         if let Some(sent) = self.sent_responses.iter_mut().find(|sent| sent.rid == body.rid) {
             sent.attempts = sent.attempts.saturating_add(1);
-            send(reply, sent.response.clone());
+            send_response(reply, sent.response.clone());
         } else if let Some(request) = self.pending_request(body.rid) {
             request.record_retransmission(reply);
             self.flush(now);
         } else if body.rid == self.next_rid + 1 {
             let request = Request { rid: body.rid, reply, attempts: 1 };
-            self.out_of_order = Some((body, request));
+            self.out_of_order_request = Some((body, request));
         } else if body.rid == self.next_rid {
             self.process_request(&body, Request { rid: body.rid, reply, attempts: 1 }, now);
-            if let Some((body, request)) = self.out_of_order.take() {
+            if let Some((body, request)) = self.out_of_order_request.take() {
                 self.process_request(&body, request, now);
             }
         } else {
-            send(reply, Condition::ItemNotFound.response());
+            send_response(reply, Condition::ItemNotFound.to_response());
             self.fail(Condition::ItemNotFound);
         }
     }
@@ -178,19 +179,19 @@ impl Session {
     fn pending_request(&mut self, rid: u64) -> Option<&mut Request> {
         let held = self.held_request.as_mut().map(|(request, _)| request);
         held.into_iter()
-            .chain(self.out_of_order.as_mut().map(|(_, request)| request))
+            .chain(self.out_of_order_request.as_mut().map(|(_, request)| request))
             .find(|request| request.rid == rid)
     }
 
     /// Handles a request whose connection closed before its response was written. Any undelivered payload is queued again.
-    pub(super) fn abandon(&mut self, rid: u64, now: Instant) {
+    pub(super) fn abandon_request(&mut self, rid: u64, now: Instant) {
         if let Some(request) = self.pending_request(rid) {
             request.attempts = request.attempts.saturating_sub(1);
         } else if let Some(sent) = self.sent_responses.iter_mut().find(|sent| sent.rid == rid) {
             sent.attempts = sent.attempts.saturating_sub(1);
             if sent.attempts == 0 && !sent.payload.is_empty() {
                 self.output = [&std::mem::take(&mut sent.payload)[..], &self.output].concat();
-                sent.response = body::response([], &[]);
+                sent.response = body::build_response([], &[]);
                 self.flush(now);
             }
         }
@@ -199,18 +200,18 @@ impl Session {
     fn process_request(&mut self, body: &Body, request: Request, now: Instant) {
         let last_sent = self.sent_responses.back().map_or(0, |sent| sent.rid);
         // §9.2: without the attribute, the client has all responses.
-        self.last_acked_rid = self.last_acked_rid.map(|_| body.number("ack").unwrap_or(last_sent));
+        self.last_acked_rid = self.last_acked_rid.map(|_| body.numeric_attribute("ack").unwrap_or(last_sent));
         let missing = self
             .last_acked_rid
             .and_then(|acked| self.sent_responses.iter().find(|sent| Some(sent.rid) == acked.checked_add(1)));
         let report = missing
             .map(|sent| vec![("report", sent.rid.to_string()), ("time", (now - sent.sent_at).as_millis().to_string())]);
         self.next_rid += 1;
-        let pause = body.number("pause").map(|seconds| Duration::from_secs(seconds).min(PAUSE_MAX));
+        let pause = body.numeric_attribute("pause").map(|seconds| Duration::from_secs(seconds).min(PAUSE_MAX));
         // §10: the responses to a pause have no payload.
         let kept = if pause.is_some() { std::mem::take(&mut self.output) } else { Vec::new() };
         self.respond(Vec::new(), now);
-        self.held_request = Some((request, now + self.wait));
+        self.held_request = Some((request, now + self.wait_timeout));
         // The space makes an empty request reset the stream's idle timeout.
         self.input.extend_from_slice(b" ");
         self.input.extend_from_slice(if body.is_restart() { &self.stream_start } else { &body.payload });
@@ -220,7 +221,7 @@ impl Session {
         match (pause, report) {
             (Some(pause), _) => {
                 self.respond(Vec::new(), now);
-                (self.output, self.inactivity) = (kept, pause);
+                (self.output, self.inactivity_timeout) = (kept, pause);
             }
             (None, Some(report)) => self.respond(report, now),
             (None, None) => self.flush(now),
@@ -240,7 +241,7 @@ impl Session {
                 }
                 Part::Element(element) => {
                     if element.starts_with(b"<stream:error") {
-                        self.condition = Some(Condition::RemoteStreamError);
+                        self.terminal_condition = Some(Condition::RemoteStreamError);
                     }
                     part.write_document(&mut self.output);
                 }
@@ -255,7 +256,7 @@ impl Session {
     /// Handles a stream that ended without its end tag.
     pub(super) fn handle_stream_end(&mut self, now: Instant) {
         self.has_stream_ended = true;
-        self.condition.get_or_insert(Condition::RemoteConnectionFailed);
+        self.terminal_condition.get_or_insert(Condition::RemoteConnectionFailed);
         self.flush(now);
     }
 
@@ -273,12 +274,12 @@ impl Session {
         attributes.append(&mut self.creation_attributes);
         // §9.1: acknowledge the later requests that have already arrived.
         attributes.extend((self.next_rid - 1 > request.rid).then(|| ("ack", (self.next_rid - 1).to_string())));
-        if request.is_connected() && (self.has_stream_ended || self.condition.is_some()) {
+        if request.is_connected() && (self.has_stream_ended || self.terminal_condition.is_some()) {
             attributes.push(("type", "terminate".into()));
-            attributes.extend(self.condition.map(|condition| ("condition", condition.name().into())));
+            attributes.extend(self.terminal_condition.map(|condition| ("condition", condition.name().into())));
             self.is_finished = true;
         }
-        let response = body::response(attributes.iter().map(|(name, value)| (*name, value.as_str())), &payload);
+        let response = body::build_response(attributes.iter().map(|(name, value)| (*name, value.as_str())), &payload);
         let Request { rid, reply, attempts } = request;
         let payload = body::payload_of(&response, payload.len());
         self.sent_responses.push_back(SentResponse {
@@ -290,12 +291,12 @@ impl Session {
         });
         self.prune_responses();
         self.last_response_at = now;
-        send(reply, response);
+        send_response(reply, response);
     }
 
     /// Drops old responses. Keeps one per simultaneous request, plus unacked ones up to [`UNACKED_RESPONSES_AND_BYTES_MAX`].
     fn prune_responses(&mut self) {
-        while self.sent_responses.len() > REQUESTS_MAX {
+        while self.sent_responses.len() > CONCURRENT_REQUESTS_MAX {
             let bytes: usize = self.sent_responses.iter().map(|sent| sent.response.len()).sum();
             let is_unacked = self.last_acked_rid.is_some_and(|acked| self.sent_responses[0].rid > acked);
             if is_unacked
@@ -311,14 +312,14 @@ impl Session {
     fn fail(&mut self, condition: Condition) {
         let pending = [
             self.held_request.take().map(|(request, _)| request),
-            self.out_of_order.take().map(|(_, request)| request),
+            self.out_of_order_request.take().map(|(_, request)| request),
         ];
-        pending.into_iter().flatten().for_each(|request| send(request.reply, condition.response()));
+        pending.into_iter().flatten().for_each(|request| send_response(request.reply, condition.to_response()));
         self.is_finished = true;
     }
 }
 
-fn send(reply: Reply, response: Bytes) {
+fn send_response(reply: ReplySender, response: Bytes) {
     // If the HTTP connection is gone, the client repeats its request.
     let _ = reply.send(response);
 }
@@ -333,59 +334,62 @@ mod tests {
         Body::parse(&format!("<body xmlns='{}' rid='{rid}' to='a'>{payload}</body>", ns::HTTP_BIND).into()).unwrap()
     }
 
-    fn body_with(rid: u64, attributes: &str) -> Body {
+    fn body_with_attributes(rid: u64, attributes: &str) -> Body {
         Body::parse(&format!("<body xmlns='{}' rid='{rid}' {attributes}/>", ns::HTTP_BIND).into()).unwrap()
     }
 
-    fn request_with(session: &mut Session, rid: u64, attributes: &str) -> Response {
+    fn send_request_with_attributes(session: &mut Session, rid: u64, attributes: &str) -> Response {
         let (reply, response) = oneshot::channel();
-        session.request(body_with(rid, attributes), reply, Instant::now());
+        session.handle_request(body_with_attributes(rid, attributes), reply, Instant::now());
         response
     }
 
     fn session() -> Session {
-        session_with("to='a'")
+        session_with_attributes("to='a'")
     }
 
-    fn session_with(attributes: &str) -> Session {
+    fn session_with_attributes(attributes: &str) -> Session {
         let (reply, mut response) = oneshot::channel();
-        let mut session = Session::new("sid", &body_with(1, attributes), reply, Instant::now());
+        let mut session = Session::new("sid", &body_with_attributes(1, attributes), reply, Instant::now());
         session.handle_stream_output(b"<stream:stream from='a' id='b'><stream:features/>", Instant::now());
-        assert!(text(&mut response).contains(&format!("authid='b' xmlns:stream='{}'><stream:features", ns::STREAM)));
+        assert!(
+            response_text(&mut response)
+                .contains(&format!("authid='b' xmlns:stream='{}'><stream:features", ns::STREAM))
+        );
         session.input.clear();
         session
     }
 
-    fn request(session: &mut Session, rid: u64, payload: &str) -> Response {
+    fn send_request(session: &mut Session, rid: u64, payload: &str) -> Response {
         let (reply, response) = oneshot::channel();
-        session.request(body(rid, payload), reply, Instant::now());
+        session.handle_request(body(rid, payload), reply, Instant::now());
         response
     }
 
-    fn text(response: &mut Response) -> String {
+    fn response_text(response: &mut Response) -> String {
         response.try_recv().map(|bytes| String::from_utf8(bytes.into()).unwrap()).unwrap_or_default()
     }
 
     #[test]
     fn requests_are_processed_in_the_order_of_their_ids() {
         let mut session = session();
-        let mut third = request(&mut session, 3, "<b/>");
+        let mut third = send_request(&mut session, 3, "<b/>");
         assert!(session.input.is_empty());
-        let mut second = request(&mut session, 2, "<a/>");
+        let mut second = send_request(&mut session, 2, "<a/>");
         assert_eq!(&session.input[..], b" <a/> <b/>");
-        assert!(text(&mut second).ends_with("'></body>"));
-        assert_eq!(text(&mut third), "");
+        assert!(response_text(&mut second).ends_with("'></body>"));
+        assert_eq!(response_text(&mut third), "");
         assert_eq!(session.handle_stream_output(b"<iq/><mess", Instant::now()), 5);
-        assert!(text(&mut third).contains("<iq xmlns='jabber:client'/>"));
+        assert!(response_text(&mut third).contains("<iq xmlns='jabber:client'/>"));
     }
 
     #[test]
     fn retransmitted_request_gets_the_same_response_and_is_not_processed_again() {
         let mut session = session();
-        drop(request(&mut session, 2, "<a/>"));
-        let mut retransmitted = request(&mut session, 2, "<a/>");
+        drop(send_request(&mut session, 2, "<a/>"));
+        let mut retransmitted = send_request(&mut session, 2, "<a/>");
         session.handle_stream_output(b"<iq/>", Instant::now());
-        assert_eq!(text(&mut request(&mut session, 2, "<a/>")), text(&mut retransmitted));
+        assert_eq!(response_text(&mut send_request(&mut session, 2, "<a/>")), response_text(&mut retransmitted));
         assert_eq!(&session.input[..], b" <a/>");
     }
 
@@ -393,7 +397,7 @@ mod tests {
     fn request_outside_the_window_ends_the_session() {
         for rid in [0, 4] {
             let mut session = session();
-            assert!(text(&mut request(&mut session, rid, "")).contains("item-not-found"));
+            assert!(response_text(&mut send_request(&mut session, rid, "")).contains("item-not-found"));
             assert!(session.is_finished());
         }
     }
@@ -401,12 +405,12 @@ mod tests {
     #[test]
     fn held_request_is_answered_after_its_wait_and_inactivity_ends_the_session() {
         let mut session = session();
-        let mut held = request(&mut session, 2, "");
+        let mut held = send_request(&mut session, 2, "");
         let waited = session.deadline();
-        session.expire(waited);
-        assert!(text(&mut held).ends_with("'></body>") && !session.is_finished());
+        session.handle_timeout(waited);
+        assert!(response_text(&mut held).ends_with("'></body>") && !session.is_finished());
         assert_eq!(session.deadline(), waited + INACTIVITY_TIMEOUT);
-        session.expire(session.deadline());
+        session.handle_timeout(session.deadline());
         assert!(session.is_finished());
     }
 
@@ -415,7 +419,7 @@ mod tests {
         let mut session = session();
         session.handle_stream_output(b"<stream:error><conflict/></stream:error></stream:stream>", Instant::now());
         assert!(!session.is_finished());
-        let response = text(&mut request(&mut session, 2, ""));
+        let response = response_text(&mut send_request(&mut session, 2, ""));
         assert!(
             response.contains("condition='remote-stream-error'") && response.contains("<stream:error"),
             "{response}"
@@ -426,49 +430,55 @@ mod tests {
     fn payload_of_an_abandoned_request_goes_to_the_next_request() {
         for is_abandoned_first in [true, false] {
             let mut session = session();
-            let _relayed = request(&mut session, 2, "");
+            let _relayed = send_request(&mut session, 2, "");
             if is_abandoned_first {
-                session.abandon(2, Instant::now());
+                session.abandon_request(2, Instant::now());
             }
             session.handle_stream_output(b"<message/>", Instant::now());
             if !is_abandoned_first {
-                session.abandon(2, Instant::now());
+                session.abandon_request(2, Instant::now());
             }
-            assert_eq!(text(&mut request(&mut session, 3, "")).matches("<message").count(), 1);
-            assert!(!text(&mut request(&mut session, 2, "")).contains("<message"));
+            assert_eq!(response_text(&mut send_request(&mut session, 3, "")).matches("<message").count(), 1);
+            assert!(!response_text(&mut send_request(&mut session, 2, "")).contains("<message"));
         }
     }
 
     #[test]
     fn late_abandon_does_not_affect_a_retransmitted_request() {
         let mut session = session();
-        let (_first, mut retransmitted) = (request(&mut session, 2, ""), request(&mut session, 2, ""));
+        let (_first, mut retransmitted) = (send_request(&mut session, 2, ""), send_request(&mut session, 2, ""));
         session.handle_stream_output(b"<message/>", Instant::now());
-        session.abandon(2, Instant::now());
-        assert!(text(&mut retransmitted).contains("<message"));
-        assert_eq!(text(&mut request(&mut session, 3, "")), "");
+        session.abandon_request(2, Instant::now());
+        assert!(response_text(&mut retransmitted).contains("<message"));
+        assert_eq!(response_text(&mut send_request(&mut session, 3, "")), "");
     }
 
     #[test]
     fn a_pause_is_answered_at_once_without_payload_and_extends_the_inactivity() {
         let (mut session, start) = (session(), Instant::now());
         session.handle_stream_output(b"<message/>", start);
-        assert!(text(&mut request_with(&mut session, 2, "pause='200'")).ends_with("'></body>"));
+        assert!(
+            response_text(&mut send_request_with_attributes(&mut session, 2, "pause='200'")).ends_with("'></body>")
+        );
         assert!(session.deadline() >= start + Duration::from_secs(200));
-        assert!(text(&mut request(&mut session, 3, "")).contains("<message"));
-        assert_eq!(session.inactivity, INACTIVITY_TIMEOUT);
+        assert!(response_text(&mut send_request(&mut session, 3, "")).contains("<message"));
+        assert_eq!(session.inactivity_timeout, INACTIVITY_TIMEOUT);
     }
 
     #[test]
     fn requests_are_acknowledged_and_a_missing_response_is_reported_and_kept() {
-        let mut session = session_with("to='a' ack='1'");
-        let _lost = request(&mut session, 2, "");
+        let mut session = session_with_attributes("to='a' ack='1'");
+        let _lost = send_request(&mut session, 2, "");
         session.handle_stream_output(b"<message/>", Instant::now());
         for rid in 3..7 {
-            assert!(text(&mut request_with(&mut session, rid, "ack='1'")).contains("report='2' time="));
+            assert!(
+                response_text(&mut send_request_with_attributes(&mut session, rid, "ack='1'"))
+                    .contains("report='2' time=")
+            );
         }
-        assert!(text(&mut request(&mut session, 2, "")).contains("<message"));
-        let (mut held, _next) = (request(&mut session, 7, ""), request_with(&mut session, 8, "ack='6'"));
-        assert!(text(&mut held).contains("ack='8'"));
+        assert!(response_text(&mut send_request(&mut session, 2, "")).contains("<message"));
+        let (mut held, _next) =
+            (send_request(&mut session, 7, ""), send_request_with_attributes(&mut session, 8, "ack='6'"));
+        assert!(response_text(&mut held).contains("ack='8'"));
     }
 }

@@ -7,7 +7,7 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use http::{StatusCode, header};
 use tower_http::services::ServeDir;
 
-use super::{HttpError, Request, Web, caller};
+use super::{HttpError, Request, WebServer, caller};
 use crate::tls::certificates::server_name;
 
 const CONTENT_SECURITY_POLICY: &str = "default-src 'self'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; \
@@ -19,7 +19,7 @@ pub fn is_installed(directory: &Path) -> bool {
     directory.join("dist/converse.min.js").exists()
 }
 
-pub(super) async fn respond(web: &Web, mut request: Request) -> Result<Response, HttpError> {
+pub(super) async fn respond(web: &WebServer, mut request: Request) -> Result<Response, HttpError> {
     let chat = web.config.chat.as_ref().ok_or_else(HttpError::not_found)?;
     match request.uri().path() {
         // The redirect is relative, so that it also works under a proxy's path prefix.
@@ -28,12 +28,12 @@ pub(super) async fn respond(web: &Web, mut request: Request) -> Result<Response,
             Ok(Redirect::temporary(&format!("chat/{query}")).into_response())
         }
         "/chat/" if !is_installed(&chat.directory) => {
-            let page = include_str!("missing.html").replace("{command}", &escape(&chat.install_command));
+            let page = include_str!("missing.html").replace("{command}", &escape_html(&chat.install_command));
             Ok((StatusCode::SERVICE_UNAVAILABLE, Html(page)).into_response())
         }
         "/chat/" => {
-            let page = include_str!("page.html").replace("{domain}", &escape(&domain(web, &request)));
-            let page = page.replace("{registration}", &web.shared.offer().registration.to_string());
+            let page = include_str!("page.html").replace("{domain}", &escape_html(&domain(web, &request)));
+            let page = page.replace("{registration}", &web.shared.feature_offer().registration.to_string());
             let headers =
                 [(header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY), (header::REFERRER_POLICY, "no-referrer")];
             Ok((headers, Html(page)).into_response())
@@ -51,16 +51,16 @@ pub(super) async fn respond(web: &Web, mut request: Request) -> Result<Response,
 }
 
 /// The most specific virtual host that equals the requested host name or is a parent of it. Defaults to the first host.
-fn domain(web: &Web, request: &Request) -> String {
+fn domain(web: &WebServer, request: &Request) -> String {
     let requested = caller::authority(request).map(|it| format!(".{}", it.host().to_ascii_lowercase()));
-    let hosts = &web.shared.offer().hosts;
+    let hosts = &web.shared.feature_offer().hosts;
     let matching = hosts.iter().filter(|host| {
         requested.as_ref().is_some_and(|requested| requested.ends_with(&format!(".{}", server_name(host))))
     });
     matching.max_by_key(|host| host.len()).unwrap_or(&hosts[0]).clone()
 }
 
-fn escape(text: &str) -> String {
+fn escape_html(text: &str) -> String {
     let mut escaped = Vec::new();
     vesta_xmpp::escape_into(&mut escaped, text);
     String::from_utf8_lossy(&escaped).into_owned()

@@ -12,7 +12,7 @@ use object_store::GetOptions;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{File, storage_failure};
-use crate::web::{HttpError, Web};
+use crate::web::{HttpError, WebServer};
 
 /// The media types that browsers may display. All others are downloads.
 const INLINE_MEDIA_TYPES: &[&str] = &[
@@ -35,13 +35,13 @@ const INLINE_MEDIA_TYPES: &[&str] = &[
     "video/webm",
 ];
 
-pub(in crate::web) async fn download(web: &Web, client: IpAddr, request: Parts) -> Result<Response, HttpError> {
+pub(in crate::web) async fn download(web: &WebServer, client: IpAddr, request: Parts) -> Result<Response, HttpError> {
     let files = web.files.as_ref().ok_or_else(HttpError::not_found)?;
     let admission = &web.shared.admission;
     let permit = admission.budgets.downloads.try_take(admission.quota_key(client), 1);
     let permit = permit.ok_or_else(|| web.over_quota_error("Too many downloads are in progress from this address."))?;
     let file = File::resolve(web, &request.uri, None).await?;
-    let record = file.call(web, file.request("get")).await?.ok_or_else(HttpError::not_found)?;
+    let record = file.call_upload_service(web, file.build_request("get")).await?.ok_or_else(HttpError::not_found)?;
     let size: u64 = record.attribute("size").and_then(|size| size.parse().ok()).ok_or_else(HttpError::not_found)?;
     let Ok(part) = requested_range(&request.headers, size) else {
         return Ok(

@@ -20,7 +20,7 @@ use vesta_xmpp::{Element, StanzaError};
 pub(super) use self::download::download;
 pub(super) use self::sweep::sweep;
 pub(super) use self::upload::upload;
-use super::{FilesConfig, HttpError, S3Config, Storage, Web};
+use super::{FilesConfig, HttpError, S3Config, Storage, WebServer};
 
 pub(super) const PATH_PREFIX: &str = "/upload/";
 
@@ -92,11 +92,11 @@ struct File {
 
 impl File {
     /// Asks a router to verify the URL `/upload/HOST/TOKEN/NAME` and, for an upload, its signature.
-    async fn resolve(web: &Web, uri: &Uri, signature: Option<&str>) -> Result<Self, HttpError> {
+    async fn resolve(web: &WebServer, uri: &Uri, signature: Option<&str>) -> Result<Self, HttpError> {
         let decode = |segment| percent_decode_str(segment).decode_utf8().ok().filter(|it| is_xml_text(it));
         let segments: Option<Vec<_>> = uri.path()[PATH_PREFIX.len()..].split('/').map(decode).collect();
         let Some([host, token, name]) = segments.as_deref() else { return Err(HttpError::not_found()) };
-        let offer = web.shared.offer();
+        let offer = web.shared.feature_offer();
         let host = offer.hosts.iter().find(|known| *known == host).ok_or_else(HttpError::not_found)?;
         let request = Element::new(NAMESPACE, "resolve").with("token", token).with_optional("signature", signature);
         let file = web.shared.uplink.call_service((None, SUBDOMAIN, host), &request).await?;
@@ -105,11 +105,11 @@ impl File {
         Ok(Self { host: host.clone(), owner, id, name: name.to_string() })
     }
 
-    fn request(&self, verb: &str) -> Element {
+    fn build_request(&self, verb: &str) -> Element {
         Element::new(NAMESPACE, verb).with("id", &self.id).with("name", &self.name)
     }
 
-    async fn call(&self, web: &Web, request: Element) -> Result<Option<Element>, StanzaError> {
+    async fn call_upload_service(&self, web: &WebServer, request: Element) -> Result<Option<Element>, StanzaError> {
         web.shared.uplink.call_service((Some(&self.owner), SUBDOMAIN, &self.host), &request).await
     }
 

@@ -11,17 +11,17 @@ use vesta_xmpp::Element;
 
 use super::{Files, NAMESPACE, SUBDOMAIN};
 use crate::shared_state::SharedState;
-use crate::web::Web;
+use crate::web::WebServer;
 
 /// How often each manager tries to acquire the lease that lets one manager run the sweep.
-const LEASE_INTERVAL: Duration = Duration::from_secs(60);
+const LEASE_ATTEMPT_INTERVAL: Duration = Duration::from_secs(60);
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
-pub(in crate::web) async fn sweep(web: Arc<Web>) {
+pub(in crate::web) async fn sweep(web: Arc<WebServer>) {
     let Some(files) = &web.files else { return };
     loop {
-        tokio::time::sleep(files.sweep_interval.min(LEASE_INTERVAL)).await;
+        tokio::time::sleep(files.sweep_interval.min(LEASE_ATTEMPT_INTERVAL)).await;
         match SharedState::new(&web.shared).try_lease("file sweep", files.sweep_interval).await {
             Ok(true) => {}
             Ok(false) => continue,
@@ -30,7 +30,7 @@ pub(in crate::web) async fn sweep(web: Arc<Web>) {
                 continue;
             }
         }
-        for host in &web.shared.offer().hosts {
+        for host in &web.shared.feature_offer().hosts {
             match sweep_host(&web, files, host).await {
                 Ok(0) => {}
                 Ok(count) => tracing::info!(host, count, "deleted expired files"),
@@ -40,7 +40,7 @@ pub(in crate::web) async fn sweep(web: Arc<Web>) {
     }
 }
 
-async fn sweep_host(web: &Web, files: &Files, host: &str) -> Result<usize, Error> {
+async fn sweep_host(web: &WebServer, files: &Files, host: &str) -> Result<usize, Error> {
     let mut deleted = 0;
     for owner in files.store.list_with_delimiter(Some(&Path::from_iter([host]))).await?.common_prefixes {
         // List the objects first. A record is created before its object, so the records listed next cover every object that must stay.

@@ -14,23 +14,23 @@ use tokio::time::timeout;
 use super::{File, Files, STALL_TIMEOUT, storage_failure};
 use crate::budgets::UPLOADS_PER_ACCOUNT;
 use crate::random;
-use crate::web::{HttpError, Request, Web};
+use crate::web::{HttpError, Request, WebServer};
 
 /// How long an upload may wait for buffer space. The account's earlier uploads, which can be large, may be using it.
 const BUFFER_WAIT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30 * 60);
 
-pub(in crate::web) async fn upload(web: &Arc<Web>, request: Request) -> Result<Response, HttpError> {
+pub(in crate::web) async fn upload(web: &Arc<WebServer>, request: Request) -> Result<Response, HttpError> {
     // Run the upload in its own task, so that the upload slot is released even if the client disconnects.
     let (sender, outcome) = oneshot::channel();
     let task_web = web.clone();
     web.spawn(async move {
-        let _ = sender.send(Box::pin(receive(&task_web, request)).await);
+        let _ = sender.send(Box::pin(receive_upload(&task_web, request)).await);
     });
     outcome.await.map_err(|_| HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "The server is stopping."))??;
     Ok(StatusCode::CREATED.into_response())
 }
 
-async fn receive(web: &Web, request: Request) -> Result<(), HttpError> {
+async fn receive_upload(web: &WebServer, request: Request) -> Result<(), HttpError> {
     let files = web.files.as_ref().ok_or_else(HttpError::not_found)?;
     let (head, body) = request.into_parts();
     let value = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
@@ -46,22 +46,22 @@ async fn receive(web: &Web, request: Request) -> Result<(), HttpError> {
             format!("Too many uploads in progress (at most {UPLOADS_PER_ACCOUNT} per account, fewer under load).");
         return Err(web.over_quota_error(text));
     };
-    let attempt = random::hex(&random::bytes::<8>());
-    let step = |verb| file.request(verb).with("attempt", &attempt);
+    let attempt = random::encode_hex(&random::bytes::<8>());
+    let step = |verb| file.build_request(verb).with("attempt", &attempt);
     let claim = step("claim").with("size", size.to_string()).with_optional("type", value(header::CONTENT_TYPE));
-    file.call(web, claim).await.map_err(|error| forbidden(error.into()))?;
-    if let Err(failure) = store(web, files, &file, body, size).await {
-        if let Err(error) = file.call(web, step("release")).await {
+    file.call_upload_service(web, claim).await.map_err(|error| forbidden(error.into()))?;
+    if let Err(failure) = store_file(web, files, &file, body, size).await {
+        if let Err(error) = file.call_upload_service(web, step("release")).await {
             tracing::debug!(%error, "cannot release an upload slot; the client needs a new one");
         }
         return Err(failure);
     }
     // If this fails, the sweep deletes the object.
-    file.call(web, step("stored")).await.map_err(|error| forbidden(error.into()))?;
+    file.call_upload_service(web, step("stored")).await.map_err(|error| forbidden(error.into()))?;
     Ok(())
 }
 
-async fn store(web: &Web, files: &Files, file: &File, body: Incoming, size: u64) -> Result<(), HttpError> {
+async fn store_file(web: &WebServer, files: &Files, file: &File, body: Incoming, size: u64) -> Result<(), HttpError> {
     // One part is being filled while another is written.
     let buffers =
         web.shared.admission.budgets.upload_buffers.take(Some(file.quota_key()), size.min(2 * files.part_bytes as u64));
@@ -70,7 +70,7 @@ async fn store(web: &Web, files: &Files, file: &File, body: Incoming, size: u64)
     };
     let mut writer =
         BufWriter::with_capacity(files.store.clone(), file.path(), files.part_bytes).with_max_concurrency(1);
-    if let Err(failure) = copy(web, body, size, &mut writer).await {
+    if let Err(failure) = copy_body(web, body, size, &mut writer).await {
         if let Err(error) = writer.abort().await {
             tracing::warn!(%error, "cannot delete the parts of an incomplete upload");
         }
@@ -79,7 +79,7 @@ async fn store(web: &Web, files: &Files, file: &File, body: Incoming, size: u64)
     writer.shutdown().await.map_err(storage_failure)
 }
 
-async fn copy(web: &Web, mut body: Incoming, size: u64, writer: &mut BufWriter) -> Result<(), HttpError> {
+async fn copy_body(web: &WebServer, mut body: Incoming, size: u64, writer: &mut BufWriter) -> Result<(), HttpError> {
     let wrong_length = || HttpError::new(StatusCode::BAD_REQUEST, format!("The upload must have {size} bytes."));
     let counter = web.shared.metrics.file_bytes.get_or_create_owned(&[("direction", "in")]);
     let mut remaining = size;

@@ -1,17 +1,17 @@
-//! Checks an account's [`Access`] when a stream binds or resumes.
+//! Checks an account's [`AccountAccess`] when a stream binds or resumes.
 
 use crate::api::deployment::Deployment;
 use crate::api::hooks::Context;
-use crate::data::access::{ANONYMOUS_PROVIDER, Access, Denial, Generation};
+use crate::data::access::{ANONYMOUS_PROVIDER, AccessDenial, AccountAccess, CredentialGeneration};
 use crate::data::ports::Ports;
 use crate::data::store::StoreError;
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
 use vesta_xmpp::{BareJid, StanzaError};
 
 impl Context<'_> {
-    /// The account's [`Access`], from the cache if possible. `None` if the account does not exist.
-    pub async fn access(&mut self) -> Result<Option<Access>, StoreError> {
-        match self.account.cached::<Access>() {
+    /// The account's [`AccountAccess`], from the cache if possible. `None` if the account does not exist.
+    pub async fn access(&mut self) -> Result<Option<AccountAccess>, StoreError> {
+        match self.account.cached::<AccountAccess>() {
             Some(access) => Ok(Some(access.clone())),
             None => self.reload_access().await,
         }
@@ -19,17 +19,17 @@ impl Context<'_> {
 
     /// Reads the account's access from the store, bypassing the cache. Any router may write locks and roles, and notifies the account's
     /// leader only afterwards.
-    pub(crate) async fn reload_access(&mut self) -> Result<Option<Access>, StoreError> {
-        self.account.forget_cached::<Access>();
+    pub(crate) async fn reload_access(&mut self) -> Result<Option<AccountAccess>, StoreError> {
+        self.account.forget_cached::<AccountAccess>();
         let access = self.store().access(&self.account.jid).await?;
         access.iter().for_each(|access| self.account.cache(access.clone()));
         Ok(access)
     }
 
     /// Caches the credential generation of a login that was just accepted, so that the login's response and the later bind need no query.
-    pub(super) fn cache_accepted_login(&self, generation: Generation) {
-        self.logins.record_accepted_login(
-            self.logins.change_count(),
+    pub(super) fn cache_accepted_login(&self, generation: CredentialGeneration) {
+        self.login_cache.record_accepted_login(
+            self.login_cache.change_count(),
             self.ports.fence(),
             &self.account.jid,
             generation,
@@ -38,40 +38,41 @@ impl Context<'_> {
 
     /// Drops the cached access and login data. Call it whenever the account's access may have changed.
     pub(crate) fn invalidate_access(&mut self) {
-        self.account.forget_cached::<Access>();
-        self.logins.invalidate(&self.account.jid);
+        self.account.forget_cached::<AccountAccess>();
+        self.login_cache.invalidate(&self.account.jid);
     }
 }
 
 /// Checks that a stream that authenticated in this credential generation may still get a session. This usually needs no query.
-pub(crate) async fn check_stream(
+pub(crate) async fn check_stream_access(
     deployment: &Deployment,
     account: &BareJid,
-    stream_generation: Option<Generation>,
+    stream_generation: Option<CredentialGeneration>,
     ports: &dyn Ports,
 ) -> Result<(), StanzaError> {
-    if stream_generation.is_some() && deployment.logins.accepted_generation(ports.fence(), account) == stream_generation
+    if stream_generation.is_some()
+        && deployment.login_cache.accepted_generation(ports.fence(), account) == stream_generation
     {
         return Ok(());
     }
     let access = ports.store().access(account).await.map_err(store_unavailable_error)?;
-    Ok(access.ok_or(Denial::Removed)?.check(stream_generation)?)
+    Ok(access.ok_or(AccessDenial::Removed)?.check_credential(stream_generation)?)
 }
 
-/// Like [`check_stream`], and also checks that the stream's device, if it named one, has not been revoked.
+/// Like [`check_stream_access`], and also checks that the stream's device, if it named one, has not been revoked.
 pub(crate) async fn check_bind(
     deployment: &Deployment,
     context: &mut Context<'_>,
-    stream_generation: Option<Generation>,
+    stream_generation: Option<CredentialGeneration>,
     device: &str,
 ) -> Result<(), StanzaError> {
-    check_stream(deployment, &context.account.jid, stream_generation, context.ports).await?;
+    check_stream_access(deployment, &context.account.jid, stream_generation, context.ports).await?;
     // Guests have no devices.
     if device.is_empty() || context.login_policy().has(ANONYMOUS_PROVIDER) {
         return Ok(());
     }
     let is_known = context.devices().await.map_err(store_unavailable_error)?.iter().any(|known| known.id == device);
-    Ok(is_known.then_some(()).ok_or(Denial::Revoked)?)
+    Ok(is_known.then_some(()).ok_or(AccessDenial::Revoked)?)
 }
 
 fn store_unavailable_error(error: StoreError) -> StanzaError {

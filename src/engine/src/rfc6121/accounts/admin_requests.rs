@@ -21,14 +21,14 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, MessageType, Secret, StanzaError, StanzaType, ns};
 
 use super::devices::SessionLogin;
-use super::provisioning::Refusal;
-use super::revocation::Cause;
+use super::provisioning::ProvisioningRefusal;
+use super::revocation::RevocationCause;
 use super::{grants, lifecycle, ownership, provisioning, revocation};
 use crate::api::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
-use crate::data::access::INTERNAL;
+use crate::data::access::INTERNAL_PROVIDER;
 use crate::data::delivery_class::DeliveryClass;
 pub use crate::data::identity::NAMESPACE;
-use crate::data::identity::{Identity, Lookup};
+use crate::data::identity::{DirectoryLookup, Identity};
 use crate::data::roster::Subscription;
 use crate::rfc6121::roster::saving;
 use crate::rfc6121::routing::iq;
@@ -48,7 +48,8 @@ impl IqHandler for AdminRequestHandler {
             "provision" => {
                 let identity = Identity::from_request(context.account.jid.clone(), &payload);
                 return provisioning_response(
-                    provisioning::provision(context, &identity, Lookup::from_request(&payload).as_ref()).await?,
+                    provisioning::provision(context, &identity, DirectoryLookup::from_request(&payload).as_ref())
+                        .await?,
                 );
             }
             "finish-removal" => return Ok(lifecycle::finish_removal(context).await.map(|()| None)?),
@@ -63,20 +64,24 @@ impl IqHandler for AdminRequestHandler {
             ("subscription", _) => return set_subscription(context, &payload).await,
             ("disable", _) => return provisioning_response(provisioning::disable(context, provider).await?),
             ("set-provider", _) => {
-                let password = (provider == INTERNAL).then(|| vesta_xmpp::sasl::decode_base64(&payload.text()));
+                let password =
+                    (provider == INTERNAL_PROVIDER).then(|| vesta_xmpp::sasl::decode_base64(&payload.text()));
                 let password = password.transpose().map_err(|_| Condition::BadRequest)?.map(Secret::new);
                 ownership::set_owner(context, provider, password.as_ref()).await?;
             }
             ("forget", _) => {
                 let grantee = payload.attribute("jid").and_then(|jid| BareJid::parse(jid).ok());
-                grants::revoke_from_holder(context, &grantee.ok_or(Condition::JidMalformed)?).await?;
+                grants::revoke_grants_to(context, &grantee.ok_or(Condition::JidMalformed)?).await?;
             }
             ("devices", _) => return list_devices(context).await,
             ("revoke", _) => match payload.attribute("id") {
                 Some(id) => context.revoke_device(id).await?.then_some(()).ok_or(Condition::ItemNotFound)?,
                 None => {
                     // Release 0.1.1 sends this request only for a lock.
-                    let cause = payload.attribute("cause").and_then(Cause::from_name).unwrap_or(Cause::Lock);
+                    let cause = payload
+                        .attribute("cause")
+                        .and_then(RevocationCause::from_name)
+                        .unwrap_or(RevocationCause::Lock);
                     revocation::revoke_derived_credentials(context, cause).await?;
                 }
             },
@@ -95,11 +100,13 @@ pub(crate) fn is_forget_request(request: &Element) -> bool {
     request.is(NAMESPACE, "forget")
 }
 
-fn provisioning_response(outcome: Result<(), Refusal>) -> IqAnswer {
+fn provisioning_response(outcome: Result<(), ProvisioningRefusal>) -> IqAnswer {
     let text = match outcome {
         Ok(()) => return Ok(None),
-        Err(Refusal::Disabled) => "the directory has disabled or removed this user".into(),
-        Err(Refusal::ForeignAccount(reason)) => format!("the provider cannot use the account, because {reason}"),
+        Err(ProvisioningRefusal::Disabled) => "the directory has disabled or removed this user".into(),
+        Err(ProvisioningRefusal::ForeignAccount(reason)) => {
+            format!("the provider cannot use the account, because {reason}")
+        }
     };
     Err(StanzaError::new(Condition::Conflict).with_text(text))
 }
@@ -107,7 +114,7 @@ fn provisioning_response(outcome: Result<(), Refusal>) -> IqAnswer {
 async fn list_devices(context: &mut Context<'_>) -> IqAnswer {
     let (devices, sessions) = (context.devices().await?, context.sessions());
     let describe = |device: &crate::rfc6121::accounts::devices::Device| {
-        let is_connected = sessions.iter().any(|session| SessionLogin::of(session).device == device.id);
+        let is_connected = sessions.iter().any(|session| SessionLogin::from_session(session).device == device.id);
         device
             .to_summary_element(NAMESPACE)
             .with("connected", is_connected.to_string())
@@ -123,7 +130,7 @@ async fn list_devices(context: &mut Context<'_>) -> IqAnswer {
 pub(crate) async fn run_iq_as_owner(context: &mut Context<'_>, is_set: bool, query: &Element) -> IqAnswer {
     let (from, kind) = (Jid::from(context.account.jid.clone()), if is_set { IqType::Set } else { IqType::Get });
     let stanza = Envelope::iq(kind, "administration", Some(query)).with_from(from.clone());
-    match context.hooks.responders.iter().find(|(namespace, _)| *namespace == query.namespace()) {
+    match context.hooks.iq_responders.iter().find(|(namespace, _)| *namespace == query.namespace()) {
         Some((_, responder)) => {
             responder.respond(context, &IqRequest { stanza: &stanza, from: &from, scope: Scope::OwnAccount }).await;
             Ok(None)
@@ -143,7 +150,7 @@ async fn set_subscription(context: &mut Context<'_>, request: &Element) -> IqAns
         _ => return Err(Condition::BadRequest.into()),
     };
     (item.pending_in, item.pending_out) = (None, false);
-    saving::save(context, item).await?.send(context);
+    saving::save_item(context, item).await?.send(context);
     Ok(None)
 }
 

@@ -5,33 +5,37 @@ use std::collections::BTreeMap;
 use vesta_xmpp::Secret;
 use vesta_xmpp::sasl::login::{Credential, Grant, Upgrade, Verdict};
 use vesta_xmpp::sasl::scram::Keys;
-use vesta_xmpp::sasl::{Hash, Question, SaslCondition};
+use vesta_xmpp::sasl::{CredentialQuery, Hash, SaslCondition};
 
-use super::provisioning::Refusal;
-use super::verification::Verified;
+use super::provisioning::ProvisioningRefusal;
+use super::verification::VerifiedLogin;
 use super::{devices, internal, lifecycle, ownership, provisioning};
 use crate::api::deployment::Deployment;
 use crate::api::hooks::{AccountError, Context};
-use crate::data::access::{ANONYMOUS_PROVIDER, Denial, INTERNAL};
-use crate::data::identity::{Identity, Lookup};
-use crate::data::passwords::HASHES;
+use crate::data::access::{ANONYMOUS_PROVIDER, AccessDenial, INTERNAL_PROVIDER};
+use crate::data::identity::{DirectoryLookup, Identity};
+use crate::data::passwords::SCRAM_HASHES;
 use crate::data::provider::Outcome;
 use crate::data::secrets::run_blocking;
 use crate::data::store::{Credentials, Verifier};
 
-pub(crate) async fn admit(deployment: &Deployment, context: &mut Context<'_>, verified: Verified) -> Verdict {
-    try_admit(deployment, context, verified).await.unwrap_or_else(|error| {
+pub(crate) async fn admit_login(
+    deployment: &Deployment,
+    context: &mut Context<'_>,
+    verified: VerifiedLogin,
+) -> Verdict {
+    try_admit_login(deployment, context, verified).await.unwrap_or_else(|error| {
         tracing::warn!(account = %context.account.jid, %error, "a login failed temporarily; check the database and the directory");
         Verdict::Denied(SaslCondition::TemporaryAuthFailure)
     })
 }
 
-async fn try_admit(
+async fn try_admit_login(
     deployment: &Deployment,
     context: &mut Context<'_>,
-    verified: Verified,
+    verified: VerifiedLogin,
 ) -> Result<Verdict, AccountError> {
-    let Verified { attempt, identity, signature, generation, lookup, is_internal } = verified;
+    let VerifiedLogin { attempt, identity, signature, generation, directory_lookup, is_internal } = verified;
     let mut grant = Grant::new(attempt.account.clone(), signature);
     match &attempt.credential {
         Credential::Token(proof) => return Ok(devices::log_in_with_token(context, &attempt, proof).await?),
@@ -42,32 +46,32 @@ async fn try_admit(
         _ => {}
     }
     if let Some(identity) = &identity
-        && let Some(condition) = provision_for_login(context, identity, lookup.as_ref()).await?
+        && let Some(condition) = provision_for_login(context, identity, directory_lookup.as_ref()).await?
     {
         return Ok(Verdict::Denied(condition));
     }
     // The password may have been replaced, or the account locked, since the first step (T20).
     let Some(access) = context.reload_access().await? else { return Ok(Verdict::Denied(SaslCondition::NotAuthorized)) };
-    match access.check(generation) {
+    match access.check_credential(generation) {
         Ok(()) => {}
-        Err(Denial::Locked | Denial::Disabled) if identity.is_some() => {
+        Err(AccessDenial::Locked | AccessDenial::Disabled) if identity.is_some() => {
             return Ok(Verdict::Denied(SaslCondition::AccountDisabled));
         }
         Err(_) => return Ok(Verdict::Denied(SaslCondition::NotAuthorized)),
     }
     match (&attempt.credential, &identity) {
         (_, Some(_)) => {}
-        (Credential::Question(Question::Password { account, password }), None)
+        (Credential::Question(CredentialQuery::Password { account, password }), None)
             if internal::has_partial_verifiers(deployment, account) =>
         {
             derive_missing_verifiers(context, password).await?;
         }
         (_, None) => grant.upgrades = missing_verifiers(context, &attempt.upgrades).await?,
     }
-    if is_internal && access.owner().is_none() {
+    if is_internal && access.owning_provider().is_none() {
         ownership::mark_internally_owned(context).await?;
     }
-    let provider = identity.as_ref().map_or(INTERNAL, |identity| identity.provider.as_str());
+    let provider = identity.as_ref().map_or(INTERNAL_PROVIDER, |identity| identity.provider.as_str());
     if let Some(agent) = attempt.agent.as_ref().filter(|_| provider != ANONYMOUS_PROVIDER) {
         grant.token = devices::record_login(context, agent, provider, attempt.token_request, access.generation).await?;
     }
@@ -79,21 +83,21 @@ async fn try_admit(
 async fn provision_for_login(
     context: &mut Context<'_>,
     identity: &Identity,
-    lookup: Option<&Lookup>,
+    lookup: Option<&DirectoryLookup>,
 ) -> Result<Option<SaslCondition>, AccountError> {
     if context.store().is_locked(&identity.account).await? {
         return Ok(Some(SaslCondition::AccountDisabled));
     }
     // A refusal is ignored: if the directory does not own the account, the login's own provider may still be allowed to use it.
-    if let Some(Lookup { outcome: Outcome::Accepted(Some(directory_identity)), .. }) = lookup {
+    if let Some(DirectoryLookup { outcome: Outcome::Accepted(Some(directory_identity)), .. }) = lookup {
         provisioning::provision(context, directory_identity, None).await?.ok();
     }
     Ok(match provisioning::provision(context, identity, lookup).await? {
         Ok(()) => None,
-        Err(Refusal::Disabled) => Some(SaslCondition::AccountDisabled),
-        Err(Refusal::ForeignAccount(reason)) => {
+        Err(ProvisioningRefusal::Disabled) => Some(SaslCondition::AccountDisabled),
+        Err(ProvisioningRefusal::ForeignAccount(reason)) => {
             tracing::warn!(account = %identity.account, provider = identity.provider, reason, "login refused: the account belongs to another identity; if it is the same user, run `vesta ctl user set-provider`");
-            context.count("login", "foreign_account", 1);
+            context.count_event("login", "foreign_account", 1);
             Some(SaslCondition::NotAuthorized)
         }
     })
@@ -115,7 +119,7 @@ async fn missing_verifiers(context: &Context<'_>, offered: &[Hash]) -> Result<Ve
 
 async fn stored_verifiers(context: &Context<'_>) -> Result<BTreeMap<Hash, Verifier>, AccountError> {
     let mut verifiers = BTreeMap::new();
-    for hash in HASHES {
+    for hash in SCRAM_HASHES {
         verifiers.extend(context.store().verifier(&context.account.jid, hash).await?.map(|verifier| (hash, verifier)));
     }
     Ok(verifiers)
@@ -136,11 +140,11 @@ async fn add_verifier(context: &mut Context<'_>, task: &Upgrade, salted_password
 /// Derives all verifiers from a password that has just been accepted, if the account lacks any.
 async fn derive_missing_verifiers(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
     let count = stored_verifiers(context).await?.len();
-    if count == 0 || count == HASHES.len() {
+    if count == 0 || count == SCRAM_HASHES.len() {
         return Ok(());
     }
     let (password, iterations) = (password.clone(), context.settings.scram_iterations);
-    let salts = HASHES.map(|_| lifecycle::random_salt(context.ports));
+    let salts = SCRAM_HASHES.map(|_| lifecycle::random_salt(context.ports));
     let derived =
         run_blocking(context.ports, move || Credentials::from_existing_password(&password, salts, iterations));
     save_upgraded_credentials(context, derived.await?).await
@@ -149,8 +153,8 @@ async fn derive_missing_verifiers(context: &mut Context<'_>, password: &Secret) 
 async fn save_upgraded_credentials(context: &Context<'_>, credentials: Credentials) -> Result<(), AccountError> {
     let (ports, account) = (context.ports, &context.account.jid);
     let changed = ports.yield_if_fenced(ports.store().set_credentials(ports.fence(), account, &credentials).await);
-    context.logins.invalidate(account);
+    context.login_cache.invalidate(account);
     changed?;
-    context.count("login", "verifier_upgraded", 1);
+    context.count_event("login", "verifier_upgraded", 1);
     Ok(())
 }

@@ -15,7 +15,7 @@ use vesta_xmpp::{Element, Secret, StreamError};
 
 use super::revocation;
 use crate::api::hooks::Context;
-use crate::data::access::{Generation, INTERNAL};
+use crate::data::access::{CredentialGeneration, INTERNAL_PROVIDER};
 use crate::data::secrets;
 use crate::data::session::{Session, Slot};
 use crate::data::store::{Change, StoreError};
@@ -41,7 +41,7 @@ pub struct SessionLogin<'a> {
 
 impl<'a> SessionLogin<'a> {
     /// Reads [`Slot::LOGIN`].
-    pub fn of(session: &'a Session) -> Self {
+    pub fn from_session(session: &'a Session) -> Self {
         Self::parse(session.slots.get(Slot::LOGIN).map_or(&[], |value| value))
     }
 
@@ -76,32 +76,33 @@ pub struct Device {
 struct StoredToken {
     seed: String,
     mechanism: HashedToken,
-    issued: u64,
-    expires: u64,
+    issued_at_ms: u64,
+    expires_at_ms: u64,
     /// The highest replay counter that the token was used with, or 0.
-    replay_count: u64,
+    highest_replay_counter: u64,
     /// The credential generation of the login that issued the first token. Rotated tokens keep it.
-    generation: Option<Generation>,
+    generation: Option<CredentialGeneration>,
 }
 
 impl Device {
     /// Whether the device has an unexpired FAST token.
     pub fn has_token(&self, now: Timestamp) -> bool {
-        self.tokens.iter().any(|token| token.expires > now.0)
+        self.tokens.iter().any(|token| token.expires_at_ms > now.0)
     }
 
     fn parse(element: &Element) -> Self {
         let text = |element: &Element, name| element.attribute(name).unwrap_or_default().to_owned();
         let number = |element: &Element, name| text(element, name).parse().unwrap_or(0);
         let token = |it: &Element| {
-            let [issued, expires, replay_count] = ["issued", "expires", "count"].map(|name| number(it, name));
+            let [issued_at_ms, expires_at_ms, highest_replay_counter] =
+                ["issued", "expires", "count"].map(|name| number(it, name));
             Some(StoredToken {
                 seed: text(it, "seed"),
                 mechanism: HashedToken::from_name(it.attribute("mechanism")?)?,
-                issued,
-                expires,
-                replay_count,
-                generation: Generation::parse(it.attribute("generation")),
+                issued_at_ms,
+                expires_at_ms,
+                highest_replay_counter,
+                generation: CredentialGeneration::parse(it.attribute("generation")),
             })
         };
         let [id, software, name, provider] = ["id", "software", "name", "provider"].map(|name| text(element, name));
@@ -130,9 +131,9 @@ impl Device {
         let token = |it: &StoredToken| {
             let token = Element::new("", "token").with("seed", &it.seed).with("mechanism", it.mechanism.name());
             token
-                .with("issued", it.issued.to_string())
-                .with("expires", it.expires.to_string())
-                .with("count", it.replay_count.to_string())
+                .with("issued", it.issued_at_ms.to_string())
+                .with("expires", it.expires_at_ms.to_string())
+                .with("count", it.highest_replay_counter.to_string())
                 .with_optional("generation", it.generation.map(|it| it.0.to_string()))
         };
         self.to_summary_element("").with_children(self.tokens.iter().map(token))
@@ -148,7 +149,7 @@ impl Context<'_> {
         if let Some(Devices(devices)) = self.account.cached() {
             return Ok(devices.clone());
         }
-        let stored = self.data(DEVICES_KEY).await?.map(|value| Element::parse(&value)).transpose();
+        let stored = self.read_value(DEVICES_KEY).await?.map(|value| Element::parse(&value)).transpose();
         let stored = stored.map_err(|error| StoreError::Broken(format!("the list of devices is corrupt: {error}")))?;
         let devices: Vec<_> = stored.iter().flat_map(Element::children).map(Device::parse).collect();
         self.account.cache(Devices(devices.clone()));
@@ -164,10 +165,10 @@ impl Context<'_> {
         // Notify the modules before saving, because a retry after the save would not find the device.
         let notified = revocation::notify_modules(self, Some(id.into())).await;
         notified.map_err(|error| StoreError::Unavailable(error.to_string()))?;
-        save(self, devices).await?;
-        for session in self.sessions().iter().filter(|session| SessionLogin::of(session).device == id) {
+        save_devices(self, devices).await?;
+        for session in self.sessions().iter().filter(|session| SessionLogin::from_session(session).device == id) {
             let error =
-                StreamError::new(StreamCondition::NotAuthorized).with_text("this device's access has been revoked");
+                StreamError::new(StreamCondition::NotAuthorized).with_text("This device's access has been revoked.");
             match self.session.is_some_and(|own| own.key == session.key) {
                 true => self.close_error = Some(error),
                 false => self.ports.close(&self.account.jid, session.key, error).await,
@@ -177,7 +178,7 @@ impl Context<'_> {
     }
 }
 
-async fn save(context: &mut Context<'_>, devices: Vec<Device>) -> Result<(), StoreError> {
+async fn save_devices(context: &mut Context<'_>, devices: Vec<Device>) -> Result<(), StoreError> {
     let value = Element::new("", DEVICES_KEY).with_children(devices.iter().map(Device::to_element)).to_bytes("");
     context.account.forget_cached::<Devices>();
     context.write(vec![Change::DataPut { key: DEVICES_KEY.into(), value }]).await?;
@@ -190,16 +191,16 @@ pub(crate) async fn revoke_all_tokens(context: &mut Context<'_>) -> Result<(), S
     let mut devices = context.devices().await?;
     match devices.iter_mut().map(|device| device.tokens.drain(..).count()).sum() {
         0usize => Ok(()),
-        _ => save(context, devices).await,
+        _ => save_devices(context, devices).await,
     }
 }
 
 async fn token_key(context: &Context<'_>) -> Result<Secret, StoreError> {
-    if let Some(key) = context.logins.token_key.get() {
+    if let Some(key) = context.login_cache.token_key.get() {
         return Ok(key.clone());
     }
     let key = context.deployment_secret("fast-tokens").await?;
-    Ok(context.logins.token_key.get_or_init(|| key).clone())
+    Ok(context.login_cache.token_key.get_or_init(|| key).clone())
 }
 
 fn token_secret(key: &Secret, token: &StoredToken) -> Secret {
@@ -212,18 +213,18 @@ fn issue_token(
     key: &Secret,
     device: &mut Device,
     mechanism: HashedToken,
-    expires: u64,
-    generation: Generation,
+    expires_at_ms: u64,
+    generation: CredentialGeneration,
 ) -> Token {
     let token = device.tokens.push_mut(StoredToken {
         seed: context.random_id(),
         mechanism,
-        issued: context.now().0,
-        expires,
-        replay_count: 0,
+        issued_at_ms: context.now().0,
+        expires_at_ms,
+        highest_replay_counter: 0,
         generation: Some(generation),
     });
-    Token { secret: token_secret(key, token), expiry: DateTime::from_unix_ms(expires) }
+    Token { secret: token_secret(key, token), expiry: DateTime::from_unix_ms(expires_at_ms) }
 }
 
 fn expiry_time(context: &Context<'_>, lifetime: Duration) -> u64 {
@@ -236,7 +237,7 @@ pub(super) async fn record_login(
     agent: &UserAgent,
     provider: &str,
     request: Option<HashedToken>,
-    generation: Generation,
+    generation: CredentialGeneration,
 ) -> Result<Option<Token>, StoreError> {
     let (mut devices, id, now, policy) =
         (context.devices().await?, agent.public_id(&context.account.jid), context.now(), context.login_policy());
@@ -244,7 +245,7 @@ pub(super) async fn record_login(
     let (first_seen, tokens) = known.map_or((now, Vec::new()), |known| (known.first_seen, known.tokens));
     let (software, name) = (agent.software.clone(), agent.device.clone());
     let mut device = Device { id, software, name, provider: provider.into(), first_seen, last_seen: now, tokens };
-    let lifetime = if provider == INTERNAL {
+    let lifetime = if provider == INTERNAL_PROVIDER {
         policy.token_lifetime
     } else {
         policy.token_lifetime.min(policy.external_token_lifetime)
@@ -264,7 +265,7 @@ pub(super) async fn record_login(
     devices.sort_by_key(|device| std::cmp::Reverse(device.last_seen));
     devices.truncate(DEVICES_MAX - 1);
     devices.push(device);
-    save(context, devices).await?;
+    save_devices(context, devices).await?;
     Ok(token)
 }
 
@@ -291,32 +292,41 @@ pub(super) async fn log_in_with_token(
     let mut used_token = device.tokens[index].clone();
     let Some(access) = context.access().await? else { return refused };
     // An earlier release left the tokens of a stored password valid when a provider took the account over.
-    if access.check(used_token.generation).is_err() || (device.provider == INTERNAL && access.is_external()) {
+    if access.check_credential(used_token.generation).is_err()
+        || (device.provider == INTERNAL_PROVIDER && access.is_external())
+    {
         return refused;
     }
-    if used_token.expires <= now.0 || policy.token_lifetime.is_zero() {
+    if used_token.expires_at_ms <= now.0 || policy.token_lifetime.is_zero() {
         return Ok(Verdict::Denied(SaslCondition::CredentialsExpired));
     }
-    if used_token.replay_count > 0 && proof.count.is_none_or(|count| count <= used_token.replay_count) {
-        context.count("login", "token_replayed", 1);
+    if used_token.highest_replay_counter > 0
+        && proof.count.is_none_or(|count| count <= used_token.highest_replay_counter)
+    {
+        context.count_event("login", "token_replayed", 1);
         return refused;
     }
-    used_token.replay_count = proof.count.unwrap_or(0);
+    used_token.highest_replay_counter = proof.count.unwrap_or(0);
     let mut grant = Grant::new(
         attempt.account.clone(),
         fast::server_proof(&token_secret(&key, &used_token), &proof.binding).expose().to_vec(),
     );
     let is_fresh = used_token.mechanism.0 == Some(ChannelBindingType::TlsExporter)
-        && now.0 < used_token.issued + TOKEN_ROTATION_INTERVAL_MS.min((used_token.expires - used_token.issued) / 2);
+        && now.0
+            < used_token.issued_at_ms
+                + TOKEN_ROTATION_INTERVAL_MS.min((used_token.expires_at_ms - used_token.issued_at_ms) / 2);
     let rotation = attempt.token_request.or((!is_fresh && !proof.invalidate).then_some(used_token.mechanism));
     let must_save = rotation.is_some() || proof.invalidate || device.tokens.len() > 1;
     // An external provider must confirm the user from time to time, so rotation does not extend its tokens.
-    let expires =
-        if device.provider == INTERNAL { expiry_time(context, policy.token_lifetime) } else { used_token.expires };
+    let expires = if device.provider == INTERNAL_PROVIDER {
+        expiry_time(context, policy.token_lifetime)
+    } else {
+        used_token.expires_at_ms
+    };
     (device.tokens, device.last_seen) = (Vec::from_iter((!proof.invalidate).then_some(used_token)), now);
     grant.token = rotation.map(|mechanism| issue_token(context, &key, device, mechanism, expires, access.generation));
     match must_save {
-        true => save(context, devices).await?,
+        true => save_devices(context, devices).await?,
         false => context.account.cache(Devices(devices)),
     }
     context.cache_accepted_login(access.generation);

@@ -3,7 +3,7 @@
 //!
 //! **A value whose key ends in `:` and a bare JID is a grant to that account**, and so is a roster item. The store finds the holders by an
 //! index. In each holder's event, modules get [`GranteeRemoved`], and the engine then deletes the grants that are left. So a module
-//! needs no code for this, and the rule also holds while the module is disabled. Only [bans](crate::hooks::Hooks::bans) stay.
+//! needs no code for this, and the rule also holds while the module is disabled. Only [bans](crate::hooks::Hooks::ban_predicates) stay.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +25,9 @@ pub fn is_granted_to(key: &str, account: &BareJid) -> bool {
 }
 
 fn is_ban(hooks: Option<&Hooks>, key: &str, value: &[u8]) -> bool {
-    hooks.is_some_and(|hooks| hooks.bans.iter().any(|(prefix, is_ban)| key.starts_with(prefix) && is_ban(value)))
+    hooks.is_some_and(|hooks| {
+        hooks.ban_predicates.iter().any(|(prefix, is_ban)| key.starts_with(prefix) && is_ban(value))
+    })
 }
 
 /// Revokes all grants to a removed account, in that account's event. It waits only for the accounts and entities that store grants. A
@@ -36,17 +38,17 @@ pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError
     loop {
         let grants = store.grants_to(account, after.as_ref(), PAGE_SIZE).await?;
         let Some(last) = grants.last() else { return Ok(()) };
-        after = Some(last.holder.clone());
+        after = Some(last.grantor.clone());
         let mut served_holders = BTreeSet::new();
-        for Grant { holder, value } in &grants {
+        for Grant { grantor, value } in &grants {
             match value {
-                Some((key, value)) if is_ban(context.deployment.owning_host_hooks(holder.domain()), key, value) => {}
-                _ if context.routes.is_local(holder.domain()) => drop(served_holders.insert(holder)),
-                _ => revoke_in_store(context, holder, value.as_ref().map(|(key, _)| key)).await?,
+                Some((key, value)) if is_ban(context.deployment.owning_host_hooks(grantor.domain()), key, value) => {}
+                _ if context.routes.is_local(grantor.domain()) => drop(served_holders.insert(grantor)),
+                _ => revoke_in_store(context, grantor, value.as_ref().map(|(key, _)| key)).await?,
             }
         }
-        for holder in served_holders {
-            context.administer(holder, Element::new(NAMESPACE, "forget").with("jid", account.as_str())).await?;
+        for grantor in served_holders {
+            context.send_admin_iq(grantor, Element::new(NAMESPACE, "forget").with("jid", account.as_str())).await?;
         }
     }
 }
@@ -63,7 +65,7 @@ async fn revoke_in_store(context: &Context<'_>, holder: &BareJid, key: Option<&S
 }
 
 /// Revokes everything that the current account or entity has granted to the removed account `grantee`.
-pub(crate) async fn revoke_from_holder(context: &mut Context<'_>, grantee: &BareJid) -> Result<(), AccountError> {
+pub(crate) async fn revoke_grants_to(context: &mut Context<'_>, grantee: &BareJid) -> Result<(), AccountError> {
     // A delayed request may arrive after the name has been registered again.
     if !context.store().is_removal_pending(grantee).await? {
         return Ok(());
@@ -81,7 +83,7 @@ pub(crate) async fn revoke_from_holder(context: &mut Context<'_>, grantee: &Bare
     }
     if !removals.is_empty() {
         context.account.clear_module_caches();
-        context.account.rules = None;
+        context.account.filter_rules = None;
         context.write(removals).await?;
     }
     if context.routes.is_host(holder.domain()) {
@@ -93,7 +95,7 @@ pub(crate) async fn revoke_from_holder(context: &mut Context<'_>, grantee: &Bare
 /// Resets a roster item to its name only. Its groups are removed too, because a roster group can give access to PEP nodes.
 async fn reset_contact(context: &mut Context<'_>, contact: Jid) -> Result<(), AccountError> {
     let Some(RosterItem { name, listed, .. }) = context.roster().await?.get(&contact).cloned() else { return Ok(()) };
-    saving::save(context, RosterItem { name, listed, ..RosterItem::new(contact) }).await?.send(context);
+    saving::save_item(context, RosterItem { name, listed, ..RosterItem::new(contact) }).await?.send(context);
     Ok(())
 }
 
@@ -117,7 +119,7 @@ mod tests {
     #[test]
     fn unknown_modules_grant_is_revoked_before_account_name_is_reused() {
         let world = World::new(Vec::new());
-        let (juliet, _) = (world.account("juliet@example.com"), world.account("romeo@example.com"));
+        let (juliet, _) = (world.ensure_account("juliet@example.com"), world.ensure_account("romeo@example.com"));
         let keys = ["future:reader:ex-romeo@example.com", "future:reader:romeo@example.com"];
         let grants = keys.map(|key| Change::DataPut { key: key.into(), value: "yes".into() });
         expect_ready(world.store().write(Fence { shard: u32::MAX, generation: 1, term: 1 }, &juliet, grants.into()));

@@ -4,12 +4,12 @@
 //! no password. Real and missing accounts then take the same work and give the same answer (T14).
 
 use vesta_xmpp::sasl::scram::Keys;
-use vesta_xmpp::sasl::{Answer, Hash, Question, SaslCondition};
+use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery, Hash, SaslCondition};
 use vesta_xmpp::{BareJid, Secret};
 
 use super::lifecycle::SALT_BYTES;
 use crate::api::deployment::Deployment;
-use crate::data::access::Generation;
+use crate::data::access::CredentialGeneration;
 use crate::data::login_cache::LoginVerifier;
 use crate::data::passwords;
 use crate::data::ports::Ports;
@@ -21,21 +21,21 @@ use crate::data::store::{StoreError, Verifier};
 const SASL_PLAIN_HASH: Hash = Hash::Sha256;
 
 /// Answers one SASL step. On success, also returns the account's credential generation.
-pub(crate) async fn answer(
+pub(crate) async fn answer_sasl_question(
     deployment: &Deployment,
-    question: Question,
+    question: CredentialQuery,
     ports: &dyn Ports,
-) -> (Answer, Option<Generation>) {
+) -> (CredentialAnswer, Option<CredentialGeneration>) {
     if deployment.login_policy(question.account().domain()).is_some_and(|policy| !policy.allows_scram()) {
-        return (Answer::Denied(SaslCondition::NotAuthorized), None);
+        return (CredentialAnswer::Denied(SaslCondition::NotAuthorized), None);
     }
-    let (account, cache_change_count) = (question.account().clone(), deployment.logins.change_count());
-    let (answer, generation) = try_answer(deployment, question, ports).await.unwrap_or_else(|error| {
+    let (account, cache_change_count) = (question.account().clone(), deployment.login_cache.change_count());
+    let (answer, generation) = try_answer_sasl_question(deployment, question, ports).await.unwrap_or_else(|error| {
         log_lookup_failure(&error);
-        (Answer::Denied(SaslCondition::TemporaryAuthFailure), None)
+        (CredentialAnswer::Denied(SaslCondition::TemporaryAuthFailure), None)
     });
     generation.inspect(|generation| {
-        deployment.logins.record_accepted_login(cache_change_count, ports.fence(), &account, *generation)
+        deployment.login_cache.record_accepted_login(cache_change_count, ports.fence(), &account, *generation)
     });
     (answer, generation)
 }
@@ -50,7 +50,7 @@ pub(super) async fn check_password(
     account: &BareJid,
     password: &Secret,
     ports: &dyn Ports,
-) -> (Outcome, Option<Generation>) {
+) -> (Outcome, Option<CredentialGeneration>) {
     let Ok((hash, LoginVerifier { verifier, generation })) =
         find_plain_verifier(deployment, account, ports).await.inspect_err(log_lookup_failure)
     else {
@@ -65,37 +65,38 @@ pub(super) async fn check_password(
     }
 }
 
-async fn try_answer(
+async fn try_answer_sasl_question(
     deployment: &Deployment,
-    question: Question,
+    question: CredentialQuery,
     ports: &dyn Ports,
-) -> Result<(Answer, Option<Generation>), StoreError> {
+) -> Result<(CredentialAnswer, Option<CredentialGeneration>), StoreError> {
     Ok(match question {
-        Question::Salt { account, hash } => {
-            let cache_change_count = deployment.logins.change_count();
+        CredentialQuery::Salt { account, hash } => {
+            let cache_change_count = deployment.login_cache.change_count();
             let found = find_verifier(deployment, &account, hash, ports).await?;
             // If the account has verifiers only for other hashes, answer `invalid-mechanism`, so that the client tries its next mechanism.
             if has_partial_verifiers(deployment, &account)
                 && find_plain_verifier(deployment, &account, ports).await?.1.is_real_account()
                 && !found.is_real_account()
             {
-                return Ok((Answer::Denied(SaslCondition::InvalidMechanism), None));
+                return Ok((CredentialAnswer::Denied(SaslCondition::InvalidMechanism), None));
             }
             let Verifier { salt, iterations, .. } = found.verifier.clone();
-            deployment.logins.insert(cache_change_count, ports.fence(), &account, hash, found);
-            (Answer::Salt { salt, iterations }, None)
+            deployment.login_cache.insert(cache_change_count, ports.fence(), &account, hash, found);
+            (CredentialAnswer::Salt { salt, iterations }, None)
         }
-        Question::Proof { account, hash, auth_message, proof } => {
-            let LoginVerifier { verifier, generation } = match deployment.logins.take(ports.fence(), &account, hash) {
-                Some(found) => found,
-                None => find_verifier(deployment, &account, hash, ports).await?,
-            };
+        CredentialQuery::Proof { account, hash, auth_message, proof } => {
+            let LoginVerifier { verifier, generation } =
+                match deployment.login_cache.take(ports.fence(), &account, hash) {
+                    Some(found) => found,
+                    None => find_verifier(deployment, &account, hash, ports).await?,
+                };
             let signature = verifier.into_keys().iter().find_map(|keys| keys.verify_proof(hash, &auth_message, &proof));
             to_sasl_answer(signature.zip(generation))
         }
-        Question::Password { account, password } => {
+        CredentialQuery::Password { account, password } => {
             match check_password(deployment, &account, &password, ports).await {
-                (Outcome::Unavailable, _) => (Answer::Denied(SaslCondition::TemporaryAuthFailure), None),
+                (Outcome::Unavailable, _) => (CredentialAnswer::Denied(SaslCondition::TemporaryAuthFailure), None),
                 (_, generation) => to_sasl_answer(generation.map(|generation| (Vec::new(), generation))),
             }
         }
@@ -110,10 +111,12 @@ pub fn verify_password(hash: Hash, verifier: Verifier, password: Secret) -> bool
     verifier.into_keys().iter().any(|keys| derived.iter().any(|it| keys.stored_key.matches(it.stored_key.expose())))
 }
 
-fn to_sasl_answer(accepted: Option<(Vec<u8>, Generation)>) -> (Answer, Option<Generation>) {
+fn to_sasl_answer(
+    accepted: Option<(Vec<u8>, CredentialGeneration)>,
+) -> (CredentialAnswer, Option<CredentialGeneration>) {
     match accepted {
-        Some((server_signature, generation)) => (Answer::Accepted { server_signature }, Some(generation)),
-        None => (Answer::Denied(SaslCondition::NotAuthorized), None),
+        Some((server_signature, generation)) => (CredentialAnswer::Accepted { server_signature }, Some(generation)),
+        None => (CredentialAnswer::Denied(SaslCondition::NotAuthorized), None),
     }
 }
 
@@ -150,7 +153,7 @@ async fn find_verifier(
     let decoy =
         decoy_verifier(&decoy_secret(deployment, ports).await?, account, hash, deployment.settings.scram_iterations);
     let verifier = ports.store().login_verifier(account, hash).await?;
-    let is_hosted = deployment.hosts.contains_key(account.domain());
+    let is_hosted = deployment.hooks_by_host.contains_key(account.domain());
     Ok(match verifier.filter(|_| is_hosted) {
         Some((verifier, generation)) => LoginVerifier { verifier, generation: Some(generation) },
         None => LoginVerifier { verifier: decoy, generation: None },
@@ -195,26 +198,26 @@ mod tests {
     }
 
     fn salt_and_iterations(world: &World, account: &str, hash: Hash) -> (Vec<u8>, u32) {
-        match world.authenticate(Question::Salt { account: jid(account), hash }) {
-            Answer::Salt { salt, iterations } => (salt, iterations),
+        match world.authenticate(CredentialQuery::Salt { account: jid(account), hash }) {
+            CredentialAnswer::Salt { salt, iterations } => (salt, iterations),
             other => panic!("no salt: {other:?}"),
         }
     }
 
-    fn log_in_by_scram(world: &World, account: &str, password: &str, hash: Hash) -> Answer {
+    fn log_in_by_scram(world: &World, account: &str, password: &str, hash: Hash) -> CredentialAnswer {
         let (salt, iterations) = salt_and_iterations(world, account, hash);
         let salted = scram::salted_password(hash, &Secret::from(password), &salt, iterations);
         let auth_message = b"n=,r=a,r=ab,s=c,i=1,c=biws,r=ab".to_vec();
         let proof = Secret::new(scram::client_proof(hash, &salted, &auth_message));
-        world.authenticate(Question::Proof { account: jid(account), hash, auth_message, proof })
+        world.authenticate(CredentialQuery::Proof { account: jid(account), hash, auth_message, proof })
     }
 
-    fn log_in_by_plain(world: &World, account: &str, password: &str) -> Answer {
-        world.authenticate(Question::Password { account: jid(account), password: Secret::from(password) })
+    fn log_in_by_plain(world: &World, account: &str, password: &str) -> CredentialAnswer {
+        world.authenticate(CredentialQuery::Password { account: jid(account), password: Secret::from(password) })
     }
 
-    fn is_denied(answer: &Answer) -> bool {
-        matches!(answer, Answer::Denied(SaslCondition::NotAuthorized))
+    fn is_denied(answer: &CredentialAnswer) -> bool {
+        matches!(answer, CredentialAnswer::Denied(SaslCondition::NotAuthorized))
     }
 
     #[test]
@@ -224,11 +227,11 @@ mod tests {
         for hash in HASHES {
             let right = log_in_by_scram(&world, account, "pencil", hash);
             assert!(
-                matches!(right, Answer::Accepted { server_signature } if server_signature.len() == hash.output_len())
+                matches!(right, CredentialAnswer::Accepted { server_signature } if server_signature.len() == hash.output_len())
             );
             assert!(is_denied(&log_in_by_scram(&world, account, "pencils", hash)), "{hash:?}");
         }
-        assert!(matches!(log_in_by_plain(&world, account, "pencil"), Answer::Accepted { .. }));
+        assert!(matches!(log_in_by_plain(&world, account, "pencil"), CredentialAnswer::Accepted { .. }));
         assert!(is_denied(&log_in_by_plain(&world, account, "pencils")));
     }
 
@@ -242,9 +245,12 @@ mod tests {
         let (opaque_string, saslprep) = ("5\u{b5}m-caf\u{e9}", "5\u{3bc}m-caf\u{e9}");
         for form in [typed, opaque_string, saslprep] {
             for hash in HASHES {
-                assert!(matches!(log_in_by_scram(&world, account, form, hash), Answer::Accepted { .. }), "{form}");
+                assert!(
+                    matches!(log_in_by_scram(&world, account, form, hash), CredentialAnswer::Accepted { .. }),
+                    "{form}"
+                );
             }
-            assert!(matches!(log_in_by_plain(&world, account, form), Answer::Accepted { .. }), "{form}");
+            assert!(matches!(log_in_by_plain(&world, account, form), CredentialAnswer::Accepted { .. }), "{form}");
         }
         assert!(is_denied(&log_in_by_scram(&world, account, "5um-caf\u{e9}", Hash::Sha1)));
         assert!(is_denied(&log_in_by_plain(&world, account, "5um-caf\u{e9}")));
@@ -255,7 +261,7 @@ mod tests {
     fn an_unknown_account_is_answered_like_a_known_one() {
         let world = world();
         let known = "juliet@example.com";
-        world.authenticate(Question::Salt { account: jid(known), hash: Hash::Sha1 });
+        world.authenticate(CredentialQuery::Salt { account: jid(known), hash: Hash::Sha1 });
         let mut salts = Vec::new();
         for unknown in ["nobody@example.com", "nobody@example.net", "juliet@nowhere.example"] {
             for hash in HASHES {
@@ -279,10 +285,10 @@ mod tests {
 
     /// The cost of a failed PLAIN login: key derivations and store queries.
     fn failed_login_cost(world: &World, account: &str) -> (u64, Vec<&'static str>) {
-        let before = world.derivations();
+        let before = world.key_derivation_count();
         world.store().take_calls();
         assert!(is_denied(&log_in_by_plain(world, account, "wrong")));
-        (world.derivations() - before, world.store().take_calls())
+        (world.key_derivation_count() - before, world.store().take_calls())
     }
 
     #[test]
@@ -300,7 +306,7 @@ mod tests {
         let salted = scram::salted_password(Hash::Sha1, &Secret::from("pencil"), &salt, iterations);
         let auth_message = b"n=,r=a,r=ab,s=c,i=1,c=biws,r=ab".to_vec();
         let proof = Secret::new(scram::client_proof(Hash::Sha1, &salted, &auth_message));
-        let old = Question::Proof { account: jid(juliet), hash: Hash::Sha1, auth_message, proof };
+        let old = CredentialQuery::Proof { account: jid(juliet), hash: Hash::Sha1, auth_message, proof };
         assert!(is_denied(&world.authenticate(old)));
     }
 
@@ -309,6 +315,6 @@ mod tests {
         let world = world();
         world.store().set_unavailable(true);
         let answer = log_in_by_plain(&world, "juliet@example.com", "pencil");
-        assert!(matches!(answer, Answer::Denied(SaslCondition::TemporaryAuthFailure)));
+        assert!(matches!(answer, CredentialAnswer::Denied(SaslCondition::TemporaryAuthFailure)));
     }
 }

@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Secret, StreamError};
 
-use super::revocation::Cause;
+use super::revocation::RevocationCause;
 use super::{grants, revocation};
 use crate::api::hooks::{AccountError, AccountRemoved, Context};
-use crate::data::access::{INTERNAL, SELF_REGISTERED};
+use crate::data::access::{INTERNAL_PROVIDER, SELF_REGISTERED_KEY};
 use crate::data::extension::EventKind;
 use crate::data::passwords;
-use crate::data::passwords::HASHES;
+use crate::data::passwords::SCRAM_HASHES;
 use crate::data::ports::Ports;
 use crate::data::secrets::{hmac, run_blocking};
 use crate::data::store::{AccessChange, Change, Credentials};
@@ -33,7 +33,7 @@ pub(crate) async fn register(context: &mut Context<'_>, password: &Secret) -> Re
         return Err(AccountError::Exists);
     }
     create(context, password).await?;
-    Ok(context.write(vec![Change::DataPut { key: SELF_REGISTERED.into(), value: Default::default() }]).await?)
+    Ok(context.write(vec![Change::DataPut { key: SELF_REGISTERED_KEY.into(), value: Default::default() }]).await?)
 }
 
 /// Creates the account of an external provider's user.
@@ -51,7 +51,7 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
     context.account.reset(None);
     let created = ports.store().create_account(ports.fence(), &context.account.jid, credentials, ports.now()).await;
     let created = ports.yield_if_fenced(created);
-    context.logins.invalidate(&context.account.jid);
+    context.login_cache.invalidate(&context.account.jid);
     let created = created?;
     context.account.reset(Some(true));
     if !created {
@@ -63,16 +63,16 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
 
 pub(crate) async fn set_password(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
     let access = context.reload_access().await?.ok_or(AccountError::NotFound)?;
-    match access.owner().filter(|owner| *owner != INTERNAL) {
+    match access.owning_provider().filter(|owner| *owner != INTERNAL_PROVIDER) {
         // Otherwise the user would keep their access after the provider has removed them.
         Some(owner) => Err(AccountError::Password(format!(
             "the provider {owner} manages this account's password; an administrator can change that with `user set-provider`"
         ))),
         None => {
             let credentials = Some(derive_credentials(context, password).await?);
-            revocation::raise_generation(
+            revocation::increment_credential_generation(
                 context,
-                Cause::Password,
+                RevocationCause::Password,
                 AccessChange { credentials, ..AccessChange::default() },
             )
             .await
@@ -86,13 +86,13 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
     let contacts: Vec<_> = context.account.roster(ports).await?.items().cloned().collect();
     context.account.reset(None);
     let removed = ports.yield_if_fenced(ports.store().begin_removal(ports.fence(), &context.account.jid).await);
-    context.logins.invalidate(&context.account.jid);
+    context.login_cache.invalidate(&context.account.jid);
     if !removed? {
         return Err(AccountError::NotFound);
     }
     context.account.reset(Some(false));
     for item in &contacts {
-        subscribing::cancel(context, item);
+        subscribing::cancel_subscriptions(context, item);
     }
     let hooks = context.hooks;
     hooks.account_removed.run(context, &mut AccountRemoved).await;
@@ -131,7 +131,7 @@ async fn notify_services(context: &Context<'_>) -> Result<(), AccountError> {
 }
 
 fn account_removed_error() -> StreamError {
-    StreamError::new(StreamCondition::NotAuthorized).with_text("the account has been removed")
+    StreamError::new(StreamCondition::NotAuthorized).with_text("The account has been removed.")
 }
 
 /// Ends the account's session with `resource`, or all its sessions. Returns `false` if no session has that resource.
@@ -141,7 +141,8 @@ pub(crate) async fn close_sessions(context: &Context<'_>, resource: Option<&str>
     let mut found = resource.is_none();
     for session in targets {
         found = true;
-        let error = StreamError::new(StreamCondition::UndefinedCondition).with_text("closed by an administrator");
+        let error =
+            StreamError::new(StreamCondition::UndefinedCondition).with_text("An administrator closed this session.");
         context.ports.close(&context.account.jid, session.key, error).await;
     }
     found
@@ -158,7 +159,7 @@ pub(crate) async fn end_other_sessions(context: &Context<'_>, error: impl Fn() -
 /// Derives the verifiers of a password that is not yet normalized.
 pub(crate) async fn derive_credentials(context: &Context<'_>, password: &Secret) -> Result<Credentials, AccountError> {
     let policy = context.login_policy();
-    if !policy.has(INTERNAL) {
+    if !policy.has(INTERNAL_PROVIDER) {
         return Err(AccountError::Password(
             "this domain stores no passwords, because \"internal\" is not among its providers".into(),
         ));
@@ -166,8 +167,8 @@ pub(crate) async fn derive_credentials(context: &Context<'_>, password: &Secret)
     let forms = passwords::password_forms(password).map_err(|reason| AccountError::Password(reason.into()))?;
     policy.passwords.check(password).map_err(AccountError::Password)?;
     let iterations = context.settings.scram_iterations;
-    let salts = HASHES.map(|_| random_salt(context.ports));
-    Ok(run_blocking(context.ports, move || forms.derive(salts, iterations)).await?)
+    let salts = SCRAM_HASHES.map(|_| random_salt(context.ports));
+    Ok(run_blocking(context.ports, move || forms.derive_credentials(salts, iterations)).await?)
 }
 
 /// A random salt: 128 random bits, hashed so that its bytes are uniformly distributed.
@@ -239,7 +240,7 @@ mod tests {
     #[test]
     fn a_new_password_ends_all_sessions() {
         let world = World::new(Vec::new());
-        let juliet = world.online(JULIET_FULL_JID);
+        let juliet = world.connect_available(JULIET_FULL_JID);
         assert_eq!(world.administer(JULIET, set_password("new")), Ok(()));
         assert_eq!(juliet.closed_with(), Some(StreamCondition::NotAuthorized));
         let unknown = world.administer("nobody@example.com", set_password("new"));
@@ -251,8 +252,8 @@ mod tests {
     fn removing_an_account_closes_its_sessions_and_cancels_its_subscriptions() {
         let world = World::new(Vec::new());
         world.befriend(JULIET, "romeo@example.net");
-        let juliet = world.online(JULIET_FULL_JID);
-        let romeo = world.online("romeo@example.net/orchard");
+        let juliet = world.connect_available(JULIET_FULL_JID);
+        let romeo = world.connect_available("romeo@example.net/orchard");
         assert_eq!(world.administer(JULIET, AdminCommand::Remove), Ok(()));
         assert_eq!(juliet.closed_with(), Some(StreamCondition::NotAuthorized));
         let push = |subscription: &str| {
@@ -276,7 +277,7 @@ mod tests {
     fn finishing_an_interrupted_removal_ends_the_old_sessions() {
         for command in [AdminCommand::FinishRemoval, create("new owner")] {
             let world = World::new(Vec::new());
-            let juliet = world.online(JULIET_FULL_JID);
+            let juliet = world.connect_available(JULIET_FULL_JID);
             world.interrupt_removal(JULIET);
             assert_eq!(world.administer(JULIET, command), Ok(()));
             assert_eq!(juliet.closed_with(), Some(StreamCondition::NotAuthorized));
@@ -287,8 +288,8 @@ mod tests {
     #[test]
     fn admin_can_close_one_session_or_all_sessions() {
         let world = World::new(Vec::new());
-        let balcony = world.online(JULIET_FULL_JID);
-        let chamber = world.online("juliet@example.com/chamber");
+        let balcony = world.connect_available(JULIET_FULL_JID);
+        let chamber = world.connect_available("juliet@example.com/chamber");
         let close = |resource: Option<&str>| AdminCommand::CloseSessions { resource: resource.map(str::to_owned) };
         assert_eq!(world.administer(JULIET, close(Some("attic"))), Err(AdminError::NotFound("session")));
         assert_eq!(world.administer(JULIET, close(Some("balcony"))), Ok(()));

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use vesta_xmpp::Secret;
 
-use super::revocation::Cause;
+use super::revocation::RevocationCause;
 use super::{lifecycle, revocation};
 use crate::api::hooks::{AccountError, Context};
-use crate::data::access::{Access, CERTIFICATE_PROVIDER, INTERNAL};
+use crate::data::access::{AccountAccess, CERTIFICATE_PROVIDER, INTERNAL_PROVIDER};
 use crate::data::identity::{Identity, identity_key};
 use crate::data::provider::Policy;
 use crate::data::store::{AccessChange, Change, Credentials};
@@ -16,16 +16,16 @@ use crate::data::store::{AccessChange, Change, Credentials};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ClaimDecision {
     /// The user may log in. If the account had no owner and no password, the provider owns it from now on.
-    Open,
+    Allow,
     /// The user may log in by single sign-on. The account stays internal and keeps its password.
-    Share,
+    AllowKeepingPassword,
     /// The provider becomes the account's owner, and the account's earlier credentials are revoked.
     TakeOver,
     /// The login is refused, for this reason.
     Refuse(&'static str),
 }
 
-/// The configuration that [`decide_claim`] needs in addition to the account's [`Access`].
+/// The configuration that [`decide_claim`] needs in addition to the account's [`AccountAccess`].
 #[derive(Clone, Copy)]
 pub(super) struct OwnershipContext<'a> {
     pub(super) policy: &'a Policy,
@@ -45,43 +45,49 @@ impl<'a> OwnershipContext<'a> {
 
 /// Decides whether a provider's user may use an existing account. The first matching rule wins. A provider still owns its accounts after it
 /// is removed from the host's providers.
-pub(super) fn decide_claim(provider: &str, access: &Access, claim_context: OwnershipContext<'_>) -> ClaimDecision {
-    let (policy, owner) = (claim_context.policy, access.owner());
+pub(super) fn decide_claim(
+    provider: &str,
+    access: &AccountAccess,
+    claim_context: OwnershipContext<'_>,
+) -> ClaimDecision {
+    let (policy, owner) = (claim_context.policy, access.owning_provider());
     let is_sso = !policy.password_providers().any(|name| name == provider);
-    let is_linked = access.link(provider).is_some();
+    let is_linked = access.provider_link(provider).is_some();
     let has_password = access.has_password && !access.is_external();
-    let is_internal = owner == Some(INTERNAL) || (has_password && policy.precedes(INTERNAL, provider));
+    let is_internal =
+        owner == Some(INTERNAL_PROVIDER) || (has_password && policy.provider_precedes(INTERNAL_PROVIDER, provider));
     // With open registration, anyone may have registered this name, so the provider's user may not be the one who knows the password.
-    let may_share = is_sso && policy.precedes(INTERNAL, provider) && !claim_context.offers_registration;
+    let may_share =
+        is_sso && policy.provider_precedes(INTERNAL_PROVIDER, provider) && !claim_context.offers_registration;
     match owner {
-        _ if provider == CERTIFICATE_PROVIDER => ClaimDecision::Open,
+        _ if provider == CERTIFICATE_PROVIDER => ClaimDecision::Allow,
         // Earlier releases kept the password of an account that they linked.
         Some(owner) if owner == provider && access.has_password => ClaimDecision::TakeOver,
-        Some(owner) if owner == provider => ClaimDecision::Open,
-        _ if is_sso && is_linked => ClaimDecision::Open,
-        Some(owner) if owner != INTERNAL && is_sso => ClaimDecision::Open,
-        Some(owner) if owner != INTERNAL => ClaimDecision::Refuse("it belongs to another provider"),
+        Some(owner) if owner == provider => ClaimDecision::Allow,
+        _ if is_sso && is_linked => ClaimDecision::Allow,
+        Some(owner) if owner != INTERNAL_PROVIDER && is_sso => ClaimDecision::Allow,
+        Some(owner) if owner != INTERNAL_PROVIDER => ClaimDecision::Refuse("it belongs to another provider"),
         _ if access.has_role || claim_context.is_privileged => {
             ClaimDecision::Refuse("it has a role, and is not this provider's")
         }
         _ if is_sso && access.is_self_registered() => ClaimDecision::Refuse("a user has registered it"),
-        _ if is_internal && may_share => ClaimDecision::Share,
+        _ if is_internal && may_share => ClaimDecision::AllowKeepingPassword,
         _ if is_internal => ClaimDecision::Refuse("it is an internal account"),
         _ if access.has_password => ClaimDecision::TakeOver,
-        _ => ClaimDecision::Open,
+        _ => ClaimDecision::Allow,
     }
 }
 
 /// Builds an empty provider link, which only records that `provider` owns the account. The provider adds the user's details when it first
 /// authenticates the user.
-fn empty_link_change(context: &Context<'_>, provider: &str) -> Change {
-    let value = Identity::new(provider, context.account.jid.clone()).record();
+fn put_empty_provider_link(context: &Context<'_>, provider: &str) -> Change {
+    let value = Identity::new(provider, context.account.jid.clone()).to_stored_bytes();
     Change::DataPut { key: identity_key(provider), value }
 }
 
 /// Records that the account is an internal one, so that no provider takes it over later.
 pub(super) async fn mark_internally_owned(context: &mut Context<'_>) -> Result<(), AccountError> {
-    let written = context.write(vec![empty_link_change(context, INTERNAL)]).await;
+    let written = context.write(vec![put_empty_provider_link(context, INTERNAL_PROVIDER)]).await;
     context.invalidate_access();
     written?;
     context.reload_access().await?;
@@ -91,27 +97,36 @@ pub(super) async fn mark_internally_owned(context: &mut Context<'_>) -> Result<(
 /// Replaces the account's provider links with `link`, replaces its verifiers, and revokes all derived credentials.
 async fn transfer_ownership(
     context: &mut Context<'_>,
-    access: &Access,
+    access: &AccountAccess,
     link: Change,
     credentials: Credentials,
     audited_owner: Option<String>,
 ) -> Result<(), AccountError> {
-    let values = access.links.iter().map(|(key, _)| Change::DataRemove { key: key.clone() }).chain([link]).collect();
-    let audit = audited_owner.map(|provider| (provider, context.now()));
-    revocation::raise_generation(context, Cause::Owner, AccessChange { credentials: Some(credentials), values, audit })
-        .await
+    let value_changes =
+        access.provider_links.iter().map(|(key, _)| Change::DataRemove { key: key.clone() }).chain([link]).collect();
+    let takeover_audit_entry = audited_owner.map(|provider| (provider, context.now()));
+    revocation::increment_credential_generation(
+        context,
+        RevocationCause::Owner,
+        AccessChange { credentials: Some(credentials), value_changes, takeover_audit_entry },
+    )
+    .await
 }
 
 /// Makes `provider` the account's owner without an administrator's command. The store records the takeover in the audit log.
-pub(super) async fn take_over(context: &mut Context<'_>, access: &Access, provider: &str) -> Result<(), AccountError> {
-    let link = match access.link(provider) {
+pub(super) async fn take_over(
+    context: &mut Context<'_>,
+    access: &AccountAccess,
+    provider: &str,
+) -> Result<(), AccountError> {
+    let link = match access.provider_link(provider) {
         Some(link) => Change::DataPut { key: identity_key(provider), value: link.clone() },
-        None => empty_link_change(context, provider),
+        None => put_empty_provider_link(context, provider),
     };
     transfer_ownership(context, access, link, Credentials { verifiers: BTreeMap::new() }, Some(provider.into()))
         .await?;
     tracing::info!(account = %context.account.jid, provider, "a provider took over an account and revoked its earlier credentials");
-    context.count("login", "account_taken_over", 1);
+    context.count_event("login", "account_taken_over", 1);
     Ok(())
 }
 
@@ -126,6 +141,6 @@ pub(crate) async fn set_owner(
         None => Credentials { verifiers: BTreeMap::new() },
     };
     let (access, link) =
-        (context.reload_access().await?.ok_or(AccountError::NotFound)?, empty_link_change(context, provider));
+        (context.reload_access().await?.ok_or(AccountError::NotFound)?, put_empty_provider_link(context, provider));
     transfer_ownership(context, &access, link, credentials, None).await
 }

@@ -3,38 +3,38 @@
 use vesta_xmpp::{Element, ns};
 
 use super::ownership::{ClaimDecision, OwnershipContext};
-use super::revocation::Cause;
+use super::revocation::RevocationCause;
 use super::{admin_requests, lifecycle, ownership, revocation};
 use crate::api::hooks::{AccountError, Context};
-use crate::data::access::Access;
-use crate::data::identity::{Identity, Lookup, identity_key};
+use crate::data::access::AccountAccess;
+use crate::data::identity::{DirectoryLookup, Identity, identity_key};
 use crate::data::ports::OutcomeUnknown;
 use crate::data::store::{AccessChange, Change, StoreError};
 
 /// Why a provider's user may not use the account of the same name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Refusal {
+pub(crate) enum ProvisioningRefusal {
     /// The directory has disabled or removed the user.
     Disabled,
     /// The account belongs to someone else, for this reason.
     ForeignAccount(&'static str),
 }
 
-fn stored_link(access: &Access, provider: &str) -> Result<Option<Element>, StoreError> {
-    let link = access.link(provider).map(|link| Element::parse(link)).transpose();
+fn stored_provider_link(access: &AccountAccess, provider: &str) -> Result<Option<Element>, StoreError> {
+    let link = access.provider_link(provider).map(|link| Element::parse(link)).transpose();
     link.map_err(|error| StoreError::Broken(format!("an identity is corrupt: {error}")))
 }
 
 /// Applies the decision of [`ownership::decide_claim`], and returns the account's updated access.
 async fn claim_account(
     context: &mut Context<'_>,
-    access: Access,
+    access: AccountAccess,
     provider: &str,
-) -> Result<Result<Access, Refusal>, AccountError> {
+) -> Result<Result<AccountAccess, ProvisioningRefusal>, AccountError> {
     match ownership::decide_claim(provider, &access, OwnershipContext::from_context(context)) {
-        ClaimDecision::Refuse(reason) => return Ok(Err(Refusal::ForeignAccount(reason))),
-        ClaimDecision::Open => return Ok(Ok(access)),
-        ClaimDecision::Share => ownership::mark_internally_owned(context).await?,
+        ClaimDecision::Refuse(reason) => return Ok(Err(ProvisioningRefusal::ForeignAccount(reason))),
+        ClaimDecision::Allow => return Ok(Ok(access)),
+        ClaimDecision::AllowKeepingPassword => ownership::mark_internally_owned(context).await?,
         ClaimDecision::TakeOver => ownership::take_over(context, &access, provider).await?,
     }
     Ok(Ok(context.access().await?.ok_or(AccountError::NotFound)?))
@@ -44,22 +44,22 @@ async fn claim_account(
 pub(crate) async fn provision(
     context: &mut Context<'_>,
     identity: &Identity,
-    lookup: Option<&Lookup>,
-) -> Result<Result<(), Refusal>, AccountError> {
+    lookup: Option<&DirectoryLookup>,
+) -> Result<Result<(), ProvisioningRefusal>, AccountError> {
     let (access, provider, new_link) =
         (context.reload_access().await?, &identity.provider, identity.to_stored_element());
-    if !lookup.map_or(Ok(true), |lookup| lookup.allows(provider, access.as_ref()))? {
-        return Ok(Err(Refusal::Disabled));
+    if !lookup.map_or(Ok(true), |lookup| lookup.allows_login(provider, access.as_ref()))? {
+        return Ok(Err(ProvisioningRefusal::Disabled));
     }
     let mut old_link = None;
     if let Some(access) = access {
-        let link = stored_link(&access, provider)?;
+        let link = stored_provider_link(&access, provider)?;
         let subject = link.as_ref().and_then(|link| link.attribute("subject")).unwrap_or_default();
         if !subject.is_empty() && subject != identity.subject {
-            return Ok(Err(Refusal::ForeignAccount("it belongs to another subject of this provider")));
+            return Ok(Err(ProvisioningRefusal::ForeignAccount("it belongs to another subject of this provider")));
         }
         match claim_account(context, access, provider).await? {
-            Ok(access) => old_link = stored_link(&access, provider)?,
+            Ok(access) => old_link = stored_provider_link(&access, provider)?,
             Err(refusal) => return Ok(Err(refusal)),
         }
     } else {
@@ -74,14 +74,15 @@ pub(crate) async fn provision(
     }
     let was_empty_link = old_link == Some(Identity::new(provider, identity.account.clone()).to_stored_element());
     if differs("password") && !was_empty_link {
-        revocation::raise_generation(context, Cause::Password, AccessChange::default()).await?;
+        revocation::increment_credential_generation(context, RevocationCause::Password, AccessChange::default())
+            .await?;
     }
-    save_link(context, provider, &new_link).await.map(Ok)
+    save_provider_link(context, provider, &new_link).await.map(Ok)
 }
 
 /// Stores the provider link. Call it after any revocation that the new link causes, so that the next synchronization retries a failed
 /// revocation.
-async fn save_link(context: &mut Context<'_>, provider: &str, link: &Element) -> Result<(), AccountError> {
+async fn save_provider_link(context: &mut Context<'_>, provider: &str, link: &Element) -> Result<(), AccountError> {
     let written = context.write(vec![Change::DataPut { key: identity_key(provider), value: link.to_bytes("") }]).await;
     context.invalidate_access();
     Ok(written?)
@@ -89,15 +90,18 @@ async fn save_link(context: &mut Context<'_>, provider: &str, link: &Element) ->
 
 /// Revokes the access of a user whom the provider no longer admits. The provider takes over an account without an owner, so that the stored
 /// password is revoked too.
-pub(crate) async fn disable(context: &mut Context<'_>, provider: &str) -> Result<Result<(), Refusal>, AccountError> {
+pub(crate) async fn disable(
+    context: &mut Context<'_>,
+    provider: &str,
+) -> Result<Result<(), ProvisioningRefusal>, AccountError> {
     let access = context.reload_access().await?.ok_or(AccountError::NotFound)?;
     let link = match claim_account(context, access, provider).await? {
-        Ok(access) => stored_link(&access, provider)?,
+        Ok(access) => stored_provider_link(&access, provider)?,
         Err(refusal) => return Ok(Err(refusal)),
     };
     let link = link.unwrap_or_else(|| Identity::new(provider, context.account.jid.clone()).to_stored_element());
-    revocation::raise_generation(context, Cause::Disabled, AccessChange::default()).await?;
-    save_link(context, provider, &link.with("disabled", "true")).await.map(Ok)
+    revocation::increment_credential_generation(context, RevocationCause::Disabled, AccessChange::default()).await?;
+    save_provider_link(context, provider, &link.with("disabled", "true")).await.map(Ok)
 }
 
 /// Copies the provider's profile fields into the vCard, and keeps the other fields. An empty value removes its field.

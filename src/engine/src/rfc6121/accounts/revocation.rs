@@ -6,14 +6,14 @@ use vesta_xmpp::StreamError;
 use vesta_xmpp::stream_error::StreamCondition;
 
 use super::{devices, lifecycle};
-use crate::api::hooks::{AccessEnded, AccountError, Context, Flow};
+use crate::api::hooks::{AccessRevoked, AccountError, Context, Flow};
 use crate::data::ports::OutcomeUnknown;
 use crate::data::store::AccessChange;
 
 /// Why an account's earlier logins are revoked, which increments its credential generation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Cause {
+pub enum RevocationCause {
     /// The account's password has changed.
     Password,
     /// An administrator has locked or unlocked the account.
@@ -26,7 +26,7 @@ pub enum Cause {
     Role,
 }
 
-impl Cause {
+impl RevocationCause {
     const ALL: [Self; 5] = [Self::Password, Self::Lock, Self::Disabled, Self::Owner, Self::Role];
 
     /// The cause's name in requests between routers.
@@ -46,27 +46,28 @@ impl Cause {
 
     fn stream_error(self) -> StreamError {
         let (condition, text) = match self {
-            Self::Password => (StreamCondition::NotAuthorized, "the password has been changed"),
-            Self::Lock => (StreamCondition::NotAuthorized, "the account has been locked"),
-            Self::Disabled => (StreamCondition::NotAuthorized, "the account has been disabled"),
-            Self::Owner => (StreamCondition::NotAuthorized, "the account has moved to another identity provider"),
+            Self::Password => (StreamCondition::NotAuthorized, "The password has been changed."),
+            Self::Lock => (StreamCondition::NotAuthorized, "The account has been locked."),
+            Self::Disabled => (StreamCondition::NotAuthorized, "The account has been disabled."),
+            Self::Owner => (StreamCondition::NotAuthorized, "The account has moved to another identity provider."),
             // RFC 6120 §4.9.3.16: the password still works, so clients should log in again by themselves.
-            Self::Role => (StreamCondition::Reset, "the account's role has changed; log in again"),
+            Self::Role => (StreamCondition::Reset, "The account's role has changed. Log in again."),
         };
         StreamError::new(condition).with_text(text)
     }
 }
 
 /// Stores a change together with the next credential generation, then revokes the credentials of the earlier one.
-pub(crate) async fn raise_generation(
+pub(crate) async fn increment_credential_generation(
     context: &mut Context<'_>,
-    cause: Cause,
+    cause: RevocationCause,
     change: AccessChange,
 ) -> Result<(), AccountError> {
     let ports = context.ports;
-    context.account.record_added_keys(&change.values);
-    let raised =
-        ports.yield_if_fenced(ports.store().raise_generation(ports.fence(), &context.account.jid, change).await);
+    context.account.record_added_keys(&change.value_changes);
+    let raised = ports.yield_if_fenced(
+        ports.store().increment_credential_generation(ports.fence(), &context.account.jid, change).await,
+    );
     // Invalidate the cache even after an error, because the write may have committed.
     context.invalidate_access();
     if !raised? {
@@ -76,7 +77,10 @@ pub(crate) async fn raise_generation(
 }
 
 /// Revokes the sessions, tokens and module credentials of earlier generations. The session that caused the current event stays open.
-pub(crate) async fn revoke_derived_credentials(context: &mut Context<'_>, cause: Cause) -> Result<(), AccountError> {
+pub(crate) async fn revoke_derived_credentials(
+    context: &mut Context<'_>,
+    cause: RevocationCause,
+) -> Result<(), AccountError> {
     context.invalidate_access();
     lifecycle::end_other_sessions(context, || cause.stream_error()).await;
     devices::revoke_all_tokens(context).await?;
@@ -85,7 +89,7 @@ pub(crate) async fn revoke_derived_credentials(context: &mut Context<'_>, cause:
 
 pub(super) async fn notify_modules(context: &mut Context<'_>, device: Option<String>) -> Result<(), OutcomeUnknown> {
     let hooks = context.hooks;
-    match hooks.access_ended.run(context, &mut AccessEnded { device }).await {
+    match hooks.access_revoked.run(context, &mut AccessRevoked { device }).await {
         Flow::Reject(_) => Err(OutcomeUnknown),
         Flow::Continue | Flow::Handled => Ok(()),
     }

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use vesta_xmpp::{BareJid, Secret};
 
 use super::ownership::{OwnershipContext, decide_claim};
-use crate::data::access::Access;
+use crate::data::access::AccountAccess;
 use crate::data::identity::identity_key;
 use crate::data::provider::{Authenticator, Outcome, Policy, Provider};
 
@@ -34,7 +34,8 @@ fn password_outcome_for_owner(owner: Option<&str>, external: Outcome, internal: 
         ..Policy::default()
     };
     let (account, password) = (BareJid::parse("ann@example.com").expect("a JID"), Secret::from(password));
-    let decision = std::pin::pin!(async { policy.check_owned_password(owner, &account, &password, internal).await.0 });
+    let decision =
+        std::pin::pin!(async { policy.check_password_with_providers(owner, &account, &password, internal).await.0 });
     format!("{:?}", decision.poll(&mut std::task::Context::from_waker(std::task::Waker::noop())))
 }
 
@@ -112,9 +113,9 @@ fn provider_login_claims_only_the_users_own_account() {
     ] {
         let entry = |name| if name == "internal" { Provider::Internal } else { Provider::External(Arc::new(NamedAuthenticator(name))) };
         let (policy, facts) = (Policy { providers: providers.split(' ').map(entry).collect(), ..Policy::default() }, Vec::from_iter(facts.split_whitespace()));
-        let links = facts.iter().filter(|fact| !["password", "role", "registration"].contains(fact));
-        let links = links.map(|name| (identity_key(name), Default::default())).collect();
-        let access = Access { has_password: facts.contains(&"password"), has_role: facts.contains(&"role"), links, ..Access::default() };
+        let provider_links = facts.iter().filter(|fact| !["password", "role", "registration"].contains(fact));
+        let provider_links = provider_links.map(|name| (identity_key(name), Default::default())).collect();
+        let access = AccountAccess { has_password: facts.contains(&"password"), has_role: facts.contains(&"role"), provider_links, ..AccountAccess::default() };
         let claim_context = OwnershipContext { policy: &policy, is_privileged: false, offers_registration: facts.contains(&"registration") };
         let decided = format!("{:?}", decide_claim(provider, &access, claim_context));
         assert!(decided.starts_with(expected), "{providers}, {facts:?}, {provider}: {decided}");

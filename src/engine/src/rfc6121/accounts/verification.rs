@@ -1,13 +1,13 @@
 //! The first step of a login: verifies the client's credential, without changing the account.
 
 use vesta_xmpp::sasl::login::{Attempt, Credential, Verdict};
-use vesta_xmpp::sasl::{Answer, Question, SaslCondition};
+use vesta_xmpp::sasl::{CredentialAnswer, CredentialQuery, SaslCondition};
 use vesta_xmpp::{BareJid, Secret};
 
 use super::internal;
 use crate::api::deployment::Deployment;
-use crate::data::access::{ANONYMOUS_PROVIDER, CERTIFICATE_PROVIDER, Generation, INTERNAL};
-use crate::data::identity::{Identity, Lookup};
+use crate::data::access::{ANONYMOUS_PROVIDER, CERTIFICATE_PROVIDER, CredentialGeneration, INTERNAL_PROVIDER};
+use crate::data::identity::{DirectoryLookup, Identity};
 use crate::data::ports::Ports;
 use crate::data::provider::{Outcome, Policy};
 
@@ -17,46 +17,47 @@ pub enum Verification {
     /// The attempt needs no second step.
     Decided(Verdict),
     /// The attempt continues with [`Engine::admit`](crate::Engine::admit), in the account's event.
-    Pending(Box<Verified>),
+    Pending(Box<VerifiedLogin>),
 }
 
 /// A login attempt that has passed the first step and awaits the second.
 #[derive(Debug)]
-pub struct Verified {
+pub struct VerifiedLogin {
     pub(super) attempt: Attempt,
     pub(super) identity: Option<Identity>,
     pub(super) signature: Vec<u8>,
     /// The account's credential generation, if its stored password was accepted.
-    pub(super) generation: Option<Generation>,
+    pub(super) generation: Option<CredentialGeneration>,
     /// The directory's record of a user who logged in with a bearer token or a certificate.
-    pub(super) lookup: Option<Lookup>,
+    pub(super) directory_lookup: Option<DirectoryLookup>,
     /// Whether the stored password was accepted and none of the host's other providers claims the account.
     pub(super) is_internal: bool,
 }
 
-impl Verified {
+impl VerifiedLogin {
     /// The account that is logging in. The second step runs in this account's event queue.
     pub fn account(&self) -> &BareJid {
         &self.attempt.account
     }
 }
 
-pub(crate) async fn verify(deployment: &Deployment, attempt: Attempt, ports: &dyn Ports) -> Verification {
+pub(crate) async fn verify_login(deployment: &Deployment, attempt: Attempt, ports: &dyn Ports) -> Verification {
     let denied = |condition| Verification::Decided(Verdict::Denied(condition));
     let account = &attempt.account.clone();
     let Some(policy) = deployment.login_policy(account.domain()) else { return denied(SaslCondition::NotAuthorized) };
-    let (identity, signature, generation, lookup) = Default::default();
-    let mut verified = Box::new(Verified { attempt, identity, signature, generation, lookup, is_internal: false });
+    let (identity, signature, generation, directory_lookup) = Default::default();
+    let mut verified =
+        Box::new(VerifiedLogin { attempt, identity, signature, generation, directory_lookup, is_internal: false });
     let accept_if_enabled = |provider| match policy.has(provider) {
         true => Outcome::Accepted(Some(Identity::new(provider, account.clone()))),
         false => Outcome::Rejected,
     };
     let outcome = match verified.attempt.credential.clone() {
-        Credential::Question(Question::Password { password, .. }) => {
+        Credential::Question(CredentialQuery::Password { password, .. }) => {
             check_password(deployment, policy, &mut verified, &password, ports).await
         }
-        Credential::Question(question) => match internal::answer(deployment, question, ports).await {
-            (Answer::Accepted { server_signature }, generation) => {
+        Credential::Question(question) => match internal::answer_sasl_question(deployment, question, ports).await {
+            (CredentialAnswer::Accepted { server_signature }, generation) => {
                 (verified.signature, verified.generation) = (server_signature, generation);
                 Outcome::Accepted(None)
             }
@@ -75,7 +76,7 @@ pub(crate) async fn verify(deployment: &Deployment, attempt: Attempt, ports: &dy
         },
         Outcome::Accepted(identity) => {
             if matches!(verified.attempt.credential, Credential::Bearer(_) | Credential::Certificate) {
-                verified.lookup = policy.look_up(account).await;
+                verified.directory_lookup = policy.look_up(account).await;
             }
             verified.identity = identity;
             Verification::Pending(verified)
@@ -88,21 +89,26 @@ pub(crate) async fn verify(deployment: &Deployment, attempt: Attempt, ports: &dy
 async fn check_password(
     deployment: &Deployment,
     policy: &Policy,
-    verified: &mut Verified,
+    verified: &mut VerifiedLogin,
     password: &Secret,
     ports: &dyn Ports,
 ) -> Outcome {
     let (account, has_other_providers) = (&verified.attempt.account, policy.password_providers().next().is_some());
-    let (internal, generation) = match policy.has(INTERNAL) {
+    let (internal, generation) = match policy.has(INTERNAL_PROVIDER) {
         true => internal::check_password(deployment, account, password, ports).await,
         false => (Outcome::Unknown, None),
     };
     let access = if has_other_providers { ports.store().access(account).await } else { Ok(None) };
     let Ok(access) = access.inspect_err(internal::log_lookup_failure) else { return Outcome::Unavailable };
-    let owner = access.as_ref().and_then(|access| policy.password_owner(access, deployment.is_privileged(account)));
-    let (outcome, is_complete) = policy.check_owned_password(owner, account, password, internal).await;
+    let owner =
+        access.as_ref().and_then(|access| policy.sole_password_provider(access, deployment.is_privileged(account)));
+    let (outcome, is_complete) = policy.check_password_with_providers(owner, account, password, internal).await;
     if matches!(outcome, Outcome::Accepted(None)) {
         (verified.generation, verified.is_internal) = (generation, has_other_providers && is_complete);
     }
     outcome
 }
+
+/// The former name of [`VerifiedLogin`].
+#[deprecated(note = "renamed to `VerifiedLogin`")]
+pub type Verified = VerifiedLogin;

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Envelope, Jid, PresenceType, StanzaError, StanzaType, ns};
 
-use super::forward;
+use super::route_outbound;
 use crate::api::hooks::Context;
 use crate::data::ports::Sessions;
-use crate::data::session::{DIRECTED_MAX, Session, SessionChange};
+use crate::data::session::{DIRECTED_PRESENCE_RECIPIENTS_MAX, Session, SessionChange};
 use crate::rfc6121::routing::{Destination, destination};
 
 /// The maximum total size of one session's directed presence recipients. The list is replicated through Raft.
@@ -24,16 +24,15 @@ pub(super) async fn send_available(
 ) -> Result<(), StanzaError> {
     if must_record_recipient(context, session, to).await {
         let bytes: usize = session.directed.iter().chain([to]).map(|it| it.as_str().len()).sum();
-        if session.directed.len() >= DIRECTED_MAX || bytes > RECIPIENT_JIDS_BYTES_MAX {
-            return Err(
-                StanzaError::new(Condition::PolicyViolation).with_text("too many entities with directed presence")
-            );
+        if session.directed.len() >= DIRECTED_PRESENCE_RECIPIENTS_MAX || bytes > RECIPIENT_JIDS_BYTES_MAX {
+            return Err(StanzaError::new(Condition::PolicyViolation)
+                .with_text("You have sent directed presence to too many addresses."));
         }
         // Record the recipient before sending, so that every recipient later gets unavailable presence.
         let change = SessionChange::AddDirected(to.clone());
         context.ports.change(&context.account.jid, session.key, change).await?;
     }
-    forward(context, stanza.clone()).await;
+    route_outbound(context, stanza.clone()).await;
     Ok(())
 }
 
@@ -44,7 +43,7 @@ pub(super) async fn send_unavailable(
     to: &Jid,
     stanza: &Arc<Envelope>,
 ) -> Result<(), StanzaError> {
-    forward(context, stanza.clone()).await;
+    route_outbound(context, stanza.clone()).await;
     remove_recipient(context, session, to).await
 }
 

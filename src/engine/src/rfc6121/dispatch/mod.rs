@@ -26,19 +26,19 @@ use crate::api::service::Service;
 use crate::api::timers;
 use crate::data::session::Session;
 use crate::data::store::StoreError;
-use crate::data::writes::{OfflineState, Step};
+use crate::data::writes::{AfterWriteStep, OfflineState};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, IqType, Jid, StanzaType};
 
 /// Dispatches a stanza from a session's client.
 pub(crate) async fn handle_outbound(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
-    if !filter::passes(context, Direction::Outbound, &stanza).await {
+    if !filter::passes_filters(context, Direction::Outbound, &stanza).await {
         return;
     }
     match stanza.kind {
         StanzaType::Message(_) => message::handle_outbound(context, stanza).await,
         StanzaType::Presence(_) => outbound_presence::handle(context, session, stanza).await,
-        StanzaType::Iq(_) => forward(context, stanza).await,
+        StanzaType::Iq(_) => route_outbound(context, stanza).await,
     }
 }
 
@@ -46,19 +46,19 @@ impl Context<'_> {
     /// Sends a message as if one of the account's clients had: it is filtered, archived and copied to the sessions.
     pub async fn send_as_owner(&mut self, message: Envelope) {
         let message = Arc::new(message);
-        if filter::passes(self, Direction::Outbound, &message).await {
+        if filter::passes_filters(self, Direction::Outbound, &message).await {
             message::handle_outbound(self, message).await;
         }
     }
 }
 
 /// Routes a stanza from the account.
-pub(crate) async fn forward(context: &mut Context<'_>, stanza: Arc<Envelope>) {
+pub(crate) async fn route_outbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     match destination(context, stanza.to.as_ref()) {
         // Boxed, because this case is rare and would otherwise enlarge the future of every event.
         Destination::OwnAccount => Box::pin(handle_for_account(context, stanza)).await,
         Destination::Server => handle_for_server(context, &stanza).await,
-        Destination::Elsewhere => context.ports.relay(stanza),
+        Destination::Elsewhere => context.ports.route_client_stanza(stanza),
         Destination::Unroutable => bounce(context, &stanza, &Condition::RemoteServerNotFound.into()),
     }
 }
@@ -68,7 +68,7 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelo
     let Some(stanza) = size::enforce_limit(context, stanza) else { return };
     if context.account.jid.local().is_none() {
         handle_for_server(context, &stanza).await;
-    } else if filter::passes(context, Direction::Inbound, &stanza).await {
+    } else if filter::passes_filters(context, Direction::Inbound, &stanza).await {
         handle_for_account(context, stanza).await;
     }
 }
@@ -100,23 +100,23 @@ async fn is_intercepted(context: &mut Context<'_>, stanza: &Envelope) -> bool {
 async fn apply_delivery_rules(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let sessions = context.sessions();
     let (address_match, targets) = match_address(&stanza, &sessions);
-    match rules::action(stanza.kind, address_match) {
-        DeliveryAction::ToResource | DeliveryAction::ToAllAccepting => {
+    match rules::delivery_action(stanza.kind, address_match) {
+        DeliveryAction::ToResource | DeliveryAction::ToAllEligibleResources => {
             directed::remove_recipient_on_error(context, &stanza, &targets).await;
             deliver(context, &targets, stanza);
         }
-        DeliveryAction::Answer => iq::answer(context, &stanza, iq_scope(context, &stanza)).await,
+        DeliveryAction::AnswerForAccount => iq::answer(context, &stanza, iq_scope(context, &stanza)).await,
         DeliveryAction::Subscription => Box::pin(subscribing::handle_inbound(context, &stanza)).await,
         DeliveryAction::Probe => presence::probe(context, &stanza, &sessions).await,
         DeliveryAction::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
-        DeliveryAction::StoreOffline | DeliveryAction::AsBare | DeliveryAction::Ignore => {}
+        DeliveryAction::StoreOffline | DeliveryAction::TreatAsBareJid | DeliveryAction::Ignore => {}
     }
 }
 
 /// Continues processing a stanza after its store write has completed or failed.
 pub(crate) async fn continue_after_write(
     context: &mut Context<'_>,
-    step: Step,
+    step: AfterWriteStep,
     outcome: Result<(), StoreError>,
     offline_state: OfflineState,
 ) {
@@ -125,43 +125,50 @@ pub(crate) async fn continue_after_write(
     }
     match (step, outcome) {
         // A message that an ended session left unacked was already copied to other sessions on its first delivery.
-        (Step::Received { stanza, is_returned: true, .. }, Ok(())) if offline_state != OfflineState::NotOffline => {
+        (AfterWriteStep::Received { stanza, was_unacked_at_session_end: true, .. }, Ok(()))
+            if offline_state != OfflineState::NotOffline =>
+        {
             copy::notify_watchers(context, &stanza).await
         }
-        (Step::Received { stanza, entry, .. }, Ok(())) => {
+        (AfterWriteStep::Received { stanza, entry, .. }, Ok(())) => {
             message::deliver_after_write(context, stanza, entry, offline_state != OfflineState::NotOffline).await
         }
-        (Step::Sent { stanza, .. }, Ok(())) if !copy::has_other_sessions(context, &stanza) => {}
-        (Step::Sent { stanza, entry }, Ok(())) => {
+        (AfterWriteStep::Sent { stanza, .. }, Ok(())) if !copy::has_other_sessions(context, &stanza) => {}
+        (AfterWriteStep::Sent { stanza, entry }, Ok(())) => {
             let stanza = with_stanza_id(context, stanza, entry);
             copy::notify_sent(context, stanza).await;
         }
-        (Step::Received { stanza, entry, .. } | Step::Sent { stanza, entry }, Err(error)) => {
+        (AfterWriteStep::Received { stanza, entry, .. } | AfterWriteStep::Sent { stanza, entry }, Err(error)) => {
             store::handle_write_failure(context, &stanza, entry, error)
         }
-        (Step::SentQueued { stanza }, _) => copy::notify_sent(context, stanza).await,
+        (AfterWriteStep::SentQueued { stanza }, _) => copy::notify_sent(context, stanza).await,
         // Results and errors are delivered out of order instead of refused, because they cannot be bounced.
-        (Step::Queued { stanza }, Err(error))
+        (AfterWriteStep::Queued { stanza }, Err(error))
             if stanza.kind.may_be_answered() && store::must_queue(context, &stanza) =>
         {
             store::bounce_on_full_queue(context, &stanza, error);
         }
-        (Step::Queued { stanza }, _) => match stanza.kind {
+        (AfterWriteStep::Queued { stanza }, _) => match stanza.kind {
             StanzaType::Message(_) => message::deliver_queued(context, stanza).await,
             // Boxed, because this case is rare and would otherwise enlarge the future of every event.
             _ => Box::pin(apply_delivery_rules(context, stanza)).await,
         },
-        (Step::Duplicate { stanza, keys }, outcome) => {
-            store::complete_duplicate(context, &stanza, keys, outcome.is_ok())
+        (AfterWriteStep::Duplicate { stanza, dedup_hashes }, outcome) => {
+            store::complete_duplicate(context, &stanza, dedup_hashes, outcome.is_ok())
         }
-        (Step::MarkedOffline { stanza }, Ok(())) => copy::notify_watchers(context, &stanza).await,
-        (Step::MarkedOffline { stanza }, Err(error)) => offline::handle_restore_failure(context, &stanza, error),
+        (AfterWriteStep::MarkedOffline { stanza }, Ok(())) => copy::notify_watchers(context, &stanza).await,
+        (AfterWriteStep::MarkedOffline { stanza }, Err(error)) => {
+            offline::handle_restore_failure(context, &stanza, error)
+        }
         // This leader was deposed. The stanza is retransmitted to the next leader.
-        (Step::EntityStanzasQueued { .. } | Step::EntityMessageStored { .. }, Err(StoreError::Fenced)) => {}
-        (Step::EntityStanzasQueued { outgoing, .. }, _) => entity::send_outgoing(context, &outgoing),
-        (Step::EntityMessageStored { outgoing, .. }, Ok(())) => entity::send_outgoing(context, &[outgoing]),
-        (Step::EntityMessageStored { cause, entry, .. }, Err(error)) => {
-            entity::handle_post_failure(context, &cause, entry, error)
+        (
+            AfterWriteStep::EntityStanzasQueued { .. } | AfterWriteStep::EntityMessageStored { .. },
+            Err(StoreError::Fenced),
+        ) => {}
+        (AfterWriteStep::EntityStanzasQueued { outgoing, .. }, _) => entity::send_outgoing(context, &outgoing),
+        (AfterWriteStep::EntityMessageStored { outgoing, .. }, Ok(())) => entity::send_outgoing(context, &[outgoing]),
+        (AfterWriteStep::EntityMessageStored { triggering_stanza, stored_id: entry, .. }, Err(error)) => {
+            entity::handle_store_failure(context, &triggering_stanza, entry, error)
         }
     }
 }
@@ -199,7 +206,7 @@ pub(crate) async fn handle_undelivered(context: &mut Context<'_>, stanza: Arc<En
     match stanza.kind {
         StanzaType::Message(_) => message::handle_undelivered(context, stanza, is_last_copy).await,
         StanzaType::Iq(_) => match match_address(&stanza, &context.sessions()) {
-            (AddressMatch::Match, targets) => deliver(context, &targets, stanza),
+            (AddressMatch::ResourceMatches, targets) => deliver(context, &targets, stanza),
             _ => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         },
         // Presence is dropped, because the next session sends its own probes.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, PresenceType, StanzaError, StanzaType};
 
-use super::{directed, forward};
+use super::{directed, route_outbound};
 use crate::api::hooks::{Context, Flow, OutboundPresence};
 use crate::data::session::Session;
 use crate::rfc6121::presence::broadcast;
@@ -28,7 +28,7 @@ pub(super) async fn handle(context: &mut Context<'_>, session: &Arc<Session>, mu
         }
     }
     let outcome = match (kind, &stanza.to) {
-        (PresenceType::Available | PresenceType::Unavailable, _) if stanza.size() > PRESENCE_BYTES_MAX => {
+        (PresenceType::Available | PresenceType::Unavailable, _) if stanza.content_size() > PRESENCE_BYTES_MAX => {
             Err(StanzaError::new(Condition::PolicyViolation).with_text("The presence is larger than 16 KiB."))
         }
         (PresenceType::Available, None) => broadcast::handle_available(context, session, stanza.clone()).await,
@@ -36,7 +36,7 @@ pub(super) async fn handle(context: &mut Context<'_>, session: &Arc<Session>, mu
         (PresenceType::Available, Some(to)) => directed::send_available(context, session, to, &stanza).await,
         (PresenceType::Unavailable, Some(to)) => directed::send_unavailable(context, session, to, &stanza).await,
         (PresenceType::Probe | PresenceType::Error, Some(_)) => {
-            forward(context, stanza).await;
+            route_outbound(context, stanza).await;
             return;
         }
         (

@@ -11,7 +11,7 @@ use crate::api::hooks::{Context, Direction, SessionAvailable, SessionUnavailable
 use crate::data::delivery_class::DeliveryClass;
 use crate::data::ports::Sessions;
 use crate::data::roster::Roster;
-use crate::data::session::{Available, Session, SessionChange};
+use crate::data::session::{AvailablePresence, Session, SessionChange};
 use crate::data::store::StoreError;
 use crate::rfc6121::routing::{deliver, offline};
 
@@ -25,7 +25,7 @@ pub(crate) async fn handle_available(
     let priority = priority::parse(&stanza)?;
     // Load the contacts first, so that a failure has no side effects.
     load_contacts(context).await?;
-    let presence = Available { priority, stanza: stanza.clone(), since: ports.now() };
+    let presence = AvailablePresence { priority, stanza: stanza.clone(), since: ports.now() };
     let change = SessionChange::Presence(Some(presence));
     let Some(updated_session) = ports.change(&context.account.jid, session.key, change).await? else { return Ok(()) };
     notify_contacts(context, &stanza);
@@ -51,7 +51,7 @@ pub(crate) async fn handle_available(
 async fn send_initial_state(context: &mut Context<'_>, session: &Arc<Session>) -> Result<(), StanzaError> {
     sync_presence(context, session).await?;
     let roster = context.account.roster(context.ports).await?;
-    let requests = pending::requests(roster);
+    let requests = pending::pending_subscription_requests(roster);
     for request in requests.into_iter().filter(|request| context.account.rules_allow(Direction::Inbound, request)) {
         deliver(context, std::slice::from_ref(session), Arc::new(request));
     }
@@ -59,7 +59,7 @@ async fn send_initial_state(context: &mut Context<'_>, session: &Arc<Session>) -
 }
 
 /// Resends presence to an available resource that may have missed some.
-pub(crate) async fn refresh(context: &mut Context<'_>, session: &Arc<Session>) {
+pub(crate) async fn resend_presence(context: &mut Context<'_>, session: &Arc<Session>) {
     if session.available.is_some()
         && let Err(error) = sync_presence(context, session).await
     {
@@ -130,7 +130,7 @@ pub(crate) async fn session_ended(context: &mut Context<'_>, session: &Arc<Sessi
 fn notify_directed_recipients(context: &Context<'_>, session: &Session, stanza: &Envelope) {
     let roster = context.account.last_known_roster().filter(|_| session.available.is_some());
     for entity in session.directed.iter().filter(|entity| !roster.is_some_and(|roster| roster.is_subscriber(entity))) {
-        send(context, stanza.clone().with_to(entity.clone()));
+        send_filtered(context, stanza.clone().with_to(entity.clone()));
     }
 }
 
@@ -151,7 +151,7 @@ async fn broadcast_unavailable(context: &mut Context<'_>, session: &Arc<Session>
 pub(crate) fn send_presence_to(context: &Context<'_>, entity: &Jid) -> bool {
     let sessions = available_sessions(context);
     for available in sessions.iter().filter_map(|session| session.available.as_ref()) {
-        send(context, (*available.stanza).clone().with_to(entity.clone()));
+        send_filtered(context, (*available.stanza).clone().with_to(entity.clone()));
     }
     !sessions.is_empty()
 }
@@ -160,13 +160,13 @@ pub(crate) fn send_presence_to(context: &Context<'_>, entity: &Jid) -> bool {
 pub(crate) fn send_unavailable_to(context: &Context<'_>, entity: &Jid) {
     for session in available_sessions(context) {
         let stanza = Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
-        send(context, stanza.with_to(entity.clone()));
+        send_filtered(context, stanza.with_to(entity.clone()));
     }
 }
 
 fn notify_contacts(context: &Context<'_>, stanza: &Envelope) {
     for contact in context.account.last_known_roster().into_iter().flat_map(Roster::subscribers) {
-        send(context, stanza.clone().with_to(contact.clone()));
+        send_filtered(context, stanza.clone().with_to(contact.clone()));
     }
     let members = group_members_outside_roster(context, Roster::is_subscriber);
     if !members.is_empty() {
@@ -179,7 +179,7 @@ pub(crate) fn group_members_outside_roster(
     context: &Context<'_>,
     is_covered_by_roster: fn(&Roster, &Jid) -> bool,
 ) -> Vec<Jid> {
-    let mut members = groups::cached(context).other_members(&context.account.jid);
+    let mut members = groups::cached_groups(context).other_members(&context.account.jid);
     members.retain(|member| {
         !context.account.last_known_roster().is_some_and(|roster| is_covered_by_roster(roster, member))
     });
@@ -196,7 +196,7 @@ async fn load_contacts(context: &mut Context<'_>) -> Result<(), StoreError> {
 }
 
 /// Sends presence that the server generates, unless the account's filters stop it. Without a route it is dropped silently.
-pub(crate) fn send(context: &Context<'_>, stanza: Envelope) {
+pub(crate) fn send_filtered(context: &Context<'_>, stanza: Envelope) {
     if context.account.rules_allow(Direction::Outbound, &stanza) {
         send_unfiltered(context, stanza);
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use vesta_xmpp::{Envelope, PresenceType, StanzaType};
 
-use super::broadcast::{available_sessions, group_members_outside_roster, send, send_unfiltered};
+use super::broadcast::{available_sessions, group_members_outside_roster, send_filtered, send_unfiltered};
 use crate::api::groups;
 use crate::api::hooks::{Context, Direction, RuleSet};
 use crate::data::roster::Roster;
@@ -39,7 +39,7 @@ fn send_visibility_changes(context: &Context<'_>, before: &RuleSet) {
             match (change(Direction::Outbound, &unavailable), &session.available) {
                 ((true, false), _) => send_unfiltered(context, unavailable),
                 ((false, true), Some(current)) if is_subscriber => {
-                    send(context, Envelope::clone(&current.stanza).with_to(peer.clone()))
+                    send_filtered(context, Envelope::clone(&current.stanza).with_to(peer.clone()))
                 }
                 _ => {}
             }
@@ -51,7 +51,9 @@ fn send_visibility_changes(context: &Context<'_>, before: &RuleSet) {
             (true, false) => deliver(context, &sessions, Arc::new(unavailable)),
             (false, true) => {
                 let probe = presence(PresenceType::Probe).with_to(contact.clone());
-                sessions.iter().for_each(|session| send(context, probe.clone().with_from(session.jid.clone())));
+                sessions
+                    .iter()
+                    .for_each(|session| send_filtered(context, probe.clone().with_from(session.jid.clone())));
             }
             _ => {}
         }
@@ -61,7 +63,7 @@ fn send_visibility_changes(context: &Context<'_>, before: &RuleSet) {
 impl Context<'_> {
     /// Loads the account's filters again, and corrects the presence that the change affects.
     pub async fn reload_filters(&mut self) -> Result<(), StoreError> {
-        let before = self.account.rules.take().unwrap_or_default();
+        let before = self.account.filter_rules.take().unwrap_or_default();
         routing::filter::load(self).await?;
         self.account.roster(self.ports).await?;
         groups::load(self).await?;

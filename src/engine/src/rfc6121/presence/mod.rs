@@ -16,5 +16,5 @@ mod probe;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use broadcast::{refresh, send_presence_to, send_unavailable_to, session_ended};
+pub(crate) use broadcast::{resend_presence, send_presence_to, send_unavailable_to, session_ended};
 pub(crate) use probe::answer as probe;

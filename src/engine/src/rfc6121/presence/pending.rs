@@ -9,13 +9,13 @@ const REQUESTS_BYTES_MAX: usize = 2 << 20;
 
 /// The unanswered subscription requests to send to a resource that becomes available. They must fit into its outbox, so requests beyond a
 /// quarter of the limit lose their content, and those beyond the limit are omitted until others have been answered.
-pub(crate) fn requests(roster: &Roster) -> Vec<Envelope> {
+pub(crate) fn pending_subscription_requests(roster: &Roster) -> Vec<Envelope> {
     let (pending, mut requests, mut bytes) =
         (roster.items().filter_map(|item| item.pending_in.as_ref()), Vec::new(), 0);
     for request in pending.filter_map(|stanza| Envelope::read_standalone(stanza).ok()) {
         let mut request =
-            if bytes + request.size() > REQUESTS_BYTES_MAX / 4 { without_content(&request) } else { request };
-        bytes += request.weight();
+            if bytes + request.content_size() > REQUESTS_BYTES_MAX / 4 { without_content(&request) } else { request };
+        bytes += request.estimated_size();
         if bytes > REQUESTS_BYTES_MAX {
             break;
         }

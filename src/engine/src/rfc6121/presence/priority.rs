@@ -17,7 +17,7 @@ pub(super) fn parse(presence: &Envelope) -> Result<i8, StanzaError> {
     let mut priorities = element.children().filter(|child| child.is(ns::CLIENT, "priority"));
     let Some(priority) = priorities.next() else { return Ok(0) };
     if priorities.next().is_some() {
-        return Err(bad_request("more than one priority"));
+        return Err(bad_request("A presence can have only one priority."));
     }
     priority.text().trim().parse().map_err(|_| bad_request("The priority must be an integer from -128 to 127."))
 }

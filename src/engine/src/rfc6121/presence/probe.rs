@@ -2,7 +2,7 @@
 
 use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaType};
 
-use super::broadcast::{send, send_presence_to};
+use super::broadcast::{send_filtered, send_presence_to};
 use crate::api::hooks::Context;
 use crate::data::ports::Sessions;
 
@@ -24,12 +24,12 @@ pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions
     }
     if !visible {
         let denial = Envelope::new(StanzaType::Presence(PresenceType::Unsubscribed));
-        return send(context, denial.with_from(account).with_to(from.to_bare()));
+        return send_filtered(context, denial.with_from(account).with_to(from.to_bare()));
     }
     if probe.flags.has(Flags::BULK) {
         for available in sessions.iter().filter_map(|session| session.available.as_ref()) {
             let stanza = Envelope { flags: available.stanza.flags | Flags::BULK, ..Envelope::clone(&available.stanza) };
-            send(context, stanza.with_to(from.clone()));
+            send_filtered(context, stanza.with_to(from.clone()));
         }
         return;
     }
@@ -38,12 +38,14 @@ pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions
         Some(resource) => {
             let probed = sessions.iter().find(|session| session.jid.resource() == resource);
             let available = probed.and_then(|session| session.available.as_ref());
-            available.map(|available| send(context, (*available.stanza).clone().with_to(from.clone()))).is_some()
+            available
+                .map(|available| send_filtered(context, (*available.stanza).clone().with_to(from.clone())))
+                .is_some()
         }
     };
     if !was_sent {
         let unavailable = Envelope::new(StanzaType::Presence(PresenceType::Unavailable));
         let sender = probe.to.clone().unwrap_or_else(|| account.into());
-        send(context, unavailable.with_from(sender).with_to(from.clone()));
+        send_filtered(context, unavailable.with_from(sender).with_to(from.clone()));
     }
 }

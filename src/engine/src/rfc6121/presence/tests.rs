@@ -17,9 +17,9 @@ fn world_with_mutual_subscription() -> World {
 #[test]
 fn initial_presence_is_broadcast_and_contacts_presence_is_received() {
     let world = world_with_mutual_subscription();
-    let balcony = world.online("juliet@example.com/balcony");
+    let balcony = world.connect_available("juliet@example.com/balcony");
     balcony.sends("<presence><show>away</show></presence>");
-    let chamber = world.online("juliet@example.com/chamber");
+    let chamber = world.connect_available("juliet@example.com/chamber");
     world.forget_received();
 
     let romeo = world.connect("romeo@example.net/orchard");
@@ -60,9 +60,9 @@ fn resources_of_one_account_see_each_other() {
 fn unavailable_presence_is_broadcast_when_explicit_or_on_connection_loss() {
     for is_connection_lost in [false, true] {
         let world = world_with_mutual_subscription();
-        let juliet = world.online("juliet@example.com/balcony");
-        let field = world.online("romeo@example.net/field");
-        let orchard = world.online("romeo@example.net/orchard");
+        let juliet = world.connect_available("juliet@example.com/balcony");
+        let field = world.connect_available("romeo@example.net/field");
+        let orchard = world.connect_available("romeo@example.net/orchard");
         world.forget_received();
         if is_connection_lost {
             orchard.disconnects();
@@ -83,8 +83,8 @@ fn unavailable_presence_is_broadcast_when_explicit_or_on_connection_loss() {
 #[test]
 fn the_status_of_an_unavailable_presence_reaches_the_contacts() {
     let world = world_with_mutual_subscription();
-    let juliet = world.online("juliet@example.com/balcony");
-    let romeo = world.online("romeo@example.net/orchard");
+    let juliet = world.connect_available("juliet@example.com/balcony");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     world.forget_received();
     romeo.sends("<presence type='unavailable'><status>banished</status></presence>");
     juliet
@@ -96,9 +96,9 @@ fn the_status_of_an_unavailable_presence_reaches_the_contacts() {
 fn directed_presence_recipient_later_gets_unavailable_presence() {
     for is_connection_lost in [false, true] {
         let world = World::new(Vec::new());
-        let juliet = world.online("juliet@example.com/balcony");
-        let nurse = world.online("nurse@example.com/hall");
-        let romeo = world.online("romeo@example.net/orchard");
+        let juliet = world.connect_available("juliet@example.com/balcony");
+        let nurse = world.connect_available("nurse@example.com/hall");
+        let romeo = world.connect_available("romeo@example.net/orchard");
         romeo.sends("<presence to='juliet@example.com/balcony'/>");
         romeo.sends("<presence to='nurse@example.com'/>");
         juliet.receives("<presence from='romeo@example.net/orchard' to='juliet@example.com/balcony'/>");
@@ -120,7 +120,7 @@ fn directed_presence_recipient_later_gets_unavailable_presence() {
 #[test]
 fn contact_with_directed_presence_gets_unavailable_only_once() {
     let world = world_with_mutual_subscription();
-    let juliet = world.online("juliet@example.com/balcony");
+    let juliet = world.connect_available("juliet@example.com/balcony");
     let romeo = world.connect("romeo@example.net/orchard");
     romeo.sends("<presence to='juliet@example.com'><status>first to you</status></presence>");
     juliet.receives("<presence from='romeo@example.net/orchard'><status>first to you</status></presence>");
@@ -134,8 +134,8 @@ fn contact_with_directed_presence_gets_unavailable_only_once() {
 #[test]
 fn error_reply_removes_directed_presence_recipient() {
     let world = World::new(Vec::new());
-    world.remote_domain("rooms.example");
-    let romeo = world.online("romeo@example.net/orchard");
+    world.add_remote_domain("rooms.example");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     romeo.sends("<presence to='ball@rooms.example/Romeo'/>");
     assert_eq!(romeo.session().expect("bound").directed.len(), 1);
     world.remote_sends("<presence type='error' from='ball@rooms.example/Romeo' to='romeo@example.net/orchard'/>");
@@ -160,7 +160,7 @@ fn probes_are_answered_for_subscribers_only() {
         // The `unsubscribed` refusal does not change a roster without a subscription, and is not delivered.
         romeo.receives_nothing();
 
-        let juliet = world.online("juliet@example.com/balcony");
+        let juliet = world.connect_available("juliet@example.com/balcony");
         juliet.sends("<presence><show>chat</show></presence>");
         world.forget_received();
         probe(JULIET);
@@ -179,8 +179,8 @@ fn probes_are_answered_for_subscribers_only() {
 #[test]
 fn unauthorized_remote_probe_is_answered_with_unsubscribed() {
     let world = World::new(Vec::new());
-    world.remote_domain("capulet.example");
-    world.online("romeo@example.net/orchard");
+    world.add_remote_domain("capulet.example");
+    world.connect_available("romeo@example.net/orchard");
     for account in [ROMEO, "unknown@example.net"] {
         world.remote_sends(&format!("<presence type='probe' from='nurse@capulet.example/hall' to='{account}'/>"));
         world.remote_receives(&format!("<presence type='unsubscribed' from='{account}' to='nurse@capulet.example'/>"));
@@ -192,7 +192,7 @@ fn unauthorized_remote_probe_is_answered_with_unsubscribed() {
 #[test]
 fn invalid_priority_gets_bad_request_and_changes_nothing() {
     let world = world_with_mutual_subscription();
-    let juliet = world.online("juliet@example.com/balcony");
+    let juliet = world.connect_available("juliet@example.com/balcony");
     let romeo = world.connect("romeo@example.net/orchard");
     romeo.sends("<presence id='p'><priority>128</priority></presence>");
     romeo.receives(
@@ -209,13 +209,13 @@ fn presence_that_cannot_be_replicated_is_refused_and_not_broadcast() {
                 <resource-constraint xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></presence>";
     let world = world_with_mutual_subscription();
     let romeo = world.connect("romeo@example.net/orchard");
-    world.online("juliet@example.com/balcony");
-    world.set_undecided(true);
+    world.connect_available("juliet@example.com/balcony");
+    world.set_commits_failing(true);
     romeo.sends("<presence id='p'/>");
     romeo.receives(busy);
     romeo.sends("<presence id='p' to='nurse@example.com'/>");
     romeo.receives(&busy.replace("type='error'", "type='error' from='nurse@example.com'"));
-    world.set_undecided(false);
+    world.set_commits_failing(false);
 
     world.forget_caches();
     world.store().set_unavailable(true);
@@ -234,7 +234,7 @@ fn presence_to_the_bare_jid_reaches_every_available_resource() {
     let balcony = world.connect("juliet@example.com/balcony");
     balcony.sends("<presence><priority>-1</priority></presence>");
     let merely_connected = world.connect("juliet@example.com/attic");
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     romeo.sends("<presence to='juliet@example.com'/>");
     balcony.receives("<presence from='romeo@example.net/orchard'/>");
     merely_connected.receives_nothing();
@@ -247,8 +247,8 @@ fn presence_to_the_bare_jid_reaches_every_available_resource() {
 #[test]
 fn unavailable_presence_is_broadcast_during_a_store_outage() {
     let world = world_with_mutual_subscription();
-    let juliet = world.online("juliet@example.com/balcony");
-    let romeo = world.online("romeo@example.net/orchard");
+    let juliet = world.connect_available("juliet@example.com/balcony");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     world.forget_received();
     world.store().set_unavailable(true);
     romeo.sends("<presence type='unsubscribe' to='juliet@example.com'/>");
@@ -261,12 +261,12 @@ fn unavailable_presence_is_broadcast_during_a_store_outage() {
 #[test]
 fn a_presence_that_is_too_large_is_refused() {
     let world = world_with_mutual_subscription();
-    let romeo = world.online("romeo@example.net/orchard");
-    let juliet = world.online("juliet@example.com/balcony");
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    let juliet = world.connect_available("juliet@example.com/balcony");
     world.forget_received();
     for to in ["", " to='juliet@example.com'"] {
         romeo.sends(&format!("<presence{to}><status>{}</status></presence>", "x".repeat(20_000)));
-        assert!(romeo.takes().is_some_and(|answer| answer.kind.is_error()));
+        assert!(romeo.take_received().is_some_and(|answer| answer.kind.is_error()));
     }
     juliet.receives_nothing();
 }

@@ -3,7 +3,7 @@
 use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaType};
 
 use super::saving::push_items;
-use crate::api::groups::current;
+use crate::api::groups::get_or_load;
 use crate::api::hooks::Context;
 use crate::data::store::StoreError;
 
@@ -13,7 +13,7 @@ impl Context<'_> {
     pub async fn groups_changed(&mut self, mut affected: Vec<Jid>) -> Result<(), StoreError> {
         self.account.groups = None;
         self.account.roster(self.ports).await?;
-        let groups = current(self).await?;
+        let groups = get_or_load(self).await?;
         affected.retain(|contact| contact.as_str() != self.account.jid.as_str());
         push_items(self, &affected, Flags::BULK);
         affected

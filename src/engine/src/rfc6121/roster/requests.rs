@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::saving::{Push, check_roster_capacity, save};
+use super::saving::{RosterPush, check_roster_capacity, save_item};
 use super::subscribing;
 use crate::api::groups;
 use crate::api::hooks::{Context, Forbidden, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
@@ -56,8 +56,8 @@ impl IqHandler for RosterHandler {
 /// Returns the roster, or an empty result if the client has the current version (§2.2, §2.6.2).
 async fn handle_get(context: &mut Context<'_>, query: Query) -> IqAnswer {
     let ports = context.ports;
-    let groups = groups::current(context).await?;
-    let version = groups.version(context.account.roster(ports).await?.version);
+    let groups = groups::get_or_load(context).await?;
+    let version = groups.roster_version(context.account.roster(ports).await?.version);
     if let Some(session) = context.session.filter(|session| !session.interested) {
         ports.change(&context.account.jid, session.key, SessionChange::Interested).await?;
     }
@@ -66,11 +66,11 @@ async fn handle_get(context: &mut Context<'_>, query: Query) -> IqAnswer {
     }
     let group_members = groups.other_members(&context.account.jid);
     let roster = context.account.roster(ports).await?;
-    let personal = roster.items().filter_map(|item| groups.merge(&item.contact, item.to_client_item()));
+    let personal = roster.items().filter_map(|item| groups.merge_roster_item(&item.contact, item.to_client_item()));
     let shared = group_members
         .iter()
         .filter(|member| roster.get(member).is_none())
-        .filter_map(|member| groups.merge(member, None));
+        .filter_map(|member| groups.merge_roster_item(member, None));
     let items = personal.chain(shared).collect();
     let result = Query { version: query.version.map(|_| version), items };
     Ok(Some(result.to_element()))
@@ -79,17 +79,17 @@ async fn handle_get(context: &mut Context<'_>, query: Query) -> IqAnswer {
 /// Adds an item, or updates its name and groups (§2.3, §2.4).
 async fn handle_set(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -> IqAnswer {
     validate_item(context, &requested)?;
-    let mut item = context.account.roster(context.ports).await?.item(&requested.jid);
+    let mut item = context.account.roster(context.ports).await?.item_or_default(&requested.jid);
     check_roster_capacity(context, &item).await?;
     item.name = requested.name;
     // Clients echo the names of shared groups in every roster set, so filter those out of the user's own groups.
-    let shared = groups::current(context).await?;
+    let shared = groups::get_or_load(context).await?;
     let is_personal_group =
-        |name: &String| item.groups.contains(name) || !shared.names_of(&requested.jid).any(|it| it == name);
+        |name: &String| item.groups.contains(name) || !shared.names_containing(&requested.jid).any(|it| it == name);
     item.groups = requested.groups.into_iter().filter(is_personal_group).collect();
     item.listed = true;
     check_size(context, &item).await?;
-    save(context, item).await?.or_resend_if_retransmitted(context, &requested.jid, stanza).send(context);
+    save_item(context, item).await?.or_resend_if_retransmitted(context, &requested.jid, stanza).send(context);
     Ok(None)
 }
 
@@ -103,34 +103,33 @@ async fn check_size(context: &mut Context<'_>, item: &RosterItem) -> Result<(), 
     if size(item) > before
         && roster.items().filter(|it| it.listed).map(size).sum::<usize>() - before + size(item) > limit
     {
-        return Err(
-            StanzaError::new(Condition::PolicyViolation).with_text(format!("the roster is full: {limit} bytes"))
-        );
+        return Err(StanzaError::new(Condition::PolicyViolation)
+            .with_text(format!("The roster is full. Its limit is {limit} bytes.")));
     }
     Ok(())
 }
 
 /// Validates a roster set (§2.3.3).
 fn validate_item(context: &Context<'_>, requested: &Item) -> Result<(), StanzaError> {
-    let refused = |text: &str| Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
+    let refused = |text: String| Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
     if requested.jid.bare_str() == context.account.jid.as_str() {
         return Err(StanzaError::new(Condition::NotAllowed).with_text("An account cannot be its own contact."));
     }
     if requested.name.as_ref().is_some_and(|name| name.len() > NAME_BYTES_MAX) {
-        return refused("the name is too long");
+        return refused(format!("The contact's name is longer than {NAME_BYTES_MAX} bytes."));
     }
     if requested.groups.len() > GROUPS_PER_ITEM_MAX {
-        return refused("too many groups");
+        return refused(format!("A contact can be in at most {GROUPS_PER_ITEM_MAX} groups."));
     }
     if requested.groups.iter().any(|group| group.is_empty() || group.len() > NAME_BYTES_MAX) {
-        return refused("a group's name is empty or too long");
+        return refused(format!("A group name must have 1 to {NAME_BYTES_MAX} bytes."));
     }
     Ok(())
 }
 
 /// Removes an item and cancels its subscriptions (§2.5).
 async fn remove_item(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -> IqAnswer {
-    let is_shared = groups::current(context).await?.contains(&requested.jid);
+    let is_shared = groups::get_or_load(context).await?.contains(&requested.jid);
     let roster = context.account.roster(context.ports).await?;
     let Some(item) = roster.get(&requested.jid).filter(|item| item.listed).cloned() else {
         if is_shared {
@@ -140,12 +139,12 @@ async fn remove_item(context: &mut Context<'_>, requested: Item, stanza: &Envelo
         if !stanza.flags.has(Flags::MAYBE_APPLIED) {
             return Err(Condition::ItemNotFound.into());
         }
-        subscribing::cancel_retransmitted(context, &requested.jid);
-        Push::NONE.or_resend_if_retransmitted(context, &requested.jid, stanza).send(context);
+        subscribing::resend_subscription_cancellations(context, &requested.jid);
+        RosterPush::NONE.or_resend_if_retransmitted(context, &requested.jid, stanza).send(context);
         return Ok(None);
     };
-    let push = save(context, RosterItem::new(requested.jid)).await?;
-    subscribing::cancel(context, &item);
+    let push = save_item(context, RosterItem::new(requested.jid)).await?;
+    subscribing::cancel_subscriptions(context, &item);
     push.send(context);
     Ok(None)
 }

@@ -14,20 +14,20 @@ use vesta_xmpp::{Envelope, Flags, IqType, Jid, StanzaError, StanzaType};
 
 /// A pending roster push to the interested resources. Empty if the change is not visible to clients.
 #[must_use]
-pub(crate) struct Push(Option<Jid>);
+pub(crate) struct RosterPush(Option<Jid>);
 
 /// Saves an item, or deletes it if it is blank.
 ///
 /// # Errors
 /// The store failed. Nothing is changed.
-pub(crate) async fn save(context: &mut Context<'_>, item: RosterItem) -> Result<Push, StoreError> {
+pub(crate) async fn save_item(context: &mut Context<'_>, item: RosterItem) -> Result<RosterPush, StoreError> {
     groups::load(context).await?;
     let (ports, account) = (context.ports, context.account.jid.clone());
     let roster = context.account.roster(ports).await?;
     let before = roster.get(&item.contact);
     let unchanged = before.map_or(item.is_blank(), |before| *before == item);
     if unchanged {
-        return Ok(Push::NONE);
+        return Ok(RosterPush::NONE);
     }
     let visible = before.and_then(RosterItem::to_client_item) != item.to_client_item();
     let version = roster.version + u64::from(visible);
@@ -43,10 +43,10 @@ pub(crate) async fn save(context: &mut Context<'_>, item: RosterItem) -> Result<
     roster.version = version;
     let contact = item.contact.clone();
     roster.save(item);
-    Ok(Push(visible.then_some(contact)))
+    Ok(RosterPush(visible.then_some(contact)))
 }
 
-impl Push {
+impl RosterPush {
     /// No push is needed.
     pub(crate) const NONE: Self = Self(None);
 
@@ -73,10 +73,10 @@ impl Push {
 pub(crate) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) {
     let Some(roster) = context.account.last_known_roster().filter(|_| !contacts.is_empty()) else { return };
     let interested: Sessions = context.sessions().into_iter().filter(|session| session.interested).collect();
-    let groups = groups::cached(context);
-    let version = groups.version(roster.version);
+    let groups = groups::cached_groups(context);
+    let version = groups.roster_version(roster.version);
     for (number, contact) in contacts.iter().enumerate() {
-        let item = groups.merge(contact, roster.get(contact).and_then(RosterItem::to_client_item));
+        let item = groups.merge_roster_item(contact, roster.get(contact).and_then(RosterItem::to_client_item));
         let item = item.unwrap_or_else(|| Item { subscription: Subscription::Remove, ..Item::new(contact.clone()) });
         // Only the last push carries the current roster version, so a client that misses it does not appear up to date.
         let version = if number + 1 < contacts.len() { format!("{version}-part{number}") } else { version.clone() };
@@ -93,10 +93,9 @@ pub(crate) fn push_items(context: &Context<'_>, contacts: &[Jid], flags: Flags) 
 /// Rejects adding an item to a full roster (T33).
 pub(crate) async fn check_roster_capacity(context: &mut Context<'_>, item: &RosterItem) -> Result<(), StanzaError> {
     let limit = context.settings.roster_items_max;
-    if !item.listed && context.account.roster(context.ports).await?.count_by_listed(true) >= limit {
-        return Err(
-            StanzaError::new(Condition::PolicyViolation).with_text(format!("the roster is full: {limit} items"))
-        );
+    if !item.listed && context.account.roster(context.ports).await?.count_with_listed_flag(true) >= limit {
+        return Err(StanzaError::new(Condition::PolicyViolation)
+            .with_text(format!("The roster is full. Its limit is {limit} contacts.")));
     }
     Ok(())
 }

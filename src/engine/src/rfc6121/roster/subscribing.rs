@@ -9,13 +9,13 @@
 
 use std::sync::Arc;
 
-use super::saving::{Push, check_roster_capacity, save};
+use super::saving::{RosterPush, check_roster_capacity, save_item};
 use crate::api::groups;
 use crate::api::hooks::{Context, Flow, InboundSubscription};
 use crate::data::ports::Sessions;
 use crate::data::roster::{RosterItem, is_subscribed_to_contact};
 use crate::data::store::StoreError;
-use crate::data::subscription_state::{Forward, Request, State};
+use crate::data::subscription_state::{Request, ShouldForward, State};
 use crate::rfc6121::presence::pending::without_content;
 use crate::rfc6121::presence::{send_presence_to, send_unavailable_to};
 use crate::rfc6121::routing::{Destination, bounce, deliver, destination};
@@ -59,21 +59,25 @@ pub(crate) async fn handle_outbound(context: &mut Context<'_>, to: &Jid, stanza:
         Destination::Unroutable => return Err(Condition::RemoteServerNotFound.into()),
         Destination::OwnAccount | Destination::Server => return Ok(()),
     }
-    let before = context.account.roster(context.ports).await?.item(&contact);
-    let (forward, next) = State::from_item(&before).outbound(request);
+    let before = context.account.roster(context.ports).await?.item_or_default(&contact);
+    let (forward, next) = State::from_item(&before).outbound_transition(request);
     let after = item_after_outbound(&before, request, forward, next);
     if after.listed {
         check_roster_capacity(context, &before).await?;
     }
-    let push = save(context, after).await?.or_resend_if_retransmitted(context, &contact, stanza);
+    let push = save_item(context, after).await?.or_resend_if_retransmitted(context, &contact, stanza);
     let may_have_forwarded =
         is_retransmitted(stanza) && (request != Request::Subscribed || next.is_contact_subscribed());
-    if forward == Forward::Yes || may_have_forwarded {
-        context.ports.relay(Arc::new(with_bare_addresses(stanza, context.account.jid.clone(), contact.clone())));
+    if forward == ShouldForward::Yes || may_have_forwarded {
+        context.ports.route_client_stanza(Arc::new(with_bare_addresses(
+            stanza,
+            context.account.jid.clone(),
+            contact.clone(),
+        )));
     }
     push.send(context);
     send_presence_for_transition(context, &contact, State::from_item(&before), next);
-    if forward == Forward::No && may_have_forwarded {
+    if forward == ShouldForward::No && may_have_forwarded {
         resend_presence_for_state(context, &contact, next);
     }
     Ok(())
@@ -84,24 +88,26 @@ fn is_retransmitted(stanza: &Envelope) -> bool {
 }
 
 /// Computes the roster item that results from the user's subscription stanza (RFC 6121 appendix A, and §3.4 for pre-approval).
-fn item_after_outbound(before: &RosterItem, request: Request, forward: Forward, next: State) -> RosterItem {
+fn item_after_outbound(before: &RosterItem, request: Request, forward: ShouldForward, next: State) -> RosterItem {
     let mut item = before.clone();
     item.set_state(next, Bytes::new);
     match (request, forward) {
-        (Request::Subscribe, _) | (Request::Subscribed, Forward::Yes) => item.listed = true,
-        (Request::Subscribed, Forward::No) if !next.is_contact_subscribed() => {
+        (Request::Subscribe, _) | (Request::Subscribed, ShouldForward::Yes) => item.listed = true,
+        (Request::Subscribed, ShouldForward::No) if !next.is_contact_subscribed() => {
             item.approved = true;
             item.listed = true;
         }
         (Request::Unsubscribed, _) => item.approved = false,
-        (Request::Subscribed, Forward::No) | (Request::Unsubscribe, _) => {}
+        (Request::Subscribed, ShouldForward::No) | (Request::Unsubscribe, _) => {}
     }
     item
 }
 
 /// Handles a subscription stanza from a contact to the user (§3.1.3, §3.1.6, §3.2.3, §3.3.3).
 pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
-    let (Some(request), Some(contact)) = (Request::from_stanza_type(stanza.kind), stanza.from_bare()) else { return };
+    let (Some(request), Some(contact)) = (Request::from_stanza_type(stanza.kind), stanza.sender_bare_jid()) else {
+        return;
+    };
     if contact == context.account.jid {
         return;
     }
@@ -126,14 +132,14 @@ async fn handle_subscribe(context: &mut Context<'_>, contact: BareJid, stanza: &
     let roster = context.account.roster(context.ports).await?;
     // A remote domain can invent any number of senders, so it gets only a quarter of the limit on pending requests.
     let requests_from_domain = || roster.items().filter(|it| !it.listed && it.contact.domain() == contact.domain());
-    let is_at_request_limit = roster.count_by_listed(false) >= limit
+    let is_at_request_limit = roster.count_with_listed_flag(false) >= limit
         || (is_foreign && requests_from_domain().count() >= limit.div_ceil(4).max(100));
-    let mut item = roster.item(&contact);
+    let mut item = roster.item_or_default(&contact);
     let before = State::from_item(&item);
-    let (forward, pending) = before.inbound(Request::Subscribe);
+    let (forward, pending) = before.inbound_transition(Request::Subscribe);
     if before.is_contact_subscribed() && is_retransmitted(stanza) {
         resend_subscription_stanza(context, Request::Subscribed, &contact);
-        Push::NONE.or_resend_if_retransmitted(context, &contact, stanza).send(context);
+        RosterPush::NONE.or_resend_if_retransmitted(context, &contact, stanza).send(context);
         resend_presence_for_state(context, &contact, before);
         return Ok(());
     }
@@ -142,15 +148,15 @@ async fn handle_subscribe(context: &mut Context<'_>, contact: BareJid, stanza: &
         return Ok(());
     }
     if item.approved {
-        let (_, next) = pending.outbound(Request::Subscribed);
+        let (_, next) = pending.outbound_transition(Request::Subscribed);
         item.set_state(next, Bytes::new);
-        let push = save(context, item).await?;
+        let push = save_item(context, item).await?;
         send_subscription_stanza(context, Request::Subscribed, &contact);
         push.send(context);
         send_presence_for_transition(context, &contact, before, next);
         return Ok(());
     }
-    if (forward == Forward::No && !is_retransmitted(stanza)) || !context.account.exists(context.ports).await? {
+    if (forward == ShouldForward::No && !is_retransmitted(stanza)) || !context.account.exists(context.ports).await? {
         return Ok(());
     }
     if !item.listed && is_at_request_limit {
@@ -159,7 +165,7 @@ async fn handle_subscribe(context: &mut Context<'_>, contact: BareJid, stanza: &
     }
     let stanza = with_bare_addresses(stanza, contact, context.account.jid.clone());
     item.set_state(pending, || to_bytes(&stanza));
-    save(context, item).await?.send(context);
+    save_item(context, item).await?.send(context);
     let available = context.sessions().into_iter().filter(|session| session.available.is_some());
     deliver(context, &available.collect::<Sessions>(), Arc::new(stanza));
     Ok(())
@@ -172,29 +178,29 @@ async fn handle_state_change(
     request: Request,
     stanza: &Envelope,
 ) -> Result<(), StoreError> {
-    let mut item = context.account.roster(context.ports).await?.item(&contact);
+    let mut item = context.account.roster(context.ports).await?.item_or_default(&contact);
     let before = State::from_item(&item);
-    let (forward, next) = before.inbound(request);
+    let (forward, next) = before.inbound_transition(request);
     let may_have_forwarded =
         is_retransmitted(stanza) && item.listed && (request != Request::Subscribed || is_subscribed_to_contact(&item));
-    if forward == Forward::No && !may_have_forwarded {
+    if forward == ShouldForward::No && !may_have_forwarded {
         return Ok(());
     }
     item.set_state(next, Bytes::new);
-    let push = save(context, item).await?.or_resend_if_retransmitted(context, &contact, stanza);
+    let push = save_item(context, item).await?.or_resend_if_retransmitted(context, &contact, stanza);
     let interested = context.sessions().into_iter().filter(|session| session.interested);
     let stanza = with_bare_addresses(stanza, contact.clone(), context.account.jid.clone());
     deliver(context, &interested.collect::<Sessions>(), Arc::new(stanza));
     push.send(context);
     send_presence_for_transition(context, &contact, before, next);
-    if forward == Forward::No && request == Request::Unsubscribe {
+    if forward == ShouldForward::No && request == Request::Unsubscribe {
         resend_presence_for_state(context, &contact, next);
     }
     Ok(())
 }
 
 /// Cancels the subscriptions and pending requests between the account and a removed contact (§2.5.2).
-pub(crate) fn cancel(context: &Context<'_>, item: &RosterItem) {
+pub(crate) fn cancel_subscriptions(context: &Context<'_>, item: &RosterItem) {
     let state = State::from_item(item);
     let Some(contact) = item.contact.as_bare() else { return };
     if is_subscribed_to_contact(item) || state.pending_out() {
@@ -207,7 +213,7 @@ pub(crate) fn cancel(context: &Context<'_>, item: &RosterItem) {
 }
 
 /// Like `cancel`, for when an earlier leader may have removed the contact and the previous state is unknown.
-pub(super) fn cancel_retransmitted(context: &Context<'_>, contact: &Jid) {
+pub(super) fn resend_subscription_cancellations(context: &Context<'_>, contact: &Jid) {
     let Some(contact) = contact.as_bare() else { return };
     resend_subscription_stanza(context, Request::Unsubscribe, &contact);
     resend_subscription_stanza(context, Request::Unsubscribed, &contact);
@@ -220,7 +226,7 @@ fn send_presence_for_transition(context: &Context<'_>, contact: &BareJid, before
         (false, true) => {
             send_presence_to(context, contact);
         }
-        (true, false) if !groups::cached(context).contains(contact) => send_unavailable_to(context, contact),
+        (true, false) if !groups::cached_groups(context).contains(contact) => send_unavailable_to(context, contact),
         _ => {}
     }
 }
@@ -228,26 +234,32 @@ fn send_presence_for_transition(context: &Context<'_>, contact: &BareJid, before
 /// Like `send_presence_for_transition`, for when the previous state is unknown. The contact may never have been subscribed, so it must not
 /// learn of the user's resources (T31).
 fn resend_presence_for_state(context: &Context<'_>, contact: &BareJid, now: State) {
-    if now.is_contact_subscribed() || groups::cached(context).contains(contact) {
+    if now.is_contact_subscribed() || groups::cached_groups(context).contains(contact) {
         send_presence_to(context, contact);
     } else {
-        send_on_behalf(context, Envelope::new(StanzaType::Presence(PresenceType::Unavailable)), contact);
+        send_on_behalf_of_account(context, Envelope::new(StanzaType::Presence(PresenceType::Unavailable)), contact);
     }
 }
 
 /// Sends a subscription stanza on the user's behalf.
 fn send_subscription_stanza(context: &Context<'_>, request: Request, contact: &BareJid) {
-    send_on_behalf(context, Envelope::new(request.kind()), contact);
+    send_on_behalf_of_account(context, Envelope::new(request.kind()), contact);
 }
 
 /// Like `send_subscription_stanza`, for a stanza that an earlier leader may already have sent.
 fn resend_subscription_stanza(context: &Context<'_>, request: Request, contact: &BareJid) {
-    send_on_behalf(context, Envelope { flags: Flags::MAYBE_APPLIED, ..Envelope::new(request.kind()) }, contact);
+    send_on_behalf_of_account(
+        context,
+        Envelope { flags: Flags::MAYBE_APPLIED, ..Envelope::new(request.kind()) },
+        contact,
+    );
 }
 
-fn send_on_behalf(context: &Context<'_>, stanza: Envelope, contact: &BareJid) {
+fn send_on_behalf_of_account(context: &Context<'_>, stanza: Envelope, contact: &BareJid) {
     if context.ports.domain_kind(contact.domain()).is_some() {
-        context.ports.relay(Arc::new(stanza.with_from(context.account.jid.clone()).with_to(contact.clone())));
+        context
+            .ports
+            .route_client_stanza(Arc::new(stanza.with_from(context.account.jid.clone()).with_to(contact.clone())));
     }
 }
 
@@ -258,7 +270,7 @@ fn with_bare_addresses(stanza: &Envelope, from: BareJid, to: BareJid) -> Envelop
 
 fn to_bytes(stanza: &Envelope) -> Bytes {
     let mut out = Vec::new();
-    match stanza.size() <= REQUEST_BYTES_MAX {
+    match stanza.content_size() <= REQUEST_BYTES_MAX {
         true => stanza.write_standalone(&mut out),
         false => without_content(stanza).write_standalone(&mut out),
     }

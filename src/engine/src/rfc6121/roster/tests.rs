@@ -35,8 +35,8 @@ fn set_error(item: &str, kind: &str, condition: &str) -> String {
 
 /// Romeo and Juliet, online and without subscriptions.
 fn connect_romeo_and_juliet(world: &World) -> (Actor<'_>, Actor<'_>) {
-    let romeo = world.online("romeo@example.net/orchard");
-    let juliet = world.online("juliet@example.com/balcony");
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    let juliet = world.connect_available("juliet@example.com/balcony");
     world.forget_received();
     (romeo, juliet)
 }
@@ -49,7 +49,7 @@ fn stored_roster(world: &World, account: &str) -> Vec<RosterItem> {
 #[test]
 fn a_roster_set_is_stored_answered_and_pushed_to_interested_resources() {
     let world = World::new(Vec::new());
-    let orchard = world.online("romeo@example.net/orchard");
+    let orchard = world.connect_available("romeo@example.net/orchard");
     let field = world.connect("romeo@example.net/field");
     let not_interested = world.connect("romeo@example.net/cell");
     field.sends(ROSTER_GET);
@@ -77,7 +77,7 @@ fn a_roster_set_is_stored_answered_and_pushed_to_interested_resources() {
 #[test]
 fn a_client_can_not_set_subscription_ask_or_approved() {
     let world = World::new(Vec::new());
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     romeo.sends(&roster_set("<item jid='juliet@example.com' subscription='both' ask='subscribe' approved='true'/>"));
     romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='none'/>"));
     romeo.receives(&iq_result("set"));
@@ -105,7 +105,7 @@ fn invalid_roster_set_is_refused() {
         ("<item jid='a@b' subscription='remove'/>".to_owned(), "cancel", "item-not-found"),
     ];
     let world = World::new(Vec::new());
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     for (item, kind, condition) in cases {
         romeo.sends(&roster_set(&item));
         romeo.receives(&set_error(&item, kind, condition));
@@ -118,7 +118,7 @@ fn invalid_roster_set_is_refused() {
 #[test]
 fn roster_version_increases_with_each_visible_change() {
     let world = World::new(Vec::new());
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     let get = |version: &str| {
         romeo.sends(&format!("<iq type='get' id='get'><query xmlns='jabber:iq:roster' ver='{version}'/></iq>"));
     };
@@ -134,7 +134,7 @@ fn roster_version_increases_with_each_visible_change() {
     romeo.receives(&iq_result("get"));
 
     // A pending inbound request is not visible in Romeo's roster, so the version does not change.
-    world.online("nurse@example.com/hall").sends("<presence type='subscribe' to='romeo@example.net'/>");
+    world.connect_available("nurse@example.com/hall").sends("<presence type='subscribe' to='romeo@example.net'/>");
     romeo.receives("<presence type='subscribe' from='nurse@example.com' to='romeo@example.net'/>");
     get("1");
     romeo.receives(&iq_result("get"));
@@ -174,8 +174,8 @@ fn subscription_is_requested_and_approved() {
 #[test]
 fn pending_subscription_request_is_redelivered_at_each_login_until_denied() {
     let world = World::new(Vec::new());
-    world.account(JULIET);
-    let romeo = world.online("romeo@example.net/orchard");
+    world.ensure_account(JULIET);
+    let romeo = world.connect_available("romeo@example.net/orchard");
     romeo.sends("<presence type='subscribe' to='juliet@example.com'/>");
     romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='none' ask='subscribe'/>"));
     romeo.sends("<presence type='subscribe' to='juliet@example.com'/>");
@@ -193,7 +193,7 @@ fn pending_subscription_request_is_redelivered_at_each_login_until_denied() {
         juliet.receives("<presence from='juliet@example.com/balcony'><show>away</show></presence>");
         juliet.disconnects();
     }
-    let juliet = world.online("juliet@example.com/balcony");
+    let juliet = world.connect_available("juliet@example.com/balcony");
     juliet.sends("<presence type='unsubscribed' to='romeo@example.net'/>");
     romeo.receives("<presence type='unsubscribed' from='juliet@example.com'/>");
     romeo.receives(&roster_push("<item jid='juliet@example.com' subscription='none'/>"));
@@ -284,8 +284,8 @@ fn subscription_can_be_pre_approved_and_revoked() {
 #[test]
 fn unsolicited_subscription_approval_is_ignored() {
     let world = World::new(Vec::new());
-    world.remote_domain("capulet.example");
-    let romeo = world.online("romeo@example.net/orchard");
+    world.add_remote_domain("capulet.example");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     for kind in ["subscribed", "unsubscribed", "unsubscribe"] {
         world.remote_sends(&format!("<presence type='{kind}' from='paris@capulet.example' to='romeo@example.net'/>"));
     }
@@ -340,8 +340,8 @@ fn roster_is_unchanged_while_store_is_unavailable() {
 fn roster_items_and_pending_requests_are_limited() {
     let settings = Settings { roster_items_max: 2, ..Settings::default() };
     let world = World::with_settings(settings, Vec::new());
-    world.remote_domain("capulet.example");
-    let romeo = world.online("romeo@example.net/orchard");
+    world.add_remote_domain("capulet.example");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     for contact in ["a@example.com", "b@example.com"] {
         romeo.sends(&roster_set(&format!("<item jid='{contact}'/>")));
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use vesta_xmpp::Envelope;
 
 use crate::api::hooks::{Context, MessageDelivered, MessageSent};
-use crate::data::extension::{EventKind, address, body_of};
+use crate::data::extension::{EventKind, body_of, format_optional_jid};
 use crate::data::ports::Sessions;
 use crate::data::session::Session;
 
@@ -36,7 +36,11 @@ pub(super) async fn notify_delivered(context: &mut Context<'_>, stanza: Arc<Enve
 pub(super) async fn notify_stored_offline(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     context.emit(EventKind::OfflineMessage, || {
         let body = body_of(&stanza).unwrap_or_default();
-        vec![("account", context.account.jid.to_string()), ("sender", address(&stanza.from)), ("body", body)]
+        vec![
+            ("account", context.account.jid.to_string()),
+            ("sender", format_optional_jid(&stanza.from)),
+            ("body", body),
+        ]
     });
     notify_watchers(context, &stanza).await;
     let (negative_priority_sessions, targets): (Sessions, Sessions) =
@@ -48,7 +52,7 @@ pub(super) async fn notify_stored_offline(context: &mut Context<'_>, stanza: Arc
 
 /// Passes a message that was delivered or stored offline to the modules that watch the account.
 pub(crate) async fn notify_watchers(context: &mut Context<'_>, stanza: &Envelope) {
-    if context.account.is_watched {
+    if context.account.has_message_watcher {
         for watcher in &context.hooks.watchers {
             watcher.message(context, stanza).await;
         }

@@ -43,14 +43,17 @@ pub(crate) fn match_address(stanza: &Envelope, sessions: &Sessions) -> (AddressM
     if let Some(resource) = stanza.to.as_ref().and_then(Jid::resource) {
         let found = sessions.iter().find(|session| session.jid.resource() == resource);
         let targets: Sessions = found.cloned().into_iter().collect();
-        return (if targets.is_empty() { AddressMatch::NoMatch } else { AddressMatch::Match }, targets);
+        return (
+            if targets.is_empty() { AddressMatch::NoResourceMatches } else { AddressMatch::ResourceMatches },
+            targets,
+        );
     }
     let accepts: fn(&Session) -> bool = match stanza.kind {
         StanzaType::Message(_) => Session::accepts_messages,
         StanzaType::Presence(_) | StanzaType::Iq(_) => |session| session.available.is_some(),
     };
     let targets: Sessions = sessions.iter().filter(|session| accepts(session)).cloned().collect();
-    (if targets.is_empty() { AddressMatch::BareNotAccepted } else { AddressMatch::BareAccepted }, targets)
+    (if targets.is_empty() { AddressMatch::BareWithoutRecipients } else { AddressMatch::BareWithRecipients }, targets)
 }
 
 /// The presence state of the sessions that a message is addressed to.
@@ -62,7 +65,7 @@ pub(super) enum RecipientState {
     /// A session with a negative priority, which gets no offline messages.
     NegativePriority,
     /// Sessions that accept messages to the bare JID. They have been sent the offline messages.
-    Accepting,
+    AcceptsMessages,
 }
 
 impl RecipientState {
@@ -70,7 +73,7 @@ impl RecipientState {
         let all = |predicate: fn(&Session) -> bool| targets.iter().all(|session| predicate(session));
         match targets.is_empty() {
             true => RecipientState::NoSession,
-            _ if all(Session::accepts_messages) => RecipientState::Accepting,
+            _ if all(Session::accepts_messages) => RecipientState::AcceptsMessages,
             _ if all(|session| session.available.is_some()) => RecipientState::NegativePriority,
             _ => RecipientState::Connected,
         }
@@ -85,8 +88,10 @@ pub(super) fn recipient_state(context: &Context<'_>, stanza: &Envelope) -> Recip
 /// that have already fetched the message from the archive are excluded.
 pub(super) fn select_recipients(context: &Context<'_>, stanza: &Envelope) -> (DeliveryAction, Sessions) {
     let (address_match, targets) = match_address(stanza, &context.sessions());
-    let accepted = stanza.kind == StanzaType::Message(MessageType::Normal) && address_match == AddressMatch::NoMatch;
-    let action = if accepted { DeliveryAction::AsBare } else { rules::action(stanza.kind, address_match) };
+    let accepted =
+        stanza.kind == StanzaType::Message(MessageType::Normal) && address_match == AddressMatch::NoResourceMatches;
+    let action =
+        if accepted { DeliveryAction::TreatAsBareJid } else { rules::delivery_action(stanza.kind, address_match) };
     let (action, mut targets) = resolve_as_bare(context, stanza, action, targets);
     if targets.iter().any(|session| has_read_from_archive(session, stanza)) && is_archived(context, stanza) {
         targets.retain(|session| !has_read_from_archive(session, stanza));
@@ -100,7 +105,7 @@ fn has_read_from_archive(session: &Session, stanza: &Envelope) -> bool {
     stanza.stored_id() > 0 && session.reads_archive.is_some_and(was_archived)
 }
 
-/// Resolves [`DeliveryAction::AsBare`] to the action and the sessions for the bare JID.
+/// Resolves [`DeliveryAction::TreatAsBareJid`] to the action and the sessions for the bare JID.
 pub(super) fn resolve_as_bare(
     context: &Context<'_>,
     stanza: &Envelope,
@@ -108,13 +113,16 @@ pub(super) fn resolve_as_bare(
     targets: Sessions,
 ) -> (DeliveryAction, Sessions) {
     match action {
-        DeliveryAction::ToResource | DeliveryAction::ToAllAccepting => (action, targets),
-        DeliveryAction::AsBare => {
+        DeliveryAction::ToResource | DeliveryAction::ToAllEligibleResources => (action, targets),
+        DeliveryAction::TreatAsBareJid => {
             let recipients: Sessions =
                 context.sessions().into_iter().filter(|session| session.accepts_messages()).collect();
-            let address_match =
-                if recipients.is_empty() { AddressMatch::BareNotAccepted } else { AddressMatch::BareAccepted };
-            (rules::action(stanza.kind, address_match), recipients)
+            let address_match = if recipients.is_empty() {
+                AddressMatch::BareWithoutRecipients
+            } else {
+                AddressMatch::BareWithRecipients
+            };
+            (rules::delivery_action(stanza.kind, address_match), recipients)
         }
         _ => (action, Sessions::new()),
     }
@@ -153,5 +161,5 @@ pub(super) async fn decide_offline(
 
 /// Whether a stored message is archived. The account's copy of an archived message carries a `<stanza-id/>`.
 pub(super) fn is_archived(context: &Context<'_>, stanza: &Envelope) -> bool {
-    stanza.to_element().is_ok_and(|element| StanzaId::of(&element, context.account.jid.as_str()).is_some())
+    stanza.to_element().is_ok_and(|element| StanzaId::from_stanza(&element, context.account.jid.as_str()).is_some())
 }

@@ -9,9 +9,9 @@ use super::copy;
 use super::decide::select_recipients;
 use super::rules::DeliveryAction;
 use crate::api::hooks::Context;
-use crate::data::message_store::{StoredId, attach_id};
+use crate::data::message_store::{StoredId, attach_stanza_id};
 use crate::data::session::{Session, SessionKey};
-use crate::data::writes::Entry;
+use crate::data::writes::StoredEntry;
 
 pub(crate) fn deliver(context: &Context<'_>, targets: &[Arc<Session>], stanza: Arc<Envelope>) {
     if !targets.is_empty() {
@@ -37,14 +37,14 @@ pub(crate) fn reply(context: &Context<'_>, answer: Envelope) {
         (Some(session), Some(to)) if *to == *session.jid => {
             context.ports.answer(&context.account.jid, session.key, Arc::new(answer));
         }
-        (_, Some(_)) => context.ports.relay(Arc::new(answer)),
+        (_, Some(_)) => context.ports.route_client_stanza(Arc::new(answer)),
         (_, None) => tracing::debug!("dropped a response that has no recipient"),
     }
 }
 
 /// Adds a delay stamp to a stored message that is delivered late (XEP-0198 §4).
 pub(super) fn with_delay_stamp(context: &Context<'_>, mut stanza: Arc<Envelope>) -> Arc<Envelope> {
-    if stanza.stored_id() > 0 && !stanza.flags.has(Flags::COPY) {
+    if stanza.stored_id() > 0 && !stanza.flags.has(Flags::SESSION_COPY) {
         let stored_id = StoredId(stanza.stored_id());
         stored_id.add_delay_stamp(Arc::make_mut(&mut stanza), &context.account.jid, None);
     }
@@ -52,8 +52,14 @@ pub(super) fn with_delay_stamp(context: &Context<'_>, mut stanza: Arc<Envelope>)
 }
 
 /// Adds the stored id to the owner's copy of a message, and a `<stanza-id/>` if the message is archived.
-pub(crate) fn with_stanza_id(context: &Context<'_>, mut stanza: Arc<Envelope>, entry: Entry) -> Arc<Envelope> {
-    attach_id(Arc::make_mut(&mut stanza), &context.account.jid, context.ports.archive_ids(), entry.id, entry.archived);
+pub(crate) fn with_stanza_id(context: &Context<'_>, mut stanza: Arc<Envelope>, entry: StoredEntry) -> Arc<Envelope> {
+    attach_stanza_id(
+        Arc::make_mut(&mut stanza),
+        &context.account.jid,
+        context.ports.archive_ids(),
+        entry.id,
+        entry.is_archived,
+    );
     stanza
 }
 

@@ -6,47 +6,51 @@ use vesta_xmpp::{Envelope, Jid, StanzaError};
 
 use super::deliver::bounce;
 use super::keys::entity_message_dedup_keys;
-use super::store::{NewEntry, append, enqueue, recent_messages};
+use super::store::{NewEntry, account_dedup_table, append, enqueue};
 use crate::api::hooks::Context;
 use crate::data::delivery_class::DeliveryClass;
 use crate::data::entity::Outgoing;
-use crate::data::message_store::{StoredId, attach_id};
+use crate::data::message_store::{StoredId, attach_stanza_id};
 use crate::data::store::StoreError;
-use crate::data::writes::{MessageDirection, Step};
+use crate::data::writes::{AfterWriteStep, MessageDirection};
 
-/// Stores an entity's message and sends it once it is durable. Implements [`Context::post`].
-pub(crate) async fn post(
+/// Stores an entity's message and sends it once it is durable. Implements [`Context::store_and_send`].
+pub(crate) async fn store_and_send(
     context: &mut Context<'_>,
     cause: &Arc<Envelope>,
     message: Envelope,
     stored_form: &Envelope,
     to: Vec<Jid>,
 ) -> Result<Option<Arc<Envelope>>, StanzaError> {
-    context.limits().check_message(stored_form)?;
+    context.limits().check_message_size(stored_form)?;
     context.account.load_message_store(context.ports).await?;
-    let keys = entity_message_dedup_keys(context, cause);
-    if let Some(first_copy_id) = recent_messages(context).find(keys) {
+    let dedup_hashes = entity_message_dedup_keys(context, cause);
+    if let Some(first_copy_id) = account_dedup_table(context).find(dedup_hashes) {
         if context.account.message_store.is_entry_pending(first_copy_id) {
-            enqueue(context, None, Step::Duplicate { stanza: cause.clone(), keys });
+            enqueue(context, None, AfterWriteStep::Duplicate { stanza: cause.clone(), dedup_hashes });
         }
         return Ok(None);
     }
     let mut posted = None;
-    let new = NewEntry { direction: MessageDirection::In, keys, archived: true, is_offline: false };
+    let new = NewEntry { direction: MessageDirection::In, dedup_hashes, is_archived: true, is_offline: false };
     let (owner, ids) = (context.account.jid.clone(), context.ports.archive_ids());
     append(context, stored_form, new, |entry| {
         let mut message = message;
-        attach_id(&mut message, &owner, ids, entry.id, true);
+        attach_stanza_id(&mut message, &owner, ids, entry.id, true);
         let message = posted.insert(Arc::new(message)).clone();
-        Step::EntityMessageStored { outgoing: Outgoing { stanza: message, to }, cause: cause.clone(), entry: entry.id }
+        AfterWriteStep::EntityMessageStored {
+            outgoing: Outgoing { stanza: message, to },
+            triggering_stanza: cause.clone(),
+            stored_id: entry.id,
+        }
     })?;
     Ok(posted)
 }
 
-/// Handles a failed write of [`post`]: bounces the stanza that caused it.
-pub(crate) fn handle_post_failure(context: &mut Context<'_>, cause: &Envelope, entry: StoredId, error: StoreError) {
+/// Handles a failed write of [`store_and_send`]: bounces the stanza that caused it.
+pub(crate) fn handle_store_failure(context: &mut Context<'_>, cause: &Envelope, entry: StoredId, error: StoreError) {
     let keys = entity_message_dedup_keys(context, cause);
-    recent_messages(context).forget(entry, keys);
+    account_dedup_table(context).forget(entry, keys);
     // The entity's cached state may already reflect the failed message, so drop the cache to force a reload.
     context.account.clear_module_caches();
     bounce(context, cause, &error.into());
@@ -59,7 +63,11 @@ impl Context<'_> {
             return;
         }
         if self.account.message_store.has_pending_writes() {
-            return enqueue(self, None, Step::EntityStanzasQueued { outgoing, cause: cause.clone() });
+            return enqueue(
+                self,
+                None,
+                AfterWriteStep::EntityStanzasQueued { outgoing, triggering_stanza: cause.clone() },
+            );
         }
         send_outgoing(self, &outgoing);
     }
@@ -70,20 +78,20 @@ impl Context<'_> {
     ///
     /// # Errors
     /// The error to return to the sender of `cause`. Nothing was stored or sent.
-    pub async fn post(
+    pub async fn store_and_send(
         &mut self,
         cause: &Arc<Envelope>,
         message: Envelope,
         stored_form: &Envelope,
         to: Vec<Jid>,
     ) -> Result<Option<Arc<Envelope>>, StanzaError> {
-        post(self, cause, message, stored_form, to).await
+        store_and_send(self, cause, message, stored_form, to).await
     }
 }
 
 /// Passes the stanzas to the router for delivery.
 pub(crate) fn send_outgoing(context: &Context<'_>, outgoing: &[Outgoing]) {
     for Outgoing { stanza, to } in outgoing {
-        context.ports.send(DeliveryClass::of_entity_stanza(stanza), stanza, to);
+        context.ports.send(DeliveryClass::for_entity_stanza(stanza), stanza, to);
     }
 }

@@ -20,7 +20,7 @@ pub(crate) fn register(hooks: &mut Hooks) {
 pub(crate) async fn answer(context: &mut Context<'_>, stanza: &Envelope, scope: Scope) {
     let responder = context
         .hooks
-        .responders
+        .iq_responders
         .iter()
         .find(|(namespace, _)| scope != Scope::Server && has_payload_namespace(stanza, namespace));
     if let (Some((_, responder)), Some(from)) = (responder, &stanza.from) {

@@ -13,14 +13,14 @@ use super::deliver::{bounce, deliver, deliver_to_recipients, reply, with_stanza_
 use super::keys::{direct_message_key, private_message_key};
 use super::rules::DeliveryAction;
 use super::store::{
-    NewEntry, append, has_earlier_message_without_id, is_duplicate, must_queue, queue_behind_writes, recent_messages,
-    redeliver, with_origin_key,
+    NewEntry, account_dedup_table, append, has_earlier_message_without_id, is_duplicate, must_queue,
+    queue_behind_writes, redeliver, with_origin_key,
 };
 use super::{copy, offline, rules, store};
 use crate::api::hooks::{Context, Flow, InboundMessage, OutboundMessage};
 use crate::data::dedup::DedupHashes;
 use crate::data::message_store::StoredId;
-use crate::data::writes::{Entry, MessageDirection, Step};
+use crate::data::writes::{AfterWriteStep, MessageDirection, StoredEntry};
 
 /// Routes a message from a client. A message without `to` is for the sender's own account (RFC 6120 §10.3.1).
 pub(crate) async fn handle_outbound(context: &mut Context<'_>, mut stanza: Arc<Envelope>) {
@@ -37,7 +37,7 @@ pub(crate) async fn handle_outbound(context: &mut Context<'_>, mut stanza: Arc<E
             Flow::Reject(error) => return bounce(context, &event.stanza, &error),
         }
     }
-    if let Err(error) = context.limits().check_message(&stanza) {
+    if let Err(error) = context.limits().check_message_size(&stanza) {
         return bounce(context, &stanza, &error);
     }
     match destination(context, stanza.to.as_ref()) {
@@ -47,7 +47,7 @@ pub(crate) async fn handle_outbound(context: &mut Context<'_>, mut stanza: Arc<E
         Destination::Unroutable => Box::pin(refuse(context, stanza, Condition::RemoteServerNotFound)).await,
         Destination::Elsewhere => {
             if store::store_outbound(context, &stanza, archived).await {
-                context.ports.relay(stanza);
+                context.ports.route_client_stanza(stanza);
             }
         }
     }
@@ -65,7 +65,7 @@ async fn refuse(context: &mut Context<'_>, stanza: Arc<Envelope>, condition: Con
 /// Routes a message that is addressed to the account, following RFC 6121 §8.
 pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let (address_match, targets) = match_address(&stanza, &context.sessions());
-    let action = rules::action(stanza.kind, address_match);
+    let action = rules::delivery_action(stanza.kind, address_match);
     if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
         // The room has already stored and ordered a groupchat message.
         return match action {
@@ -76,16 +76,16 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelo
             _ => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),
         };
     }
-    if stanza.stored_id() > 0 || stanza.flags.has(Flags::COPY) {
+    if stanza.stored_id() > 0 || stanza.flags.has(Flags::SESSION_COPY) {
         // The message comes from an earlier leader's outbox. Its sender may also have retransmitted it.
         let may_be_duplicate = context.ports.ingress().is_some();
-        if !(may_be_duplicate && store::is_handled(context, &stanza).await) {
+        if !(may_be_duplicate && store::check_and_mark_handled(context, &stanza).await) {
             offline::reroute_undelivered(context, stanza).await;
         }
         return;
     }
     let recipient_state = match resolve_as_bare(context, &stanza, action, targets) {
-        (DeliveryAction::ToResource | DeliveryAction::ToAllAccepting, targets) => {
+        (DeliveryAction::ToResource | DeliveryAction::ToAllEligibleResources, targets) => {
             RecipientState::from_sessions(&targets)
         }
         (DeliveryAction::StoreOffline, _) => match context.account.exists(context.ports).await {
@@ -115,38 +115,43 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelo
 async fn store_or_deliver(
     context: &mut Context<'_>,
     stanza: Arc<Envelope>,
-    archived: bool,
+    is_archived: bool,
     recipient_state: RecipientState,
 ) -> Result<(), StanzaError> {
-    context.limits().check_message(&stanza)?;
-    let mut keys = DedupHashes { ingress: None, origin: direct_message_key(context, &stanza) };
-    if archived || recipient_state != RecipientState::Accepting || offline::has_recent_offline_messages(context).await?
+    context.limits().check_message_size(&stanza)?;
+    let mut dedup_hashes = DedupHashes { ingress_id_hash: None, origin_id_hash: direct_message_key(context, &stanza) };
+    if is_archived
+        || recipient_state != RecipientState::AcceptsMessages
+        || offline::has_recent_offline_messages(context).await?
     {
         context.account.load_message_store(context.ports).await?;
-        keys.ingress = context.ports.ingress();
+        dedup_hashes.ingress_id_hash = context.ports.ingress();
     }
-    if is_duplicate(context, &stanza, keys, archived) {
+    if is_duplicate(context, &stanza, dedup_hashes, is_archived) {
         return Ok(());
     }
-    if archived && let Some(shared_key) = private_message_key(context, &stanza) {
+    if is_archived && let Some(shared_key) = private_message_key(context, &stanza) {
         if let Some(first_copy_id) =
-            recent_messages(context).find(DedupHashes { ingress: Some(shared_key), origin: None })
+            account_dedup_table(context).find(DedupHashes { ingress_id_hash: Some(shared_key), origin_id_hash: None })
         {
             // The copy for another device has already been stored.
-            recent_messages(context).insert(first_copy_id, keys);
-            let step = |stanza, entry| Step::Received { stanza, entry, is_returned: false };
+            account_dedup_table(context).insert(first_copy_id, dedup_hashes);
+            let step = |stanza, entry| AfterWriteStep::Received { stanza, entry, was_unacked_at_session_end: false };
             redeliver(context, &stanza, MessageDirection::In, first_copy_id, step);
             return Ok(());
         }
         // A room's stanzas have no ingress id, so store the key that all copies share in that field, where a new leader finds it.
-        keys.ingress = Some(shared_key);
+        dedup_hashes.ingress_id_hash = Some(shared_key);
     }
     // The order check also flushes older offline messages to a resource without presence, which must happen right before delivery. So
     // postpone the check if this message must first wait for a write.
-    let defer_order_check = recipient_state == RecipientState::Connected && (archived || must_queue(context, &stanza));
+    let defer_order_check =
+        recipient_state == RecipientState::Connected && (is_archived || must_queue(context, &stanza));
     let is_deliverable = recipient_state != RecipientState::NoSession
         && (defer_order_check || !offline::would_be_out_of_order(context, &stanza, recipient_state).await?);
-    if !archived && must_queue(context, &stanza) && (is_deliverable || has_earlier_message_without_id(context, &stanza))
+    if !is_archived
+        && must_queue(context, &stanza)
+        && (is_deliverable || has_earlier_message_without_id(context, &stanza))
     {
         queue_behind_writes(context, stanza);
         return Ok(());
@@ -156,20 +161,21 @@ async fn store_or_deliver(
         false => match decide_offline(context, &stanza, true).await {
             OfflineDecision::StoreOffline => true,
             // The recipient is online, so the message is delivered out of order instead of being lost.
-            _ if recipient_state == RecipientState::Accepting => false,
-            OfflineDecision::Dropped | OfflineDecision::Unhandled if archived => false,
+            _ if recipient_state == RecipientState::AcceptsMessages => false,
+            OfflineDecision::Dropped | OfflineDecision::Unhandled if is_archived => false,
             OfflineDecision::Dropped => return Ok(()),
             OfflineDecision::Unhandled => return Err(Condition::ServiceUnavailable.into()),
             OfflineDecision::Refused(error) => return Err(error),
         },
     };
-    if archived || is_offline {
-        let new = NewEntry { direction: MessageDirection::In, keys, archived, is_offline };
-        let step = |entry| Step::Received { stanza: stanza.clone(), entry, is_returned: false };
+    if is_archived || is_offline {
+        let new = NewEntry { direction: MessageDirection::In, dedup_hashes, is_archived, is_offline };
+        let step =
+            |entry| AfterWriteStep::Received { stanza: stanza.clone(), entry, was_unacked_at_session_end: false };
         return append(context, &stanza, new, step);
     }
-    recent_messages(context).insert(StoredId(0), keys);
-    deliver_to_recipients(context, &with_origin_key(stanza, keys)).await;
+    account_dedup_table(context).insert(StoredId(0), dedup_hashes);
+    deliver_to_recipients(context, &with_origin_key(stanza, dedup_hashes)).await;
     Ok(())
 }
 
@@ -177,21 +183,21 @@ async fn store_or_deliver(
 pub(crate) async fn deliver_after_write(
     context: &mut Context<'_>,
     stanza: Arc<Envelope>,
-    entry: Entry,
+    entry: StoredEntry,
     is_offline: bool,
 ) {
     let stanza = with_stanza_id(context, stanza, entry);
     if !is_offline {
         // A message that cannot be stored offline is delivered out of order instead.
-        let was_restored =
-            offline::must_wait_for_offline(context, &stanza).await && offline::restore_offline(context, &stanza).await;
+        let was_restored = offline::must_wait_for_offline_flush(context, &stanza).await
+            && offline::return_to_offline_storage(context, &stanza).await;
         if !was_restored {
-            if let DeliveryAction::ToResource | DeliveryAction::ToAllAccepting =
+            if let DeliveryAction::ToResource | DeliveryAction::ToAllEligibleResources =
                 deliver_to_recipients(context, &stanza).await
             {
                 return;
             }
-            offline::restore_offline(context, &stanza).await;
+            offline::return_to_offline_storage(context, &stanza).await;
         }
     }
     copy::notify_stored_offline(context, stanza).await;
@@ -199,7 +205,7 @@ pub(crate) async fn deliver_after_write(
 
 /// Delivers an unstored message that was queued behind its sender's earlier ones, or stores it offline.
 pub(crate) async fn deliver_queued(context: &mut Context<'_>, stanza: Arc<Envelope>) {
-    let action = match offline::must_wait_for_offline(context, &stanza).await {
+    let action = match offline::must_wait_for_offline_flush(context, &stanza).await {
         true => DeliveryAction::StoreOffline,
         false => deliver_to_recipients(context, &stanza).await,
     };
@@ -216,7 +222,7 @@ pub(crate) async fn handle_undelivered(context: &mut Context<'_>, stanza: Arc<En
         return; // The client can fetch the message from the room's archive.
     }
     let was_sent_to_all_sessions =
-        !is_last_copy && select_recipients(context, &stanza).0 == DeliveryAction::ToAllAccepting;
+        !is_last_copy && select_recipients(context, &stanza).0 == DeliveryAction::ToAllEligibleResources;
     if !was_sent_to_all_sessions {
         offline::reroute_undelivered(context, stanza).await;
     }

@@ -19,15 +19,15 @@ use super::decide::{OfflineDecision, RecipientState, decide_offline, is_archived
 use super::deliver::{bounce, deliver, deliver_to_recipients, with_delay_stamp};
 use super::keys::{dedup_keys, direct_message_key};
 use super::rules::DeliveryAction;
-use super::store::{NewEntry, append, record_offline_message, serialize, submit};
+use super::store::{NewEntry, append, record_offline_message, serialize, submit_write};
 use crate::api::hooks::{Context, Direction};
 use crate::data::message_store::{DedupHash, MessageEntry, StoredId, StoredMessage, StoredQuery, View};
 use crate::data::session::{Session, SessionKey};
 use crate::data::store::{Change, StoreError};
-use crate::data::writes::{FLUSH_PAGE_MAX, MessageDirection, OfflineState, Step};
+use crate::data::writes::{AfterWriteStep, MessageDirection, OFFLINE_FLUSH_MESSAGES_MAX, OfflineState};
 
 /// How many messages are read and sent at a time.
-const PAGE_SIZE: u32 = FLUSH_PAGE_MAX;
+const PAGE_SIZE: u32 = OFFLINE_FLUSH_MESSAGES_MAX;
 /// The size in bytes at which a page is truncated.
 const PAGE_BYTES_MAX: usize = 512 * 1024;
 
@@ -40,22 +40,22 @@ pub(super) async fn would_be_out_of_order(
 ) -> Result<bool, StoreError> {
     // Other types are never stored offline (RFC 6121 §8.5.2.2.1).
     let may_be_stored_offline = matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal));
-    if recipient_state == RecipientState::Accepting && has_recent_offline_messages(context).await? {
+    if recipient_state == RecipientState::AcceptsMessages && has_recent_offline_messages(context).await? {
         schedule_flush(context);
     }
     let is_flushing = context.account.message_store.is_loaded() && context.account.message_store.is_flushing();
-    let may_be_out_of_order =
-        recipient_state == RecipientState::Connected || (recipient_state == RecipientState::Accepting && is_flushing);
+    let may_be_out_of_order = recipient_state == RecipientState::Connected
+        || (recipient_state == RecipientState::AcceptsMessages && is_flushing);
     let Some(from) = stanza.from.as_ref().filter(|_| may_be_stored_offline && may_be_out_of_order) else {
         return Ok(false);
     };
-    if context.account.offline_messages(context.ports).await? == 0 {
+    if context.account.offline_message_count(context.ports).await? == 0 {
         return Ok(false);
     }
     if recipient_state == RecipientState::Connected {
         return flush_for_resource(context, from, stanza).await.map(|is_complete| !is_complete);
     }
-    if context.account.message_store.has_pending_offline_from(from) {
+    if context.account.message_store.has_pending_offline_write_from(from) {
         return Ok(true);
     }
     // Live delivery does not wait for an unavailable database.
@@ -75,10 +75,10 @@ fn offline_query(sender: &Jid, limit: u32) -> StoredQuery {
 /// JID. The others stay stored, and do not delay `stanza` (RFC 6121 §8.5.3.1). Returns `false` if the session's outbox is full.
 async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Envelope) -> Result<bool, StoreError> {
     let sender_recipient_hash = context.ports.recent().hash_key((from, &stanza.to));
-    if context.account.message_store.pair_has_no_offline_messages(sender_recipient_hash) {
+    if context.account.message_store.jid_pair_has_no_offline_messages(sender_recipient_hash) {
         return Ok(true);
     }
-    if context.account.message_store.has_pending_offline_from(from) {
+    if context.account.message_store.has_pending_offline_write_from(from) {
         context.write(Vec::new()).await?;
     }
     let targets: Vec<_> = select_recipients(context, stanza).1.iter().map(|session| session.key).collect();
@@ -108,7 +108,10 @@ async fn flush_for_resource(context: &mut Context<'_>, from: &Jid, stanza: &Enve
             is_fully_flushed &= flush_page(context, &targets, &older).await?;
         }
         if is_last && !is_truncated {
-            context.account.message_store.set_pair_without_offline(is_fully_flushed.then_some(sender_recipient_hash));
+            context
+                .account
+                .message_store
+                .set_jid_pair_without_offline_messages(is_fully_flushed.then_some(sender_recipient_hash));
             return Ok(true);
         }
     }
@@ -141,7 +144,7 @@ pub(super) async fn has_recent_offline_messages(context: &mut Context<'_>) -> Re
         Err(StoreError::Fenced) => Err(StoreError::Fenced),
         // Live delivery does not depend on the database.
         Err(_) => Ok(false),
-        Ok(()) => Ok(context.account.message_store.has_had_offline()),
+        Ok(()) => Ok(context.account.message_store.has_had_offline_messages()),
     }
 }
 
@@ -178,7 +181,7 @@ fn flush_later(context: &mut Context<'_>, recipients_by_message: Vec<Vec<Session
 
 /// Whether a message that is about to be delivered must wait behind its sender's offline messages ([`would_be_out_of_order`]). Returns
 /// `true` if the store query fails.
-pub(super) async fn must_wait_for_offline(context: &mut Context<'_>, stanza: &Envelope) -> bool {
+pub(super) async fn must_wait_for_offline_flush(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     // Fast path: no offline messages. The count is already loaded, because the message had to wait for a write.
     if context.account.message_store.offline_count() == 0 {
         return false;
@@ -192,7 +195,7 @@ pub(super) async fn store_unarchived(context: &mut Context<'_>, stanza: &Arc<Env
     let outcome = match decide_offline(context, stanza, true).await {
         OfflineDecision::StoreOffline => append_offline(context, stanza, is_returned).await,
         // The message cannot be stored offline, so it is delivered out of order.
-        _ if recipient_state(context, stanza) == RecipientState::Accepting => {
+        _ if recipient_state(context, stanza) == RecipientState::AcceptsMessages => {
             deliver_to_recipients(context, stanza).await;
             Ok(())
         }
@@ -208,17 +211,21 @@ pub(super) async fn store_unarchived(context: &mut Context<'_>, stanza: &Arc<Env
 async fn append_offline(
     context: &mut Context<'_>,
     stanza: &Arc<Envelope>,
-    is_returned: bool,
+    was_unacked_at_session_end: bool,
 ) -> Result<(), StanzaError> {
     context.account.load_message_store(context.ports).await?;
-    let keys = dedup_keys(context, stanza);
-    let new = NewEntry { direction: MessageDirection::In, keys, archived: false, is_offline: true };
-    append(context, stanza, new, |entry| Step::Received { stanza: stanza.clone(), entry, is_returned })
+    let dedup_hashes = dedup_keys(context, stanza);
+    let new = NewEntry { direction: MessageDirection::In, dedup_hashes, is_archived: false, is_offline: true };
+    append(context, stanza, new, |entry| AfterWriteStep::Received {
+        stanza: stanza.clone(),
+        entry,
+        was_unacked_at_session_end,
+    })
 }
 
 /// Marks a stored message as offline again, under its old id. Returns `false` if it cannot be stored offline. A refused message is then
 /// bounced, unless it is archived.
-pub(super) async fn restore_offline(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> bool {
+pub(super) async fn return_to_offline_storage(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> bool {
     let Some(from) = stanza.from.clone() else { return false };
     let refused = match decide_offline(context, stanza, true).await {
         OfflineDecision::StoreOffline => {
@@ -246,13 +253,13 @@ pub(super) async fn restore_offline(context: &mut Context<'_>, stanza: &Arc<Enve
     };
     record_offline_message(context, stanza);
     let changes = vec![Change::Log(restored), Change::LogWait(id)];
-    submit(
+    submit_write(
         context,
         changes,
         Some((from, MessageDirection::In)),
         id,
         OfflineState::Offline,
-        Step::MarkedOffline { stanza: stanza.clone() },
+        AfterWriteStep::MarkedOffline { stanza: stanza.clone() },
     );
     true
 }
@@ -327,7 +334,7 @@ async fn copy_detached_sessions_messages(context: &mut Context<'_>, session: &Se
 /// Marks an archived message as a possible duplicate if the session was bound when it arrived. Unarchived messages are
 /// deduplicated by their own keys.
 fn flag_possible_duplicate(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Session) -> Arc<Envelope> {
-    let was_bound = StoredId(stanza.stored_id()) >= StoredId::first_of(session.bound_at);
+    let was_bound = StoredId(stanza.stored_id()) >= StoredId::first_at_or_after(session.bound_at);
     let mut flags = stanza.flags.without(Flags::MAYBE_DELIVERED);
     if stanza.stored_id() > 0 && was_bound && is_archived(context, &stanza) {
         flags.set(Flags::MAYBE_DELIVERED);
@@ -342,7 +349,7 @@ fn flag_possible_duplicate(context: &Context<'_>, mut stanza: Arc<Envelope>, ses
 /// Delivers an offline message to its recipients, or to `only_session` if that is set. Returns the sessions that get it.
 fn deliver_stored(context: &Context<'_>, message: &StoredMessage, only_session: Option<&Session>) -> Vec<SessionKey> {
     let Some(mut stanza) =
-        message.read_size_limited(&context.account.jid, context.ports.archive_ids(), context.limits())
+        message.parse_with_size_limit(&context.account.jid, context.ports.archive_ids(), context.limits())
     else {
         tracing::error!(account = %context.account.jid, id = %message.id, "skipping a corrupt offline message; check the database");
         return Vec::new();
@@ -386,9 +393,9 @@ async fn load_archived(context: &Context<'_>, ids: Vec<StoredId>) -> Result<Vec<
     context.ports.store().log_page(&context.account.jid, &query).await
 }
 
-/// Resends stored messages to a session, for [`Engine::send_again`](crate::Engine::send_again). They must precede new messages (P3), so
+/// Resends stored messages to a session, for [`Engine::resend_stored_messages`](crate::Engine::resend_stored_messages). They must precede new messages (P3), so
 /// this waits for the database during an outage.
-pub(crate) async fn send_again(
+pub(crate) async fn resend_stored_messages(
     context: &mut Context<'_>,
     session: SessionKey,
     entries: &[StoredId],
@@ -398,7 +405,7 @@ pub(crate) async fn send_again(
         let page = load_archived(context, ids.to_vec()).await?;
         for mut stanza in page
             .iter()
-            .filter_map(|message| message.read_size_limited(&owner, context.ports.archive_ids(), context.limits()))
+            .filter_map(|message| message.parse_with_size_limit(&owner, context.ports.archive_ids(), context.limits()))
         {
             stanza.flags.set(Flags::MAYBE_DELIVERED);
             context.deliver(session, stanza);
@@ -476,22 +483,22 @@ async fn finish_pending_writes(context: &mut Context<'_>, session: SessionKey) -
 /// Reroutes a message that no session received, or stores it offline. The inbound hooks do not run again.
 pub(super) async fn reroute_undelivered(context: &mut Context<'_>, stanza: Arc<Envelope>) {
     let (action, targets) = select_recipients(context, &stanza);
-    if stanza.flags.has(Flags::COPY) && action != DeliveryAction::ToResource {
+    if stanza.flags.has(Flags::SESSION_COPY) && action != DeliveryAction::ToResource {
         return; // The copy was meant for a session that has ended.
     }
     let recipient_state = RecipientState::from_sessions(&targets);
     let must_wait = would_be_out_of_order(context, &stanza, recipient_state).await.unwrap_or(true);
     match action {
-        DeliveryAction::ToResource | DeliveryAction::ToAllAccepting if !must_wait => {
+        DeliveryAction::ToResource | DeliveryAction::ToAllEligibleResources if !must_wait => {
             deliver(context, &targets, with_delay_stamp(context, stanza));
         }
-        _ if stanza.flags.has(Flags::COPY) => {}
-        DeliveryAction::ToResource | DeliveryAction::ToAllAccepting | DeliveryAction::StoreOffline
+        _ if stanza.flags.has(Flags::SESSION_COPY) => {}
+        DeliveryAction::ToResource | DeliveryAction::ToAllEligibleResources | DeliveryAction::StoreOffline
             if stanza.stored_id() > 0 =>
         {
-            restore_offline(context, &stanza).await;
+            return_to_offline_storage(context, &stanza).await;
         }
-        DeliveryAction::ToResource | DeliveryAction::ToAllAccepting | DeliveryAction::StoreOffline => {
+        DeliveryAction::ToResource | DeliveryAction::ToAllEligibleResources | DeliveryAction::StoreOffline => {
             store_unarchived(context, &stanza, true).await
         }
         DeliveryAction::Bounce => bounce(context, &stanza, &Condition::ServiceUnavailable.into()),

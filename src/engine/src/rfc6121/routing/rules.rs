@@ -13,16 +13,16 @@ use vesta_xmpp::{IqType, MessageType, PresenceType};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AddressMatch {
     /// A full JID, and that resource is connected.
-    Match,
+    ResourceMatches,
     /// A full JID, and no such resource is connected.
-    NoMatch,
+    NoResourceMatches,
     /// The bare JID, and some resources accept the stanza: available ones for presence, and available ones with non-negative priority for
     /// messages.
-    BareAccepted,
+    BareWithRecipients,
     /// The bare JID, and no resource accepts the stanza.
-    BareNotAccepted,
+    BareWithoutRecipients,
 }
-use AddressMatch::{BareAccepted, BareNotAccepted, Match, NoMatch};
+use AddressMatch::{BareWithRecipients, BareWithoutRecipients, NoResourceMatches, ResourceMatches};
 
 /// How the stanza is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,9 +30,9 @@ pub(crate) enum DeliveryAction {
     /// Delivered to the addressed resource.
     ToResource,
     /// Delivered to every resource that accepts it.
-    ToAllAccepting,
+    ToAllEligibleResources,
     /// Handled as if it were addressed to the bare JID.
-    AsBare,
+    TreatAsBareJid,
     /// Stored offline by the hook `undeliverable_message`, or else answered with `service-unavailable`.
     StoreOffline,
     /// Answered with `service-unavailable`.
@@ -40,13 +40,15 @@ pub(crate) enum DeliveryAction {
     /// Dropped silently.
     Ignore,
     /// The server answers on the account's behalf.
-    Answer,
+    AnswerForAccount,
     /// Handled by the subscription rules of RFC 6121 §3.
     Subscription,
     /// Handled by the presence probe rules of RFC 6121 §4.3.
     Probe,
 }
-use DeliveryAction::{Answer, AsBare, Bounce, Ignore, StoreOffline, Subscription, ToAllAccepting, ToResource};
+use DeliveryAction::{
+    AnswerForAccount, Bounce, Ignore, StoreOffline, Subscription, ToAllEligibleResources, ToResource, TreatAsBareJid,
+};
 
 /// A table row: the stanza types, the address matches, the action, and the RFC section that requires it.
 pub(crate) type Rule = (&'static [StanzaType], &'static [AddressMatch], DeliveryAction, &'static str);
@@ -60,47 +62,47 @@ const ANY_MESSAGE: &[StanzaType] =
 const ANY_IQ: &[StanzaType] = &[Iq(Get), Iq(Set), Iq(Result), IQ_ERROR];
 const IQ_REQUEST: &[StanzaType] = &[Iq(Get), Iq(Set)];
 const IQ_RESPONSE: &[StanzaType] = &[Iq(Result), IQ_ERROR];
-const NOTIFICATION: &[StanzaType] = &[Presence(Available), Presence(Unavailable)];
-const SUBSCRIPTION: &[StanzaType] =
+const AVAILABILITY_PRESENCE: &[StanzaType] = &[Presence(Available), Presence(Unavailable)];
+const SUBSCRIPTION_PRESENCE: &[StanzaType] =
     &[Presence(Subscribe), Presence(Subscribed), Presence(Unsubscribe), Presence(Unsubscribed)];
-const BARE: &[AddressMatch] = &[BareAccepted, BareNotAccepted];
-const ANY: &[AddressMatch] = &[Match, NoMatch, BareAccepted, BareNotAccepted];
+const ANY_BARE_ADDRESS: &[AddressMatch] = &[BareWithRecipients, BareWithoutRecipients];
+const ANY_ADDRESS: &[AddressMatch] = &[ResourceMatches, NoResourceMatches, BareWithRecipients, BareWithoutRecipients];
 
 #[rustfmt::skip]
 pub(crate) const RULES: &[Rule] = &[
     // stanza types                      address       action        section of RFC 6121
-    (ANY_MESSAGE,                        &[Match],     ToResource,   "8.5.3.1"),
-    (&[Message(Chat)],                   &[NoMatch],   AsBare,       "8.5.3.2.1"),
-    (&[Message(Normal)],                 &[NoMatch],   Bounce,       "8.5.3.2.1"),
-    (&[Message(Groupchat)],              &[NoMatch],   Bounce,       "8.5.3.2.1"),
-    (&[Message(Headline)],               &[NoMatch],   Ignore,       "8.5.3.2.1"),
-    (&[MESSAGE_ERROR],                   &[NoMatch],   Ignore,       "8.5.3.2.1"),
-    (&[Message(Normal), Message(Chat)],  &[BareAccepted],    ToAllAccepting,     "8.5.2.1.1"),
-    (&[Message(Headline)],               &[BareAccepted],    ToAllAccepting,     "8.5.2.1.1"),
-    (&[Message(Normal), Message(Chat)],  &[BareNotAccepted],  StoreOffline,         "8.5.2.2.1"),
-    (&[Message(Headline)],               &[BareNotAccepted],  Ignore,       "8.5.2.2.1"),
-    (&[Message(Groupchat)],              BARE,         Bounce,       "8.5.2.1.1, 8.5.2.2.1"),
-    (&[MESSAGE_ERROR],                   BARE,         Ignore,       "8.5.2.1.1, 8.5.2.2.1"),
+    (ANY_MESSAGE,                        &[ResourceMatches],     ToResource,   "8.5.3.1"),
+    (&[Message(Chat)],                   &[NoResourceMatches],   TreatAsBareJid,       "8.5.3.2.1"),
+    (&[Message(Normal)],                 &[NoResourceMatches],   Bounce,       "8.5.3.2.1"),
+    (&[Message(Groupchat)],              &[NoResourceMatches],   Bounce,       "8.5.3.2.1"),
+    (&[Message(Headline)],               &[NoResourceMatches],   Ignore,       "8.5.3.2.1"),
+    (&[MESSAGE_ERROR],                   &[NoResourceMatches],   Ignore,       "8.5.3.2.1"),
+    (&[Message(Normal), Message(Chat)],  &[BareWithRecipients],    ToAllEligibleResources,     "8.5.2.1.1"),
+    (&[Message(Headline)],               &[BareWithRecipients],    ToAllEligibleResources,     "8.5.2.1.1"),
+    (&[Message(Normal), Message(Chat)],  &[BareWithoutRecipients],  StoreOffline,         "8.5.2.2.1"),
+    (&[Message(Headline)],               &[BareWithoutRecipients],  Ignore,       "8.5.2.2.1"),
+    (&[Message(Groupchat)],              ANY_BARE_ADDRESS,         Bounce,       "8.5.2.1.1, 8.5.2.2.1"),
+    (&[MESSAGE_ERROR],                   ANY_BARE_ADDRESS,         Ignore,       "8.5.2.1.1, 8.5.2.2.1"),
 
-    (SUBSCRIPTION,                       ANY,          Subscription, "3, 8.5.2.1.2, 8.5.2.2.2"),
-    (&[Presence(Probe)],                 ANY,          DeliveryAction::Probe, "4.3, 8.5.2.1.2, 8.5.2.2.2"),
-    (NOTIFICATION,                       &[Match],     ToResource,   "8.5.3.1"),
-    (NOTIFICATION,                       &[NoMatch],   Ignore,       "8.5.3.2.2"),
-    (NOTIFICATION,                       &[BareAccepted],    ToAllAccepting,     "8.5.2.1.2"),
-    (NOTIFICATION,                       &[BareNotAccepted],  Ignore,       "8.5.2.2.2"),
-    (&[PRESENCE_ERROR],                  &[Match],     ToResource,   "8.5.3.1"),
-    (&[PRESENCE_ERROR],                  &[BareAccepted],    ToAllAccepting,     "RFC 6120 8.3.1"),
-    (&[PRESENCE_ERROR],                  &[NoMatch, BareNotAccepted], Ignore, "8.5.3.2.2, 8.5.2.2.2"),
+    (SUBSCRIPTION_PRESENCE,                       ANY_ADDRESS,          Subscription, "3, 8.5.2.1.2, 8.5.2.2.2"),
+    (&[Presence(Probe)],                 ANY_ADDRESS,          DeliveryAction::Probe, "4.3, 8.5.2.1.2, 8.5.2.2.2"),
+    (AVAILABILITY_PRESENCE,                       &[ResourceMatches],     ToResource,   "8.5.3.1"),
+    (AVAILABILITY_PRESENCE,                       &[NoResourceMatches],   Ignore,       "8.5.3.2.2"),
+    (AVAILABILITY_PRESENCE,                       &[BareWithRecipients],    ToAllEligibleResources,     "8.5.2.1.2"),
+    (AVAILABILITY_PRESENCE,                       &[BareWithoutRecipients],  Ignore,       "8.5.2.2.2"),
+    (&[PRESENCE_ERROR],                  &[ResourceMatches],     ToResource,   "8.5.3.1"),
+    (&[PRESENCE_ERROR],                  &[BareWithRecipients],    ToAllEligibleResources,     "RFC 6120 8.3.1"),
+    (&[PRESENCE_ERROR],                  &[NoResourceMatches, BareWithoutRecipients], Ignore, "8.5.3.2.2, 8.5.2.2.2"),
 
-    (ANY_IQ,                             &[Match],     ToResource,   "8.5.3.1"),
-    (IQ_REQUEST,                         &[NoMatch],   Bounce,       "8.5.3.2.3"),
-    (IQ_RESPONSE,                        &[NoMatch],   Ignore,       "8.5.3.2.3"),
-    (IQ_REQUEST,                         BARE,         Answer,       "8.5.2.1.3, 8.5.2.2.3"),
-    (IQ_RESPONSE,                        BARE,         Ignore,       "8.5.2.1.3, 8.5.2.2.3"),
+    (ANY_IQ,                             &[ResourceMatches],     ToResource,   "8.5.3.1"),
+    (IQ_REQUEST,                         &[NoResourceMatches],   Bounce,       "8.5.3.2.3"),
+    (IQ_RESPONSE,                        &[NoResourceMatches],   Ignore,       "8.5.3.2.3"),
+    (IQ_REQUEST,                         ANY_BARE_ADDRESS,         AnswerForAccount,       "8.5.2.1.3, 8.5.2.2.3"),
+    (IQ_RESPONSE,                        ANY_BARE_ADDRESS,         Ignore,       "8.5.2.1.3, 8.5.2.2.3"),
 ];
 
 /// Looks up the delivery action for a stanza type and an address match in `RULES`.
-pub(crate) fn action(kind: StanzaType, address_match: AddressMatch) -> DeliveryAction {
+pub(crate) fn delivery_action(kind: StanzaType, address_match: AddressMatch) -> DeliveryAction {
     RULES
         .iter()
         .find(|(kinds, address_matches, ..)| address_matches.contains(&address_match) && kinds.contains(&kind))
@@ -116,7 +118,7 @@ mod tests {
         let kinds = MessageType::ALL.iter().map(|&kind| Message(kind));
         let kinds = kinds.chain(PresenceType::ALL.iter().map(|&kind| Presence(kind)));
         for kind in kinds.chain(IqType::ALL.iter().map(|&kind| Iq(kind))) {
-            for address_match in ANY {
+            for address_match in ANY_ADDRESS {
                 let rows = RULES.iter().filter(|(kinds, at, ..)| kinds.contains(&kind) && at.contains(address_match));
                 assert_eq!(rows.count(), 1, "{kind:?} {address_match:?}");
             }
@@ -126,7 +128,7 @@ mod tests {
     #[test]
     fn no_rule_replies_to_a_stanza_type_that_forbids_replies() {
         for (kinds, _, action, section) in RULES {
-            if matches!(action, Bounce | Answer | StoreOffline) {
+            if matches!(action, Bounce | AnswerForAccount | StoreOffline) {
                 assert!(kinds.iter().all(|kind| kind.may_be_answered()), "§{section}");
             }
         }

@@ -14,14 +14,14 @@ const RESPONSE_BYTES_MAX: usize = 3 << 20;
 /// Returns the stanza if it fits, or an error stanza in place of an oversized IQ result. Returns `None` if the stanza is refused.
 pub(crate) fn enforce_limit(context: &mut Context<'_>, stanza: Arc<Envelope>) -> Option<Arc<Envelope>> {
     let limits = context.limits();
-    let Err(error) = limits.check_message(&stanza) else { return Some(stanza) };
+    let Err(error) = limits.check_message_size(&stanza) else { return Some(stanza) };
     // No request can have had an id this long, so no client awaits such a response.
-    let has_plausible_id = stanza.size() - stanza.content.len() <= limits.stanza_bytes / 2;
+    let has_plausible_id = stanza.content_size() - stanza.content.len() <= limits.stanza_bytes_max / 2;
     if stanza.kind != StanzaType::Iq(IqType::Result) || !has_plausible_id {
         bounce(context, &stanza, &error);
         return None;
     }
-    let limit = RESPONSE_BYTES_MAX.max(limits.message_bytes());
+    let limit = RESPONSE_BYTES_MAX.max(limits.message_bytes_max());
     if stanza.content.len() <= limit {
         return Some(stanza);
     }
@@ -40,14 +40,14 @@ mod tests {
     #[test]
     fn large_iq_result_is_delivered_and_oversized_one_becomes_an_error() {
         let world = World::new(Vec::new());
-        world.remote_domain("capulet.example");
-        let romeo = world.online("romeo@example.net/orchard");
+        world.add_remote_domain("capulet.example");
+        let romeo = world.connect_available("romeo@example.net/orchard");
         let outcomes = [2 << 20, 4 << 20].map(|bytes| {
             let list = format!("<list xmlns='urn:example'>{}</list>", "x".repeat(bytes));
             world.remote_sends(&format!(
                 "<iq from='capulet.example' to='romeo@example.net/orchard' type='result' id='1'>{list}</iq>"
             ));
-            romeo.takes().expect("a response").kind.attribute()
+            romeo.take_received().expect("a response").kind.attribute()
         });
         assert_eq!(outcomes, [Some("result"), Some("error")]);
     }

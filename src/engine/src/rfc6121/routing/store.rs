@@ -20,7 +20,7 @@ use crate::api::hooks::Context;
 use crate::data::dedup::{AccountDedup, DedupHashes};
 use crate::data::message_store::{DedupHash, MessageEntry, StoredId};
 use crate::data::store::{Change, StoreError};
-use crate::data::writes::{Entry, MessageDirection, OfflineState, Step, WriteContinuation};
+use crate::data::writes::{AfterWriteStep, MessageDirection, OfflineState, StoredEntry, WriteContinuation};
 
 /// Stores a client's message before it is routed. Returns `false` if it was refused and bounced.
 pub(super) async fn store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>, archived: bool) -> bool {
@@ -39,29 +39,29 @@ pub(super) async fn store_outbound(context: &mut Context<'_>, stanza: &Arc<Envel
 
 async fn try_store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) -> Result<(), StanzaError> {
     context.account.load_message_store(context.ports).await?;
-    let keys = dedup_keys(context, stanza);
-    if let Some(first_copy_id) = recent_messages(context).find(keys) {
+    let dedup_hashes = dedup_keys(context, stanza);
+    if let Some(first_copy_id) = account_dedup_table(context).find(dedup_hashes) {
         if context.account.message_store.is_entry_pending(first_copy_id) {
-            enqueue(context, None, Step::Duplicate { stanza: stanza.clone(), keys });
-        } else if recent_messages(context).claim_inherited(keys) {
-            let step = |stanza, entry| Step::Sent { stanza, entry };
+            enqueue(context, None, AfterWriteStep::Duplicate { stanza: stanza.clone(), dedup_hashes });
+        } else if account_dedup_table(context).claim_from_previous_leader(dedup_hashes) {
+            let step = |stanza, entry| AfterWriteStep::Sent { stanza, entry };
             redeliver(context, stanza, MessageDirection::Out, first_copy_id, step);
         }
         return Ok(());
     }
-    let new = NewEntry { direction: MessageDirection::Out, keys, archived: true, is_offline: false };
-    append(context, stanza, new, |entry| Step::Sent { stanza: stanza.clone(), entry })
+    let new = NewEntry { direction: MessageDirection::Out, dedup_hashes, is_archived: true, is_offline: false };
+    append(context, stanza, new, |entry| AfterWriteStep::Sent { stanza: stanza.clone(), entry })
 }
 
 /// Lets the modules copy an unarchived message to the account's other sessions, after the copies of the sender's earlier messages.
 async fn copy_unarchived_in_order(context: &mut Context<'_>, stanza: &Arc<Envelope>) {
     match &stanza.from {
         Some(from)
-            if context.account.message_store.has_pending_from(from, MessageDirection::Out)
+            if context.account.message_store.has_pending_write_from(from, MessageDirection::Out)
                 && context.sessions().len() > 1 =>
         {
             let from = Some((from.clone(), MessageDirection::Out));
-            enqueue(context, from, Step::SentQueued { stanza: stanza.clone() });
+            enqueue(context, from, AfterWriteStep::SentQueued { stanza: stanza.clone() });
         }
         _ => copy::notify_sent(context, stanza.clone()).await,
     }
@@ -69,7 +69,7 @@ async fn copy_unarchived_in_order(context: &mut Context<'_>, stanza: &Arc<Envelo
 
 /// Adds the origin key to an unstored message's deduplication key, where the next leader can find it.
 pub(super) fn with_origin_key(mut stanza: Arc<Envelope>, keys: DedupHashes) -> Arc<Envelope> {
-    if let Some(DedupHash(origin)) = keys.origin.filter(|_| stanza.unstored_dedup_key().is_some()) {
+    if let Some(DedupHash(origin)) = keys.origin_id_hash.filter(|_| stanza.unstored_dedup_key().is_some()) {
         Arc::make_mut(&mut stanza).set_dedup_origin(origin as u64);
     }
     stanza
@@ -81,14 +81,14 @@ pub(crate) fn must_queue(context: &Context<'_>, stanza: &Envelope) -> bool {
     let message_store = &context.account.message_store;
     let asks_for_archive = || stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == ns::ARCHIVE);
     let has_pending_from = |from: &Jid| {
-        message_store.has_pending_from(from, MessageDirection::In)
-            || (asks_for_archive() && message_store.has_pending_from(from, MessageDirection::Out))
+        message_store.has_pending_write_from(from, MessageDirection::In)
+            || (asks_for_archive() && message_store.has_pending_write_from(from, MessageDirection::Out))
     };
     // The account's other sessions get a copy of a sent message when it is durable. An error reply to that message must not reach them
     // earlier.
     let answers_pending_message = || {
         stanza.kind == StanzaType::Message(MessageType::Error)
-            && stanza.to.as_ref().is_some_and(|to| message_store.has_pending_from(to, MessageDirection::Out))
+            && stanza.to.as_ref().is_some_and(|to| message_store.has_pending_write_from(to, MessageDirection::Out))
             && context.ports.session_count(&context.account.jid) > 1
     };
     message_store.has_pending_writes()
@@ -98,7 +98,7 @@ pub(crate) fn must_queue(context: &Context<'_>, stanza: &Envelope) -> bool {
 
 /// Whether an earlier message from the same sender is queued without a stored id. It gets one if it is later stored offline.
 pub(super) fn has_earlier_message_without_id(context: &Context<'_>, stanza: &Envelope) -> bool {
-    stanza.from.as_ref().is_some_and(|from| context.account.message_store.has_queued_without_id(from))
+    stanza.from.as_ref().is_some_and(|from| context.account.message_store.has_queued_stanza_without_id(from))
 }
 
 /// Queues a stanza that is not stored itself behind the account's pending writes, to preserve order.
@@ -113,27 +113,27 @@ pub(crate) fn queue_behind_writes(context: &mut Context<'_>, stanza: Arc<Envelop
         tracing::debug!(account = %context.account.jid, "refused a stanza: too many are waiting for the account's message store");
         return bounce(context, &stanza, &overloaded_error());
     }
-    recent_messages(context).insert(StoredId(0), keys);
+    account_dedup_table(context).insert(StoredId(0), keys);
     let from = stanza.from.clone().map(|from| (from, MessageDirection::In));
-    enqueue(context, from, Step::Queued { stanza: with_origin_key(stanza, keys) });
+    enqueue(context, from, AfterWriteStep::Queued { stanza: with_origin_key(stanza, keys) });
 }
 
 /// Returns whether a stanza is a duplicate, and if so handles it completely. `archived` says whether the message is archived.
 pub(super) fn is_duplicate(
     context: &mut Context<'_>,
     stanza: &Arc<Envelope>,
-    keys: DedupHashes,
+    dedup_hashes: DedupHashes,
     archived: bool,
 ) -> bool {
-    let Some(first_copy_id) = recent_messages(context).find(keys) else { return false };
+    let Some(first_copy_id) = account_dedup_table(context).find(dedup_hashes) else { return false };
     tracing::debug!(account = %context.account.jid, "dropped a duplicate stanza");
     if context.account.message_store.is_entry_pending(first_copy_id) {
-        enqueue(context, None, Step::Duplicate { stanza: stanza.clone(), keys });
-    } else if archived && recent_messages(context).claim_inherited(keys) {
-        let step = |stanza, entry| Step::Received { stanza, entry, is_returned: false };
+        enqueue(context, None, AfterWriteStep::Duplicate { stanza: stanza.clone(), dedup_hashes });
+    } else if archived && account_dedup_table(context).claim_from_previous_leader(dedup_hashes) {
+        let step = |stanza, entry| AfterWriteStep::Received { stanza, entry, was_unacked_at_session_end: false };
         redeliver(context, stanza, MessageDirection::In, first_copy_id, step);
     } else if let (StoredId(0), Some(dedup_key)) =
-        (first_copy_id, with_origin_key(stanza.clone(), keys).unstored_dedup_key())
+        (first_copy_id, with_origin_key(stanza.clone(), dedup_hashes).unstored_dedup_key())
     {
         context.ports.await_unlogged(&context.account.jid, dedup_key);
     } else {
@@ -143,11 +143,11 @@ pub(super) fn is_duplicate(
 }
 
 /// Whether this leader has already handled a stored message. If not, it counts as handled from now on.
-pub(super) async fn is_handled(context: &mut Context<'_>, stanza: &Envelope) -> bool {
+pub(super) async fn check_and_mark_handled(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     // If the store cannot be read, return `false` and leave deduplication to the sessions.
     let is_loaded = context.account.load_message_store(context.ports).await.is_ok();
-    let (keys, messages) = (dedup_keys(context, stanza), recent_messages(context));
-    is_loaded && messages.find(keys) == Some(StoredId(stanza.stored_id())) && !messages.claim_inherited(keys)
+    let (keys, messages) = (dedup_keys(context, stanza), account_dedup_table(context));
+    is_loaded && messages.find(keys) == Some(StoredId(stanza.stored_id())) && !messages.claim_from_previous_leader(keys)
 }
 
 /// Redelivers an archived message, which an earlier leader has stored, to the sessions that have not received it.
@@ -156,37 +156,37 @@ pub(super) fn redeliver(
     stanza: &Arc<Envelope>,
     direction: MessageDirection,
     id: StoredId,
-    step: impl FnOnce(Arc<Envelope>, Entry) -> Step,
+    step: impl FnOnce(Arc<Envelope>, StoredEntry) -> AfterWriteStep,
 ) {
     let mut duplicate = Envelope::clone(stanza);
     duplicate.flags.set(Flags::MAYBE_DELIVERED);
     let from = stanza.from.clone().map(|from| (from, direction));
-    let step = step(Arc::new(duplicate), Entry { id, archived: true });
-    submit(context, Vec::new(), from, id, OfflineState::NotOffline, step);
+    let step = step(Arc::new(duplicate), StoredEntry { id, is_archived: true });
+    submit_write(context, Vec::new(), from, id, OfflineState::NotOffline, step);
 }
 
 /// Queues a step behind the pending writes.
-pub(crate) fn enqueue(context: &mut Context<'_>, from: Option<(Jid, MessageDirection)>, step: Step) {
-    submit(context, Vec::new(), from, StoredId(0), OfflineState::NotOffline, step);
+pub(crate) fn enqueue(context: &mut Context<'_>, from: Option<(Jid, MessageDirection)>, step: AfterWriteStep) {
+    submit_write(context, Vec::new(), from, StoredId(0), OfflineState::NotOffline, step);
 }
 
-pub(super) fn submit(
+pub(super) fn submit_write(
     context: &mut Context<'_>,
     changes: Vec<Change>,
     from: Option<(Jid, MessageDirection)>,
     id: StoredId,
     offline_state: OfflineState,
-    step: Step,
+    step: AfterWriteStep,
 ) {
-    let number = context.account.message_store.begin_write(from, id, offline_state);
-    context.ports.log(&context.account.jid, changes, WriteContinuation { number, step });
+    let write_number = context.account.message_store.begin_write(from, id, offline_state);
+    context.ports.log(&context.account.jid, changes, WriteContinuation { write_number, step });
 }
 
 /// The properties of a new entry in the message store.
 pub(super) struct NewEntry {
     pub(super) direction: MessageDirection,
-    pub(super) keys: DedupHashes,
-    pub(super) archived: bool,
+    pub(super) dedup_hashes: DedupHashes,
+    pub(super) is_archived: bool,
     pub(super) is_offline: bool,
 }
 
@@ -194,35 +194,47 @@ pub(super) struct NewEntry {
 pub(super) fn append(
     context: &mut Context<'_>,
     stanza: &Envelope,
-    NewEntry { direction, keys, archived, is_offline }: NewEntry,
-    step: impl FnOnce(Entry) -> Step,
+    NewEntry { direction, dedup_hashes, is_archived: archived, is_offline }: NewEntry,
+    step: impl FnOnce(StoredEntry) -> AfterWriteStep,
 ) -> Result<(), StanzaError> {
     let peer = match direction {
         MessageDirection::In => &stanza.from,
         MessageDirection::Out => &stanza.to,
     };
     let Some(peer) = peer.clone() else { return Err(Condition::BadRequest.into()) };
-    if !context.account.message_store.has_capacity(|| sender_quota_key(context, stanza)) {
+    if !context.account.message_store.has_write_capacity(|| sender_quota_key(context, stanza)) {
         return Err(overloaded_error());
     }
     let id = context.account.message_store.next_id(context.ports.now(), context.ports.issues_opaque_ids());
     if is_offline {
         record_offline_message(context, stanza);
     }
-    recent_messages(context).insert(id, keys);
-    let DedupHashes { ingress, origin } = keys;
+    account_dedup_table(context).insert(id, dedup_hashes);
+    let DedupHashes { ingress_id_hash: ingress, origin_id_hash: origin } = dedup_hashes;
     let entry = MessageEntry { id, peer, ingress, origin, archived, waiting: is_offline, stanza: serialize(stanza) };
     let from = stanza.from.clone().map(|from| (from, direction));
     let offline_state = if is_offline { OfflineState::Offline } else { OfflineState::NotOffline };
-    submit(context, vec![Change::Log(entry)], from, id, offline_state, step(Entry { id, archived }));
+    submit_write(
+        context,
+        vec![Change::Log(entry)],
+        from,
+        id,
+        offline_state,
+        step(StoredEntry { id, is_archived: archived }),
+    );
     Ok(())
 }
 
 /// Handles a failed write: bounces the message, unless a newer leader will get it again.
-pub(crate) fn handle_write_failure(context: &mut Context<'_>, stanza: &Envelope, entry: Entry, error: StoreError) {
-    recent_messages(context).forget(entry.id, dedup_keys(context, stanza));
-    recent_messages(context)
-        .forget(entry.id, DedupHashes { ingress: private_message_key(context, stanza), origin: None });
+pub(crate) fn handle_write_failure(
+    context: &mut Context<'_>,
+    stanza: &Envelope,
+    entry: StoredEntry,
+    error: StoreError,
+) {
+    account_dedup_table(context).forget(entry.id, dedup_keys(context, stanza));
+    account_dedup_table(context)
+        .forget(entry.id, DedupHashes { ingress_id_hash: private_message_key(context, stanza), origin_id_hash: None });
     if error != StoreError::Fenced {
         bounce(context, stanza, &error.into());
     }
@@ -237,12 +249,12 @@ pub(super) fn serialize(stanza: &Envelope) -> Bytes {
 }
 
 /// The deduplication keys of the account's recent messages.
-pub(super) fn recent_messages<'a>(context: &'a Context<'_>) -> AccountDedup<'a> {
-    context.ports.recent().messages(&context.account.jid)
+pub(super) fn account_dedup_table<'a>(context: &'a Context<'_>) -> AccountDedup<'a> {
+    context.ports.recent().for_account(&context.account.jid)
 }
 
 fn sender_quota_key(context: &Context<'_>, stanza: &Envelope) -> Option<String> {
-    stanza.from.as_ref().map(|from| context.routes.party(from).to_owned())
+    stanza.from.as_ref().map(|from| context.routes.sender_quota_key(from).to_owned())
 }
 
 pub(super) fn overloaded_error() -> StanzaError {
@@ -253,7 +265,7 @@ pub(super) fn overloaded_error() -> StanzaError {
 pub(super) fn record_offline_message(context: &mut Context<'_>, stanza: &Envelope) {
     context.account.message_store.adjust_offline_count(true);
     if stanza.to.as_ref().is_some_and(Jid::is_full) {
-        context.account.message_store.set_pair_without_offline(None);
+        context.account.message_store.set_jid_pair_without_offline_messages(None);
     }
 }
 
@@ -261,7 +273,7 @@ pub(super) fn record_offline_message(context: &mut Context<'_>, stanza: &Envelop
 pub(crate) fn complete_duplicate(context: &mut Context<'_>, stanza: &Envelope, keys: DedupHashes, was_queued: bool) {
     let is_done =
         |first_copy_id: &StoredId| was_queued || !context.account.message_store.is_entry_pending(*first_copy_id);
-    match recent_messages(context).find(keys).filter(is_done) {
+    match account_dedup_table(context).find(keys).filter(is_done) {
         Some(first_copy_id) => context.ports.await_entry(&context.account.jid, first_copy_id),
         // The first copy was refused, or the queue was too full to wait for it.
         None => bounce(context, stanza, &StanzaError::new(Condition::ResourceConstraint)),
@@ -271,6 +283,6 @@ pub(crate) fn complete_duplicate(context: &mut Context<'_>, stanza: &Envelope, k
 /// Bounces a stanza that could not be queued behind its sender's earlier messages, which are still being stored.
 pub(crate) fn bounce_on_full_queue(context: &mut Context<'_>, stanza: &Envelope, error: StoreError) {
     let keys = dedup_keys(context, stanza);
-    recent_messages(context).forget(StoredId(0), keys);
+    account_dedup_table(context).forget(StoredId(0), keys);
     bounce(context, stanza, &error.into());
 }

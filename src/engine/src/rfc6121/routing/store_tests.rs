@@ -8,7 +8,7 @@ use vesta_xmpp::{Envelope, Flags};
 use crate::api::hooks::{Context, Flow, Hook, Hooks, InboundMessage, Order, OutboundMessage, UndeliverableMessage};
 use crate::api::module::{Module, Spec};
 use crate::data::message_store::StoredId;
-use crate::data::writes::WRITES_MAX;
+use crate::data::writes::PENDING_WRITES_PER_SENDER_MAX;
 use crate::testing::{Actor, World};
 
 /// Archives messages with a body unless they have the `no-permanent-store` hint. Allows offline storage unless they have `no-store`.
@@ -90,7 +90,7 @@ fn expect_error(actor: &Actor<'_>, from: &str, content: &str, condition: &str) {
 }
 
 fn archived_and_offline_flags(world: &World, account: &str) -> Vec<(bool, bool)> {
-    let account = world.account(account);
+    let account = world.ensure_account(account);
     world.store().stored_messages(&account).iter().map(|entry| (entry.archived, entry.waiting)).collect()
 }
 
@@ -98,10 +98,10 @@ fn archived_and_offline_flags(world: &World, account: &str) -> Vec<(bool, bool)>
 fn message_waits_until_durable_without_blocking_unstored_stanzas() {
     let world = world();
     world.befriend("romeo@example.net", JULIET);
-    let (orchard, field) = (world.online(ROMEO_FULL_JID), world.online(ROMEO_SECOND_JID));
-    let juliet = world.online(JULIET_FULL_JID);
+    let (orchard, field) = (world.connect_available(ROMEO_FULL_JID), world.connect_available(ROMEO_SECOND_JID));
+    let juliet = world.connect_available(JULIET_FULL_JID);
     world.forget_received();
-    world.hold_store();
+    world.pause_store_writes();
     send_chat(&orchard, JULIET, "<body>Hi</body>");
     juliet.receives_nothing();
 
@@ -112,13 +112,13 @@ fn message_waits_until_durable_without_blocking_unstored_stanzas() {
         actor.receives(&format!("<presence from='{JULIET_FULL_JID}'><show>away</show></presence>"));
     }
     juliet.sends("<iq type='get' id='r'><query xmlns='jabber:iq:roster'/></iq>");
-    assert!(juliet.takes().is_some_and(|answer| answer.id.as_deref() == Some("r")));
+    assert!(juliet.take_received().is_some_and(|answer| answer.id.as_deref() == Some("r")));
     field.sends(&format!("<iq type='get' id='v' to='{JULIET_FULL_JID}'><query xmlns='jabber:iq:version'/></iq>"));
     juliet
         .receives(&format!("<iq type='get' id='v' from='{ROMEO_SECOND_JID}'><query xmlns='jabber:iq:version'/></iq>"));
     world.nobody_receives_anything();
 
-    world.release_store();
+    world.resume_store_writes();
     expect_archived_chat(&juliet, ROMEO_FULL_JID, "<body>Hi</body>");
     world.nobody_receives_anything();
 }
@@ -128,10 +128,10 @@ fn message_waits_until_durable_without_blocking_unstored_stanzas() {
 fn stanzas_from_one_full_jid_are_not_reordered() {
     let world = world();
     world.befriend("romeo@example.net", JULIET);
-    let romeo = world.online(ROMEO_FULL_JID);
-    let juliet = world.online(JULIET_FULL_JID);
+    let romeo = world.connect_available(ROMEO_FULL_JID);
+    let juliet = world.connect_available(JULIET_FULL_JID);
     world.forget_received();
-    world.hold_store();
+    world.pause_store_writes();
     send_chat(&romeo, JULIET, "<body>1</body>");
     send_chat(&romeo, JULIET_FULL_JID, COMPOSING);
     romeo.sends(&format!("<iq type='get' id='v' to='{JULIET_FULL_JID}'><query xmlns='jabber:iq:version'/></iq>"));
@@ -139,7 +139,7 @@ fn stanzas_from_one_full_jid_are_not_reordered() {
     send_chat(&romeo, JULIET, "<body>2</body>");
     send_chat(&romeo, JULIET, COMPOSING);
     juliet.receives_nothing();
-    world.release_store();
+    world.resume_store_writes();
     expect_archived_chat(&juliet, ROMEO_FULL_JID, "<body>1</body>");
     expect_chat(&juliet, ROMEO_FULL_JID, COMPOSING);
     juliet.receives(&format!("<iq type='get' id='v' from='{ROMEO_FULL_JID}'><query xmlns='jabber:iq:version'/></iq>"));
@@ -148,7 +148,7 @@ fn stanzas_from_one_full_jid_are_not_reordered() {
     expect_chat(&juliet, ROMEO_FULL_JID, COMPOSING);
     world.nobody_receives_anything();
     // The queue behind the pending writes is now empty.
-    world.hold_store();
+    world.pause_store_writes();
     send_chat(&romeo, JULIET, COMPOSING);
     expect_chat(&juliet, ROMEO_FULL_JID, COMPOSING);
 }
@@ -156,15 +156,15 @@ fn stanzas_from_one_full_jid_are_not_reordered() {
 #[test]
 fn recipient_resources_are_chosen_once_message_is_durable() {
     let world = world();
-    let romeo = world.online(ROMEO_FULL_JID);
-    let balcony = world.online(JULIET_FULL_JID);
-    world.hold_store();
+    let romeo = world.connect_available(ROMEO_FULL_JID);
+    let balcony = world.connect_available(JULIET_FULL_JID);
+    world.pause_store_writes();
     send_chat(&romeo, JULIET_FULL_JID, "<body>archived</body>");
     send_chat(&romeo, JULIET_FULL_JID, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
     romeo.sends(&format!("<message to='{JULIET_FULL_JID}'><body>accepted</body></message>"));
     balcony.disconnects();
-    let chamber = world.online("juliet@example.com/chamber");
-    world.release_store();
+    let chamber = world.connect_available("juliet@example.com/chamber");
+    world.resume_store_writes();
     expect_archived_chat(&chamber, ROMEO_FULL_JID, "<body>archived</body>");
     expect_chat(&chamber, ROMEO_FULL_JID, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
     chamber.receives(&format!(
@@ -178,14 +178,14 @@ fn recipient_resources_are_chosen_once_message_is_durable() {
 #[test]
 fn message_is_stored_offline_if_recipient_leaves_during_write() {
     let world = world();
-    let romeo = world.online(ROMEO_FULL_JID);
-    let juliet = world.online(JULIET_FULL_JID);
-    world.hold_store();
+    let romeo = world.connect_available(ROMEO_FULL_JID);
+    let juliet = world.connect_available(JULIET_FULL_JID);
+    world.pause_store_writes();
     send_chat(&romeo, JULIET, "<body>archived</body>");
     send_chat(&romeo, JULIET, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
     send_chat(&romeo, JULIET, "<active xmlns='urn:x'/><no-store xmlns='urn:xmpp:hints'/>");
     juliet.disconnects();
-    world.release_store();
+    world.resume_store_writes();
     assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, true), (false, true)]);
     romeo.receives(
         "<message type='error' from='juliet@example.com'><active xmlns='urn:x'/><no-store xmlns='urn:xmpp:hints'/>\
@@ -197,21 +197,21 @@ fn message_is_stored_offline_if_recipient_leaves_during_write() {
 /// The bodies of the messages that a session has received.
 fn take_bodies(actor: &Actor<'_>) -> Vec<String> {
     let body = |stanza: Envelope| Some(stanza.to_element().ok()?.child(vesta_xmpp::ns::CLIENT, "body")?.text());
-    std::iter::from_fn(|| actor.takes()).filter_map(body).collect()
+    std::iter::from_fn(|| actor.take_received()).filter_map(body).collect()
 }
 
 /// RFC 6121 §8.5.3.1: messages to a full JID arrive once (P2) and in order (P3), even before initial presence.
 #[test]
 fn a_resource_without_presence_gets_messages_to_its_full_jid_once_and_in_order() {
     let world = world();
-    let romeo = world.online(ROMEO_FULL_JID);
-    let lost = world.online(JULIET_FULL_JID);
+    let romeo = world.connect_available(ROMEO_FULL_JID);
+    let lost = world.connect_available(JULIET_FULL_JID);
     send_chat(&romeo, JULIET_FULL_JID, "<body>comes back</body>");
-    world.hold_store();
+    world.pause_store_writes();
     send_chat(&romeo, JULIET_FULL_JID, "<body>under way</body>");
     lost.loses_connection();
     let connected = world.connect(JULIET_FULL_JID);
-    world.release_store();
+    world.resume_store_writes();
     send_chat(&romeo, JULIET_FULL_JID, "<body>is behind</body>");
     assert_eq!(take_bodies(&connected), ["comes back", "under way", "is behind"]);
     assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, false); 3]);
@@ -221,8 +221,8 @@ fn a_resource_without_presence_gets_messages_to_its_full_jid_once_and_in_order()
 #[test]
 fn headline_reaches_connected_resource_despite_pending_offline_messages() {
     let world = world();
-    let romeo = world.online(ROMEO_FULL_JID);
-    world.account(JULIET);
+    let romeo = world.connect_available(ROMEO_FULL_JID);
+    world.ensure_account(JULIET);
     send_chat(&romeo, JULIET_FULL_JID, "<body>waits</body>");
     let juliet = world.connect(JULIET_FULL_JID);
     romeo.sends(&format!("<message type='headline' to='{JULIET_FULL_JID}'><subject>News</subject></message>"));
@@ -234,14 +234,14 @@ fn headline_reaches_connected_resource_despite_pending_offline_messages() {
 #[test]
 fn message_returning_to_offline_storage_stays_ahead_of_newer_ones() {
     let world = world();
-    let romeo = world.online(ROMEO_FULL_JID);
-    let lost = world.online(JULIET_FULL_JID);
+    let romeo = world.connect_available(ROMEO_FULL_JID);
+    let lost = world.connect_available(JULIET_FULL_JID);
     send_chat(&romeo, JULIET_FULL_JID, "<body>comes back</body>");
-    world.hold_store();
+    world.pause_store_writes();
     lost.loses_connection();
     let connected = world.connect(JULIET_FULL_JID);
     send_chat(&romeo, JULIET_FULL_JID, "<body>is behind</body>");
-    world.release_store();
+    world.resume_store_writes();
     assert_eq!(take_bodies(&connected), ["comes back", "is behind"]);
     assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, false); 2]);
 }
@@ -249,9 +249,9 @@ fn message_returning_to_offline_storage_stays_ahead_of_newer_ones() {
 #[test]
 fn offline_flush_includes_messages_that_are_not_yet_durable() {
     let world = world();
-    let romeo = world.online(ROMEO_FULL_JID);
-    world.account(JULIET);
-    world.hold_store();
+    let romeo = world.connect_available(ROMEO_FULL_JID);
+    world.ensure_account(JULIET);
+    world.pause_store_writes();
     send_chat(&romeo, JULIET, "<body>archived</body>");
     send_chat(&romeo, JULIET, "<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>");
     let juliet = world.connect(JULIET_FULL_JID);
@@ -265,7 +265,7 @@ fn offline_flush_includes_messages_that_are_not_yet_durable() {
         ROMEO_FULL_JID,
         &format!("<body>not archived</body><no-permanent-store xmlns='urn:xmpp:hints'/>{delay}"),
     );
-    world.release_store();
+    world.resume_store_writes();
     world.nobody_receives_anything();
     assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, false)]);
 }
@@ -274,16 +274,16 @@ fn offline_flush_includes_messages_that_are_not_yet_durable() {
 #[test]
 fn failed_store_write_bounces_message_and_allows_retry() {
     let world = world();
-    let romeo = world.online(ROMEO_FULL_JID);
-    let juliet = world.online(JULIET_FULL_JID);
+    let romeo = world.connect_available(ROMEO_FULL_JID);
+    let juliet = world.connect_available(JULIET_FULL_JID);
     send_chat(&romeo, JULIET, "<body>0</body>");
     world.forget_received();
     let message = "<body>Hi</body><origin-id xmlns='urn:xmpp:sid:0' id='o'/>";
-    world.hold_store();
+    world.pause_store_writes();
     send_chat(&romeo, JULIET, message);
     send_chat(&romeo, JULIET, message);
     world.store().set_unavailable(true);
-    world.release_store();
+    world.resume_store_writes();
     // Two messages, each with a failed entry for the sender and one for the recipient.
     for _ in 0..4 {
         expect_error(&romeo, JULIET, message, "resource-constraint");
@@ -299,7 +299,7 @@ fn failed_store_write_bounces_message_and_allows_retry() {
 #[test]
 fn store_is_queried_for_unacked_messages_even_while_unavailable() {
     let world = world();
-    let juliet = world.online(JULIET_FULL_JID);
+    let juliet = world.connect_available(JULIET_FULL_JID);
     world.store().set_unavailable(true);
     world.store().take_calls();
     assert!(juliet.resend_stored(&[StoredId(7)]).is_err());
@@ -312,9 +312,9 @@ fn store_is_queried_for_unacked_messages_even_while_unavailable() {
 fn send_error_is_not_queued_behind_pending_incoming_messages() {
     const REMOTE_JID: &str = "tybalt@montague.example/square";
     let world = world();
-    world.remote_domain("montague.example");
-    let romeo = world.online(ROMEO_FULL_JID);
-    world.hold_store();
+    world.add_remote_domain("montague.example");
+    let romeo = world.connect_available(ROMEO_FULL_JID);
+    world.pause_store_writes();
     world.remote_sends(&format!(
         "<message type='chat' from='{REMOTE_JID}' to='{ROMEO_FULL_JID}'><body>1</body></message>"
     ));
@@ -331,15 +331,15 @@ fn send_error_is_not_queued_behind_pending_incoming_messages() {
 #[test]
 fn message_is_routed_while_senders_copy_is_being_stored() {
     let world = world();
-    world.remote_domain("montague.example");
-    let romeo = world.online(ROMEO_FULL_JID);
-    world.hold_store();
+    world.add_remote_domain("montague.example");
+    let romeo = world.connect_available(ROMEO_FULL_JID);
+    world.pause_store_writes();
     send_chat(&romeo, "tybalt@montague.example", "<body>Hi</body>");
     world.remote_receives(&format!(
         "<message type='chat' from='{ROMEO_FULL_JID}' to='tybalt@montague.example'><body>Hi</body></message>"
     ));
     world.store().set_unavailable(true);
-    world.release_store();
+    world.resume_store_writes();
     expect_error(&romeo, "tybalt@montague.example", "<body>Hi</body>", "resource-constraint");
     world.nobody_receives_anything();
 }
@@ -348,9 +348,9 @@ fn message_is_routed_while_senders_copy_is_being_stored() {
 #[test]
 fn retransmission_of_in_flight_stanza_is_deduplicated() {
     let world = world();
-    let romeo = world.online(ROMEO_FULL_JID);
-    let juliet = world.online(JULIET_FULL_JID);
-    world.hold_store();
+    let romeo = world.connect_available(ROMEO_FULL_JID);
+    let juliet = world.connect_available(JULIET_FULL_JID);
+    world.pause_store_writes();
     let message = |content: &str| format!("<message type='chat' to='{JULIET_FULL_JID}'>{content}</message>");
     for content in ["<body>Hi</body>", COMPOSING] {
         romeo.sends(&message(content));
@@ -359,7 +359,7 @@ fn retransmission_of_in_flight_stanza_is_deduplicated() {
     let iq = format!("<iq type='get' id='v' to='{JULIET_FULL_JID}'><query xmlns='jabber:iq:version'/></iq>");
     romeo.sends(&iq);
     romeo.sends_again(&iq);
-    world.release_store();
+    world.resume_store_writes();
     expect_archived_chat(&juliet, ROMEO_FULL_JID, "<body>Hi</body>");
     expect_chat(&juliet, ROMEO_FULL_JID, COMPOSING);
     juliet.receives(&format!("<iq type='get' id='v' from='{ROMEO_FULL_JID}'><query xmlns='jabber:iq:version'/></iq>"));
@@ -372,13 +372,13 @@ fn retransmission_of_in_flight_stanza_is_deduplicated() {
 #[test]
 fn unstored_message_is_deduplicated_by_origin_id() {
     let world = world();
-    let romeo = world.online(ROMEO_FULL_JID);
-    let juliet = world.online(JULIET_FULL_JID);
+    let romeo = world.connect_available(ROMEO_FULL_JID);
+    let juliet = world.connect_available(JULIET_FULL_JID);
     let message = format!("{COMPOSING}<origin-id xmlns='urn:xmpp:sid:0' id='o'/>");
     send_chat(&romeo, JULIET, &message);
     expect_chat(&juliet, ROMEO_FULL_JID, &message);
     world.store().take_calls();
-    send_chat(&world.online(ROMEO_SECOND_JID), JULIET, &message);
+    send_chat(&world.connect_available(ROMEO_SECOND_JID), JULIET, &message);
     juliet.receives_nothing();
 }
 
@@ -387,13 +387,13 @@ fn unstored_message_is_deduplicated_by_origin_id() {
 #[test]
 fn store_is_not_queried_again_after_offline_flush() {
     let world = world();
-    let romeo = world.online(ROMEO_FULL_JID);
-    world.account(JULIET);
+    let romeo = world.connect_available(ROMEO_FULL_JID);
+    world.ensure_account(JULIET);
     send_chat(&romeo, JULIET, "<body>Hi</body>");
     world.forget_caches();
     romeo.sends_again(&format!("<message type='chat' to='{JULIET}'><body>Hi</body></message>"));
     assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, true)]);
-    let juliet = world.online(JULIET_FULL_JID);
+    let juliet = world.connect_available(JULIET_FULL_JID);
     world.store().take_calls();
     send_chat(&romeo, JULIET, COMPOSING);
     expect_chat(&juliet, ROMEO_FULL_JID, COMPOSING);
@@ -404,19 +404,20 @@ fn store_is_not_queried_again_after_offline_flush() {
 #[test]
 fn in_flight_store_writes_are_limited() {
     let world = world();
-    let juliet = world.online(JULIET_FULL_JID);
-    world.hold_store();
-    let senders: Vec<_> = (0..4).map(|number| world.online(&format!("sender@example.net/{number}"))).collect();
-    for number in 0..WRITES_MAX {
+    let juliet = world.connect_available(JULIET_FULL_JID);
+    world.pause_store_writes();
+    let senders: Vec<_> =
+        (0..4).map(|number| world.connect_available(&format!("sender@example.net/{number}"))).collect();
+    for number in 0..PENDING_WRITES_PER_SENDER_MAX {
         send_chat(&senders[number % senders.len()], JULIET, "<body>Hi</body>");
     }
-    send_chat(&world.online(ROMEO_FULL_JID), JULIET, "<body>Another account has its own share</body>");
+    send_chat(&world.connect_available(ROMEO_FULL_JID), JULIET, "<body>Another account has its own share</body>");
     world.nobody_receives_anything();
     send_chat(&senders[0], JULIET, "<body>one too many</body>");
     expect_error(&senders[0], JULIET, "<body>one too many</body>", "resource-constraint");
     send_chat(&senders[0], JULIET, COMPOSING);
-    world.release_store();
-    for number in 0..WRITES_MAX {
+    world.resume_store_writes();
+    for number in 0..PENDING_WRITES_PER_SENDER_MAX {
         expect_archived_chat(&juliet, &format!("sender@example.net/{}", number % senders.len()), "<body>Hi</body>");
     }
     expect_archived_chat(&juliet, ROMEO_FULL_JID, "<body>Another account has its own share</body>");
@@ -428,14 +429,14 @@ fn in_flight_store_writes_are_limited() {
 #[test]
 fn message_ids_increase_across_leader_changes() {
     let world = world();
-    let romeo = world.online(ROMEO_FULL_JID);
-    world.account(JULIET);
+    let romeo = world.connect_available(ROMEO_FULL_JID);
+    world.ensure_account(JULIET);
     world.advance(10_000);
     for number in 0..4 {
         send_chat(&romeo, JULIET, &format!("<body>{number}</body>"));
         world.forget_caches();
     }
-    let entries = world.store().stored_messages(&world.account(JULIET));
+    let entries = world.store().stored_messages(&world.ensure_account(JULIET));
     assert_eq!(entries.len(), 4);
     assert!(entries.windows(2).all(|pair| pair[0].id < pair[1].id));
 }
@@ -446,8 +447,11 @@ fn a_reused_origin_id_drops_only_an_identical_message() {
     let id = "<origin-id xmlns='urn:xmpp:sid:0' id='1'/>";
     for hint in ["", "<no-store xmlns='urn:xmpp:hints'/>"] {
         let world = world();
-        let (romeo, juliet, nurse) =
-            (world.online(ROMEO_FULL_JID), world.online(JULIET_FULL_JID), world.online("nurse@example.com/a"));
+        let (romeo, juliet, nurse) = (
+            world.connect_available(ROMEO_FULL_JID),
+            world.connect_available(JULIET_FULL_JID),
+            world.connect_available("nurse@example.com/a"),
+        );
         let send = |to: &str, content: &str| send_chat(&romeo, to, &format!("{content}{hint}{id}"));
         send(JULIET, "<body>one</body>");
         send(JULIET, "<body>two</body>");

@@ -6,15 +6,15 @@ use crate::testing::{Actor, World};
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Outcome {
     /// Delivered to the matching resource alone.
-    Deliver,
+    DeliverToOne,
     /// Delivered to all resources of non-negative priority.
-    All,
+    DeliverToAll,
     /// `service-unavailable`.
     Error,
     /// No delivery and no error.
-    Silence,
+    DropSilently,
 }
-use Outcome::{All, Deliver, Error, Silence};
+use Outcome::{DeliverToAll, DeliverToOne, DropSilently, Error};
 
 /// The recipient's resources in a row of §8.5.4. In rows where the full JID matches, it addresses `balcony`.
 #[derive(Clone, Copy, Debug)]
@@ -36,19 +36,19 @@ const UNMATCHED_JID: &str = "juliet@example.com/chamber";
 #[rustfmt::skip]
 const DELIVERY_TABLE: &[(RecipientSetup, &str, [Outcome; 4])] = &[
     //                                    normal   chat     groupchat  headline
-    (DoesNotExist,        BARE_JID,      [Error,   Error,   Error,     Silence]),
-    (DoesNotExist,        UNMATCHED_JID, [Error,   Error,   Error,     Silence]),
-    (HasNoResources,      BARE_JID,      [Error,   Error,   Error,     Silence]),
-    (HasNoResources,      UNMATCHED_JID, [Error,   Error,   Error,     Silence]),
-    (HasNegativePriority, BARE_JID,      [Error,   Error,   Error,     Silence]),
-    (HasNegativePriority, MATCHING_JID,  [Deliver, Deliver, Deliver,   Deliver]),
-    (HasNegativePriority, UNMATCHED_JID, [Error,   Error,   Error,     Silence]),
-    (HasOneResource,      BARE_JID,      [All,     All,     Error,     All]),
-    (HasOneResource,      MATCHING_JID,  [Deliver, Deliver, Deliver,   Deliver]),
-    (HasOneResource,      UNMATCHED_JID, [Error,   All,     Error,     Silence]),
-    (HasTwoResources,     BARE_JID,      [All,     All,     Error,     All]),
-    (HasTwoResources,     MATCHING_JID,  [Deliver, Deliver, Deliver,   Deliver]),
-    (HasTwoResources,     UNMATCHED_JID, [Error,   All,     Error,     Silence]),
+    (DoesNotExist,        BARE_JID,      [Error,   Error,   Error,     DropSilently]),
+    (DoesNotExist,        UNMATCHED_JID, [Error,   Error,   Error,     DropSilently]),
+    (HasNoResources,      BARE_JID,      [Error,   Error,   Error,     DropSilently]),
+    (HasNoResources,      UNMATCHED_JID, [Error,   Error,   Error,     DropSilently]),
+    (HasNegativePriority, BARE_JID,      [Error,   Error,   Error,     DropSilently]),
+    (HasNegativePriority, MATCHING_JID,  [DeliverToOne, DeliverToOne, DeliverToOne,   DeliverToOne]),
+    (HasNegativePriority, UNMATCHED_JID, [Error,   Error,   Error,     DropSilently]),
+    (HasOneResource,      BARE_JID,      [DeliverToAll,     DeliverToAll,     Error,     DeliverToAll]),
+    (HasOneResource,      MATCHING_JID,  [DeliverToOne, DeliverToOne, DeliverToOne,   DeliverToOne]),
+    (HasOneResource,      UNMATCHED_JID, [Error,   DeliverToAll,     Error,     DropSilently]),
+    (HasTwoResources,     BARE_JID,      [DeliverToAll,     DeliverToAll,     Error,     DeliverToAll]),
+    (HasTwoResources,     MATCHING_JID,  [DeliverToOne, DeliverToOne, DeliverToOne,   DeliverToOne]),
+    (HasTwoResources,     UNMATCHED_JID, [Error,   DeliverToAll,     Error,     DropSilently]),
 ];
 
 #[test]
@@ -64,8 +64,8 @@ fn message_delivery_matches_rfc6121_section_8_5_4_table() {
 fn check_delivery(juliet: RecipientSetup, to: &str, kind: &str, outcome: Outcome) {
     let world = World::new(Vec::new());
     let (balcony, others) = connect(&world, juliet);
-    let romeo = world.online("romeo@example.net/orchard");
-    let romeos_other = world.online("romeo@example.net/field");
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    let romeos_other = world.connect_available("romeo@example.net/field");
     world.forget_received();
 
     let kind = if kind == "normal" { String::new() } else { format!(" type='{kind}'") };
@@ -73,13 +73,13 @@ fn check_delivery(juliet: RecipientSetup, to: &str, kind: &str, outcome: Outcome
 
     let delivered = format!("<message{kind} from='romeo@example.net/orchard' to='{to}' id='m'/>");
     match outcome {
-        Deliver => balcony.expect("a row with a match").receives(&delivered),
-        All => balcony.iter().chain(&others).for_each(|resource| resource.receives(&delivered)),
+        DeliverToOne => balcony.expect("a row with a match").receives(&delivered),
+        DeliverToAll => balcony.iter().chain(&others).for_each(|resource| resource.receives(&delivered)),
         Error => romeo.receives(&format!(
             "<message type='error' from='{to}' to='romeo@example.net/orchard' id='m'><error type='cancel'>\
              <service-unavailable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>"
         )),
-        Silence => {}
+        DropSilently => {}
     }
     romeos_other.receives_nothing();
     world.nobody_receives_anything();
@@ -94,7 +94,7 @@ fn connect(world: &World, juliet: RecipientSetup) -> (Option<Actor<'_>>, Vec<Act
     match juliet {
         DoesNotExist => (None, Vec::new()),
         HasNoResources => {
-            world.account(BARE_JID);
+            world.ensure_account(BARE_JID);
             (None, Vec::new())
         }
         HasNegativePriority => (Some(available("balcony", -1)), Vec::new()),
@@ -111,8 +111,8 @@ fn connect(world: &World, juliet: RecipientSetup) -> (Option<Actor<'_>>, Vec<Act
 #[test]
 fn message_between_online_users_does_not_query_store() {
     let world = World::new(Vec::new());
-    let romeo = world.online("romeo@example.net/orchard");
-    let juliet = world.online("juliet@example.com/balcony");
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    let juliet = world.connect_available("juliet@example.com/balcony");
     world.store().take_calls();
     romeo.sends("<message to='juliet@example.com' type='chat'><body>Call me but love</body></message>");
     juliet.receives("<message from='romeo@example.net/orchard' type='chat'><body>Call me but love</body></message>");
@@ -125,8 +125,8 @@ fn message_between_online_users_does_not_query_store() {
 #[test]
 fn a_message_without_to_is_for_the_senders_own_account() {
     let world = World::new(Vec::new());
-    let orchard = world.online("romeo@example.net/orchard");
-    let field = world.online("romeo@example.net/field");
+    let orchard = world.connect_available("romeo@example.net/orchard");
+    let field = world.connect_available("romeo@example.net/field");
     world.forget_received();
     orchard.sends("<message type='chat' id='note'/>");
     for resource in [orchard, field] {
@@ -139,8 +139,8 @@ fn a_message_without_to_is_for_the_senders_own_account() {
 #[test]
 fn errors_are_delivered_or_dropped_but_never_answered() {
     let world = World::new(Vec::new());
-    let romeo = world.online("romeo@example.net/orchard");
-    let juliet = world.online("juliet@example.com/balcony");
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    let juliet = world.connect_available("juliet@example.com/balcony");
     for to in [BARE_JID, UNMATCHED_JID, "nobody@example.com", "example.com", "romeo@nowhere.example"] {
         romeo.sends(&format!("<message type='error' to='{to}'/>"));
         romeo.sends(&format!("<iq type='error' to='{to}' id='e'/>"));
@@ -157,7 +157,7 @@ fn errors_are_delivered_or_dropped_but_never_answered() {
 #[test]
 fn an_iq_to_a_full_jid_reaches_the_resource_and_its_answer_comes_back() {
     let world = World::new(Vec::new());
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     let juliet = world.connect(MATCHING_JID); // An IQ reaches a resource that has sent no presence.
     romeo.sends("<iq type='get' to='juliet@example.com/balcony' id='1'><query xmlns='jabber:iq:version'/></iq>");
     juliet.receives("<iq type='get' from='romeo@example.net/orchard' id='1'><query xmlns='jabber:iq:version'/></iq>");
@@ -179,8 +179,8 @@ fn unavailable_iq(from: &str, id: &str) -> String {
 #[test]
 fn unhandled_iq_to_server_or_account_gets_an_error() {
     let world = World::new(Vec::new());
-    let romeo = world.online("romeo@example.net/orchard");
-    let juliet = world.online(MATCHING_JID);
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    let juliet = world.connect_available(MATCHING_JID);
     for to in ["example.net", "example.com", "example.net/resource", BARE_JID, "romeo@example.net"] {
         romeo.sends(&format!("<iq type='get' to='{to}' id='1'><query xmlns='jabber:iq:version'/></iq>"));
         romeo.receives(&unavailable_iq(to, "1"));
@@ -197,7 +197,7 @@ fn unhandled_iq_to_server_or_account_gets_an_error() {
 #[test]
 fn unknown_domain_returns_remote_server_not_found() {
     let world = World::new(Vec::new());
-    let romeo = world.online("romeo@example.net/orchard");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     romeo.sends("<message to='juliet@nowhere.example' id='m'/>");
     romeo.receives(
         "<message type='error' from='juliet@nowhere.example' id='m'><error type='cancel'>\
@@ -214,8 +214,8 @@ fn unknown_domain_returns_remote_server_not_found() {
 #[test]
 fn stanzas_travel_to_and_from_other_servers() {
     let world = World::new(Vec::new());
-    world.remote_domain("capulet.example");
-    let romeo = world.online("romeo@example.net/orchard");
+    world.add_remote_domain("capulet.example");
+    let romeo = world.connect_available("romeo@example.net/orchard");
     romeo.sends("<message to='nurse@capulet.example/hall' id='1'/>");
     world.remote_receives("<message from='romeo@example.net/orchard' to='nurse@capulet.example/hall' id='1'/>");
     world.remote_sends("<message from='nurse@capulet.example/hall' to='romeo@example.net' type='chat' id='2'/>");
@@ -231,9 +231,9 @@ fn stanzas_travel_to_and_from_other_servers() {
 #[test]
 fn unacked_message_of_lost_session_is_rerouted_or_bounced() {
     let world = World::new(Vec::new());
-    let romeo = world.online("romeo@example.net/orchard");
-    let balcony = world.online(MATCHING_JID);
-    let chamber = world.online(UNMATCHED_JID);
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    let balcony = world.connect_available(MATCHING_JID);
+    let chamber = world.connect_available(UNMATCHED_JID);
     world.forget_received();
     romeo.sends("<message to='juliet@example.com/balcony' type='chat' id='1'/>");
     romeo.sends("<message to='juliet@example.com/balcony' id='2'/>");
@@ -258,8 +258,9 @@ fn unacked_message_of_lost_session_is_rerouted_or_bounced() {
 #[test]
 fn message_to_offline_resource_reaches_each_other_resource_once() {
     let world = World::new(Vec::new());
-    let romeo = world.online("romeo@example.net/orchard");
-    let (balcony, garden) = (world.online(MATCHING_JID), world.online("juliet@example.com/garden"));
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    let (balcony, garden) =
+        (world.connect_available(MATCHING_JID), world.connect_available("juliet@example.com/garden"));
     world.forget_received();
     romeo.sends(&format!("<message to='{UNMATCHED_JID}' type='chat' id='1'/>"));
     garden.receives(&format!("<message from='romeo@example.net/orchard' to='{UNMATCHED_JID}' type='chat' id='1'/>"));
@@ -292,12 +293,12 @@ fn offline_and_nonexistent_accounts_are_indistinguishable() {
     ];
     let transcript = |to: &str| -> Vec<String> {
         let world = World::new(Vec::new());
-        world.account("absent@example.com");
-        let romeo = world.online("romeo@example.net/orchard");
+        world.ensure_account("absent@example.com");
+        let romeo = world.connect_available("romeo@example.net/orchard");
         let mut responses = Vec::new();
         for stanza in stanzas {
             romeo.sends(&stanza.replace("TO", to));
-            while let Some(answer) = romeo.takes() {
+            while let Some(answer) = romeo.take_received() {
                 let mut out = Vec::new();
                 answer.write(&mut out, None);
                 let text = String::from_utf8(out).expect("UTF-8").replace(to, "TO");

@@ -11,7 +11,7 @@ const LOB_BYTES_MAX: u64 = 32 << 20;
 
 #[derive(Default)]
 struct Lob {
-    bytes: u64,
+    size_bytes: u64,
     /// The offset in the object, the offset in the file, and the length of each part.
     parts: Vec<[u64; 3]>,
 }
@@ -33,7 +33,7 @@ impl Lobs {
                     row.number(column).unwrap_or(0).unsigned_abs()
                 });
                 match table {
-                    "lob_ids" => lob.bytes = number("lob_length").saturating_mul(2),
+                    "lob_ids" => lob.size_bytes = number("lob_length").saturating_mul(2),
                     _ => lob.parts.push(
                         ["block_offset", "block_addr", "block_count"]
                             .map(|it| number(it).saturating_mul(dump.lob_block_kib << 10)),
@@ -49,11 +49,11 @@ impl Lobs {
         let lob = self
             .lobs
             .get(id)
-            .filter(|lob| lob.bytes <= LOB_BYTES_MAX)
+            .filter(|lob| lob.size_bytes <= LOB_BYTES_MAX)
             .ok_or_else(|| format!("large object {id} is missing or larger than 32 MiB"))?;
-        let mut bytes = vec![0; lob.bytes as usize];
-        for &[offset, address, length] in lob.parts.iter().filter(|[offset, ..]| *offset < lob.bytes) {
-            let part = &mut bytes[offset as usize..offset.saturating_add(length).min(lob.bytes) as usize];
+        let mut bytes = vec![0; lob.size_bytes as usize];
+        for &[offset, address, length] in lob.parts.iter().filter(|[offset, ..]| *offset < lob.size_bytes) {
+            let part = &mut bytes[offset as usize..offset.saturating_add(length).min(lob.size_bytes) as usize];
             self.file.read_exact_at(part, address).map_err(|error| format!("large object {id}: {error}"))?;
         }
         Ok(encoding_rs::UTF_16BE.decode_without_bom_handling(&bytes).0.into())

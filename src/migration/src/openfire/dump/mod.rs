@@ -53,10 +53,10 @@ lob_ids lob_id lob_length lob_usage_count lob_type";
 /// Consecutive rows of one table.
 #[derive(Clone, Copy)]
 struct RowRange {
-    start: u64,
-    line: u64,
-    rows: u64,
-    is_copy: bool,
+    start_offset: u64,
+    start_line: u64,
+    row_count: u64,
+    is_copy_block: bool,
 }
 
 #[derive(Default)]
@@ -150,7 +150,12 @@ impl Dump {
     fn build_index(&mut self) -> Result<()> {
         let (mut statements, mut previous) = (StatementReader::open(&self.path, self.is_hsqldb, 0, 1)?, String::new());
         loop {
-            let range = RowRange { start: statements.position, line: statements.line, rows: 0, is_copy: false };
+            let range = RowRange {
+                start_offset: statements.position,
+                start_line: statements.line,
+                row_count: 0,
+                is_copy_block: false,
+            };
             let Some(bytes) = statements.next(false)? else { break };
             let (text, before) = (String::from_utf8_lossy(&bytes), std::mem::take(&mut previous));
             let text = text.trim_start_matches('\u{feff}');
@@ -159,14 +164,19 @@ impl Dump {
                 if before != name {
                     table.ranges.push(range);
                 }
-                table.ranges.last_mut().into_iter().for_each(|range| range.rows += 1);
+                table.ranges.last_mut().into_iter().for_each(|range| range.row_count += 1);
                 table.columns = columns.unwrap_or(std::mem::take(&mut table.columns));
                 previous = name;
             } else if let Some((name, Some(columns), _)) = syntax::parse_table_and_columns(text, "COPY ") {
-                let mut range = RowRange { start: statements.position, line: statements.line, rows: 0, is_copy: true };
+                let mut range = RowRange {
+                    start_offset: statements.position,
+                    start_line: statements.line,
+                    row_count: 0,
+                    is_copy_block: true,
+                };
                 let truncated = || input_error(&self.path, format_args!("the file ends inside the table {name}"));
                 while statements.next(true)?.ok_or_else(truncated)? != b"\\." {
-                    range.rows += 1;
+                    range.row_count += 1;
                 }
                 self.tables.insert(name, Table { columns, ranges: vec![range] });
             } else if let Some((name, Some(columns), _)) = syntax::parse_table_and_columns(text, "CREATE MEMORY TABLE ")
@@ -196,15 +206,16 @@ impl Dump {
     fn read(&self, name: &str, lobs: Option<&Lobs>, each: &mut RowCallback<'_>) -> Result<()> {
         let Some(Table { columns, ranges }) = self.tables.get(name) else { return Ok(()) };
         for range in ranges {
-            let mut statements = StatementReader::open(&self.path, self.is_hsqldb, range.start, range.line)?;
-            for _ in 0..range.rows {
-                let (line, bytes) = (statements.line, statements.next(range.is_copy)?.unwrap_or_default());
+            let mut statements =
+                StatementReader::open(&self.path, self.is_hsqldb, range.start_offset, range.start_line)?;
+            for _ in 0..range.row_count {
+                let (line, bytes) = (statements.line, statements.next(range.is_copy_block)?.unwrap_or_default());
                 let values =
                     std::str::from_utf8(&bytes).map_err(|_| "it is not UTF-8".to_owned()).and_then(|text| match range
-                        .is_copy
+                        .is_copy_block
                     {
-                        true => Ok(syntax::copy_values(text)),
-                        false => syntax::insert_values(text, self.is_hsqldb, &|index, number| match lobs {
+                        true => Ok(syntax::parse_copy_values(text)),
+                        false => syntax::parse_insert_values(text, self.is_hsqldb, &|index, number| match lobs {
                             Some(lobs) if columns.get(index).is_some_and(|column| column == "payload") => {
                                 lobs.text(number).map(Cow::from)
                             }
@@ -230,7 +241,7 @@ impl Tables for Dump {
     }
 
     fn count(&mut self, table: &str) -> Result<u64> {
-        Ok(self.tables.get(table).map_or(0, |table| table.ranges.iter().map(|range| range.rows).sum()))
+        Ok(self.tables.get(table).map_or(0, |table| table.ranges.iter().map(|range| range.row_count).sum()))
     }
 
     fn scan(&mut self, table: &str, order: &[&str], each: &mut RowCallback<'_>) -> Result<()> {

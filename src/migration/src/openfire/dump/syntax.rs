@@ -34,7 +34,7 @@ pub(super) fn parse_table_and_columns<'a>(
 }
 
 /// The values of an `INSERT`. `literal` converts one that is neither a string nor NULL, given its column's index.
-pub(super) fn insert_values<'a>(
+pub(super) fn parse_insert_values<'a>(
     statement: &'a str,
     is_hsqldb: bool,
     literal: &dyn Fn(usize, &'a str) -> Result<Cow<'a, str>, String>,
@@ -82,7 +82,7 @@ fn unescape_utf16(text: String) -> String {
 }
 
 /// The values in a line of `COPY`.
-pub(super) fn copy_values(line: &str) -> Values<'_> {
+pub(super) fn parse_copy_values(line: &str) -> Values<'_> {
     let unescape = |field: &str| {
         let (mut text, mut characters) = (String::with_capacity(field.len()), field.chars());
         while let Some(character) = characters.next() {
@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     fn strings_keep_their_quotes_backslashes_and_characters() {
-        let values = |text, is_hsqldb| insert_values(text, is_hsqldb, &|_, word| Ok(word.into()));
+        let values = |text, is_hsqldb| parse_insert_values(text, is_hsqldb, &|_, word| Ok(word.into()));
         let expected = [Some("it's, (\\ \\u0041 🎉\n".into()), None, Some("-1".into()), Some("".into())];
         assert_eq!(
             values(r"INSERT INTO T VALUES('it''s, (\ \u005cu0041 \ud83c\udf89\u000a',NULL,-1,'')", true).unwrap(),
@@ -123,7 +123,7 @@ mod tests {
                 .unwrap(),
             expected
         );
-        assert_eq!(copy_values("it's, (\\\\ \\\\u0041 🎉\\n\t\\N\t-1\t"), expected);
+        assert_eq!(parse_copy_values("it's, (\\\\ \\\\u0041 🎉\\n\t\\N\t-1\t"), expected);
         assert_eq!(values("INSERT INTO T VALUES('a''", true).unwrap_err(), "unterminated string");
     }
 }

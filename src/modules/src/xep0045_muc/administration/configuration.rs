@@ -26,9 +26,9 @@ typed_form!(Configuration {
     archived: bool = "muc#roomconfig_enablearchiving",
     /// Whether occupants are told that the room is logged.
     logging_notice: bool = "muc#roomconfig_enablelogging",
-    /// The most messages of history for a joining user.
+    /// The maximum number of history messages for a joining user.
     history_max: u32 = "muc#maxhistoryfetch",
-    /// The most occupants. 0 means the service's limit.
+    /// The maximum number of occupants. 0 means the service's limit.
     occupants_max: u32 = "muc#roomconfig_maxusers",
     /// Seconds between two messages of one user.
     slow_mode_seconds: u32 = "muc#roomconfig_slow_mode_duration",

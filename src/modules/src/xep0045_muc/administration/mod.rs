@@ -14,13 +14,13 @@ mod rooms;
 
 use vesta_engine::Engine;
 use vesta_engine::admin_requests::NAMESPACE;
-use vesta_management::error::{Result, missing, optional};
-use vesta_management::{Call, Declarations};
+use vesta_management::error::{Result, none_if_not_found, not_found_error};
+use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{BareJid, Element, Jid};
 
 pub use self::people::{affiliations_of, set_affiliations};
 
-const MODULE: &str = "muc";
+const MODULE_NAME: &str = "muc";
 
 pub(crate) fn declare(declarations: &mut Declarations) {
     rooms::declare(declarations);
@@ -29,39 +29,40 @@ pub(crate) fn declare(declarations: &mut Declarations) {
 }
 
 /// The main room service of a virtual host.
-pub fn main_service(call: &Call, domain: &str) -> Result<BareJid> {
-    call.service(MODULE, domain)
+pub fn main_service(call: &CommandContext, domain: &str) -> Result<BareJid> {
+    call.service(MODULE_NAME, domain)
 }
 
 /// The room services of a virtual host, beginning with the main one. Empty if rooms are disabled.
-pub fn services(call: &Call, domain: &str) -> Result<Vec<BareJid>> {
-    call.services(MODULE, domain)
+pub fn services(call: &CommandContext, domain: &str) -> Result<Vec<BareJid>> {
+    call.services(MODULE_NAME, domain)
 }
 
 /// The domains at which a host may have stored rooms, whether or not they are served.
 pub fn claimed_domains(engine: &Engine, host: &str) -> Vec<String> {
-    engine.hooks(host).into_iter().flat_map(|hooks| hooks.claimed_domains(MODULE)).map(str::to_owned).collect()
+    engine.hooks(host).into_iter().flat_map(|hooks| hooks.claimed_domains(MODULE_NAME)).map(str::to_owned).collect()
 }
 
 /// Fails unless the address is at a room service.
-pub fn check_room(call: &Call, room: &BareJid) -> Result<()> {
+pub fn check_room(call: &CommandContext, room: &BareJid) -> Result<()> {
     main_service(call, room.domain())?;
     let is_served = services(call, room.domain())?.contains(&room.to_domain());
-    is_served.then_some(()).ok_or_else(|| missing(format!("room {room}")))
+    is_served.then_some(()).ok_or_else(|| not_found_error(format!("room {room}")))
 }
 
-async fn send_to_room(call: &Call, room: &BareJid, is_set: bool, request: Element) -> Result<Element> {
+async fn send_to_room(call: &CommandContext, room: &BareJid, is_set: bool, request: Element) -> Result<Element> {
     check_room(call, room)?;
-    optional(call.send_iq(room, is_set, request).await)?.ok_or_else(|| missing(format!("room {room}")))
+    none_if_not_found(call.send_iq(room, is_set, request).await)?.ok_or_else(|| not_found_error(format!("room {room}")))
 }
 
 /// Resolves a room's occupant JIDs to real JIDs, and leaves other addresses unchanged. Empty if the room does not exist.
-pub async fn real_addresses(call: &Call, room: &BareJid, targets: &[Jid]) -> Result<Vec<Jid>> {
+pub async fn real_addresses(call: &CommandContext, room: &BareJid, targets: &[Jid]) -> Result<Vec<Jid>> {
     if check_room(call, room).is_err() {
         return Ok(Vec::new());
     }
     let items = Vec::from_iter(targets.iter().map(|jid| Element::new(NAMESPACE, "item").with("jid", jid.as_str())));
-    let answer =
-        optional(call.send_iq(room, false, Element::new(NAMESPACE, "real-addresses").with_children(items)).await)?;
+    let answer = none_if_not_found(
+        call.send_iq(room, false, Element::new(NAMESPACE, "real-addresses").with_children(items)).await,
+    )?;
     Ok(answer.iter().flat_map(Element::children).filter_map(|it| Jid::parse(it.attribute("jid")?).ok()).collect())
 }

@@ -5,39 +5,39 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::{Operator, Viewer};
-use vesta_management::error::{Result, invalid, missing, optional};
+use vesta_management::error::{Result, invalid_input, none_if_not_found, not_found_error};
 use vesta_management::list::{Listing, Page};
-use vesta_management::types::{Address, Done, Room, done};
-use vesta_management::{Call, Declarations};
+use vesta_management::types::{Address, Done, Room, done_response};
+use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role, admin};
 
-use super::rooms::configuration;
+use super::rooms::read_configuration;
 use super::send_to_room;
 
 pub(super) fn declare(it: &mut Declarations) {
-    it.command(
+    it.add_command(
         "room.occupants",
         "GET /rooms/{room}/occupants",
         Viewer,
         "Occupants. Lists the users who are in the room now.",
-        occupants,
+        list_occupants,
     );
-    it.command(
+    it.add_command(
         "room.kick",
         "DELETE /rooms/{room}/occupants/{nick}",
         Operator,
         "Kick. The occupant can join again.",
         kick,
     );
-    it.command(
+    it.add_command(
         "room.affiliations",
         "GET /rooms/{room}/affiliations",
         Viewer,
         "Affiliations. Lists the addresses that are affiliated with the room.",
-        affiliations,
+        list_affiliations,
     );
-    it.command(
+    it.add_command(
         "room.affiliation",
         "PUT /rooms/{room}/affiliations/{member}",
         Operator,
@@ -54,7 +54,11 @@ struct RoomPeopleQuery {
     listing: Listing,
 }
 
-async fn query_items(call: &Call, room: &BareJid, filters: impl IntoIterator<Item = Item>) -> Result<Vec<Item>> {
+async fn query_items(
+    call: &CommandContext,
+    room: &BareJid,
+    filters: impl IntoIterator<Item = Item>,
+) -> Result<Vec<Item>> {
     let mut items = Vec::new();
     for filter in filters {
         let answer = send_to_room(call, room, false, admin::Query { items: vec![filter] }.to_element()).await?;
@@ -71,7 +75,10 @@ struct Occupant {
     affiliation: &'static str,
 }
 
-async fn occupants(call: Call, RoomPeopleQuery { room, listing }: RoomPeopleQuery) -> Result<Page<Occupant>> {
+async fn list_occupants(
+    call: CommandContext,
+    RoomPeopleQuery { room, listing }: RoomPeopleQuery,
+) -> Result<Page<Occupant>> {
     let lists =
         [Role::Moderator, Role::Participant, Role::Visitor].map(|role| Item { role: Some(role), ..Item::default() });
     let occupants = query_items(&call, &room, lists).await?.into_iter().map(|item| Occupant {
@@ -80,7 +87,7 @@ async fn occupants(call: Call, RoomPeopleQuery { room, listing }: RoomPeopleQuer
         role: item.role.map_or("none", Role::name),
         affiliation: item.affiliation.map_or("none", Affiliation::name),
     });
-    listing.select(occupants, |it| it.nick.clone())
+    listing.search_and_page(occupants, |it| it.nick.clone())
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -90,13 +97,13 @@ struct Affiliate {
     nick: Option<String>,
 }
 
-async fn affiliation_items(call: &Call, room: &BareJid) -> Result<Vec<Item>> {
+async fn affiliation_items(call: &CommandContext, room: &BareJid) -> Result<Vec<Item>> {
     let lists = [Affiliation::Owner, Affiliation::Admin, Affiliation::Member, Affiliation::Outcast];
     query_items(call, room, lists.map(|affiliation| Item { affiliation: Some(affiliation), ..Item::default() })).await
 }
 
 /// All affiliations with a room.
-pub async fn affiliations_of(call: &Call, room: &BareJid) -> Result<BTreeMap<BareJid, Affiliation>> {
+pub async fn affiliations_of(call: &CommandContext, room: &BareJid) -> Result<BTreeMap<BareJid, Affiliation>> {
     Ok(affiliation_items(call, room)
         .await?
         .into_iter()
@@ -105,7 +112,11 @@ pub async fn affiliations_of(call: &Call, room: &BareJid) -> Result<BTreeMap<Bar
 }
 
 /// Changes several affiliations atomically.
-pub async fn set_affiliations(call: &Call, room: &BareJid, changes: &[(&BareJid, Affiliation)]) -> Result<()> {
+pub async fn set_affiliations(
+    call: &CommandContext,
+    room: &BareJid,
+    changes: &[(&BareJid, Affiliation)],
+) -> Result<()> {
     let item = |(account, to): &(&BareJid, _)| Item {
         affiliation: Some(*to),
         jid: Some((*account).clone().into()),
@@ -116,13 +127,16 @@ pub async fn set_affiliations(call: &Call, room: &BareJid, changes: &[(&BareJid,
         .map(drop)
 }
 
-async fn affiliations(call: Call, RoomPeopleQuery { room, listing }: RoomPeopleQuery) -> Result<Page<Affiliate>> {
+async fn list_affiliations(
+    call: CommandContext,
+    RoomPeopleQuery { room, listing }: RoomPeopleQuery,
+) -> Result<Page<Affiliate>> {
     let affiliates = affiliation_items(&call, &room).await?.into_iter().map(|item| Affiliate {
         member: item.jid.map(|jid| jid.to_string()).unwrap_or_default(),
         affiliation: item.affiliation.map_or("none", Affiliation::name),
         nick: item.nick,
     });
-    listing.select(affiliates, |it| it.member.clone())
+    listing.search_and_page(affiliates, |it| it.member.clone())
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -139,14 +153,14 @@ struct NewAffiliation {
 }
 
 async fn set_affiliation(
-    call: Call,
+    call: CommandContext,
     NewAffiliation { room, member, affiliation, reason }: NewAffiliation,
 ) -> Result<Done> {
     let to = Affiliation::from_name(&affiliation)
-        .ok_or_else(|| invalid(format!("{affiliation:?} is not an affiliation")))?;
+        .ok_or_else(|| invalid_input(format!("{affiliation:?} is not an affiliation")))?;
     let item = Item { affiliation: Some(to), jid: Some(member.to_bare().into()), reason, ..Item::default() };
     send_to_room(&call, &room, true, admin::Query { items: vec![item] }.to_element()).await?;
-    done(format!("The affiliation of {member} is now {affiliation}."))
+    done_response(format!("The affiliation of {member} is now {affiliation}."))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -159,10 +173,11 @@ struct Kick {
     reason: Option<String>,
 }
 
-async fn kick(call: Call, Kick { room, nick, reason }: Kick) -> Result<Done> {
-    configuration(&call, &room).await?;
+async fn kick(call: CommandContext, Kick { room, nick, reason }: Kick) -> Result<Done> {
+    read_configuration(&call, &room).await?;
     let item = Item { role: Some(Role::None), nick: Some(nick.clone()), reason, ..Item::default() };
-    let kicked = optional(send_to_room(&call, &room, true, admin::Query { items: vec![item] }.to_element()).await)?;
-    kicked.ok_or_else(|| missing(format!("occupant {nick:?}")))?;
-    done(format!("Kicked {nick:?}."))
+    let kicked =
+        none_if_not_found(send_to_room(&call, &room, true, admin::Query { items: vec![item] }.to_element()).await)?;
+    kicked.ok_or_else(|| not_found_error(format!("occupant {nick:?}")))?;
+    done_response(format!("Kicked {nick:?}."))
 }

@@ -3,9 +3,9 @@
 use async_trait::async_trait;
 use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::{DomainKind, StoreError};
-use vesta_management::error::{Result, optional};
+use vesta_management::error::{Result, none_if_not_found};
 use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData};
-use vesta_management::{Call, Database};
+use vesta_management::{CommandContext, Database};
 use vesta_xmpp::{BareJid, Element, Jid, ns};
 
 use super::super::removal::erase_request;
@@ -23,13 +23,13 @@ impl PersonalData for RoomPersonalData {
         let mut messages = RoomMessages::new(database, account);
         while let Some((room, page)) = messages.next().await? {
             for message in page {
-                export.add(ExportPart::Message { archive: room.clone(), message }).await?;
+                export.add(ExportPart::Message { archive_owner: room.clone(), message }).await?;
             }
         }
         Ok(())
     }
 
-    async fn erase(&self, call: &Call, erasure: &mut Erasure) -> Result<()> {
+    async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         if erasure.keep_conversations {
             return Ok(());
         }
@@ -40,17 +40,17 @@ impl PersonalData for RoomPersonalData {
             if let Some(room) = previous.take_if(|room| next.as_ref().is_none_or(|(other, _)| other != room))
                 && call.engine().host_of(room.domain()).is_some()
             {
-                optional(call.send_iq(&room, true, erase_request(&erasure.account)).await)?;
+                none_if_not_found(call.send_iq(&room, true, erase_request(&erasure.account)).await)?;
             }
             let Some((room, page)) = next else { return Ok(()) };
             let ids = Vec::from_iter(page.iter().map(|message| message.id));
-            erasure.messages += call.database().delete_messages(&room, &ids).await?;
+            erasure.deleted_message_count += call.database().delete_messages(&room, &ids).await?;
             previous = Some(room);
         }
     }
 
     /// Whether a room relayed the message for `account`: an invitation, a decline (XEP-0045 §7.8.2) or a private message.
-    async fn has_relayed(&self, call: &Call, message: &Element, account: &BareJid) -> Result<bool> {
+    async fn has_relayed_message(&self, call: &CommandContext, message: &Element, account: &BareJid) -> Result<bool> {
         if message
             .child(ns::MUC_USER, "x")
             .into_iter()
@@ -75,30 +75,32 @@ struct RoomMessages<'a> {
     store: &'a dyn Database,
     account: &'a BareJid,
     /// The room being read, and the account's occupant id in it.
-    room: Option<(BareJid, String)>,
+    room_and_occupant_id: Option<(BareJid, String)>,
     /// The cursor for the current room's next page.
-    after: Option<StoredId>,
+    page_cursor: Option<StoredId>,
 }
 
 impl<'a> RoomMessages<'a> {
     /// Creates a reader that starts at the first room.
     fn new(store: &'a dyn Database, account: &'a BareJid) -> Self {
-        Self { store, account, room: None, after: None }
+        Self { store, account, room_and_occupant_id: None, page_cursor: None }
     }
 
     /// Returns the next page, which may be empty. Every room yields at least one page.
     async fn next(&mut self) -> std::result::Result<Option<(BareJid, Vec<StoredMessage>)>, StoreError> {
-        if self.after.is_none() {
-            let last = self.room.as_ref().map_or("", |(room, _)| room.as_str());
-            let Some((name, value)) = self.store.next_value(ROOM_KEY, last).await? else { return Ok(None) };
+        if self.page_cursor.is_none() {
+            let last = self.room_and_occupant_id.as_ref().map_or("", |(room, _)| room.as_str());
+            let Some((name, value)) = self.store.next_owner_with_value(ROOM_KEY, last).await? else { return Ok(None) };
             let room = BareJid::from_prepared(&name).ok().zip(occupant_id_from_record(&value, self.account));
-            self.room = Some(room.ok_or_else(|| StoreError::Broken(format!("the room {name} is corrupt")))?);
+            self.room_and_occupant_id =
+                Some(room.ok_or_else(|| StoreError::Broken(format!("the room {name} is corrupt")))?);
         }
-        let Some((room, id)) = &self.room else { return Ok(None) };
-        let (mut messages, after) = self.store.messages_containing(room, id, self.after.unwrap_or_default()).await?;
+        let Some((room, id)) = &self.room_and_occupant_id else { return Ok(None) };
+        let (mut messages, after) =
+            self.store.messages_containing(room, id, self.page_cursor.unwrap_or_default()).await?;
         // Check the sender, because another occupant's message may quote the id.
         messages.retain(|message| Element::parse(&message.stanza).is_ok_and(|it| is_from_occupant(&it, id)));
-        self.after = after;
+        self.page_cursor = after;
         Ok(Some((room.clone(), messages)))
     }
 }

@@ -5,12 +5,13 @@ use serde::{Deserialize, Serialize};
 use vesta_engine::admin_requests;
 use vesta_management::Role::{Operator, Viewer};
 use vesta_management::database::AccountValue;
-use vesta_management::error::{ErrorKind, Result, invalid, missing, optional};
+use vesta_management::error::{ErrorKind, Result, invalid_input, none_if_not_found, not_found_error};
 use vesta_management::list::{Listing, Page};
 use vesta_management::types::{
-    Address, Domain, Done, Password, Prose, Room, Saved, Time, done, keep_missing_fields, saved,
+    Address, Domain, Done, Password, Prose, Room, Saved, Time, done_response, mark_fields_unchanged_if_omitted,
+    saved_response,
 };
-use vesta_management::{Call, Declarations};
+use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::payload::muc::owner::{Destroy, Query};
 use vesta_xmpp::{Element, Jid, ns};
@@ -25,34 +26,40 @@ const FIELD_PREFIX: &str = "muc#roomconfig_";
 const SCAN_PAGE_SIZE: u64 = 1_000;
 
 pub(super) fn declare(it: &mut Declarations) {
-    it.command("room.list", "GET /rooms", Viewer, "Rooms", list);
-    it.command("room.create", "POST /rooms", Operator, "Create room. The room is persistent.", create);
-    it.command(
+    it.add_command("room.list", "GET /rooms", Viewer, "Rooms", list);
+    it.add_command("room.create", "POST /rooms", Operator, "Create room. The room is persistent.", create);
+    it.add_command(
         "room.get",
         "GET /rooms/{room}",
         Viewer,
         "Room. Shows one room's owner, subject and configuration.",
         get,
     );
-    it.command("room.update", "PATCH /rooms/{room}", Operator, "Edit room. Omitted fields keep their values.", update);
-    it.command("room.show", "GET /rooms/{room}/settings", Viewer, "Settings", show_settings);
-    it.command("room.configure", "PATCH /rooms/{room}/settings", Operator, "Configure room", configure);
-    it.command(
+    it.add_command(
+        "room.update",
+        "PATCH /rooms/{room}",
+        Operator,
+        "Edit room. Omitted fields keep their values.",
+        update,
+    );
+    it.add_command("room.show", "GET /rooms/{room}/settings", Viewer, "Settings", show_settings);
+    it.add_command("room.configure", "PATCH /rooms/{room}/settings", Operator, "Configure room", configure);
+    it.add_command(
         "room.set",
         "PUT /rooms/{room}/settings/{name}",
         Operator,
         "Change. Changes one of the room's settings.",
         set_setting,
     );
-    it.command(
+    it.add_command(
         "room.subject",
         "GET /rooms/{room}/subject",
         Viewer,
         "Subject. Shows the room's current subject.",
-        subject,
+        get_subject,
     );
-    it.command("room.set-subject", "PUT /rooms/{room}/subject", Operator, "Set subject", set_subject);
-    it.command(
+    it.add_command("room.set-subject", "PUT /rooms/{room}/subject", Operator, "Set subject", set_subject);
+    it.add_command(
         "room.close",
         "DELETE /rooms/{room}",
         Operator,
@@ -88,7 +95,7 @@ fn parse_room_row(stored: AccountValue) -> RoomRow {
     RoomRow { room, title, public, members_only, persistent, created }
 }
 
-async fn read_room_rows(call: &Call, service: &str, start: &str, limit: u64) -> Result<Vec<RoomRow>> {
+async fn read_room_rows(call: &CommandContext, service: &str, start: &str, limit: u64) -> Result<Vec<RoomRow>> {
     let end = char::MAX.to_string();
     Ok(call
         .database()
@@ -100,7 +107,7 @@ async fn read_room_rows(call: &Call, service: &str, start: &str, limit: u64) -> 
 }
 
 /// Lists rooms. A search or a non-default sort order has to scan all rooms.
-async fn list(call: Call, ListRooms { domain, listing }: ListRooms) -> Result<Page<RoomRow>> {
+async fn list(call: CommandContext, ListRooms { domain, listing }: ListRooms) -> Result<Page<RoomRow>> {
     main_service(&call, domain.as_str())?;
     let (services, mut rows, mut total) = (services(&call, domain.as_str())?, Vec::new(), 0);
     if listing.search.is_none() && listing.has_default_order() {
@@ -111,7 +118,7 @@ async fn list(call: Call, ListRooms { domain, listing }: ListRooms) -> Result<Pa
             );
             total += call.database().data_count(service.as_str(), ROOM_KEY).await?;
         }
-        return Ok(Page { total: Some(total), ..listing.paging.select(rows, |row| row.room.clone()) });
+        return Ok(Page { total: Some(total), ..listing.paging.sort_and_page(rows, |row| row.room.clone()) });
     }
     for service in &services {
         let mut start = Some(String::new());
@@ -126,14 +133,14 @@ async fn list(call: Call, ListRooms { domain, listing }: ListRooms) -> Result<Pa
     listing.sort_and_page(rows, |row| row.room.clone())
 }
 
-pub(super) async fn configuration(call: &Call, room: &Room) -> Result<Form> {
+pub(super) async fn read_configuration(call: &CommandContext, room: &Room) -> Result<Form> {
     match Query::parse(&send_to_room(call, room, false, Query::Configure(None).to_element()).await?)? {
         Query::Configure(Some(form)) => Ok(form),
-        _ => Err(missing(format!("configuration of {room}"))),
+        _ => Err(not_found_error(format!("configuration of {room}"))),
     }
 }
 
-async fn submit_configuration(call: &Call, room: &Room, form: Form) -> Result<()> {
+async fn submit_configuration(call: &CommandContext, room: &Room, form: Form) -> Result<()> {
     let affiliation_fields = ["muc#roomconfig_roomadmins", OWNERS_FIELD].map(|name| Field::new(name, [""; 0]));
     let offered = affiliation_fields.into_iter().fold(RoomConfig::default().to_form(FormKind::Form), Form::with);
     forms::check_names(&form, &offered, FIELD_PREFIX)?;
@@ -155,8 +162,8 @@ struct Details {
     configuration: Configuration,
 }
 
-async fn get(call: Call, OneRoom { room }: OneRoom) -> Result<Details> {
-    let (form, subject) = (configuration(&call, &room).await?, read_subject(&call, &room).await?);
+async fn get(call: CommandContext, OneRoom { room }: OneRoom) -> Result<Details> {
+    let (form, subject) = (read_configuration(&call, &room).await?, read_subject(&call, &room).await?);
     let owners = form.field(OWNERS_FIELD).into_iter().flat_map(|field| &field.values);
     let owner = owners.filter_map(|owner| Jid::parse(owner).ok().map(Address)).collect();
     Ok(Details { room, owner, subject, configuration: Configuration::read(&form) })
@@ -164,7 +171,7 @@ async fn get(call: Call, OneRoom { room }: OneRoom) -> Result<Details> {
 
 /// The fields that creating and updating a room share.
 #[derive(Deserialize, JsonSchema)]
-#[schemars(description = "", transform = keep_missing_fields)]
+#[schemars(description = "", transform = mark_fields_unchanged_if_omitted)]
 struct EditableFields {
     #[serde(flatten)]
     configuration: Configuration,
@@ -186,7 +193,7 @@ fn build_form(fields: &EditableFields, owners: Option<&[Address]>, settings: &[S
     );
     if let Some(owners) = owners {
         if owners.is_empty() {
-            return Err(invalid("a room needs an owner"));
+            return Err(invalid_input("A room needs an owner."));
         }
         let in_settings =
             form.fields.extract_if(.., |field| field.name.as_deref() == Some(OWNERS_FIELD)).flat_map(|it| it.values);
@@ -195,7 +202,7 @@ fn build_form(fields: &EditableFields, owners: Option<&[Address]>, settings: &[S
             Vec::from_iter(in_settings.chain(owners.iter().map(|it| it.bare_str().to_owned()))),
         ));
     }
-    forms::merge(form, typed)
+    forms::merge_fields(form, typed)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -211,12 +218,15 @@ struct NewRoom {
     settings: Vec<String>,
 }
 
-async fn create(call: Call, NewRoom { room, owner, mut fields, mut settings }: NewRoom) -> Result<Saved<Details>> {
-    if optional(configuration(&call, &room).await)?.is_some() {
+async fn create(
+    call: CommandContext,
+    NewRoom { room, owner, mut fields, mut settings }: NewRoom,
+) -> Result<Saved<Details>> {
+    if none_if_not_found(read_configuration(&call, &room).await)?.is_some() {
         return Err(ErrorKind::Conflict.with_detail(format!("{room} exists already")));
     }
     if fields.configuration.persistent.replace(true) == Some(false) {
-        return Err(invalid("a new room is empty, so it must be persistent"));
+        return Err(invalid_input("a new room is empty, so it must be persistent"));
     }
     let is_setting = |setting: &String, name| setting.trim_start_matches(FIELD_PREFIX).starts_with(name);
     settings.retain(|setting| !is_setting(setting, "persistentroom="));
@@ -229,11 +239,11 @@ async fn create(call: Call, NewRoom { room, owner, mut fields, mut settings }: N
         destroy_room(call, DestroyRoom { room, reason: None, alternate: None }).await?;
         return Err(error);
     }
-    saved(format!("Created {room}."), get(call, OneRoom { room }).await?)
+    saved_response(format!("Created {room}."), get(call, OneRoom { room }).await?)
 }
 
 #[derive(Deserialize, JsonSchema)]
-#[schemars(transform = keep_missing_fields)]
+#[schemars(transform = mark_fields_unchanged_if_omitted)]
 struct RoomUpdate {
     /// The room, as name@rooms.domain.
     room: Room,
@@ -243,9 +253,12 @@ struct RoomUpdate {
     fields: EditableFields,
 }
 
-async fn update(call: Call, RoomUpdate { room, owner, mut fields }: RoomUpdate) -> Result<Saved<Option<Details>>> {
+async fn update(
+    call: CommandContext,
+    RoomUpdate { room, owner, mut fields }: RoomUpdate,
+) -> Result<Saved<Option<Details>>> {
     let (old, old_form) =
-        (get(call.clone(), OneRoom { room: room.clone() }).await?, configuration(&call, &room).await?);
+        (get(call.clone(), OneRoom { room: room.clone() }).await?, read_configuration(&call, &room).await?);
     // If only `logging_notice` is given, submit the current `archived` too. The room would otherwise set `archived` to the value of
     // `logging_notice`.
     let it = &mut fields.configuration;
@@ -255,13 +268,13 @@ async fn update(call: Call, RoomUpdate { room, owner, mut fields }: RoomUpdate) 
     let form = build_form(&fields, owner.as_deref(), &[])?;
     // Validate the form before writing the subject, so that a refused request changes nothing.
     let checked = RoomConfig::default().with_form(&old_form).and_then(|config| config.with_form(&form));
-    checked.map_err(|error| invalid(error.to_string()))?;
+    checked.map_err(|error| invalid_input(error.to_string()))?;
     if let Some(subject) = fields.subject.filter(|subject| *subject != old.subject) {
         write_subject(&call, &room, subject).await?;
     }
     submit_configuration(&call, &room, form).await?;
     // Making an empty room non-persistent destroys it, so there may be no details to return.
-    saved(format!("Saved {room}."), optional(get(call, OneRoom { room }).await)?)
+    saved_response(format!("Saved {room}."), none_if_not_found(get(call, OneRoom { room }).await)?)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -273,11 +286,14 @@ struct ShowSettings {
     with_password: bool,
 }
 
-async fn show_settings(call: Call, ShowSettings { room, with_password }: ShowSettings) -> Result<Page<Setting>> {
-    if with_password && !call.is_ctl() {
+async fn show_settings(
+    call: CommandContext,
+    ShowSettings { room, with_password }: ShowSettings,
+) -> Result<Page<Setting>> {
+    if with_password && !call.is_cli_caller() {
         return Err(ErrorKind::Forbidden.with_detail("only vesta ctl can read a room's password"));
     }
-    Ok(forms::settings(&configuration(&call, &room).await?, FIELD_PREFIX, with_password))
+    Ok(forms::settings_from_form(&read_configuration(&call, &room).await?, FIELD_PREFIX, with_password))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -288,11 +304,11 @@ struct Settings {
     settings: Vec<String>,
 }
 
-async fn configure(call: Call, Settings { room, settings }: Settings) -> Result<Done> {
+async fn configure(call: CommandContext, Settings { room, settings }: Settings) -> Result<Done> {
     let form = forms::parse_setting_lines(ns::MUC_CONFIGURATION_FORM, FIELD_PREFIX, &settings)?;
-    configuration(&call, &room).await?;
+    read_configuration(&call, &room).await?;
     submit_configuration(&call, &room, form).await?;
-    done(format!("Configured {room}."))
+    done_response(format!("Configured {room}."))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -305,7 +321,7 @@ struct OneSetting {
     value: Option<Prose>,
 }
 
-async fn set_setting(call: Call, OneSetting { room, name, value }: OneSetting) -> Result<Done> {
+async fn set_setting(call: CommandContext, OneSetting { room, name, value }: OneSetting) -> Result<Done> {
     configure(call, Settings { room, settings: forms::setting_lines(&name, value.as_ref().map(|it| it.as_str())) })
         .await
 }
@@ -316,17 +332,17 @@ struct Subject {
     subject: Option<String>,
 }
 
-async fn read_subject(call: &Call, room: &Room) -> Result<String> {
+async fn read_subject(call: &CommandContext, room: &Room) -> Result<String> {
     Ok(send_to_room(call, room, false, Element::new(admin_requests::NAMESPACE, "subject")).await?.text())
 }
 
-async fn write_subject(call: &Call, room: &Room, subject: String) -> Result<()> {
+async fn write_subject(call: &CommandContext, room: &Room, subject: String) -> Result<()> {
     send_to_room(call, room, true, Element::new(admin_requests::NAMESPACE, "subject").with_text(subject))
         .await
         .map(drop)
 }
 
-async fn subject(call: Call, OneRoom { room }: OneRoom) -> Result<Subject> {
+async fn get_subject(call: CommandContext, OneRoom { room }: OneRoom) -> Result<Subject> {
     Ok(Subject { subject: Some(read_subject(&call, &room).await?).filter(|text| !text.is_empty()) })
 }
 
@@ -338,10 +354,10 @@ struct NewSubject {
     new: Subject,
 }
 
-async fn set_subject(call: Call, NewSubject { room, new }: NewSubject) -> Result<Done> {
-    configuration(&call, &room).await?;
+async fn set_subject(call: CommandContext, NewSubject { room, new }: NewSubject) -> Result<Done> {
+    read_configuration(&call, &room).await?;
     write_subject(&call, &room, new.subject.unwrap_or_default()).await?;
-    done(format!("Set the subject of {room}."))
+    done_response(format!("Set the subject of {room}."))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -354,8 +370,8 @@ struct DestroyRoom {
     alternate: Option<Room>,
 }
 
-async fn destroy_room(call: Call, DestroyRoom { room, reason, alternate }: DestroyRoom) -> Result<Done> {
+async fn destroy_room(call: CommandContext, DestroyRoom { room, reason, alternate }: DestroyRoom) -> Result<Done> {
     let destroy = Destroy { alternate: alternate.map(|room| room.0.into()), reason, password: None };
     send_to_room(&call, &room, true, Query::Destroy(destroy).to_element()).await?;
-    done(format!("Destroyed {room}."))
+    done_response(format!("Destroyed {room}."))
 }

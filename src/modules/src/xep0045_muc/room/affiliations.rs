@@ -7,7 +7,7 @@ use vesta_engine::store;
 use vesta_xmpp::payload::muc::admin::Query;
 use vesta_xmpp::payload::muc::status::Status;
 use vesta_xmpp::payload::muc::user::User;
-use vesta_xmpp::payload::muc::{Actor, Affiliation, Item, Role, Versions};
+use vesta_xmpp::payload::muc::{Actor, Affiliation, AffiliationVersions, Item, Role};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Jid, MessageType, StanzaError};
 
@@ -28,9 +28,9 @@ const REASON_BYTES_MAX: usize = 1_024;
 /// A change that has passed the privilege checks.
 enum Change {
     /// Changes an occupant's role.
-    Role { nick: String, to: Role },
+    Role { nick: String, new_role: Role },
     /// Changes an account's affiliation.
-    Affiliation { person: BareJid, to: Affiliation, nick: Option<String> },
+    Affiliation { user: BareJid, new_affiliation: Affiliation, nick: Option<String> },
 }
 
 impl Room {
@@ -100,7 +100,7 @@ impl Room {
     /// Changes roles and affiliations atomically: all requested changes apply, or none.
     ///
     /// # Errors
-    /// Those of [`RoleChange::check`] and [`AffiliationChange::check`]; `item-not-found` for an unknown nick; `conflict` if the room would
+    /// Those of [`RoleChange::authorize`] and [`AffiliationChange::authorize`]; `item-not-found` for an unknown nick; `conflict` if the room would
     /// lose its last owner, or a user would ban themselves; `bad-request` for an item that requests no change; `policy-violation` for too
     /// many users, or too long a reason.
     pub(in super::super) fn apply_changes(&mut self, requester: &Jid, query: &Query) -> Result<Effects, StanzaError> {
@@ -127,16 +127,16 @@ impl Room {
             let update =
                 PresenceUpdate { actor: actor.clone(), reason: item.reason.clone(), ..PresenceUpdate::default() };
             match change {
-                Change::Role { nick, to: Role::None } => {
+                Change::Role { nick, new_role: Role::None } => {
                     let kicked = PresenceUpdate { is_unavailable: true, statuses: vec![Status::Kicked], ..update };
                     self.remove_occupant(&nick, &kicked, &mut effects);
                 }
-                Change::Role { nick, to } => self.set_role(&nick, to, update, &mut effects),
-                Change::Affiliation { person, to, nick } => {
-                    let is_new = self.affiliation(&person.clone().into()) < Affiliation::Member;
-                    self.set_affiliation(&person, to, nick, &update, &mut effects);
+                Change::Role { nick, new_role: to } => self.set_role(&nick, to, update, &mut effects),
+                Change::Affiliation { user, new_affiliation: to, nick } => {
+                    let is_new = self.affiliation(&user.clone().into()) < Affiliation::Member;
+                    self.set_affiliation(&user, to, nick, &update, &mut effects);
                     if is_new && to == Affiliation::Member {
-                        self.invite_member(&person, requester, &mut effects);
+                        self.invite_member(&user, requester, &mut effects);
                     }
                 }
             }
@@ -146,13 +146,14 @@ impl Room {
 
     /// Refuses changes that grow the list of affiliations past [`AFFILIATIONS_BYTES_MAX`].
     fn check_size(&self, changes: &[Change], query: &Query) -> Result<(), StanzaError> {
-        let size = |person: &BareJid, texts: [&Option<String>; 2]| {
-            person.as_str().len() + texts.into_iter().flatten().map(String::len).sum::<usize>()
+        let size = |user: &BareJid, texts: [&Option<String>; 2]| {
+            user.as_str().len() + texts.into_iter().flatten().map(String::len).sum::<usize>()
         };
-        let stored = |(person, it): (&BareJid, &Affiliate)| size(person, [&it.nick, &it.reason]);
+        let stored = |(user, it): (&BareJid, &Affiliate)| size(user, [&it.nick, &it.reason]);
         let growth = |(change, item): (&Change, &Item)| match change {
-            Change::Affiliation { person, to, nick } if *to != Affiliation::None => size(person, [nick, &item.reason])
-                .saturating_sub(self.affiliates.get_key_value(person).map_or(0, stored)),
+            Change::Affiliation { user, new_affiliation, nick } if *new_affiliation != Affiliation::None => {
+                size(user, [nick, &item.reason]).saturating_sub(self.affiliates.get_key_value(user).map_or(0, stored))
+            }
             _ => 0,
         };
         let added: usize = changes.iter().zip(&query.items).map(growth).sum();
@@ -173,11 +174,11 @@ impl Room {
         effects: &mut Effects,
     ) {
         let was_administrator = self.affiliation(&person.clone().into()) >= Affiliation::Admin;
-        let versions = self.update_affiliate(person, to, nick, update.reason.clone(), effects);
-        let update = &PresenceUpdate { versions, ..update.clone() };
+        let affiliation_versions = self.update_affiliate(person, to, nick, update.reason.clone(), effects);
+        let update = &PresenceUpdate { affiliation_versions, ..update.clone() };
         let affected: Vec<_> = self.occupants().filter(|it| self.affiliation_applies_to(it, person)).cloned().collect();
         match affected.is_empty() {
-            true => self.announce_absent_affiliate(person, to, update, effects),
+            true => self.announce_non_occupant_affiliation(person, to, update, effects),
             false => self.apply_affiliation(&affected, (was_administrator, to), update, effects),
         }
     }
@@ -192,7 +193,7 @@ impl Room {
         if self.creator.take_if(|creator| creator == account).is_some() {
             self.store_config(&mut effects);
         }
-        effects.write.push(store::Change::DataRemove { key: creator_key(account) });
+        effects.store_changes.push(store::Change::DataRemove { key: creator_key(account) });
         effects
     }
 
@@ -207,27 +208,27 @@ impl Room {
                 let role = self.occupant(requester).map_or(role_if_absent, |it| it.role);
                 let other = self.occupant_by_nick(nick).ok_or(Condition::ItemNotFound)?;
                 let target = (self.affiliation(&other.jid.clone().into()), other.role);
-                RoleChange { requester: (requester_affiliation, role), target, to }.check()?;
-                Ok(Change::Role { nick: nick.to_owned(), to })
+                RoleChange { requester: (requester_affiliation, role), target, new_role: to }.authorize()?;
+                Ok(Change::Role { nick: nick.to_owned(), new_role: to })
             }
             (Some(to), None) => {
                 let by_nick = || self.occupant_by_nick(item.nick.as_deref()?).map(|it| it.jid.clone());
-                let person = item.jid.as_ref().map(Jid::to_bare).or_else(by_nick).ok_or(Condition::ItemNotFound)?;
-                let target = self.affiliation(&person.clone().into());
-                if to == Affiliation::Outcast && person.as_str() == requester.bare_str() {
+                let user = item.jid.as_ref().map(Jid::to_bare).or_else(by_nick).ok_or(Condition::ItemNotFound)?;
+                let target = self.affiliation(&user.clone().into());
+                if to == Affiliation::Outcast && user.as_str() == requester.bare_str() {
                     return Err(Condition::Conflict.into());
                 }
                 // §9.2: a ban is the only affiliation that a whole domain can have.
-                if person.local().is_none() && to > Affiliation::None {
+                if user.local().is_none() && to > Affiliation::None {
                     return Err(StanzaError::new(Condition::NotAcceptable)
                         .with_text("A domain can be banned, but cannot be a member, admin or owner."));
                 }
-                AffiliationChange { requester: requester_affiliation, target, to }.check()?;
+                AffiliationChange { requester: requester_affiliation, target, new_affiliation: to }.authorize()?;
                 let nick = item.nick.clone().filter(|_| item.jid.is_some());
                 if let Some(nick) = nick.as_deref().filter(|nick| !nick.is_empty()) {
-                    self.check_nick_available(nick, &person)?;
+                    self.check_nick_available(nick, &user)?;
                 }
-                Ok(Change::Affiliation { person, to, nick })
+                Ok(Change::Affiliation { user, new_affiliation: to, nick })
             }
             _ => Err(Condition::BadRequest.into()),
         }
@@ -236,18 +237,20 @@ impl Room {
     /// §10.6: refuses changes that remove the last owner. A configured room may already have no owner, if the owner's account was removed.
     fn check_owners(&self, changes: &[Change]) -> Result<(), StanzaError> {
         let is_owner =
-            |(person, it): (&BareJid, &Affiliate)| (it.affiliation == Affiliation::Owner).then(|| person.clone());
+            |(user, it): (&BareJid, &Affiliate)| (it.affiliation == Affiliation::Owner).then(|| user.clone());
         let mut owners: BTreeSet<BareJid> = self.affiliates.iter().filter_map(is_owner).collect();
         let needs_owner = self.is_locked || !owners.is_empty();
         for change in changes {
             match change {
-                Change::Affiliation { person, to: Affiliation::Owner, .. } => drop(owners.insert(person.clone())),
-                Change::Affiliation { person, .. } => drop(owners.remove(person)),
+                Change::Affiliation { user, new_affiliation: Affiliation::Owner, .. } => {
+                    owners.insert(user.clone());
+                }
+                Change::Affiliation { user, .. } => drop(owners.remove(user)),
                 Change::Role { .. } => {}
             }
         }
         if needs_owner && owners.is_empty() {
-            return Err(StanzaError::new(Condition::Conflict).with_text("a room needs an owner"));
+            return Err(StanzaError::new(Condition::Conflict).with_text("A room needs an owner."));
         }
         Ok(())
     }
@@ -260,10 +263,10 @@ impl Room {
         nick: Option<String>,
         reason: Option<String>,
         effects: &mut Effects,
-    ) -> Option<Versions> {
+    ) -> Option<AffiliationVersions> {
         let Affiliate { affiliation: from, nick: old_nick, hats, .. } =
             self.affiliates.remove(person).unwrap_or_default();
-        let versions = self.list_version.record_change(person, from, to);
+        let versions = self.affiliations_version.record_change(person, from, to);
         let affiliate = match to {
             Affiliation::None => Affiliate { hats, ..Affiliate::default() },
             // A banned user loses their reserved nick.
@@ -278,7 +281,7 @@ impl Room {
     }
 
     /// §9.3, §10.3 to §10.7: announces an absent user's new affiliation to the occupants who may see it.
-    fn announce_absent_affiliate(
+    fn announce_non_occupant_affiliation(
         &self,
         person: &BareJid,
         to: Affiliation,
@@ -294,12 +297,12 @@ impl Room {
         };
         let message = self.message_from_room(
             MessageType::Normal,
-            &User { items: vec![item], versions: update.versions.clone(), ..User::default() },
+            &User { items: vec![item], versions: update.affiliation_versions.clone(), ..User::default() },
         );
         let to: Vec<Jid> =
-            self.occupants().filter(|it| self.sees_real_jids(it)).flat_map(Occupant::addresses).collect();
+            self.occupants().filter(|it| self.sees_real_jids(it)).flat_map(Occupant::session_jids).collect();
         if !to.is_empty() {
-            effects.send.push(Outgoing { stanza: message.into(), to });
+            effects.outgoing_stanzas.push(Outgoing { stanza: message.into(), to });
         }
     }
 

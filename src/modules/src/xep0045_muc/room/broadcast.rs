@@ -14,7 +14,7 @@ use vesta_xmpp::envelope::Name;
 use vesta_xmpp::payload::muc::owner::Destroy;
 use vesta_xmpp::payload::muc::status::Status;
 use vesta_xmpp::payload::muc::user::User;
-use vesta_xmpp::payload::muc::{Actor, Affiliation, Item, Role, Versions};
+use vesta_xmpp::payload::muc::{Actor, Affiliation, AffiliationVersions, Item, Role};
 use vesta_xmpp::{Element, Envelope, Flags, Jid, PresenceType, StanzaError, StanzaType, ns};
 
 use super::presence::unavailable_presence;
@@ -31,10 +31,10 @@ pub(super) struct PresenceUpdate {
     /// Status codes for all recipients.
     pub(super) statuses: Vec<Status>,
     /// Status codes for the occupant's own sessions only.
-    pub(super) own_statuses: Vec<Status>,
+    pub(super) self_presence_statuses: Vec<Status>,
     /// The new version of the affiliation list, if any: one field for all recipients, one for the occupant's own sessions.
-    pub(super) versions: Option<Versions>,
-    pub(super) own_versions: Option<Versions>,
+    pub(super) affiliation_versions: Option<AffiliationVersions>,
+    pub(super) self_affiliation_versions: Option<AffiliationVersions>,
     /// The new nick, in a nick change.
     pub(super) new_nick: Option<String>,
     /// The moderator or administrator who caused the change.
@@ -48,7 +48,7 @@ pub(super) struct PresenceUpdate {
 /// The byte budget for unusually large presences in a joining user's occupant list, which must fit into that user's outbox. Beyond it, such
 /// presences are sent without their content.
 const LARGE_PRESENCES_BYTES_MAX: usize = 512 << 10;
-const USUAL_PRESENCE_BYTES: usize = 1024;
+const LARGE_PRESENCE_THRESHOLD_BYTES: usize = 1024;
 
 impl PresenceUpdate {
     /// The occupant's current available presence.
@@ -69,7 +69,7 @@ impl Room {
         if self.is_visible(occupant) {
             self.broadcast_to_others(occupant, update, effects);
         }
-        self.send_self_presence(occupant, update, occupant.addresses().collect(), effects);
+        self.send_self_presence(occupant, update, occupant.session_jids().collect(), effects);
     }
 
     fn broadcast_to_others(&self, occupant: &Occupant, update: &PresenceUpdate, effects: &mut Effects) {
@@ -77,10 +77,10 @@ impl Room {
         let (with_jid_access, without_jid_access): (Vec<_>, Vec<_>) =
             others.partition(|other| self.sees_real_jids(other));
         for (recipients, with_real_jid) in [(with_jid_access, true), (without_jid_access, false)] {
-            let to: Vec<Jid> = recipients.into_iter().flat_map(Occupant::addresses).collect();
+            let to: Vec<Jid> = recipients.into_iter().flat_map(Occupant::session_jids).collect();
             if !to.is_empty() {
                 let stanza = Arc::new(self.presence_of(occupant, update, with_real_jid, false));
-                effects.send.push(Outgoing { stanza, to });
+                effects.outgoing_stanzas.push(Outgoing { stanza, to });
             }
         }
     }
@@ -104,7 +104,7 @@ impl Room {
         effects: &mut Effects,
     ) {
         let stanza = Arc::new(self.presence_of(occupant, update, true, true));
-        effects.send.push(Outgoing { stanza, to });
+        effects.outgoing_stanzas.push(Outgoing { stanza, to });
     }
 
     /// Sends the existing occupants' presence to a joining session (§7.2.2).
@@ -116,7 +116,7 @@ impl Room {
         let mut bytes = 0;
         for other in all.by_ref().take(self.occupant_list_max) {
             let mut update = PresenceUpdate::available(other);
-            if update.content.len() > USUAL_PRESENCE_BYTES {
+            if update.content.len() > LARGE_PRESENCE_THRESHOLD_BYTES {
                 bytes += update.content.len();
                 update.content.truncate(if bytes > LARGE_PRESENCES_BYTES_MAX { 0 } else { usize::MAX });
             }
@@ -157,17 +157,19 @@ impl Room {
 
     /// Whether an occupant's presence is broadcast.
     pub(super) fn is_visible(&self, occupant: &Occupant) -> bool {
-        occupant.is_announced && self.config.broadcast_roles.contains(&occupant.role)
+        occupant.is_presence_broadcast && self.config.broadcast_roles.contains(&occupant.role)
     }
 
     /// Broadcasts a sender's presence ahead of their message if some occupants have not received it yet.
     pub(super) fn announce_sender(&mut self, nick: &str, effects: &mut Effects) {
         let was_omitted = self.omitted_nicks.remove(nick);
-        let Some(sender) = self.occupants.get_mut(nick).filter(|it| was_omitted || !it.is_announced) else { return };
-        let is_new = !std::mem::replace(&mut sender.is_announced, true);
+        let Some(sender) = self.occupants.get_mut(nick).filter(|it| was_omitted || !it.is_presence_broadcast) else {
+            return;
+        };
+        let is_new = !std::mem::replace(&mut sender.is_presence_broadcast, true);
         let sender = sender.clone();
         if is_new {
-            effects.put_records.push(sender.to_record_change());
+            effects.records_to_put.push(sender.to_record_change());
         }
         self.broadcast_presence(&sender, &PresenceUpdate::available(&sender), effects);
     }
@@ -188,11 +190,16 @@ impl Room {
         };
         let mut statuses = update.statuses.clone();
         if is_own {
-            statuses.extend(&update.own_statuses);
+            statuses.extend(&update.self_presence_statuses);
             statuses.push(Status::OwnPresence);
             statuses.sort();
         }
-        let versions = update.own_versions.as_ref().filter(|_| is_own).or(update.versions.as_ref()).cloned();
+        let versions = update
+            .self_affiliation_versions
+            .as_ref()
+            .filter(|_| is_own)
+            .or(update.affiliation_versions.as_ref())
+            .cloned();
         let user = User { items: vec![item], statuses, destroy: update.destroy.clone(), versions, ..User::default() };
         let kind = if update.is_unavailable { PresenceType::Unavailable } else { PresenceType::Available };
         let mut stanza = Envelope::new(StanzaType::Presence(kind)).with_from(occupant.address.clone());

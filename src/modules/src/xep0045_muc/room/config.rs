@@ -8,7 +8,7 @@ use vesta_xmpp::payload::muc::Role;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{StanzaError, ns};
 
-use super::history::HISTORY_MAX;
+use super::history::HISTORY_MESSAGES_MAX;
 
 /// The maximum size in bytes of a text setting, such as the name, description or password.
 const TEXT_BYTES_MAX: usize = 1_024;
@@ -23,7 +23,7 @@ pub(crate) struct RoomConfig {
     /// The language of the discussion.
     pub(crate) language: String,
     /// The URI of a pubsub node that belongs to the room.
-    pub(crate) pubsub: String,
+    pub(crate) pubsub_node_uri: String,
     /// Whether service discovery lists the room.
     pub(crate) is_public: bool,
     /// Whether the room persists after its last occupant leaves.
@@ -43,7 +43,7 @@ pub(crate) struct RoomConfig {
     /// Whether messages are stored in the archive (XEP-0313).
     pub(crate) is_archived: bool,
     /// The maximum number of history messages sent to a joining user.
-    pub(crate) history_max: u32,
+    pub(crate) history_messages_max: u32,
     /// Whether participants may change the subject, and not only moderators.
     pub(crate) participants_may_change_subject: bool,
     /// Whether members, and not only administrators, may invite to a members-only room. In an open room every occupant may invite.
@@ -51,7 +51,7 @@ pub(crate) struct RoomConfig {
     /// The lowest role that may send private messages.
     pub(crate) private_message_min_role: Role,
     /// The minimum interval in seconds between two messages of one account (XEP-0500). 0 disables slow mode.
-    pub(crate) slow_mode_s: u32,
+    pub(crate) slow_mode_seconds: u32,
     /// The maximum number of occupants. 0 means the service's limit.
     pub(crate) occupants_max: u32,
     /// The roles whose presence is broadcast.
@@ -66,7 +66,7 @@ impl Default for RoomConfig {
             name: String::new(),
             description: String::new(),
             language: String::new(),
-            pubsub: String::new(),
+            pubsub_node_uri: String::new(),
             is_public: true,
             is_persistent: false,
             is_members_only: false,
@@ -76,11 +76,11 @@ impl Default for RoomConfig {
             secret: String::new(),
             is_logged: true,
             is_archived: true,
-            history_max: HISTORY_MAX as u32,
+            history_messages_max: HISTORY_MESSAGES_MAX as u32,
             participants_may_change_subject: false,
             members_may_invite: false,
             private_message_min_role: Role::Visitor,
-            slow_mode_s: 0,
+            slow_mode_seconds: 0,
             occupants_max: 0,
             broadcast_roles: ROLES.to_vec(),
             member_list_roles: vec![Role::Moderator],
@@ -91,9 +91,9 @@ impl Default for RoomConfig {
 const ROLES: [Role; 3] = [Role::Moderator, Role::Participant, Role::Visitor];
 
 /// The type of a form field, and an accessor for its setting.
-enum Accessor {
+enum FieldAccessor {
     Text(fn(&mut RoomConfig) -> &mut String),
-    Private(fn(&mut RoomConfig) -> &mut String),
+    PrivateText(fn(&mut RoomConfig) -> &mut String),
     Flag(fn(&mut RoomConfig) -> &mut bool),
     Roles(fn(&mut RoomConfig) -> &mut Vec<Role>),
     /// A choice between `anyone` and `moderators`.
@@ -104,7 +104,7 @@ enum Accessor {
     Limit(fn(&mut RoomConfig) -> &mut u32),
     Count(fn(&mut RoomConfig) -> &mut u32),
 }
-use Accessor::{AnyoneOrModerators, Count, Flag, Limit, MinimumRole, Private, Roles, Text};
+use FieldAccessor::{AnyoneOrModerators, Count, Flag, Limit, MinimumRole, PrivateText, Roles, Text};
 
 const PASSWORD_PROTECTED_FIELD: &str = "muc#roomconfig_passwordprotectedroom";
 const PASSWORD_FIELD: &str = "muc#roomconfig_roomsecret";
@@ -112,25 +112,25 @@ const LOGGING_FIELD: &str = "muc#roomconfig_enablelogging";
 const ARCHIVING_FIELD: &str = "muc#roomconfig_enablearchiving";
 
 #[rustfmt::skip]
-const FIELDS: &[(&str, &str, Accessor)] = &[
+const FIELDS: &[(&str, &str, FieldAccessor)] = &[
     ("muc#roomconfig_roomname",              "Room name",                              Text(|it| &mut it.name)),
     ("muc#roomconfig_roomdesc",              "Description",                              Text(|it| &mut it.description)),
     ("muc#roomconfig_lang",                  "Language",                       Text(|it| &mut it.language)),
-    ("muc#roomconfig_pubsub",                "Associated pubsub node",      Text(|it| &mut it.pubsub)),
+    ("muc#roomconfig_pubsub",                "Associated pubsub node",      Text(|it| &mut it.pubsub_node_uri)),
     ("muc#roomconfig_publicroom",            "List the room publicly",                        Flag(|it| &mut it.is_public)),
     ("muc#roomconfig_persistentroom",        "Keep the room when it is empty",            Flag(|it| &mut it.is_persistent)),
     ("muc#roomconfig_membersonly",           "Only members can join",                        Flag(|it| &mut it.is_members_only)),
     ("muc#roomconfig_moderatedroom",         "Only occupants with voice can speak (moderated)",     Flag(|it| &mut it.is_moderated)),
     ("muc#roomconfig_whois",                 "Who can see real addresses",                       AnyoneOrModerators(|it| &mut it.is_non_anonymous)),
     (PASSWORD_PROTECTED_FIELD,                        "Require a password",                 Flag(|it| &mut it.has_password)),
-    (PASSWORD_FIELD,                         "The password",                                  Private(|it| &mut it.secret)),
+    (PASSWORD_FIELD,                         "Password",                                      PrivateText(|it| &mut it.secret)),
     (LOGGING_FIELD,                          "Tell occupants that the room is logged",      Flag(|it| &mut it.is_logged)),
     (ARCHIVING_FIELD,                        "Archive messages",                             Flag(|it| &mut it.is_archived)),
-    ("muc#maxhistoryfetch",                  "Maximum number of history messages for joining users", Count(|it| &mut it.history_max)),
+    ("muc#maxhistoryfetch",                  "Maximum number of history messages for joining users", Count(|it| &mut it.history_messages_max)),
     ("muc#roomconfig_changesubject",         "Participants may change the subject",           Flag(|it| &mut it.participants_may_change_subject)),
     ("muc#roomconfig_allowinvites",          "Members can invite others to a members-only room", Flag(|it| &mut it.members_may_invite)),
     ("muc#roomconfig_allowpm",               "Who may send private messages",                 MinimumRole(|it| &mut it.private_message_min_role)),
-    ("muc#roomconfig_slow_mode_duration",    "Seconds between two messages of one user (slow mode)",     Count(|it| &mut it.slow_mode_s)),
+    ("muc#roomconfig_slow_mode_duration",    "Seconds between two messages of one user (slow mode)",     Count(|it| &mut it.slow_mode_seconds)),
     ("muc#roomconfig_maxusers",              "Maximum number of occupants",               Limit(|it| &mut it.occupants_max)),
     ("muc#roomconfig_presencebroadcast",     "Roles whose presence is broadcast",                Roles(|it| &mut it.broadcast_roles)),
     ("muc#roomconfig_getmemberlist",         "Roles that can read the member list",              Roles(|it| &mut it.member_list_roles)),
@@ -166,7 +166,9 @@ impl RoomConfig {
             // XEP-0004 §3.2: a field may have no value, or an empty one.
             let values: Vec<_> = field.values.iter().filter(|value| !value.is_empty()).cloned().collect();
             if !values.is_empty() || accessor.may_be_empty() {
-                accessor.write(&mut config, &values).ok_or_else(|| refused(format!("invalid value for {name}")))?;
+                accessor
+                    .write(&mut config, &values)
+                    .ok_or_else(|| refused(format!("The value of {name} is invalid.")))?;
                 submitted.push(*name);
             }
         }
@@ -192,16 +194,16 @@ impl RoomConfig {
     }
 }
 
-impl Accessor {
+impl FieldAccessor {
     /// Whether an empty value clears this field. For other field types, an empty value leaves the setting unchanged.
     fn may_be_empty(&self) -> bool {
-        matches!(self, Text(_) | Private(_) | Roles(_) | Limit(_))
+        matches!(self, Text(_) | PrivateText(_) | Roles(_) | Limit(_))
     }
 
     fn kind(&self) -> FieldKind {
         match self {
             Text(_) | Count(_) => FieldKind::TextSingle,
-            Private(_) => FieldKind::TextPrivate,
+            PrivateText(_) => FieldKind::TextPrivate,
             Flag(_) => FieldKind::Boolean,
             Roles(_) => FieldKind::ListMulti,
             AnyoneOrModerators(_) | MinimumRole(_) | Limit(_) => FieldKind::ListSingle,
@@ -213,10 +215,11 @@ impl Accessor {
         let options = |values: &[&str]| {
             let others = current.iter().map(String::as_str).filter(|value| !values.contains(value));
             let all = values.iter().copied().chain(others);
-            all.map(|value| FieldOption { label: None, value: value.into() }).collect::<Vec<_>>()
+            let label = |value| (matches!(self, Limit(_)) && value == "none").then(|| "Service limit".into());
+            all.map(|value| FieldOption { label: label(value), value: value.into() }).collect::<Vec<_>>()
         };
         match self {
-            Text(_) | Private(_) | Flag(_) | Count(_) => Vec::new(),
+            Text(_) | PrivateText(_) | Flag(_) | Count(_) => Vec::new(),
             Roles(_) => options(&ROLES.map(Role::name)),
             AnyoneOrModerators(_) => options(&["moderators", "anyone"]),
             MinimumRole(_) => options(&MINIMUM_ROLES.map(|(name, _)| name)),
@@ -226,7 +229,7 @@ impl Accessor {
 
     fn read(&self, config: &mut RoomConfig) -> Vec<String> {
         match self {
-            Text(text) | Private(text) => vec![text(config).clone()],
+            Text(text) | PrivateText(text) => vec![text(config).clone()],
             Flag(flag) => vec![if *flag(config) { "1" } else { "0" }.into()],
             Roles(roles) => roles(config).iter().map(|role| role.name().to_owned()).collect(),
             AnyoneOrModerators(anyone) => vec![if *anyone(config) { "anyone" } else { "moderators" }.into()],
@@ -246,8 +249,8 @@ impl Accessor {
     fn write(&self, config: &mut RoomConfig, values: &[String]) -> Option<()> {
         let value = values.first().map(String::as_str).unwrap_or_default();
         match self {
-            Text(text) | Private(text) if value.len() <= TEXT_BYTES_MAX => *text(config) = value.to_owned(),
-            Text(_) | Private(_) => return None,
+            Text(text) | PrivateText(text) if value.len() <= TEXT_BYTES_MAX => *text(config) = value.to_owned(),
+            Text(_) | PrivateText(_) => return None,
             Flag(flag) => {
                 *flag(config) = match value {
                     "1" | "true" => true,
@@ -304,7 +307,7 @@ mod tests {
             has_password: true,
             secret: "cauldronburn".into(),
             private_message_min_role: Role::None,
-            slow_mode_s: 20,
+            slow_mode_seconds: 20,
             occupants_max: 7,
             broadcast_roles: vec![Role::Moderator],
             ..RoomConfig::default()

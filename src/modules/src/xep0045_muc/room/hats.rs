@@ -43,13 +43,13 @@ const COMMANDS: [(&str, &str); 6] = [
     ("destroy", "Delete a hat"),
     ("assign", "Assign a hat to a user"),
     ("unassign", "Remove a hat from a user"),
-    ("list", "Hats"),
+    ("list", "List hats"),
     ("list-assigned", "List the assigned hats"),
 ];
 
 impl Room {
     /// The commands as disco items (XEP-0050 §3.1). Empty unless `requester` is an owner.
-    pub(in super::super) fn commands(&self, requester: &Jid) -> Vec<Item> {
+    pub(in super::super) fn hat_command_items(&self, requester: &Jid) -> Vec<Item> {
         let item = |(node, name): &(&str, &str)| Item {
             jid: self.jid.clone().into(),
             node: Some([ns::HATS_COMMANDS, ":", node].concat()),
@@ -76,21 +76,21 @@ impl Room {
         if command.action == Some(Action::Cancel) {
             return Ok((command.answer(Status::Canceled, None), effects));
         }
-        if let Some(table) = self.list_form(name) {
+        if let Some(table) = self.hat_list_form(name) {
             return Ok((command.answer(Status::Completed, Some(table)), effects));
         }
         let Some(form) = command.form.as_ref().filter(|form| form.kind == FormKind::Submit) else {
-            return Ok((command.answer(Status::Executing, Some(self.input_form(name))), effects));
+            return Ok((command.answer(Status::Executing, Some(self.hat_input_form(name))), effects));
         };
         match name {
             "create" => self.create_hat(form, &mut effects)?,
-            _ => self.change_assignment(name, form, &mut effects)?,
+            _ => self.change_hat_assignment(name, form, &mut effects)?,
         }
         Ok((command.answer(Status::Completed, None), effects))
     }
 
     /// The result form of the commands that take no input.
-    fn list_form(&self, name: &str) -> Option<Form> {
+    fn hat_list_form(&self, name: &str) -> Option<Form> {
         let hat = |uri: &str| {
             let Hat { title, hue } = self.hats.get(uri).cloned().unwrap_or_default();
             let hue = hue.map(|hue| Field::new(HUE_FIELD, [hue]));
@@ -110,7 +110,7 @@ impl Room {
         Some(Form { items, ..Form::of_type(FormKind::Result, ns::HATS_COMMANDS) })
     }
 
-    fn input_form(&self, name: &str) -> Form {
+    fn hat_input_form(&self, name: &str) -> Form {
         let field = |name: &str, kind, label: &str, required| Field {
             kind: Some(kind),
             label: Some(label.into()),
@@ -149,7 +149,7 @@ impl Room {
     }
 
     /// Executes `assign`, `unassign` or `destroy`.
-    fn change_assignment(&mut self, name: &str, form: &Form, effects: &mut Effects) -> Result<(), StanzaError> {
+    fn change_hat_assignment(&mut self, name: &str, form: &Form, effects: &mut Effects) -> Result<(), StanzaError> {
         let uri = form
             .value(URI_FIELD)
             .or(form.value(URI_FIELD_ALIAS))

@@ -13,12 +13,12 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, ns};
 use super::messages::sets_subject;
 
 /// The maximum number of messages that a room keeps in memory (P7). Older messages are available from the archive.
-pub(in super::super) const HISTORY_MAX: usize = 100;
+pub(in super::super) const HISTORY_MESSAGES_MAX: usize = 100;
 /// How long a message may be in flight to the occupants, in milliseconds. It is much longer than the sender waits for delivery.
 const IN_FLIGHT_WINDOW_MS: u64 = 30_000;
 /// The cap on a gap between two messages when computing their age, in milliseconds. Without it, a clock jump would make recent messages
 /// look old.
-const COUNTED_GAP_MS_MAX: u64 = 5_000;
+const MESSAGE_GAP_CAP_MS: u64 = 5_000;
 /// The number of messages for a user who sends no history request.
 const DEFAULT_STANZA_COUNT: usize = 20;
 
@@ -31,11 +31,11 @@ pub(super) struct History(VecDeque<(Timestamp, Arc<Envelope>)>);
 
 impl History {
     pub(super) fn push(&mut self, message: Arc<Envelope>, at: Timestamp) {
-        let mut bytes: usize = self.0.iter().map(|(_, it)| it.size()).sum::<usize>() + message.size();
-        while (self.0.len() == HISTORY_MAX || bytes > HISTORY_BYTES_MAX)
+        let mut bytes: usize = self.0.iter().map(|(_, it)| it.content_size()).sum::<usize>() + message.content_size();
+        while (self.0.len() == HISTORY_MESSAGES_MAX || bytes > HISTORY_BYTES_MAX)
             && let Some((_, oldest)) = self.0.pop_front()
         {
-            bytes -= oldest.size();
+            bytes -= oldest.content_size();
         }
         self.0.push_back((at, message));
     }
@@ -53,14 +53,14 @@ impl History {
     }
 
     /// The archive id of the newest message for which `is_wanted` holds.
-    pub(super) fn newest_archived(&self, is_wanted: impl Fn(&Envelope) -> bool) -> Option<StoredId> {
+    pub(super) fn newest_archived_id(&self, is_wanted: impl Fn(&Envelope) -> bool) -> Option<StoredId> {
         self.0.iter().rev().find(|(_, it)| it.stored_id() > 0 && is_wanted(it)).map(|(_, it)| StoredId(it.stored_id()))
     }
 
     /// The archived messages that may not have reached every occupant yet, oldest first.
     pub(super) fn in_flight_messages(&self) -> impl Iterator<Item = &Envelope> {
         let times = || self.0.iter().rev().map(|(at, _)| at.0);
-        let gaps = times().zip(times().skip(1)).map(|(later, at)| later.saturating_sub(at).min(COUNTED_GAP_MS_MAX));
+        let gaps = times().zip(times().skip(1)).map(|(later, at)| later.saturating_sub(at).min(MESSAGE_GAP_CAP_MS));
         let ages = gaps.scan(0, |age, gap| {
             *age += gap;
             Some(*age)
@@ -73,7 +73,8 @@ impl History {
     /// At most `limit` messages that match `request`, oldest first, each stamped with its original time.
     pub(super) fn select(&self, request: &HistoryRequest, limit: u32, room: &BareJid, now: Timestamp) -> Vec<Envelope> {
         // §7.2.14: a client that gives a time wants all messages since then.
-        let default_count = if *request == HistoryRequest::default() { DEFAULT_STANZA_COUNT } else { HISTORY_MAX };
+        let default_count =
+            if *request == HistoryRequest::default() { DEFAULT_STANZA_COUNT } else { HISTORY_MESSAGES_MAX };
         let limit = request.max_stanzas.map_or(default_count, |wanted| wanted as usize).min(limit as usize);
         let age = request.seconds.map(|seconds| now.0.saturating_sub(seconds.saturating_mul(1_000)));
         let since = request.since.map(|since| u64::try_from(since.0).unwrap_or(0));

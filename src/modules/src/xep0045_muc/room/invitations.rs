@@ -29,7 +29,7 @@ impl Room {
         let from = stanza.from.as_ref().ok_or(Condition::BadRequest)?;
         self.rate_limiter.check_request(&from.to_bare(), now)?;
         let element = stanza.to_element().map_err(|_| Condition::BadRequest)?;
-        if let Some(user) = User::of(&element) {
+        if let Some(user) = User::from_stanza(&element) {
             if !user.invitations.is_empty() {
                 return self.invite(stanza, &user.invitations);
             }
@@ -112,7 +112,7 @@ impl Room {
         let user = User { invitations: vec![invitation], password, ..User::default() };
         let mut message = self.message_from_room(MessageType::Normal, &user);
         message.append(&direct);
-        message.flags.set(Flags::CONTENT);
+        message.flags.set(Flags::VISIBLE_CONTENT);
         message
     }
 
@@ -125,14 +125,14 @@ impl Room {
         };
         let may_answer = self.affiliation(from) > Affiliation::Outcast;
         let inviters = self.occupants().filter(is_inviter).filter(|_| may_answer);
-        let to: Vec<Jid> = inviters.flat_map(Occupant::addresses).collect();
+        let to: Vec<Jid> = inviters.flat_map(Occupant::session_jids).collect();
         if to.is_empty() {
             return Ok(Effects::default());
         }
         let decline = Invitation { to: None, from: Some(from.to_bare().into()), ..decline.clone() };
         let user = User { decline: Some(decline), ..User::default() };
         let stanza = Envelope { id: stanza.id.clone(), ..self.message_from_room(MessageType::Normal, &user) }.into();
-        Ok(Effects { send: vec![Outgoing { stanza, to }], ..Effects::default() })
+        Ok(Effects { outgoing_stanzas: vec![Outgoing { stanza, to }], ..Effects::default() })
     }
 
     /// §7.13: forwards a voice request to the moderators.
@@ -150,8 +150,8 @@ impl Room {
         let mut message = Envelope::new(StanzaType::Message(MessageType::Normal)).with_from(self.jid.clone());
         message.append(&form.to_element());
         let moderators = self.occupants().filter(|it| has_privilege(it.role, Privilege::Moderate));
-        let to = moderators.flat_map(Occupant::addresses).collect();
-        Ok(Effects { send: vec![Outgoing { stanza: message.into(), to }], ..Effects::default() })
+        let to = moderators.flat_map(Occupant::session_jids).collect();
+        Ok(Effects { outgoing_stanzas: vec![Outgoing { stanza: message.into(), to }], ..Effects::default() })
     }
 
     /// §7.13, §8.6: handles a moderator's answer to a voice request.

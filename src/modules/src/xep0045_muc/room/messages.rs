@@ -23,9 +23,9 @@ pub(in super::super) struct AcceptedMessage {
     /// The message as the room broadcasts it.
     pub(in super::super) message: Envelope,
     /// The message as the archive stores it.
-    pub(in super::super) archived: Envelope,
+    pub(in super::super) archive_copy: Envelope,
     /// The recipients: all sessions in the room.
-    pub(in super::super) to: Vec<Jid>,
+    pub(in super::super) recipients: Vec<Jid>,
     /// Whether the message is added to the history, and to the archive if the room has one.
     pub(in super::super) is_stored: bool,
 }
@@ -59,10 +59,11 @@ impl Room {
             self.subject = Some(with_delay(&message, &self.jid, now));
             self.store_subject(&mut effects);
         }
-        let is_stored = [Flags::BODY, Flags::SUBJECT, Flags::CONTENT].into_iter().any(|flag| stanza.flags.has(flag));
+        let is_stored =
+            [Flags::BODY, Flags::SUBJECT, Flags::VISIBLE_CONTENT].into_iter().any(|flag| stanza.flags.has(flag));
         let is_stored = is_stored && !stanza.flags.has(Flags::NO_STORE) && !stanza.flags.has(Flags::NO_PERMANENT_STORE);
-        let archived = self.with_sender_real_jid(&message, &sender);
-        Ok((AcceptedMessage { message, archived, to: self.all_sessions(), is_stored }, effects))
+        let archive_copy = self.with_sender_real_jid(&message, &sender);
+        Ok((AcceptedMessage { message, archive_copy, recipients: self.all_sessions(), is_stored }, effects))
     }
 
     /// Sets the subject for an administrator. The subject message comes from the room's own JID.
@@ -76,7 +77,7 @@ impl Room {
         let (message, mut effects) = (message.with_from(self.jid.clone()), Effects::default());
         self.subject = Some(with_delay(&message, &self.jid, now));
         self.store_subject(&mut effects);
-        effects.send.push(Outgoing { stanza: message.into(), to: self.all_sessions() });
+        effects.outgoing_stanzas.push(Outgoing { stanza: message.into(), to: self.all_sessions() });
         Ok(effects)
     }
 
@@ -102,11 +103,11 @@ impl Room {
 
     /// Applies the rate limits (T38) and slow mode. Administrators are exempt from slow mode (XEP-0500 §5).
     fn check_rate_limits(&mut self, sender: &Occupant, stanza: &Envelope, now: Timestamp) -> Result<(), StanzaError> {
-        self.rate_limiter.check_size(&sender.jid, stanza.size(), now)?;
+        self.rate_limiter.check_size(&sender.jid, stanza.content_size(), now)?;
         self.rate_limiter.check_message(&sender.jid, now)?;
-        let slow_mode_applies = self.config.slow_mode_s > 0 && stanza.flags.has(Flags::BODY);
+        let slow_mode_applies = self.config.slow_mode_seconds > 0 && stanza.flags.has(Flags::BODY);
         if slow_mode_applies && self.affiliation(&sender.jid.clone().into()) < Affiliation::Admin {
-            self.rate_limiter.check_slow_mode(&sender.jid, self.config.slow_mode_s, now)?;
+            self.rate_limiter.check_slow_mode(&sender.jid, self.config.slow_mode_seconds, now)?;
         }
         Ok(())
     }
@@ -117,7 +118,7 @@ impl Room {
         if !participant_may_change && !has_privilege(sender.role, Privilege::ChangeSubject) {
             return Err(Condition::Forbidden.into());
         }
-        if stanza.size() > SUBJECT_BYTES_MAX {
+        if stanza.content_size() > SUBJECT_BYTES_MAX {
             let text = format!("The subject is longer than {SUBJECT_BYTES_MAX} bytes.");
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
@@ -138,7 +139,7 @@ impl Room {
         unique_id: impl FnOnce() -> String,
     ) -> Result<Effects, StanzaError> {
         let account = self.sending_occupant(stanza)?.jid.clone();
-        self.rate_limiter.check_size(&account, stanza.size(), now)?;
+        self.rate_limiter.check_size(&account, stanza.content_size(), now)?;
         self.rate_limiter.check_private_message(&account, now)?;
         let sender = self.sending_occupant(stanza)?;
         if stanza.kind == StanzaType::Message(MessageType::Groupchat) {
@@ -154,12 +155,13 @@ impl Room {
         message.flags.set(Flags::MUC_USER);
         // Each device gets a copy. The recipient's archive recognises them as one message by their origin id.
         if recipient.sessions.len() > 1 && !message.flags.has(Flags::ORIGIN_ID) {
-            let id = format!("{:032x}", digest128(&[b"origin", self.secret.as_bytes(), unique_id().as_bytes()]));
+            let id =
+                format!("{:032x}", digest128(&[b"origin", self.occupant_id_secret.as_bytes(), unique_id().as_bytes()]));
             message.append(&OriginId { id }.to_element());
             message.flags.set(Flags::ORIGIN_ID);
         }
-        let outgoing = Outgoing { stanza: message.into(), to: recipient.addresses().collect() };
-        Ok(Effects { send: vec![outgoing], ..Effects::default() })
+        let outgoing = Outgoing { stanza: message.into(), to: recipient.session_jids().collect() };
+        Ok(Effects { outgoing_stanzas: vec![outgoing], ..Effects::default() })
     }
 
     /// Drops an account's messages from the history in memory, and the subject if the account has set it.
@@ -169,7 +171,9 @@ impl Room {
             |message: &Envelope| message.to_element().is_ok_and(|it| super::stored::is_from_occupant(&it, &id));
         self.history.erase(is_from_account);
         if self.subject.take_if(|subject| is_from_account(subject)).is_some() {
-            effects.write.push(vesta_engine::store::Change::DataRemove { key: super::records::SUBJECT_KEY.into() });
+            effects
+                .store_changes
+                .push(vesta_engine::store::Change::DataRemove { key: super::records::SUBJECT_KEY.into() });
         }
         effects
     }

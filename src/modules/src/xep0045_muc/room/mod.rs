@@ -52,7 +52,7 @@ use super::Limits;
 
 pub(crate) use config::RoomConfig;
 use hats::Hat;
-pub(super) use history::HISTORY_MAX;
+pub(super) use history::HISTORY_MESSAGES_MAX;
 use history::History;
 pub(super) use moderation::{
     FASTENING_NAMESPACE, LEGACY_MODERATION_NAMESPACE, Retraction, TOMBSTONE_FEATURE, find_corrections,
@@ -61,10 +61,10 @@ pub(super) use owner::OWNERS_FIELD;
 pub(super) use presence::{JoinRequest, broadcast_payload, leave_confirmation, not_in_room_presence};
 use rate_limits::RateLimiter;
 pub(super) use records::{
-    AFFILIATION_KEY_PREFIX, DIRECTORY_KEY, Listing, ROOM_KEY, VCARD_KEY, affiliation_key, avatar_hashes, creator_key,
-    is_ban,
+    AFFILIATION_KEY_PREFIX, DIRECTORY_KEY, DirectoryEntry, ROOM_KEY, VCARD_KEY, affiliation_key, avatar_hashes,
+    creator_key, is_ban,
 };
-use versions::ListVersion;
+use versions::AffiliationsVersion;
 
 /// The state of one room.
 #[derive(Debug)]
@@ -76,22 +76,22 @@ pub(super) struct Room {
     /// The user who created the room by joining it.
     creator: Option<BareJid>,
     /// The secret that makes occupant ids specific to this room (XEP-0421).
-    secret: String,
+    occupant_id_secret: String,
     /// The cluster generation. A temporary room is discarded when the generation changes.
-    generation: u64,
+    cluster_generation: u64,
     administrators: Arc<[BareJid]>,
     archive_ids: ArchiveIds,
     /// The id of the newest archived message; never 0. It is passed to joining sessions, so that each later message has a known
     /// predecessor.
     newest_archive_id: u64,
     affiliates: BTreeMap<BareJid, Affiliate>,
-    list_version: ListVersion,
+    affiliations_version: AffiliationsVersion,
     /// The room's hats, by URI.
     hats: BTreeMap<String, Hat>,
     /// The occupants, by nick.
     occupants: BTreeMap<String, Occupant>,
     /// The nick of each joined session.
-    nicks: HashMap<Jid, String>,
+    nicks_by_session: HashMap<Jid, String>,
     subject: Option<Envelope>,
     history: History,
     rate_limiter: RateLimiter,
@@ -100,14 +100,14 @@ pub(super) struct Room {
     /// Nicks that were omitted from a joining user's occupant list because of `occupant_list_max`.
     omitted_nicks: BTreeSet<String>,
     /// The hashes of the avatars in the room's vCard (XEP-0486).
-    pub(super) avatars: Vec<String>,
+    pub(super) avatar_hashes: Vec<String>,
 }
 
 /// The settings that a room receives from its service.
 #[derive(Clone, Debug)]
 pub(super) struct RoomEnvironment {
     /// The cluster generation.
-    pub(super) generation: u64,
+    pub(super) cluster_generation: u64,
     /// The service administrators, who own every room.
     pub(super) administrators: Arc<[BareJid]>,
     /// The rate and size limits.
@@ -140,7 +140,7 @@ pub(super) struct Occupant {
     /// The occupant id, which is stable across nick changes (XEP-0421).
     id: String,
     /// Whether this occupant's presence was broadcast. A large room does not broadcast every occupant's.
-    is_announced: bool,
+    is_presence_broadcast: bool,
     /// Never empty. The session whose presence was broadcast most recently comes last.
     sessions: Vec<OccupantSession>,
 }
@@ -157,14 +157,14 @@ struct OccupantSession {
 #[derive(Debug, Default)]
 pub(super) struct Effects {
     /// First, these changes are written durably.
-    pub(super) write: Vec<Change>,
+    pub(super) store_changes: Vec<Change>,
     /// Second, the shard replicates these records, so that no occupant is announced before its record is committed.
-    pub(super) put_records: Vec<RecordChange>,
+    pub(super) records_to_put: Vec<RecordChange>,
     /// Third, these stanzas are sent.
-    pub(super) send: Vec<Outgoing>,
+    pub(super) outgoing_stanzas: Vec<Outgoing>,
     /// Last, the shard replicates these removals. If the leader dies first, the request is retried at the next leader, which sends the
     /// stanzas again.
-    pub(super) remove_records: Vec<RecordChange>,
+    pub(super) records_to_remove: Vec<RecordChange>,
     /// Whether the room is deleted afterwards: it was destroyed, or it is temporary and its last occupant has left.
     pub(super) destroys_room: bool,
 }
@@ -172,17 +172,17 @@ pub(super) struct Effects {
 impl Effects {
     /// Appends the effects of the next operation.
     fn merge(mut self, next: Self) -> Self {
-        let Self { write, put_records, send, remove_records, destroys_room } = next;
-        self.write.extend(write);
-        self.put_records.extend(put_records);
-        self.send.extend(send);
-        self.remove_records.extend(remove_records);
+        let Self { store_changes, records_to_put, outgoing_stanzas, records_to_remove, destroys_room } = next;
+        self.store_changes.extend(store_changes);
+        self.records_to_put.extend(records_to_put);
+        self.outgoing_stanzas.extend(outgoing_stanzas);
+        self.records_to_remove.extend(records_to_remove);
         self.destroys_room |= destroys_room;
         self
     }
 
     fn send_to(&mut self, to: &Jid, stanza: Envelope) {
-        self.send.push(Outgoing::to(to.clone(), stanza));
+        self.outgoing_stanzas.push(Outgoing::to(to.clone(), stanza));
     }
 }
 
@@ -197,7 +197,7 @@ impl Occupant {
         self.sessions.iter().map(|session| &session.jid)
     }
 
-    fn addresses(&self) -> impl Iterator<Item = Jid> + '_ {
+    fn session_jids(&self) -> impl Iterator<Item = Jid> + '_ {
         self.sessions.iter().map(|session| session.jid.clone())
     }
 
@@ -219,33 +219,33 @@ impl Room {
         let affiliates = owner.map(|owner| (owner.clone(), affiliate())).into_iter().collect();
         let empty = Self::empty(jid, RoomConfig::default(), secret, environment);
         let mut room = Self { affiliates, is_locked: true, creator: owner.cloned(), ..empty };
-        room.compute_list_version();
+        room.compute_affiliations_version();
         room
     }
 
-    fn empty(jid: BareJid, config: RoomConfig, secret: String, environment: RoomEnvironment) -> Self {
+    fn empty(jid: BareJid, config: RoomConfig, occupant_id_secret: String, environment: RoomEnvironment) -> Self {
         let rate_limiter = RateLimiter::new(jid.clone(), environment.limits);
         Self {
             jid,
             config,
             is_locked: false,
             creator: None,
-            secret,
-            generation: environment.generation,
+            occupant_id_secret,
+            cluster_generation: environment.cluster_generation,
             administrators: environment.administrators,
             archive_ids: environment.archive_ids,
             newest_archive_id: 1,
             affiliates: BTreeMap::new(),
-            list_version: ListVersion::default(),
+            affiliations_version: AffiliationsVersion::default(),
             hats: BTreeMap::new(),
             occupants: BTreeMap::new(),
-            nicks: HashMap::default(),
+            nicks_by_session: HashMap::default(),
             subject: None,
             history: History::default(),
             rate_limiter,
             occupant_list_max: environment.limits.occupant_list_max as usize,
             omitted_nicks: BTreeSet::new(),
-            avatars: Vec::new(),
+            avatar_hashes: Vec::new(),
         }
     }
 
@@ -276,7 +276,7 @@ impl Room {
 
     /// The occupant that a session belongs to.
     pub(super) fn occupant(&self, session: &Jid) -> Option<&Occupant> {
-        self.occupants.get(self.nicks.get(session)?)
+        self.occupants.get(self.nicks_by_session.get(session)?)
     }
 
     /// The occupant with this nick.
@@ -326,11 +326,11 @@ impl Room {
 
     /// All sessions in the room.
     pub(super) fn all_sessions(&self) -> Vec<Jid> {
-        self.occupants().flat_map(Occupant::addresses).collect()
+        self.occupants().flat_map(Occupant::session_jids).collect()
     }
 
     fn occupant_id(&self, account: &BareJid) -> String {
-        stored::occupant_id_of(&self.secret, account)
+        stored::occupant_id_of(&self.occupant_id_secret, account)
     }
 
     /// Whether the room is empty and temporary.

@@ -25,13 +25,13 @@ pub(in super::super) const TOMBSTONE_FEATURE: &str = "urn:xmpp:message-retract:1
 #[derive(Debug)]
 pub(in super::super) struct Retraction {
     /// The message's archive id.
-    pub(in super::super) message: StoredId,
+    pub(in super::super) archive_id: StoredId,
     /// The id of the message that announces the retraction.
     id: String,
     /// The occupant id that the message's author must have. `None` allows any author.
     author: Option<String>,
     /// The `<moderated/>` element, if a moderator retracts the message.
-    moderated: Option<Element>,
+    moderated_element: Option<Element>,
     /// The human-readable reason.
     reason: Option<String>,
 }
@@ -60,17 +60,17 @@ impl Room {
         let id = request.attribute("id").ok_or(Condition::BadRequest)?;
         let moderated = Element::new(ns::MODERATION, "moderated").with("by", moderator.address.as_str());
         Ok(Retraction {
-            message: self.archive_ids.parse(&self.jid, id).ok_or(Condition::ItemNotFound)?,
+            archive_id: self.archive_ids.parse(&self.jid, id).ok_or(Condition::ItemNotFound)?,
             id: announcement_id,
             author: None,
-            moderated: Some(moderated.with_child(occupant_id(&moderator.id))),
+            moderated_element: Some(moderated.with_child(occupant_id(&moderator.id))),
             reason: moderate.child(moderate.namespace(), "reason").map(Element::text),
         })
     }
 
     /// Parses an occupant's message as a retraction, if it is one (XEP-0424 §3).
     pub(in super::super) fn parse_retraction(&self, stanza: &Envelope) -> Option<Retraction> {
-        let element = stanza.flags.has(Flags::CONTENT).then(|| stanza.to_element().ok())??;
+        let element = stanza.flags.has(Flags::VISIBLE_CONTENT).then(|| stanza.to_element().ok())??;
         let legacy_form = || {
             element
                 .child(FASTENING_NAMESPACE, "apply-to")
@@ -79,11 +79,11 @@ impl Room {
         let target = element.child(ns::RETRACTION, "retract").or_else(legacy_form)?.attribute("id")?;
         let author = self.occupant(stanza.from.as_ref()?)?.id.clone();
         // Up to version 0.3, XEP-0424 names the message by its origin id.
-        let is_target = |it: &Element| author_of(it) == Some(&author) && sender_ids(it).any(|id| id == target);
-        let recent = || self.history.newest_archived(|it| it.to_element().is_ok_and(|it| is_target(&it)));
-        let message = legacy_form().and_then(|_| recent()).or_else(|| self.archive_ids.parse(&self.jid, target))?;
+        let is_target = |it: &Element| author_of(it) == Some(&author) && sender_assigned_ids(it).any(|id| id == target);
+        let recent = || self.history.newest_archived_id(|it| it.to_element().is_ok_and(|it| is_target(&it)));
+        let archive_id = legacy_form().and_then(|_| recent()).or_else(|| self.archive_ids.parse(&self.jid, target))?;
         let id = stanza.id.as_deref().unwrap_or(target).into();
-        Some(Retraction { message, id, author: Some(author), moderated: None, reason: None })
+        Some(Retraction { archive_id, id, author: Some(author), moderated_element: None, reason: None })
     }
 
     /// Returns the tombstone that replaces a message in the archive, or `None` if this retraction may not retract the message.
@@ -108,19 +108,19 @@ fn author_of(message: &Element) -> Option<&str> {
 }
 
 /// The ids that the sender gave a message: its `id` attribute and its origin id.
-fn sender_ids(message: &Element) -> impl Iterator<Item = &str> {
+fn sender_assigned_ids(message: &Element) -> impl Iterator<Item = &str> {
     [Some(message), message.child(ns::STANZA_ID, "origin-id")].into_iter().filter_map(|it| it?.attribute("id"))
 }
 
 /// Returns the messages in `later` that correct `original` (XEP-0308), directly or through another correction.
 pub(in super::super) fn find_corrections(original: &StoredMessage, later: Vec<StoredMessage>) -> Vec<StoredMessage> {
     let Ok(original) = Element::parse(&original.stanza) else { return Vec::new() };
-    let mut ids: Vec<String> = sender_ids(&original).map(str::to_owned).collect();
+    let mut ids: Vec<String> = sender_assigned_ids(&original).map(str::to_owned).collect();
     let is_correction = |message: &StoredMessage| {
         let Ok(message) = Element::parse(&message.stanza) else { return false };
         let target = message.child(ns::CORRECTION, "replace").and_then(|it| it.attribute("id"));
         let corrects = author_of(&message) == author_of(&original) && ids.iter().any(|id| Some(id.as_str()) == target);
-        ids.extend(sender_ids(&message).filter(|_| corrects).map(str::to_owned));
+        ids.extend(sender_assigned_ids(&message).filter(|_| corrects).map(str::to_owned));
         corrects
     };
     later.into_iter().filter(is_correction).collect()
@@ -129,15 +129,15 @@ pub(in super::super) fn find_corrections(original: &StoredMessage, later: Vec<St
 impl Retraction {
     /// The announcement for all occupants. It comes from the room's JID, the only sender allowed to announce it (XEP-0425 §6).
     pub(in super::super) fn announcement(&self, room: &Room) -> Envelope {
-        let target = room.archive_ids.format(&room.jid, self.message);
+        let target = room.archive_ids.format(&room.jid, self.archive_id);
         let mut retract = Element::new(ns::RETRACTION, "retract").with("id", &target);
         self.add_moderation_details(&mut retract);
         let mut message = Envelope::new(StanzaType::Message(MessageType::Groupchat)).with_from(room.jid.clone());
         message.id = Some(self.id.as_str().into());
         message.append(&retract);
-        let legacy_form = self.legacy_moderated(Element::new(LEGACY_RETRACTION_NAMESPACE, "retract"));
+        let legacy_form = self.legacy_moderated_element(Element::new(LEGACY_RETRACTION_NAMESPACE, "retract"));
         message.append(&Element::new(FASTENING_NAMESPACE, "apply-to").with("id", target).with_children(legacy_form));
-        message.flags.set(Flags::CONTENT);
+        message.flags.set(Flags::VISIBLE_CONTENT);
         message
     }
 
@@ -153,13 +153,13 @@ impl Retraction {
         let mut retracted = Element::new(ns::RETRACTION, "retracted").with("id", &self.id).with("stamp", &stamp);
         self.add_moderation_details(&mut retracted);
         let legacy_form =
-            self.legacy_moderated(Element::new(LEGACY_RETRACTION_NAMESPACE, "retracted").with("stamp", stamp));
+            self.legacy_moderated_element(Element::new(LEGACY_RETRACTION_NAMESPACE, "retracted").with("stamp", stamp));
         Some(original.without_content().with_children(author.cloned()).with_child(retracted).with_children(legacy_form))
     }
 
     /// The `<moderated/>` element in the format of XEP-0425 version 0.2. `None` if the author retracts the message.
-    fn legacy_moderated(&self, action: Element) -> Option<Element> {
-        let moderated = self.moderated.as_ref()?;
+    fn legacy_moderated_element(&self, action: Element) -> Option<Element> {
+        let moderated = self.moderated_element.as_ref()?;
         let reason =
             self.reason.as_ref().map(|reason| Element::new(LEGACY_MODERATION_NAMESPACE, "reason").with_text(reason));
         Some(moderated.clone().with_namespace(LEGACY_MODERATION_NAMESPACE).with_child(action).with_children(reason))
@@ -167,7 +167,7 @@ impl Retraction {
 
     /// Adds the moderator and the reason, if any, to `element`.
     fn add_moderation_details(&self, element: &mut Element) {
-        self.moderated.iter().for_each(|moderated| element.push(moderated.clone()));
+        self.moderated_element.iter().for_each(|moderated| element.push(moderated.clone()));
         if let Some(reason) = &self.reason {
             element.push(Element::new(ns::RETRACTION, "reason").with_text(reason));
         }

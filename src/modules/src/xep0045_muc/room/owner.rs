@@ -70,7 +70,7 @@ impl Room {
         self.store_config(&mut effects);
         if before.broadcast_roles != self.config.broadcast_roles {
             for occupant in self.occupants() {
-                let was_visible = occupant.is_announced && before.broadcast_roles.contains(&occupant.role);
+                let was_visible = occupant.is_presence_broadcast && before.broadcast_roles.contains(&occupant.role);
                 self.broadcast_visibility_change(occupant, was_visible, &mut effects);
             }
         }
@@ -90,7 +90,7 @@ impl Room {
     /// Notifies all occupants of changes to the room itself.
     pub(in super::super) fn broadcast_statuses(&self, statuses: Vec<Status>, effects: &mut Effects) {
         let stanza = self.message_from_room(MessageType::Groupchat, &User { statuses, ..User::default() }).into();
-        effects.send.push(Outgoing { stanza, to: self.all_sessions() });
+        effects.outgoing_stanzas.push(Outgoing { stanza, to: self.all_sessions() });
     }
 
     /// The affiliation changes that follow from a form's lists of administrators and owners.
@@ -144,12 +144,12 @@ impl Room {
     pub(in super::super) fn destroy(&mut self, destroy: &Destroy) -> Effects {
         let mut effects = Effects::default();
         let occupants = std::mem::take(&mut self.occupants);
-        self.nicks.clear();
+        self.nicks_by_session.clear();
         for occupant in occupants.values() {
             let update = PresenceUpdate { destroy: Some(destroy.clone()), ..PresenceUpdate::unavailable(&[]) };
             let removed = super::Occupant { role: Role::None, ..occupant.clone() };
-            self.send_self_presence(&removed, &update, occupant.addresses().collect(), &mut effects);
-            effects.remove_records.push(occupant.to_record_removal());
+            self.send_self_presence(&removed, &update, occupant.session_jids().collect(), &mut effects);
+            effects.records_to_remove.push(occupant.to_record_removal());
         }
         effects.destroys_room = true;
         effects

@@ -32,7 +32,7 @@ pub(in super::super) struct JoinRequest<'a> {
     /// The requested nick.
     pub(in super::super) nick: &'a str,
     /// The join options, such as the password and the history request.
-    pub(in super::super) join: Join,
+    pub(in super::super) options: Join,
     /// The children of the presence that are broadcast to other occupants.
     pub(in super::super) presence: Bytes,
     /// The current time.
@@ -85,29 +85,29 @@ impl Room {
         let JoinRequest { session, nick, presence, now, .. } = request;
         self.rate_limiter.check_presence(&session.to_bare(), *now)?;
         if self.occupant(session).is_none_or(|occupant| occupant.nick() == *nick) {
-            return self.admit(request);
+            return self.admit_occupant(request);
         }
         // The session rejoins under a different nick: change the nick, then send the full join sequence.
         let changed = self.change_nick(session, nick, presence)?;
-        Ok(changed.merge(self.admit(request)?))
+        Ok(changed.merge(self.admit_occupant(request)?))
     }
 
-    fn admit(&mut self, request: &JoinRequest<'_>) -> Result<Effects, StanzaError> {
-        let JoinRequest { session, nick, presence, now, join } = request;
+    fn admit_occupant(&mut self, request: &JoinRequest<'_>) -> Result<Effects, StanzaError> {
+        let JoinRequest { session, nick, presence, now, options: join } = request;
         self.check_join(request)?;
         let address = self.occupant_jid(nick)?;
         let role = initial_role(self.affiliation(session), self.config.is_moderated);
-        let is_announced = role >= Role::Moderator || self.occupants.len() < self.occupant_list_max;
+        let is_presence_broadcast = role >= Role::Moderator || self.occupants.len() < self.occupant_list_max;
         let mut occupant = self.take_occupant(nick).unwrap_or_else(|| Occupant {
             address,
             id: self.occupant_id(&session.to_bare()),
             jid: session.to_bare(),
             role,
-            is_announced,
+            is_presence_broadcast,
             sessions: Vec::new(),
         });
         occupant.set_presence(session, presence);
-        let mut effects = Effects { put_records: vec![occupant.to_record_change()], ..Effects::default() };
+        let mut effects = Effects { records_to_put: vec![occupant.to_record_change()], ..Effects::default() };
         self.put_occupant(occupant.clone());
         // XEP-0463 §5.2.1: the affiliation list is sent before any presence.
         let versions = join.versions.as_ref().and_then(|known| {
@@ -120,15 +120,19 @@ impl Room {
             (self.config.is_logged, Status::LoggingOn),
             (self.is_locked, Status::Created),
         ];
-        let own_statuses =
+        let self_presence_statuses =
             room_statuses.into_iter().filter_map(|(applies, status)| applies.then_some(status)).collect();
-        let update = PresenceUpdate { own_statuses, own_versions: versions, ..PresenceUpdate::available(&occupant) };
+        let update = PresenceUpdate {
+            self_presence_statuses,
+            self_affiliation_versions: versions,
+            ..PresenceUpdate::available(&occupant)
+        };
         self.broadcast_presence(&occupant, &update, &mut effects);
-        for message in self.history.select(&join.history, self.config.history_max, &self.jid, *now) {
+        for message in self.history.select(&join.history, self.config.history_messages_max, &self.jid, *now) {
             effects.send_to(session, message);
         }
         effects.send_to(session, self.subject_for_newcomers());
-        for outgoing in effects.send.iter_mut().filter(|it| it.to.contains(session)) {
+        for outgoing in effects.outgoing_stanzas.iter_mut().filter(|it| it.to.contains(session)) {
             Arc::make_mut(&mut outgoing.stanza).flags.set(Flags::JOIN_RESPONSE);
         }
         Ok(effects)
@@ -138,7 +142,8 @@ impl Room {
     fn check_join(&self, request: &JoinRequest<'_>) -> Result<(), StanzaError> {
         let affiliation = self.affiliation(request.session);
         let account = request.session.bare_str();
-        let is_wrong_password = self.config.password().is_some_and(|it| request.join.password.as_deref() != Some(it));
+        let is_wrong_password =
+            self.config.password().is_some_and(|it| request.options.password.as_deref() != Some(it));
         let holder = self.occupant_by_nick(request.nick);
         let is_occupant = self.occupant(request.session).is_some();
         let limit = Some(self.config.occupants_max as usize).filter(|limit| *limit > 0).unwrap_or(OCCUPANTS_MAX);
@@ -186,7 +191,7 @@ impl Room {
             return Err(Condition::Conflict.into());
         }
         let address = self.occupant_jid(nick)?;
-        let old = self.nicks.get(session).cloned().and_then(|old| self.take_occupant(&old));
+        let old = self.nicks_by_session.get(session).cloned().and_then(|old| self.take_occupant(&old));
         let Some(old) = old else { return Err(Condition::NotAcceptable.into()) };
         let mut effects = Effects::default();
         let mut occupant = match self.occupant_by_nick(nick) {
@@ -194,7 +199,7 @@ impl Room {
             None => Occupant { address, ..old.clone() },
         };
         occupant.set_presence(session, presence);
-        effects.put_records = vec![old.to_record_removal(), occupant.to_record_change()];
+        effects.records_to_put = vec![old.to_record_removal(), occupant.to_record_change()];
         let new_nick = Some(nick.to_owned());
         let departure =
             PresenceUpdate { new_nick, content: Bytes::new(), ..PresenceUpdate::unavailable(&[Status::NickChanged]) };
@@ -215,7 +220,9 @@ impl Room {
         presence: &Bytes,
         now: Timestamp,
     ) -> Result<Effects, StanzaError> {
-        let Some(known) = self.nicks.get(session).cloned() else { return self.reply_not_in_room(session, nick) };
+        let Some(known) = self.nicks_by_session.get(session).cloned() else {
+            return self.reply_not_in_room(session, nick);
+        };
         self.rate_limiter.check_presence(&session.to_bare(), now)?;
         if known != nick {
             return self.change_nick(session, nick, presence);
@@ -223,26 +230,26 @@ impl Room {
         let Some(mut occupant) = self.take_occupant(&known) else { return Err(Condition::NotAcceptable.into()) };
         occupant.set_presence(session, presence);
         self.put_occupant(occupant.clone());
-        let mut effects = Effects { put_records: vec![occupant.to_record_change()], ..Effects::default() };
+        let mut effects = Effects { records_to_put: vec![occupant.to_record_change()], ..Effects::default() };
         self.broadcast_presence(&occupant, &PresenceUpdate::available(&occupant), &mut effects);
         Ok(effects)
     }
 
     pub(super) fn reply_not_in_room(&self, session: &Jid, nick: &str) -> Result<Effects, StanzaError> {
         let kick = not_in_room_presence(self.occupant_jid(nick)?.into(), self.affiliation(session));
-        Ok(Effects { send: vec![Outgoing::to(session.clone(), kick)], ..Effects::default() })
+        Ok(Effects { outgoing_stanzas: vec![Outgoing::to(session.clone(), kick)], ..Effects::default() })
     }
 
     /// Removes a session (§7.14) that has sent unavailable presence or has become unreachable.
     pub(in super::super) fn leave(&mut self, session: &Jid, presence: Bytes, statuses: &[Status]) -> Effects {
         let mut effects = Effects::default();
-        let Some(nick) = self.nicks.get(session).cloned() else { return effects };
+        let Some(nick) = self.nicks_by_session.get(session).cloned() else { return effects };
         let Some(mut occupant) = self.take_occupant(&nick) else { return effects };
         let is_last_session = occupant.sessions.len() == 1;
         let update = PresenceUpdate { content: presence, ..PresenceUpdate::unavailable(statuses) };
         if is_last_session {
             self.broadcast_presence(&occupant, &update, &mut effects);
-            effects.remove_records.push(occupant.to_record_removal());
+            effects.records_to_remove.push(occupant.to_record_removal());
             effects.destroys_room = self.is_empty_and_temporary();
             return effects;
         }
@@ -252,7 +259,7 @@ impl Room {
         self.send_self_presence(&leaving, &update, vec![session.clone()], &mut effects);
         let was_broadcast_session = occupant.sessions.last().is_some_and(|last| last.jid == *session);
         occupant.sessions.retain(|it| it.jid != *session);
-        effects.remove_records.push(occupant.to_record_change());
+        effects.records_to_remove.push(occupant.to_record_change());
         self.put_occupant(occupant.clone());
         if was_broadcast_session {
             self.broadcast_presence(&occupant, &PresenceUpdate::available(&occupant), &mut effects);
@@ -279,7 +286,7 @@ impl Room {
         if may_have_been_seen && self.occupant_by_nick(nick).is_none() {
             let item = Item { affiliation: Some(affiliation), role: Some(Role::None), ..Item::default() };
             let stanza = Arc::new(unavailable_presence(address.clone(), item, Vec::new()));
-            effects.send.push(Outgoing { stanza, to: self.all_sessions() });
+            effects.outgoing_stanzas.push(Outgoing { stanza, to: self.all_sessions() });
         }
         effects.send_to(session, leave_confirmation(address, affiliation));
         Ok(effects)
@@ -289,7 +296,7 @@ impl Room {
     pub(super) fn remove_occupant(&mut self, nick: &str, update: &PresenceUpdate, effects: &mut Effects) {
         if let Some(occupant) = self.take_occupant(nick) {
             self.broadcast_presence(&occupant, update, effects);
-            effects.remove_records.push(occupant.to_record_removal());
+            effects.records_to_remove.push(occupant.to_record_removal());
             effects.destroys_room = self.is_empty_and_temporary();
         }
     }
@@ -299,9 +306,9 @@ impl Room {
         let Some(mut occupant) = self.take_occupant(nick) else { return };
         let was_visible = self.is_visible(&occupant);
         occupant.role = role;
-        occupant.is_announced |= role >= Role::Moderator;
+        occupant.is_presence_broadcast |= role >= Role::Moderator;
         self.put_occupant(occupant.clone());
-        effects.put_records.push(occupant.to_record_change());
+        effects.records_to_put.push(occupant.to_record_change());
         if was_visible {
             self.broadcast_visibility_change(&occupant, was_visible, effects);
         }
@@ -316,7 +323,7 @@ impl Room {
             none
         });
         let mut subject = Envelope { logged: self.newest_archive_id, ..subject };
-        subject.flags.set(Flags::COPY);
+        subject.flags.set(Flags::SESSION_COPY);
         subject
     }
 }

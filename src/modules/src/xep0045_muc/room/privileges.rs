@@ -56,7 +56,7 @@ pub(crate) struct RoleChange {
     /// The target's affiliation and role.
     pub(crate) target: (Affiliation, Role),
     /// The requested role.
-    pub(crate) to: Role,
+    pub(crate) new_role: Role,
 }
 
 impl RoleChange {
@@ -65,7 +65,7 @@ impl RoleChange {
     /// # Errors
     /// `forbidden` if the requester may not make this kind of role change, `not-allowed` if the requester's rank is too low for this
     /// target.
-    pub(crate) fn check(self) -> Result<(), StanzaError> {
+    pub(crate) fn authorize(self) -> Result<(), StanzaError> {
         let (requester, role) = self.requester;
         let (target, current_role) = self.target;
         if !has_privilege(role, Privilege::Moderate) {
@@ -73,13 +73,13 @@ impl RoleChange {
         }
         // §8.2, §8.4, §9.7: a user with a lower affiliation cannot demote the target. Administrators and owners can be kicked, but are
         // demoted only through their affiliation.
-        let is_demotion = self.to < current_role;
-        if is_demotion && (target > requester || (target >= Admin && self.to != Role::None)) {
+        let is_demotion = self.new_role < current_role;
+        if is_demotion && (target > requester || (target >= Admin && self.new_role != Role::None)) {
             return Err(Condition::NotAllowed.into());
         }
         // §5.1.3, §9.6, §9.7: only administrators and owners may grant or revoke the moderator role, or kick a moderator.
-        if (self.to == Moderator || current_role == Moderator) && requester < Admin {
-            return Err(if self.to == Role::None { Condition::NotAllowed } else { Condition::Forbidden }.into());
+        if (self.new_role == Moderator || current_role == Moderator) && requester < Admin {
+            return Err(if self.new_role == Role::None { Condition::NotAllowed } else { Condition::Forbidden }.into());
         }
         Ok(())
     }
@@ -93,7 +93,7 @@ pub(crate) struct AffiliationChange {
     /// The target's affiliation.
     pub(crate) target: Affiliation,
     /// The requested affiliation.
-    pub(crate) to: Affiliation,
+    pub(crate) new_affiliation: Affiliation,
 }
 
 impl AffiliationChange {
@@ -102,9 +102,9 @@ impl AffiliationChange {
     /// # Errors
     /// `forbidden` if the requester may not grant this affiliation, `not-allowed` if the requester's affiliation is too low for this
     /// target.
-    pub(crate) fn check(self) -> Result<(), StanzaError> {
+    pub(crate) fn authorize(self) -> Result<(), StanzaError> {
         // §10.3 to §10.8: only owners may grant or revoke the owner and admin affiliations.
-        let required = if self.to >= Admin { Owner } else { Admin };
+        let required = if self.new_affiliation >= Admin { Owner } else { Admin };
         if self.requester < required {
             return Err(Condition::Forbidden.into());
         }
@@ -159,8 +159,9 @@ mod tests {
     #[test]
     fn role_changes_require_sufficient_privileges() {
         for (requester, target, to, expected_error) in ROLE_CHANGE_CASES {
-            let outcome =
-                RoleChange { requester: *requester, target: *target, to: *to }.check().map_err(|error| error.condition);
+            let outcome = RoleChange { requester: *requester, target: *target, new_role: *to }
+                .authorize()
+                .map_err(|error| error.condition);
             assert_eq!(outcome.err(), *expected_error, "{requester:?} makes {target:?} {to:?}");
         }
     }
@@ -169,7 +170,10 @@ mod tests {
     #[test]
     fn affiliation_changes_require_sufficient_privileges() {
         let check = |requester, target, to| {
-            AffiliationChange { requester, target, to }.check().map_err(|error| error.condition).err()
+            AffiliationChange { requester, target, new_affiliation: to }
+                .authorize()
+                .map_err(|error| error.condition)
+                .err()
         };
         for target in Affiliation::ALL {
             for to in Affiliation::ALL {

@@ -13,10 +13,10 @@ use crate::xep0045_muc::Limits;
 
 /// The maximum number of accounts whose rates a room tracks (P7). Beyond it, the buckets of all accounts are reset.
 const TRACKED_SENDERS_MAX: usize = 32 * 1024;
-const MINUTE_US: u64 = 60_000_000;
+const MICROS_PER_MINUTE: u64 = 60_000_000;
 /// The burst allowance for all occupants' large messages together: 3 MiB, which fits into an outbox. The steady rate is 256 KiB per second.
-const LARGE_MESSAGES_BURST_US: u64 = 12_000_000;
-const DRAIN_US_PER_4_KIB: u64 = 1_000_000 / 64;
+const LARGE_MESSAGES_BURST_MICROS: u64 = 12_000_000;
+const COST_MICROS_PER_4_KIB: u64 = 1_000_000 / 64;
 
 /// A room's rate limit state.
 #[derive(Debug)]
@@ -25,12 +25,12 @@ pub(super) struct RateLimiter {
     clock: MonotonicClock,
     messages: LeakyBucket,
     presences: LeakyBucket,
-    accounts: HashMap<BareJid, SenderBuckets>,
+    buckets_by_account: HashMap<BareJid, SenderBuckets>,
     large_messages: LeakyBucket,
     room: BareJid,
     /// The buckets of domains other than the room's host. A remote domain can invent any number of accounts, so it is limited to half of
     /// the room's rates.
-    domains: HashMap<String, SenderBuckets>,
+    buckets_by_domain: HashMap<String, SenderBuckets>,
 }
 
 /// The rate limit state of one account or remote domain in one room.
@@ -69,7 +69,11 @@ impl LeakyBucket {
     }
 
     fn take_many(&mut self, count: u64, per_minute: u32, now: Timestamp) -> Result<(), StanzaError> {
-        match self.try_add(count * MINUTE_US.checked_div(per_minute.into()).unwrap_or(0), MINUTE_US, now) {
+        match self.try_add(
+            count * MICROS_PER_MINUTE.checked_div(per_minute.into()).unwrap_or(0),
+            MICROS_PER_MINUTE,
+            now,
+        ) {
             true => Ok(()),
             false => Err(rate_limit_error(format!("Rate limit exceeded ({per_minute} per minute). Try again later."))),
         }
@@ -96,27 +100,27 @@ impl RateLimiter {
             clock: MonotonicClock::default(),
             messages,
             presences,
-            accounts: HashMap::default(),
+            buckets_by_account: HashMap::default(),
             large_messages: LeakyBucket::default(),
             room,
-            domains: HashMap::default(),
+            buckets_by_domain: HashMap::default(),
         }
     }
 
     /// The buckets of an account's domain. `None` for an account of the room's own host.
     fn domain_buckets(&mut self, account: &BareJid) -> Option<&mut SenderBuckets> {
-        if self.domains.len() >= TRACKED_SENDERS_MAX {
-            self.domains.clear();
+        if self.buckets_by_domain.len() >= TRACKED_SENDERS_MAX {
+            self.buckets_by_domain.clear();
         }
         let is_foreign = !is_within(self.room.domain(), account.domain());
-        is_foreign.then(|| self.domains.entry(account.domain().into()).or_default())
+        is_foreign.then(|| self.buckets_by_domain.entry(account.domain().into()).or_default())
     }
 
     fn account_buckets(&mut self, account: &BareJid) -> &mut SenderBuckets {
-        if self.accounts.len() >= TRACKED_SENDERS_MAX && !self.accounts.contains_key(account) {
-            self.accounts.clear();
+        if self.buckets_by_account.len() >= TRACKED_SENDERS_MAX && !self.buckets_by_account.contains_key(account) {
+            self.buckets_by_account.clear();
         }
-        self.accounts.entry(account.clone()).or_default()
+        self.buckets_by_account.entry(account.clone()).or_default()
     }
 
     /// Counts a join, a nick change or a presence update.
@@ -174,8 +178,8 @@ impl RateLimiter {
         if bytes < 4096 || self.limits.room_messages_per_minute == 0 {
             return Ok(());
         }
-        let cost_us = (bytes as u64 / 4096 * DRAIN_US_PER_4_KIB).min(LARGE_MESSAGES_BURST_US);
-        let is_admitted = self.large_messages.try_add(cost_us, LARGE_MESSAGES_BURST_US, now);
+        let cost_us = (bytes as u64 / 4096 * COST_MICROS_PER_4_KIB).min(LARGE_MESSAGES_BURST_MICROS);
+        let is_admitted = self.large_messages.try_add(cost_us, LARGE_MESSAGES_BURST_MICROS, now);
         is_admitted
             .then_some(())
             .ok_or_else(|| rate_limit_error("Too many large messages in this room. Try again later.".into()))

@@ -8,7 +8,7 @@
 //! | store | `person:{bare JID}` | an affiliation, a reserved nick |
 //! | store | [`DIRECTORY_KEY`] | the disco listing of a public room |
 //! | store | [`creator_key`] | the listing of any room, keyed by its creator |
-//! | store | [`UNTIL_EMPTY`] | marks the room as temporary |
+//! | store | [`REMOVE_WHEN_EMPTY_KEY`] | marks the room as temporary |
 //! | shard | the nick | an occupant: account, role, sessions with their presence |
 //!
 //! All values are XML, so that a newer version can add content that an older one ignores.
@@ -18,7 +18,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use vesta_engine::Timestamp;
 use vesta_engine::message_store::StoredMessage;
-use vesta_engine::service::{RecordChange, UNTIL_EMPTY};
+use vesta_engine::service::{REMOVE_WHEN_EMPTY_KEY, RecordChange};
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role};
@@ -61,34 +61,34 @@ pub(in super::super) fn avatar_hashes(card: &Element) -> Vec<String> {
     let data = photos.filter_map(|photo| photo.child(ns::VCARD, "BINVAL"));
     let bytes = data.filter_map(|data| decode_base64(&data.text().split_whitespace().collect::<String>()).ok());
     let hex = |hash: Vec<u8>| hash.iter().map(|byte| format!("{byte:02x}")).collect();
-    bytes.filter(|bytes| !bytes.is_empty()).map(|bytes| hex(Hash::Sha1.of(&bytes))).collect()
+    bytes.filter(|bytes| !bytes.is_empty()).map(|bytes| hex(Hash::Sha1.compute_digest(&bytes))).collect()
 }
 
 /// A room's entry in the directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in super::super) struct Listing {
+pub(in super::super) struct DirectoryEntry {
     /// The room's human-readable name.
     pub(in super::super) name: String,
     /// For a temporary room, the cluster generation in which it exists. `None` for a persistent room.
-    pub(in super::super) only_in_generation: Option<u64>,
+    pub(in super::super) temporary_room_generation: Option<u64>,
 }
 
-impl Listing {
+impl DirectoryEntry {
     pub(super) fn to_bytes(&self) -> Bytes {
         let listing = Element::new("", "room").with("name", &self.name);
-        listing.with_optional("generation", self.only_in_generation.map(|it| it.to_string())).to_bytes("")
+        listing.with_optional("generation", self.temporary_room_generation.map(|it| it.to_string())).to_bytes("")
     }
 
     /// Parses the value stored under [`DIRECTORY_KEY`] or [`ROOM_KEY`]. Returns `None` if it is malformed.
     pub(in super::super) fn parse(value: &[u8]) -> Option<Self> {
         let listing = Element::parse(value).ok()?;
         let generation = listing.attribute("generation").and_then(|value| value.parse().ok());
-        Some(Self { name: listing.attribute("name")?.to_owned(), only_in_generation: generation })
+        Some(Self { name: listing.attribute("name")?.to_owned(), temporary_room_generation: generation })
     }
 
     /// Whether the room exists in this cluster generation.
-    pub(in super::super) fn exists_in(&self, generation: u64) -> bool {
-        self.only_in_generation.is_none_or(|it| it == generation)
+    pub(in super::super) fn exists_in_generation(&self, generation: u64) -> bool {
+        self.temporary_room_generation.is_none_or(|it| it == generation)
     }
 }
 
@@ -111,7 +111,7 @@ impl Room {
         room.creator = stored.attribute("maker").and_then(|creator| BareJid::from_prepared(creator).ok());
         room.hats = stored.children().filter(|child| child.is(ns::HATS, "hat")).filter_map(read_hat).collect();
         room.subject = value(SUBJECT_KEY).and_then(|value| Envelope::read_standalone(value).ok());
-        room.avatars = value(VCARD_KEY)
+        room.avatar_hashes = value(VCARD_KEY)
             .and_then(|card| Element::parse(card).ok())
             .map(|it| avatar_hashes(&it))
             .unwrap_or_default();
@@ -122,7 +122,7 @@ impl Room {
                 room.affiliates.insert(person, Affiliate::parse(value)?);
             }
         }
-        room.compute_list_version();
+        room.compute_affiliations_version();
         for (nick, value) in records {
             match room.read_occupant(nick, value) {
                 Some(occupant) => room.put_occupant(occupant),
@@ -133,7 +133,7 @@ impl Room {
         }
         for message in newest {
             if let Some(stanza) =
-                message.read_size_limited(jid, room.archive_ids, engine_limits).and_then(without_muc_user)
+                message.parse_with_size_limit(jid, room.archive_ids, engine_limits).and_then(without_muc_user)
             {
                 room.add_to_history(Arc::new(stanza), Timestamp(message.id.arrival_time().0));
             }
@@ -143,27 +143,27 @@ impl Room {
 
     /// Stores the configuration and the room's listings.
     pub(super) fn store_config(&self, effects: &mut Effects) {
-        let only_in_generation = (!self.config.is_persistent).then_some(self.generation);
-        let room = room_record(&self.secret, &self.config)
-            .with_optional("generation", only_in_generation.map(|it| it.to_string()))
+        let temporary_room_generation = (!self.config.is_persistent).then_some(self.cluster_generation);
+        let room = room_record(&self.occupant_id_secret, &self.config)
+            .with_optional("generation", temporary_room_generation.map(|it| it.to_string()))
             .with_optional("locked", self.is_locked.then_some("true"))
             .with_optional("maker", self.creator.as_ref().map(|creator| creator.as_str()))
             .with_children(self.hats.iter().map(|(uri, hat)| {
                 let element = Element::new(ns::HATS, "hat").with("uri", uri).with("title", &hat.title);
                 element.with_optional("hue", hat.hue.as_deref())
             }));
-        effects.write.push(Change::DataPut { key: ROOM_KEY.into(), value: room.to_bytes("") });
-        let listing = Listing { name: self.config.name.clone(), only_in_generation };
+        effects.store_changes.push(Change::DataPut { key: ROOM_KEY.into(), value: room.to_bytes("") });
+        let listing = DirectoryEntry { name: self.config.name.clone(), temporary_room_generation };
         if let Some(creator) = &self.creator {
-            effects.write.push(Change::DataPut { key: creator_key(creator), value: listing.to_bytes() });
+            effects.store_changes.push(Change::DataPut { key: creator_key(creator), value: listing.to_bytes() });
         }
-        effects.write.push(match self.config.is_public && !self.is_locked {
+        effects.store_changes.push(match self.config.is_public && !self.is_locked {
             true => Change::DataPut { key: DIRECTORY_KEY.into(), value: listing.to_bytes() },
             false => Change::DataRemove { key: DIRECTORY_KEY.into() },
         });
-        effects.write.push(match self.persists_when_empty() {
-            true => Change::DataRemove { key: UNTIL_EMPTY.into() },
-            false => Change::DataPut { key: UNTIL_EMPTY.into(), value: Bytes::from_static(b"true") },
+        effects.store_changes.push(match self.persists_when_empty() {
+            true => Change::DataRemove { key: REMOVE_WHEN_EMPTY_KEY.into() },
+            false => Change::DataPut { key: REMOVE_WHEN_EMPTY_KEY.into(), value: Bytes::from_static(b"true") },
         });
     }
 
@@ -178,7 +178,7 @@ impl Room {
     /// Stores or removes a user's affiliation record.
     pub(super) fn store_affiliate(&self, person: &BareJid, effects: &mut Effects) {
         let key = affiliation_key(person);
-        effects.write.push(match self.affiliates.get(person) {
+        effects.store_changes.push(match self.affiliates.get(person) {
             Some(affiliate) => Change::DataPut { key, value: affiliate.to_bytes() },
             None => Change::DataRemove { key },
         });
@@ -189,22 +189,22 @@ impl Room {
         if let Some(subject) = &self.subject {
             let mut value = Vec::new();
             subject.write_standalone(&mut value);
-            effects.write.push(Change::DataPut { key: SUBJECT_KEY.into(), value: value.into() });
+            effects.store_changes.push(Change::DataPut { key: SUBJECT_KEY.into(), value: value.into() });
         }
     }
 
     /// Adds or replaces an occupant.
     pub(super) fn put_occupant(&mut self, occupant: Occupant) {
         let nick = occupant.nick().to_owned();
-        self.nicks.extend(occupant.addresses().map(|session| (session, nick.clone())));
+        self.nicks_by_session.extend(occupant.session_jids().map(|session| (session, nick.clone())));
         self.occupants.insert(nick, occupant);
     }
 
     /// Removes and returns an occupant.
     pub(super) fn take_occupant(&mut self, nick: &str) -> Option<Occupant> {
         let occupant = self.occupants.remove(nick)?;
-        for session in occupant.addresses() {
-            self.nicks.remove(&session);
+        for session in occupant.session_jids() {
+            self.nicks_by_session.remove(&session);
         }
         Some(occupant)
     }
@@ -226,7 +226,7 @@ impl Room {
             id: self.occupant_id(&jid),
             jid,
             role: Role::from_name(stored.attribute("role")?)?,
-            is_announced: stored.attribute("unheard").is_none(),
+            is_presence_broadcast: stored.attribute("unheard").is_none(),
             sessions: Some(sessions).filter(|sessions| !sessions.is_empty())?,
         })
     }
@@ -248,7 +248,7 @@ impl Occupant {
     pub(super) fn to_record_change(&self) -> RecordChange {
         let mut value = Vec::with_capacity(256);
         let head = Element::new("", "occupant").with("jid", self.jid.as_str()).with("role", self.role.name());
-        let head = head.with_optional("unheard", (!self.is_announced).then_some("true"));
+        let head = head.with_optional("unheard", (!self.is_presence_broadcast).then_some("true"));
         // The presence is copied as raw bytes, because parsing it for each record would cost more than all the rest.
         let head = head.to_bytes("");
         value.extend_from_slice(head.strip_suffix(b"/>").unwrap_or(&head));

@@ -91,7 +91,7 @@ impl Room {
                 &mut effects,
             );
         } else {
-            effects.send.push(self.approval_request(&person, nick));
+            effects.outgoing_stanzas.push(self.approval_request(&person, nick));
         }
         Ok(effects)
     }

@@ -13,7 +13,7 @@ use super::broadcast::occupant_id;
 use super::history::with_delay;
 use super::messages::without_muc_user;
 use super::records::{SUBJECT_KEY, room_record};
-use super::{Affiliate, DIRECTORY_KEY, Listing, ROOM_KEY, RoomConfig, affiliation_key};
+use super::{Affiliate, DIRECTORY_KEY, DirectoryEntry, ROOM_KEY, RoomConfig, affiliation_key};
 
 pub(super) fn occupant_id_of(secret: &str, account: &BareJid) -> String {
     format!("{:032x}", digest128(&[secret.as_bytes(), account.as_str().as_bytes()]))
@@ -34,7 +34,7 @@ pub(crate) fn is_from_occupant(message: &Element, id: &str) -> bool {
 
 /// A user's or a domain's affiliation with an imported room.
 #[derive(Clone, Debug)]
-pub struct Person {
+pub struct ImportedAffiliation {
     /// An account, or a banned domain.
     pub jid: BareJid,
     /// The affiliation.
@@ -43,9 +43,9 @@ pub struct Person {
     pub nick: Option<String>,
 }
 
-impl Person {
+impl ImportedAffiliation {
     /// Returns the store change that writes this affiliation.
-    pub fn change(self) -> Change {
+    pub fn into_store_change(self) -> Change {
         let affiliate = Affiliate { affiliation: self.affiliation, nick: self.nick, ..Affiliate::default() };
         Change::DataPut { key: affiliation_key(&self.jid), value: affiliate.to_bytes() }
     }
@@ -57,7 +57,7 @@ pub struct StoredRoom {
     /// The room's JID.
     pub jid: BareJid,
     config: RoomConfig,
-    secret: String,
+    occupant_id_secret: String,
 }
 
 impl StoredRoom {
@@ -67,25 +67,27 @@ impl StoredRoom {
     /// A message that names the form's invalid field.
     pub fn new(jid: BareJid, form: &Form, secret: String) -> Result<Self, String> {
         let config = RoomConfig::default().with_form(form).map_err(|error| error.to_string())?;
-        Ok(Self { jid, config: RoomConfig { is_persistent: true, ..config }, secret })
+        Ok(Self { jid, config: RoomConfig { is_persistent: true, ..config }, occupant_id_secret: secret })
     }
 
     /// Returns the store changes that write the room's configuration and, for a public room, its listing.
-    pub fn changes(&self) -> impl Iterator<Item = Change> {
-        let listing = Listing { name: self.config.name.clone(), only_in_generation: None };
-        let room =
-            Change::DataPut { key: ROOM_KEY.into(), value: room_record(&self.secret, &self.config).to_bytes("") };
+    pub fn store_changes(&self) -> impl Iterator<Item = Change> {
+        let listing = DirectoryEntry { name: self.config.name.clone(), temporary_room_generation: None };
+        let room = Change::DataPut {
+            key: ROOM_KEY.into(),
+            value: room_record(&self.occupant_id_secret, &self.config).to_bytes(""),
+        };
         let listed =
             self.config.is_public.then(|| Change::DataPut { key: DIRECTORY_KEY.into(), value: listing.to_bytes() });
         std::iter::once(room).chain(listed)
     }
 
     /// Converts a message to the form in which the room archives it. `from` is the occupant JID, and `sender` the real JID.
-    pub fn message(&self, mut message: Envelope, from: Jid, sender: Option<&BareJid>) -> Option<Envelope> {
+    pub fn to_archived_message(&self, mut message: Envelope, from: Jid, sender: Option<&BareJid>) -> Option<Envelope> {
         message.strip_server_asserted(|by| by.bare_str() == self.jid.as_str()).ok()?;
         let mut message = Envelope { to: None, ..without_muc_user(message)?.with_from(from) };
         if let Some(sender) = sender {
-            message.append(&occupant_id(&occupant_id_of(&self.secret, sender)));
+            message.append(&occupant_id(&occupant_id_of(&self.occupant_id_secret, sender)));
             if self.config.is_non_anonymous {
                 let item = Item { jid: Some(sender.clone().into()), ..Item::default() };
                 message.append(&User { items: vec![item], ..User::default() }.to_element());
@@ -95,8 +97,8 @@ impl StoredRoom {
         Some(message)
     }
 
-    /// Returns the store change that makes `message`, a result of [`StoredRoom::message`], the room's subject.
-    pub fn subject(&self, message: Envelope, at: Timestamp) -> Option<Change> {
+    /// Returns the store change that makes `message`, a result of [`StoredRoom::to_archived_message`], the room's subject.
+    pub fn subject_change(&self, message: Envelope, at: Timestamp) -> Option<Change> {
         let mut value = Vec::new();
         with_delay(&without_muc_user(message)?, &self.jid, at).write_standalone(&mut value);
         Some(Change::DataPut { key: SUBJECT_KEY.into(), value: Bytes::from(value) })

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use vesta_xmpp::hash::digest128;
 use vesta_xmpp::payload::muc::user::User;
-use vesta_xmpp::payload::muc::{Affiliation, Item, Versions};
+use vesta_xmpp::payload::muc::{Affiliation, AffiliationVersions, Item};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, StanzaType};
 
@@ -21,22 +21,27 @@ const SENT_AFFILIATIONS_MAX: usize = 1_000;
 
 /// The current version of the affiliation list, and its recent changes.
 #[derive(Debug, Default)]
-pub(super) struct ListVersion {
+pub(super) struct AffiliationsVersion {
     current: u128,
     /// Oldest first: the previous version, the user, and the old and new affiliation.
     changes: VecDeque<(u128, BareJid, [Affiliation; 2])>,
 }
 
-impl ListVersion {
+impl AffiliationsVersion {
     /// Records an affiliation change, and returns the versions before and after it.
-    pub(super) fn record_change(&mut self, person: &BareJid, from: Affiliation, to: Affiliation) -> Versions {
+    pub(super) fn record_change(
+        &mut self,
+        person: &BareJid,
+        from: Affiliation,
+        to: Affiliation,
+    ) -> AffiliationVersions {
         let before = self.current;
         self.current = before.wrapping_sub(affiliation_hash(person, from)).wrapping_add(affiliation_hash(person, to));
         if self.changes.len() == RETAINED_CHANGES_MAX {
             self.changes.pop_front();
         }
         self.changes.push_back((before, person.clone(), [from, to]));
-        Versions { since: Some(format_version(before)), until: Some(format_version(self.current)) }
+        AffiliationVersions { since: Some(format_version(before)), until: Some(format_version(self.current)) }
     }
 
     /// Each user whose affiliation has changed since `version`, with the affiliation then and now. `None` if the version is unknown.
@@ -64,20 +69,21 @@ fn format_version(version: u128) -> String {
 
 impl Room {
     /// Computes the version of a newly loaded list.
-    pub(super) fn compute_list_version(&mut self) {
+    pub(super) fn compute_affiliations_version(&mut self) {
         let hashes = self.affiliates.iter().map(|(person, it)| affiliation_hash(person, it.affiliation));
-        self.list_version = ListVersion { current: hashes.fold(0, u128::wrapping_add), changes: VecDeque::new() };
+        self.affiliations_version =
+            AffiliationsVersion { current: hashes.fold(0, u128::wrapping_add), changes: VecDeque::new() };
     }
 
     /// The current version, or `None` if the list is too long to be versioned.
-    pub(super) fn current_version(&self) -> Option<Versions> {
-        let until = Some(format_version(self.list_version.current));
-        (self.affiliates.len() <= SENT_AFFILIATIONS_MAX).then_some(Versions { since: None, until })
+    pub(super) fn current_version(&self) -> Option<AffiliationVersions> {
+        let until = Some(format_version(self.affiliations_version.current));
+        (self.affiliates.len() <= SENT_AFFILIATIONS_MAX).then_some(AffiliationVersions { since: None, until })
     }
 
     /// The list update for a joining session that knows an older version or none. `None` if there is nothing to send.
-    pub(super) fn affiliations_since(&self, session: &Jid, known: &Versions) -> Option<Envelope> {
-        let Versions { until, .. } = self.current_version()?;
+    pub(super) fn affiliations_since(&self, session: &Jid, known: &AffiliationVersions) -> Option<Envelope> {
+        let AffiliationVersions { until, .. } = self.current_version()?;
         if known.since == until {
             return None;
         }
@@ -86,7 +92,7 @@ impl Room {
             let refusal = request.with_to(self.jid.clone()).error(&Condition::Forbidden.into())?;
             return Some(Envelope { to: None, ..refusal });
         }
-        let changed = known.since.as_deref().and_then(|since| self.list_version.changes_since(since));
+        let changed = known.since.as_deref().and_then(|since| self.affiliations_version.changes_since(since));
         let since = known.since.clone().filter(|_| changed.is_some());
         let all = || {
             self.affiliates.iter().map(|(person, it)| (person.clone(), [Affiliation::None, it.affiliation])).collect()
@@ -105,8 +111,11 @@ impl Room {
             false => may_read(old).then_some((person, Affiliation::None)),
         };
         let visible = changed.unwrap_or_else(all).into_iter().filter_map(visible_change);
-        let user =
-            User { versions: Some(Versions { since, until }), items: visible.map(item).collect(), ..User::default() };
+        let user = User {
+            versions: Some(AffiliationVersions { since, until }),
+            items: visible.map(item).collect(),
+            ..User::default()
+        };
         Some(self.message_from_room(MessageType::Normal, &user))
     }
 }

@@ -3,12 +3,12 @@
 use vesta_engine::engine::AdminError;
 use vesta_xmpp::stanza_error::Condition;
 
-use super::{HAG, ROOM, room_with_occupants, unavailable_presence, world};
+use super::{ROOM, THIRD_WITCH, room_with_occupants, unavailable_presence, world};
 
 const OWNER_NAMESPACE: &str = "http://jabber.org/protocol/muc#owner";
 
 fn admin_request(world: &vesta_engine::testing::World, address: &str, is_set: bool, payload: &str) -> String {
-    let answer = world.ask(address, is_set, payload).unwrap_or_else(|error| panic!("{error}: {payload}"));
+    let answer = world.send_admin_iq(address, is_set, payload).unwrap_or_else(|error| panic!("{error}: {payload}"));
     answer.map(|answer| String::from_utf8_lossy(&answer.to_bytes("")).into_owned()).unwrap_or_default()
 }
 
@@ -22,7 +22,7 @@ fn server_admin_creates_and_destroys_a_room() {
         let fields: String = fields.iter().map(field).collect();
         format!("<query xmlns='{OWNER_NAMESPACE}'><x xmlns='jabber:x:data' type='submit'>{fields}</x></query>")
     };
-    let missing = world.ask(ROOM, true, &form(&[("persistentroom", "1")]));
+    let missing = world.send_admin_iq(ROOM, true, &form(&[("persistentroom", "1")]));
     assert!(matches!(missing, Err(AdminError::Refused(error)) if error.condition == Condition::ItemNotFound));
     let settings = [("persistentroom", "1"), ("publicroom", "0"), ("roomname", "Heath")];
     admin_request(&world, ROOM, true, &form(&[&settings[..], &[("roomowners", "crone1@example.com")]].concat()));
@@ -40,7 +40,7 @@ fn server_admin_creates_and_destroys_a_room() {
 #[test]
 fn server_admin_kicks_an_occupant() {
     let world = world();
-    let (crone, [_hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [_hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     let kick = "<query xmlns='http://jabber.org/protocol/muc#admin'><item nick='thirdwitch' role='none'/></query>";
     admin_request(&world, ROOM, true, kick);
     crone.receives(&unavailable_presence(

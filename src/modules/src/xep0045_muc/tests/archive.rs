@@ -1,12 +1,15 @@
 //! Tests of room history and the room archive (XEP-0045 §7.9, XEP-0313).
 
-use super::{HAG, NO_SUBJECT, OCCUPANT_ID, ROOM, configure, error, join, room_with_occupants, send_groupchat, world};
+use super::{
+    EMPTY_SUBJECT_MESSAGE, OCCUPANT_ID, ROOM, THIRD_WITCH, configure, error_stanza_xml, join, room_with_occupants,
+    send_groupchat, world,
+};
 
 /// §7.9: history imported by an owner carries only its original timestamp.
 #[test]
 fn history_imported_by_owner_keeps_only_its_original_timestamp() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     let delay = |from: &str| format!("<delay xmlns='urn:xmpp:delay' from='{from}' stamp='2004-09-29T01:54:37Z'/>");
     let (by_crone, by_room) = (delay("crone1@example.com/desktop"), delay(ROOM));
     let text = "<thread>t</thread><body>Thrice</body>";
@@ -17,12 +20,12 @@ fn history_imported_by_owner_keeps_only_its_original_timestamp() {
     );
     hag.receives(&expected);
     for (others, nick) in [(2, "secondwitch"), (3, "hecate")] {
-        let newcomer = world.online(&format!("{nick}@example.com/broom"));
+        let newcomer = world.connect_available(&format!("{nick}@example.com/broom"));
         join(&newcomer, nick);
         // Skip the presence of the other occupants and the self-presence.
-        (0..=others).for_each(|_| drop(newcomer.takes()));
+        (0..=others).for_each(|_| drop(newcomer.take_received()));
         newcomer.receives(&expected);
-        newcomer.receives(NO_SUBJECT);
+        newcomer.receives(EMPTY_SUBJECT_MESSAGE);
         // The next newcomer gets the history from the archive.
         world.forget_caches();
     }
@@ -32,14 +35,14 @@ fn history_imported_by_owner_keeps_only_its_original_timestamp() {
 #[test]
 fn archive_includes_real_jids_only_in_non_anonymous_rooms() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[("whois", "anyone")], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[("whois", "anyone")], [THIRD_WITCH]);
     let archive = || {
         hag.sends(&format!("<iq type='set' id='q' to='{ROOM}'><query xmlns='urn:xmpp:mam:2'/></iq>"));
-        let results: Vec<_> = std::iter::from_fn(|| hag.takes()).map(|it| it.content).collect();
+        let results: Vec<_> = std::iter::from_fn(|| hag.take_received()).map(|it| it.content).collect();
         String::from_utf8_lossy(&results.concat()).into_owned()
     };
     send_groupchat(&crone, "Thrice");
-    assert!(hag.takes().is_some_and(|expected| !String::from_utf8_lossy(&expected.content).contains("crone1")));
+    assert!(hag.take_received().is_some_and(|expected| !String::from_utf8_lossy(&expected.content).contains("crone1")));
     let archive_xml = archive();
     assert!(
         archive_xml.contains("<item affiliation='owner' jid='crone1@example.com' role='moderator'/>"),
@@ -55,7 +58,7 @@ fn archive_includes_real_jids_only_in_non_anonymous_rooms() {
 #[test]
 fn only_users_who_may_join_can_read_the_archive() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     send_groupchat(&crone, "Thrice");
     crone.sends(&format!(
         "<message type='groupchat' to='{ROOM}'><body>off the record</body><no-store xmlns='urn:xmpp:hints'/></message>"
@@ -63,17 +66,17 @@ fn only_users_who_may_join_can_read_the_archive() {
     world.forget_received();
     let query = format!("<iq type='set' id='q' to='{ROOM}'><query xmlns='urn:xmpp:mam:2' queryid='f'/></iq>");
     hag.sends(&query);
-    let result = hag.takes().expect("a message").to_element().expect("XML");
+    let result = hag.take_received().expect("a message").to_element().expect("XML");
     let result = String::from_utf8_lossy(&result.to_bytes("")).into_owned();
     assert!(result.contains("Thrice") && result.contains("coven@rooms.example.com/firstwitch"), "{result}");
     assert!(!result.contains("crone1@example.com"), "{result}");
-    assert!(hag.takes().is_some_and(|answer| answer.id.as_deref() == Some("q") && !answer.kind.is_error()));
+    assert!(hag.take_received().is_some_and(|answer| answer.id.as_deref() == Some("q") && !answer.kind.is_error()));
     hag.receives_nothing();
     configure(&crone, &[("membersonly", "1")]);
     world.forget_received();
     hag.sends(&query);
     hag.receives(
-        &error("iq", "", "<query xmlns='urn:xmpp:mam:2' queryid='f'/>", "auth", "forbidden")
+        &error_stanza_xml("iq", "", "<query xmlns='urn:xmpp:mam:2' queryid='f'/>", "auth", "forbidden")
             .replace("<iq", "<iq id='q'"),
     );
 }

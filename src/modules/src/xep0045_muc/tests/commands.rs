@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use vesta_engine::testing::{Actor, World};
 
-use super::{HAG, ROOM, configure, join, room_with_occupants, rooms, unavailable_presence};
+use super::{ROOM, THIRD_WITCH, configure, join, room_with_occupants, rooms_module, unavailable_presence};
 use crate::xep0045_muc::{Config, Creation};
 
 const SERVICE: &str = "rooms.example.com";
@@ -13,12 +13,12 @@ const NURSE: &str = "nurse@example.com/ward";
 /// A test world in which `nurse@example.com` is the administrator and `creation` decides who else may create rooms.
 fn world(creation: Creation) -> World {
     let administrators = vec!["nurse@example.com".to_owned().try_into().expect("an account")];
-    World::new(vec![Arc::new(rooms(&Config { creation, administrators, ..Config::default() }))])
+    World::new(vec![Arc::new(rooms_module(&Config { creation, administrators, ..Config::default() }))])
 }
 
 fn send_service_iq(actor: &Actor<'_>, kind: &str, payload: &str) -> String {
     actor.sends(&format!("<iq type='{kind}' id='q' to='{SERVICE}'>{payload}</iq>"));
-    let answer = actor.takes().expect("an answer").to_element().expect("XML");
+    let answer = actor.take_received().expect("an answer").to_element().expect("XML");
     String::from_utf8_lossy(&answer.to_bytes("")).into_owned()
 }
 
@@ -33,7 +33,7 @@ fn execute_command(actor: &Actor<'_>, name: &str, fields: &[(&str, &str)]) -> St
 #[test]
 fn server_admin_creates_lists_and_destroys_rooms_with_ad_hoc_commands() {
     let world = world(Creation::Nobody);
-    let nurse = world.online(NURSE);
+    let nurse = world.connect_available(NURSE);
     let prompt = execute_command(&nurse, "create", &[]);
     assert!(prompt.contains("status='executing'") && prompt.contains("var='owner'"), "{prompt}");
     let fields = [("room", "coven"), ("owner", "crone1@example.com"), ("name", "Heath")];
@@ -61,7 +61,7 @@ fn ad_hoc_commands_are_restricted_to_server_admins() {
     const COMMANDS_QUERY: &str =
         "<query xmlns='http://jabber.org/protocol/disco#items' node='http://jabber.org/protocol/commands'/>";
     let world = world(Creation::Local);
-    let (nurse, hag) = (world.online(NURSE), world.online(HAG.0));
+    let (nurse, hag) = (world.connect_available(NURSE), world.connect_available(THIRD_WITCH.0));
     assert_eq!(send_service_iq(&nurse, "get", COMMANDS_QUERY).matches("<item ").count(), 3);
     assert_eq!(send_service_iq(&hag, "get", COMMANDS_QUERY).matches("<item ").count(), 0);
     let refused = execute_command(&hag, "destroy", &[("room", ROOM)]);
@@ -72,8 +72,8 @@ fn ad_hoc_commands_are_restricted_to_server_admins() {
 #[test]
 fn server_admin_has_owner_privileges_in_every_room() {
     let world = world(Creation::Local);
-    let (crone, [_hag]) = room_with_occupants(&world, &[("publicroom", "0"), ("membersonly", "0")], [HAG]);
-    let nurse = world.online(NURSE);
+    let (crone, [_hag]) = room_with_occupants(&world, &[("publicroom", "0"), ("membersonly", "0")], [THIRD_WITCH]);
+    let nurse = world.connect_available(NURSE);
     let items = send_service_iq(&nurse, "get", "<query xmlns='http://jabber.org/protocol/disco#items'/>");
     assert!(items.contains(ROOM), "{items}");
     nurse.sends(&format!(
@@ -93,6 +93,6 @@ fn server_admin_has_owner_privileges_in_every_room() {
     configure(&crone, &[("membersonly", "1")]);
     world.forget_received();
     join(&nurse, "nurse");
-    let presence = nurse.takes().expect("an occupant's presence").to_element().expect("XML");
+    let presence = nurse.take_received().expect("an occupant's presence").to_element().expect("XML");
     assert_eq!(presence.attribute("type"), None, "{presence:?}");
 }

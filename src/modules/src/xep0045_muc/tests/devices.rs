@@ -7,7 +7,7 @@ use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::stanza_id::StanzaId;
 
 use super::extensions::remaining_xml;
-use super::{Config, ROOM, join, room_with_occupants, rooms, send_groupchat, unavailable_presence};
+use super::{Config, ROOM, join, room_with_occupants, rooms_module, send_groupchat, unavailable_presence};
 use crate::xep0054_vcard::VCards;
 use crate::xep0280_carbons::Carbons;
 use crate::xep0313_archive::Archive;
@@ -17,7 +17,7 @@ const ORIGIN_ID: &str = "<origin-id xmlns='urn:xmpp:sid:0' id='1'/>";
 
 fn world() -> World {
     let (archive, vcards) = (Archive::new(&Default::default()), VCards::new(&Default::default()));
-    World::new(vec![Arc::new(rooms(&Config::default())), Arc::new(archive), Arc::new(Carbons), Arc::new(vcards)])
+    World::new(vec![Arc::new(rooms_module(&Config::default())), Arc::new(archive), Arc::new(Carbons), Arc::new(vcards)])
 }
 
 /// Sets up a room, and returns its owner and Kim's phone and laptop. Both devices have carbons enabled.
@@ -39,8 +39,8 @@ fn send_private(actor: &Actor<'_>, nick: &str, content: &str) {
 
 /// The archive ids of all messages that a device has received.
 fn archive_ids(device: &Actor<'_>) -> Vec<String> {
-    let messages = std::iter::from_fn(|| device.takes()).map(|it| it.to_element().expect("XML"));
-    messages.map(|message| StanzaId::of(&message, KIM).expect("the message is archived").id).collect()
+    let messages = std::iter::from_fn(|| device.take_received()).map(|it| it.to_element().expect("XML"));
+    messages.map(|message| StanzaId::from_stanza(&message, KIM).expect("the message is archived").id).collect()
 }
 
 fn archived_count(world: &World) -> usize {
@@ -57,13 +57,13 @@ fn a_private_message_reaches_each_device_of_a_nickname_once_and_is_archived_once
         let world = world();
         let (crone, [phone, laptop]) = room_with_two_devices(&world, &[], "kim");
         if is_store_slow {
-            world.hold_store();
+            world.pause_store_writes();
         }
         // Without an origin id, two identical messages are not treated as duplicates.
         for body in ["ok", if origin.is_empty() { "ok" } else { "bye" }] {
             send_private(&crone, "kim", &format!("<body>{body}</body>{origin}"));
         }
-        world.release_store();
+        world.resume_store_writes();
         let ids = archive_ids(&phone);
         assert!(ids.len() == 2 && ids[0] != ids[1], "{ids:?}");
         assert_eq!((archive_ids(&laptop), archived_count(&world)), (ids, 2));
@@ -168,7 +168,7 @@ fn a_decline_reaches_every_device_of_the_inviter() {
     for nick in ["kim", "kim2"] {
         let world = world();
         let (_, devices) = room_with_two_devices(&world, &[("whois", "anyone")], nick);
-        let hecate = world.online("hecate@example.com/broom");
+        let hecate = world.connect_available("hecate@example.com/broom");
         hecate.sends(&format!(
             "<message to='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><decline to='{KIM}'/></x></message>"
         ));
@@ -195,7 +195,7 @@ fn a_device_can_change_to_the_nickname_of_the_accounts_other_device() {
 #[test]
 fn self_ping_to_missing_room_reports_not_joined() {
     let world = world();
-    let kim = world.online("kim@example.com/phone");
+    let kim = world.connect_available("kim@example.com/phone");
     for (to, condition) in [(format!("{ROOM}/kim"), "<not-acceptable"), (ROOM.into(), "<item-not-found")] {
         kim.sends(&format!("<iq type='get' id='p' to='{to}'><ping xmlns='urn:xmpp:ping'/></iq>"));
         assert!(remaining_xml(&kim).contains(condition), "{to}");

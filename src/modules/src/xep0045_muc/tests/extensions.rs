@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use vesta_engine::testing::{Actor, World};
 
-use super::super::{Config, Limits, Rooms};
+use super::super::{Config, Limits, MucService};
 use super::{
-    HAG, OCCUPANT_ID, ROOM, WISE, available_presence, configure, join, room_with_occupants, rooms, send_groupchat,
-    with_list_version, world,
+    OCCUPANT_ID, ROOM, SECOND_WITCH, THIRD_WITCH, available_presence, configure, join, room_with_occupants,
+    rooms_module, send_groupchat, with_list_version, world,
 };
 use crate::xep0313_archive;
 
 /// The next stanza that `actor` received, as XML.
 fn next_xml(actor: &Actor<'_>) -> String {
-    let stanza = actor.takes().expect("a stanza arrives").to_element().expect("XML");
+    let stanza = actor.take_received().expect("a stanza arrives").to_element().expect("XML");
     String::from_utf8_lossy(&stanza.to_bytes("")).into_owned()
 }
 
@@ -33,7 +33,7 @@ pub(super) fn query_archive(actor: &Actor<'_>) -> String {
 /// All remaining stanzas that `actor` received, as XML.
 pub(super) fn remaining_xml(actor: &Actor<'_>) -> String {
     let to_xml = |it: vesta_xmpp::Envelope| it.to_element().expect("XML").to_bytes("");
-    std::iter::from_fn(|| actor.takes()).map(|it| String::from_utf8_lossy(&to_xml(it)).into_owned()).collect()
+    std::iter::from_fn(|| actor.take_received()).map(|it| String::from_utf8_lossy(&to_xml(it)).into_owned()).collect()
 }
 
 /// XEP-0425 §3, §4: all occupants are notified, and the archive drops the content.
@@ -41,10 +41,10 @@ pub(super) fn remaining_xml(actor: &Actor<'_>) -> String {
 fn moderator_can_retract_a_message() {
     let world = world();
     world.use_opaque_ids();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     send_groupchat(&hag, "free magic potions");
     let id = stanza_id(&next_xml(&crone));
-    hag.takes();
+    hag.take_received();
     let request = format!(
         "<iq type='set' id='m' to='{ROOM}'><moderate xmlns='urn:xmpp:message-moderate:1' id='{id}'>\
          <retract xmlns='urn:xmpp:message-retract:1'/><reason>Not here</reason></moderate></iq>"
@@ -65,7 +65,7 @@ fn moderator_can_retract_a_message() {
     crone.receives(&received);
     hag.receives(&received);
     crone.receives(&format!("<iq type='result' id='m' from='{ROOM}'/>"));
-    let wise = world.online(WISE.0);
+    let wise = world.connect_available(SECOND_WITCH.0);
     join(&wise, "secondwitch");
     let received = remaining_xml(&wise);
     assert!(received.contains("<retracted") && !received.contains("potions"), "{received}");
@@ -82,7 +82,7 @@ fn moderator_can_retract_a_message() {
 #[test]
 fn author_can_retract_own_message() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     send_groupchat(&hag, "my name is Hecate");
     let id = stanza_id(&next_xml(&crone));
     let retract = format!(
@@ -100,7 +100,7 @@ fn author_can_retract_own_message() {
 #[test]
 fn a_retraction_by_origin_id_also_removes_the_authors_corrections() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     let message =
         |id: &str, content: &str| format!("<message type='groupchat' to='{ROOM}' id='{id}'>{content}</message>");
     let correction =
@@ -121,7 +121,7 @@ fn a_retraction_by_origin_id_also_removes_the_authors_corrections() {
 #[test]
 fn moderation_request_of_xep0425_version_0_2_is_accepted() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     send_groupchat(&hag, "free magic potions");
     let id = stanza_id(&next_xml(&crone));
     crone.sends(&format!(
@@ -142,8 +142,8 @@ fn moderation_request_of_xep0425_version_0_2_is_accepted() {
 fn room_messages_expire_after_the_retention_period() {
     const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
     let archive_config = xep0313_archive::Config { retention_days: 1, ..xep0313_archive::Config::default() };
-    let world = World::new(vec![Arc::new(Rooms::new(&Config::default(), &archive_config))]);
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let world = World::new(vec![Arc::new(MucService::new(&Config::default(), &archive_config))]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     send_groupchat(&crone, "Thrice the brinded cat hath mew'd");
     world.advance(DAY_MS + 1_000);
     send_groupchat(&crone, "Harpier cries");
@@ -157,7 +157,7 @@ fn room_messages_expire_after_the_retention_period() {
 #[test]
 fn owner_sets_room_avatar_and_its_hash_is_discoverable() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     let card = "<vCard xmlns='vcard-temp'><PHOTO><TYPE>image/png</TYPE><BINVAL>YWJj</BINVAL></PHOTO></vCard>";
     hag.sends(&format!("<iq type='set' id='v' to='{ROOM}'>{card}</iq>"));
     assert!(next_xml(&hag).contains("forbidden"));
@@ -188,7 +188,8 @@ fn owner_sets_room_avatar_and_its_hash_is_discoverable() {
 #[test]
 fn slow_mode_enforces_an_interval_between_messages() {
     let world = world();
-    let (crone, [hag, wise]) = room_with_occupants(&world, &[("slow_mode_duration", "20")], [HAG, WISE]);
+    let (crone, [hag, wise]) =
+        room_with_occupants(&world, &[("slow_mode_duration", "20")], [THIRD_WITCH, SECOND_WITCH]);
     for _ in 0..2 {
         send_groupchat(&crone, "When shall we three meet again");
         assert!(next_xml(&crone).contains("again"));
@@ -214,13 +215,13 @@ fn slow_mode_enforces_an_interval_between_messages() {
 #[test]
 fn stanzas_over_the_rate_limit_are_refused() {
     let limits = Limits { messages_per_minute: 3, presences_per_minute: 4, ..Limits::default() };
-    let world = World::new(vec![Arc::new(rooms(&Config { limits, ..Config::default() }))]);
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let world = World::new(vec![Arc::new(rooms_module(&Config { limits, ..Config::default() }))]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     for _ in 0..9 {
         send_groupchat(&hag, "Double, double");
         hag.sends(&format!("<presence to='{ROOM}/thirdwitch'><show>away</show></presence>"));
     }
-    let received: Vec<_> = std::iter::from_fn(|| crone.takes()).collect();
+    let received: Vec<_> = std::iter::from_fn(|| crone.take_received()).collect();
     assert_eq!(received.len(), 3 + 3, "3 messages and 3 presences: the join used up the fourth presence");
 }
 
@@ -253,8 +254,8 @@ fn oversized_room_data_is_rejected() {
 #[test]
 fn rooms_per_account_are_limited() {
     let limits = Limits { rooms_per_account: 2, ..Limits::default() };
-    let world = World::new(vec![Arc::new(rooms(&Config { limits, ..Config::default() }))]);
-    let (crone, hag) = (world.online("crone1@example.com/desktop"), world.online(HAG.0));
+    let world = World::new(vec![Arc::new(rooms_module(&Config { limits, ..Config::default() }))]);
+    let (crone, hag) = (world.connect_available("crone1@example.com/desktop"), world.connect_available(THIRD_WITCH.0));
     let try_join = |actor: &Actor<'_>, room: &str| {
         actor.sends(&format!(
             "<presence to='{room}@rooms.example.com/witch'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
@@ -278,7 +279,7 @@ fn rooms_per_account_are_limited() {
 fn presence_update_from_non_occupant_gets_unavailable_presence() {
     let world = world();
     room_with_occupants(&world, &[], []);
-    let hag = world.online(HAG.0);
+    let hag = world.connect_available(THIRD_WITCH.0);
     hag.sends(&format!("<presence to='{ROOM}/thirdwitch'><show>away</show></presence>"));
     hag.receives(&format!(
         "<presence from='{ROOM}/thirdwitch' type='unavailable'><x xmlns='http://jabber.org/protocol/muc#user'>\
@@ -292,7 +293,7 @@ fn presence_update_from_non_occupant_gets_unavailable_presence() {
 #[test]
 fn config_form_lists_room_owners_and_admins() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     let changed_presence = |nick: &str, item: &str, codes: &[u16]| {
         let with_actor = format!("<item {item}><actor nick='firstwitch'/></item>");
         with_list_version(&available_presence(nick, item, codes).replace(&format!("<item {item}/>"), &with_actor))
@@ -321,7 +322,7 @@ fn config_form_lists_room_owners_and_admins() {
 #[test]
 fn affiliation_change_of_non_occupant_is_announced() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     crone.sends(&format!(
         "<iq type='set' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
          <item affiliation='member' jid='hecate@example.com'/></query></iq>"

@@ -2,14 +2,14 @@
 
 use vesta_engine::testing::Actor;
 
-use super::{HAG, ROOM, available_presence, configure, join, room_with_occupants, world};
+use super::{ROOM, THIRD_WITCH, available_presence, configure, join, room_with_occupants, world};
 
 /// §7.8.2: an occupant sends an invitation, and the invitee declines.
 #[test]
 fn mediated_invitation_is_delivered_and_declined() {
     let world = world();
     let (crone, []) = room_with_occupants(&world, &[], []);
-    let hecate = world.online("hecate@example.com/broom");
+    let hecate = world.connect_available("hecate@example.com/broom");
     crone.sends(&format!(
         "<message id='i1' to='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><invite to='hecate@example.com'>\
          <reason>Hey Hecate</reason></invite></x></message>"
@@ -34,7 +34,7 @@ fn invitee_gets_room_password_and_membership() {
     let world = world();
     let config = [("membersonly", "1"), ("passwordprotectedroom", "1"), ("roomsecret", "cauldronburn")];
     let (crone, []) = room_with_occupants(&world, &config, []);
-    let hecate = world.online("hecate@example.com/broom");
+    let hecate = world.connect_available("hecate@example.com/broom");
     let invitation = |address: &str, password: &str| {
         format!(
             "<x xmlns='http://jabber.org/protocol/muc#user'><invite {address}><reason>Hey Hecate</reason>\
@@ -67,21 +67,24 @@ fn members_can_invite_to_members_only_room_if_allowed() {
     };
     for (may_invite, config) in [(false, &[][..]), (true, &[("allowinvites", "1")])] {
         let world = world();
-        let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+        let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
         set_affiliation(&crone, "member", "hag66@example.com");
         configure(&crone, &[&[("membersonly", "1")], config].concat());
-        let hecate = world.online("hecate@example.com/broom");
+        let hecate = world.connect_available("hecate@example.com/broom");
         world.forget_received();
         hag.sends(&format!(
             "<message to='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><invite to='hecate@example.com'/></x></message>"
         ));
-        assert_eq!(hecate.takes().is_some(), may_invite);
+        assert_eq!(hecate.take_received().is_some(), may_invite);
         world.forget_received();
         join(&hecate, "hecate");
-        assert_eq!(hecate.takes().is_some_and(|answer| !answer.kind.is_error()), may_invite);
+        assert_eq!(hecate.take_received().is_some_and(|answer| !answer.kind.is_error()), may_invite);
         world.forget_received();
         set_affiliation(&crone, "admin", "example.net");
-        assert!(crone.takes().is_some_and(|answer| answer.kind.is_error()), "a domain cannot be an administrator");
+        assert!(
+            crone.take_received().is_some_and(|answer| answer.kind.is_error()),
+            "a domain cannot be an administrator"
+        );
     }
 }
 
@@ -90,7 +93,7 @@ fn members_can_invite_to_members_only_room_if_allowed() {
 fn declining_an_invitation_does_not_reveal_occupants() {
     let world = world();
     let (crone, []) = room_with_occupants(&world, &[], []);
-    let hecate = world.online("hecate@example.com/broom");
+    let hecate = world.connect_available("hecate@example.com/broom");
     for to in ["crone1@example.com", "nobody@example.com", &format!("{ROOM}/nobody")] {
         hecate.sends(&format!(
             "<message to='{ROOM}'><x xmlns='http://jabber.org/protocol/muc#user'><decline to='{to}'/></x></message>"

@@ -6,8 +6,8 @@ use vesta_engine::testing::{Actor, World};
 
 use super::super::{Config, Limits};
 use super::{
-    HAG, ROOM, WISE, available_presence, configure, error, join, room_with_occupants, rooms, send_groupchat,
-    unavailable_presence, world,
+    ROOM, SECOND_WITCH, THIRD_WITCH, available_presence, configure, error_stanza_xml, join, room_with_occupants,
+    rooms_module, send_groupchat, unavailable_presence, world,
 };
 
 /// Fields of a room's configuration.
@@ -29,7 +29,7 @@ fn reading_affiliation_lists_requires_privileges() {
     ];
     for (config, requester_kind, allowed) in cases {
         let world = world();
-        let (crone, [hag]) = room_with_occupants(&world, config, [HAG]);
+        let (crone, [hag]) = room_with_occupants(&world, config, [THIRD_WITCH]);
         if matches!(requester_kind, "admin" | "member") {
             crone.sends(&format!(
                 "<iq type='set' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
@@ -37,7 +37,7 @@ fn reading_affiliation_lists_requires_privileges() {
             ));
             world.forget_received();
         }
-        let outsider = world.online("hecate@example.com/broom");
+        let outsider = world.connect_available("hecate@example.com/broom");
         let requester = match requester_kind {
             "owner" => &crone,
             "outside" => &outsider,
@@ -47,7 +47,7 @@ fn reading_affiliation_lists_requires_privileges() {
             requester.sends(&format!(
                 "<iq type='get' id='l' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='{list}'/></query></iq>"
             ));
-            let may_read = requester.takes().is_some_and(|answer| !answer.kind.is_error());
+            let may_read = requester.take_received().is_some_and(|answer| !answer.kind.is_error());
             assert_eq!(may_read, allowed.contains(&list), "{requester_kind} reads the list {list} of {config:?}");
         }
     }
@@ -57,12 +57,13 @@ fn reading_affiliation_lists_requires_privileges() {
 #[test]
 fn occupant_appears_to_leave_when_its_presence_is_no_longer_broadcast() {
     let world = world();
-    let (crone, [hag, wise]) = room_with_occupants(&world, &[("presencebroadcast", "participant")], [HAG, WISE]);
+    let (crone, [hag, wise]) =
+        room_with_occupants(&world, &[("presencebroadcast", "participant")], [THIRD_WITCH, SECOND_WITCH]);
     crone.sends(&format!(
         "<iq type='set' id='v' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item nick='thirdwitch' role='visitor'/></query></iq>"
     ));
     wise.receives(&unavailable_presence("thirdwitch", "affiliation='none' role='none'", &[]));
-    assert!(hag.takes().is_some_and(|it| String::from_utf8_lossy(&it.content).contains("role='visitor'")));
+    assert!(hag.take_received().is_some_and(|it| String::from_utf8_lossy(&it.content).contains("role='visitor'")));
     world.forget_received();
     configure(&crone, &[("presencebroadcast", "visitor")]);
     wise.receives(&available_presence("thirdwitch", "affiliation='none' role='visitor'", &[]));
@@ -82,8 +83,8 @@ fn occupant_appears_to_leave_when_its_presence_is_no_longer_broadcast() {
 #[test]
 fn truncated_room_list_is_marked_as_partial() {
     let limits = Limits { rooms_per_account: 0, ..Limits::default() };
-    let world = World::new(vec![Arc::new(rooms(&Config { limits, ..Config::default() }))]);
-    let crone = world.online("crone1@example.com/desktop");
+    let world = World::new(vec![Arc::new(rooms_module(&Config { limits, ..Config::default() }))]);
+    let crone = world.connect_available("crone1@example.com/desktop");
     for number in 0..201 {
         let room = format!("heath{number}@rooms.example.com");
         crone.sends(&format!("<presence to='{room}/witch'><x xmlns='http://jabber.org/protocol/muc'/></presence>"));
@@ -102,7 +103,7 @@ fn truncated_room_list_is_marked_as_partial() {
 fn hidden_room_does_not_reveal_subject_to_outsiders() {
     let world = world();
     let (crone, []) = room_with_occupants(&world, &[("publicroom", "0"), ("membersonly", "1")], []);
-    let hag = world.online(HAG.0);
+    let hag = world.connect_available(THIRD_WITCH.0);
     for (user, is_revealed) in [(crone, true), (hag, false)] {
         let info = disco_query(&user, ROOM, "info");
         assert!(info.contains("muc_hidden"), "{info}");
@@ -119,7 +120,7 @@ pub(super) fn disco_query(actor: &Actor<'_>, address: &str, query: &str) -> Stri
     actor.sends(&format!(
         "<iq type='get' id='d' to='{address}'><query xmlns='http://jabber.org/protocol/disco#{query}'/></iq>"
     ));
-    let answer = actor.takes().expect("an answer").to_element().expect("XML");
+    let answer = actor.take_received().expect("an answer").to_element().expect("XML");
     String::from_utf8_lossy(&answer.to_bytes("")).into_owned()
 }
 
@@ -127,16 +128,19 @@ pub(super) fn disco_query(actor: &Actor<'_>, address: &str, query: &str) -> Stri
 #[test]
 fn domain_ban_applies_to_its_unaffiliated_users() {
     let world = world();
-    let (crone, [hag, wise]) = room_with_occupants(&world, &[], [HAG, WISE]);
+    let (crone, [hag, wise]) = room_with_occupants(&world, &[], [THIRD_WITCH, SECOND_WITCH]);
     let ban = |jid: &str| {
         crone.sends(&format!(
             "<iq type='set' id='b' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item jid='{jid}' affiliation='outcast'/></query></iq>"
         ));
     };
     ban("example.net");
-    assert!(std::iter::from_fn(|| wise.takes()).any(|it| String::from_utf8_lossy(&it.content).contains("code='301'")));
+    assert!(
+        std::iter::from_fn(|| wise.take_received())
+            .any(|it| String::from_utf8_lossy(&it.content).contains("code='301'"))
+    );
     join(&wise, "secondwitch");
-    wise.receives(&error(
+    wise.receives(&error_stanza_xml(
         "presence",
         "secondwitch",
         "<x xmlns='http://jabber.org/protocol/muc'/>",
@@ -145,12 +149,12 @@ fn domain_ban_applies_to_its_unaffiliated_users() {
     ));
     world.forget_received();
     ban("example.com");
-    let removed =
-        std::iter::from_fn(|| hag.takes()).any(|it| String::from_utf8_lossy(&it.content).contains("code='301'"));
+    let removed = std::iter::from_fn(|| hag.take_received())
+        .any(|it| String::from_utf8_lossy(&it.content).contains("code='301'"));
     assert!(removed, "the domain ban removes an unaffiliated occupant");
     send_groupchat(&crone, "Alone");
     assert!(
-        std::iter::from_fn(|| crone.takes()).last().is_some_and(|it| !it.kind.is_error()),
+        std::iter::from_fn(|| crone.take_received()).last().is_some_and(|it| !it.kind.is_error()),
         "the domain ban does not remove the owner"
     );
 }
@@ -159,19 +163,20 @@ fn domain_ban_applies_to_its_unaffiliated_users() {
 #[test]
 fn large_room_does_not_broadcast_presence_of_silent_occupants() {
     let limits = Limits { occupant_list_max: 2, ..Limits::default() };
-    let world = World::new(vec![Arc::new(rooms(&Config { limits, ..Config::default() }))]);
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
-    let late_joiner = world.online("hecate@example.com/broom");
+    let world = World::new(vec![Arc::new(rooms_module(&Config { limits, ..Config::default() }))]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
+    let late_joiner = world.connect_available("hecate@example.com/broom");
     join(&late_joiner, "hecate");
     assert_eq!(
-        std::iter::from_fn(|| late_joiner.takes()).count(),
+        std::iter::from_fn(|| late_joiner.take_received()).count(),
         2 + 1 + 1,
         "two other occupants, self-presence, subject"
     );
     world.nobody_receives_anything();
     send_groupchat(&late_joiner, "Have I not reason");
     for user in [&crone, &hag] {
-        let seen = [user.takes(), user.takes()].map(|it| it.and_then(|it| it.from).map(|from| from.to_string()));
+        let seen = [user.take_received(), user.take_received()]
+            .map(|it| it.and_then(|it| it.from).map(|from| from.to_string()));
         assert_eq!(
             seen,
             [Some(format!("{ROOM}/hecate")), Some(format!("{ROOM}/hecate"))],
@@ -180,12 +185,12 @@ fn large_room_does_not_broadcast_presence_of_silent_occupants() {
         user.receives_nothing();
     }
     // A later joiner also gets the presence of two occupants, and that of the third when the third speaks.
-    let macbeth = world.online("macbeth@example.com/heath");
+    let macbeth = world.connect_available("macbeth@example.com/heath");
     join(&macbeth, "macbeth");
     world.forget_received();
     let speak =
         |actor: &Actor<'_>| actor.sends(&format!("<message type='groupchat' to='{ROOM}'><body>Hail</body></message>"));
-    let received_count = || std::iter::from_fn(|| macbeth.takes()).count();
+    let received_count = || std::iter::from_fn(|| macbeth.take_received()).count();
     speak(&hag);
     assert_eq!(received_count(), 2, "presence, then the message");
     speak(&hag);

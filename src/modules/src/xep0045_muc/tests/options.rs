@@ -4,7 +4,9 @@ use vesta_engine::testing::Actor;
 use vesta_xmpp::ns;
 
 use super::lists::disco_query;
-use super::{HAG, ROOM, WISE, configure, join, room_with_occupants, send_groupchat, unavailable_presence, world};
+use super::{
+    ROOM, SECOND_WITCH, THIRD_WITCH, configure, join, room_with_occupants, send_groupchat, unavailable_presence, world,
+};
 
 /// §10.2.1: each privacy-related change has its own status code, and all other changes share one.
 #[test]
@@ -17,7 +19,7 @@ fn config_changes_are_announced_with_status_codes() {
         (&[("roomname", "A Dark Cave")], 104),
     ];
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     for (fields, code) in changes {
         configure(&crone, fields);
         hag.receives(&format!(
@@ -31,7 +33,7 @@ fn config_changes_are_announced_with_status_codes() {
 #[test]
 fn switching_to_members_only_removes_non_members() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     configure(&crone, &[("membersonly", "1")]);
     let item = "affiliation='none' jid='hag66@example.com/pda' role='none'";
     crone.receives(&unavailable_presence("thirdwitch", item, &[322]));
@@ -51,11 +53,12 @@ fn private_messages_are_restricted_by_sender_role() {
     ];
     let can_send_private = |actor: &Actor<'_>, nick: &str| {
         actor.sends(&format!("<message type='chat' to='{ROOM}/{nick}'><body>I'll give thee a wind.</body></message>"));
-        std::iter::from_fn(|| actor.takes()).all(|it| !it.kind.is_error())
+        std::iter::from_fn(|| actor.take_received()).all(|it| !it.kind.is_error())
     };
     for (allowed, expected) in cases {
         let world = world();
-        let (crone, [hag]) = room_with_occupants(&world, &[("moderatedroom", "1"), ("allowpm", allowed)], [HAG]);
+        let (crone, [hag]) =
+            room_with_occupants(&world, &[("moderatedroom", "1"), ("allowpm", allowed)], [THIRD_WITCH]);
         let visitor = can_send_private(&hag, "firstwitch");
         crone.sends(&format!(
             "<iq type='set' id='v' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item nick='thirdwitch' role='participant'/></query></iq>"
@@ -80,7 +83,7 @@ fn room_disco_info_reflects_its_configuration() {
     ];
     let world = world();
     let (_, []) = room_with_occupants(&world, &[&fields[..], &[("whois", "anyone")]].concat(), []);
-    let info = disco_query(&world.online(HAG.0), ROOM, "info");
+    let info = disco_query(&world.connect_available(THIRD_WITCH.0), ROOM, "info");
     for (_, value) in fields {
         assert!(info.contains(value), "{value} is not in {info}");
     }
@@ -92,11 +95,12 @@ fn room_disco_info_reflects_its_configuration() {
 #[test]
 fn room_with_archiving_disabled_stores_no_messages() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[("enablelogging", "1"), ("enablearchiving", "0")], [HAG]);
+    let (crone, [hag]) =
+        room_with_occupants(&world, &[("enablelogging", "1"), ("enablearchiving", "0")], [THIRD_WITCH]);
     send_groupchat(&crone, "Thrice the brinded cat hath mew'd");
     world.forget_received();
     hag.sends(&format!("<iq type='set' id='q' to='{ROOM}'><query xmlns='urn:xmpp:mam:2'/></iq>"));
-    assert_eq!(std::iter::from_fn(|| hag.takes()).count(), 1, "only the IQ result, and no messages");
+    assert_eq!(std::iter::from_fn(|| hag.take_received()).count(), 1, "only the IQ result, and no messages");
     assert!(!disco_query(&hag, ROOM, "info").contains("urn:xmpp:mam:2"));
 }
 
@@ -111,9 +115,9 @@ fn join_history_is_capped_by_the_room_limit() {
     ));
     send_groupchat(&crone, "Thrice the brinded cat hath mew'd");
     send_groupchat(&crone, "Harpier cries");
-    let wise = world.online(WISE.0);
+    let wise = world.connect_available(SECOND_WITCH.0);
     join(&wise, "secondwitch");
-    let received: Vec<_> = std::iter::from_fn(|| wise.takes()).map(|it| it.content).collect();
+    let received: Vec<_> = std::iter::from_fn(|| wise.take_received()).map(|it| it.content).collect();
     let received = String::from_utf8_lossy(&received.concat()).into_owned();
     assert!(received.contains("Harpier") && !received.contains("brinded"), "{received}");
 }
@@ -122,11 +126,11 @@ fn join_history_is_capped_by_the_room_limit() {
 #[test]
 fn service_generates_unique_room_names() {
     let world = world();
-    let hag = world.online(HAG.0);
+    let hag = world.connect_available(THIRD_WITCH.0);
     let name = || {
         let unique = ns::MUC_UNIQUE;
         hag.sends(&format!("<iq type='get' id='u' to='rooms.example.com'><unique xmlns='{unique}'/></iq>"));
-        let answer = hag.takes().expect("an answer").to_element().expect("XML");
+        let answer = hag.take_received().expect("an answer").to_element().expect("XML");
         answer.child(unique, "unique").map(|it| it.text()).unwrap_or_default()
     };
     let (one, other) = (name(), name());

@@ -3,8 +3,8 @@
 use vesta_engine::testing::Actor;
 
 use super::{
-    HAG, NO_SUBJECT, OCCUPANT_ID, ROOM, WISE, available_presence, error, join, room_with_occupants, send_groupchat,
-    unavailable_presence, world,
+    EMPTY_SUBJECT_MESSAGE, OCCUPANT_ID, ROOM, SECOND_WITCH, THIRD_WITCH, available_presence, error_stanza_xml, join,
+    room_with_occupants, send_groupchat, unavailable_presence, world,
 };
 
 /// §7.2.5 to §7.2.9: the errors for a refused join.
@@ -22,10 +22,16 @@ fn refused_join_returns_the_matching_error() {
     for (config, nick, kind, condition) in cases {
         let world = world();
         room_with_occupants(&world, config, []);
-        let wise = world.online("wiccarocks@example.net/laptop");
+        let wise = world.connect_available("wiccarocks@example.net/laptop");
         let to = if nick.is_empty() { ROOM.to_owned() } else { format!("{ROOM}/{nick}") };
         wise.sends(&format!("<presence to='{to}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"));
-        wise.receives(&error("presence", nick, "<x xmlns='http://jabber.org/protocol/muc'/>", kind, condition));
+        wise.receives(&error_stanza_xml(
+            "presence",
+            nick,
+            "<x xmlns='http://jabber.org/protocol/muc'/>",
+            kind,
+            condition,
+        ));
         world.nobody_receives_anything();
     }
 }
@@ -34,9 +40,15 @@ fn refused_join_returns_the_matching_error() {
 #[test]
 fn join_without_nick_does_not_create_a_room() {
     let world = world();
-    let hag = world.online("hag66@example.com/pda");
+    let hag = world.connect_available("hag66@example.com/pda");
     hag.sends(&format!("<presence to='{ROOM}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"));
-    hag.receives(&error("presence", "", "<x xmlns='http://jabber.org/protocol/muc'/>", "modify", "jid-malformed"));
+    hag.receives(&error_stanza_xml(
+        "presence",
+        "",
+        "<x xmlns='http://jabber.org/protocol/muc'/>",
+        "modify",
+        "jid-malformed",
+    ));
     world.nobody_receives_anything();
 }
 
@@ -45,7 +57,7 @@ fn join_without_nick_does_not_create_a_room() {
 fn correct_password_allows_joining_the_room() {
     let world = world();
     room_with_occupants(&world, &[("passwordprotectedroom", "1"), ("roomsecret", "cauldronburn")], []);
-    let wise = world.online("wiccarocks@example.net/laptop");
+    let wise = world.connect_available("wiccarocks@example.net/laptop");
     wise.sends(&format!(
         "<presence to='{ROOM}/secondwitch'><x xmlns='http://jabber.org/protocol/muc'><password>cauldronburn</password></x></presence>"
     ));
@@ -56,7 +68,7 @@ fn correct_password_allows_joining_the_room() {
 #[test]
 fn nick_change_is_broadcast_to_all_occupants() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     hag.sends(&format!("<presence to='{ROOM}/oldhag'/>"));
     let item = "affiliation='none' jid='hag66@example.com/pda' role='participant'";
     for (occupant, own) in [(crone, &[][..]), (hag, &[110][..])] {
@@ -65,7 +77,7 @@ fn nick_change_is_broadcast_to_all_occupants() {
         occupant.receives(&available_presence("oldhag", item, own));
     }
     hag.sends(&format!("<presence to='{ROOM}/firstwitch'/>"));
-    hag.receives(&error("presence", "firstwitch", "", "cancel", "conflict"));
+    hag.receives(&error_stanza_xml("presence", "firstwitch", "", "cancel", "conflict"));
     world.nobody_receives_anything();
 }
 
@@ -73,17 +85,17 @@ fn nick_change_is_broadcast_to_all_occupants() {
 #[test]
 fn rejoin_under_another_nick_resends_the_join_sequence() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     join(&hag, "oldhag");
     let item = "affiliation='none' jid='hag66@example.com/pda' role='participant'";
     crone.receives(&unavailable_presence("thirdwitch", &format!("{item} nick='oldhag'"), &[303]));
     crone.receives(&available_presence("oldhag", item, &[]));
-    crone.takes();
+    crone.take_received();
     hag.receives(&unavailable_presence("thirdwitch", &format!("{item} nick='oldhag'"), &[110, 303]));
     hag.receives(&available_presence("oldhag", item, &[110]));
     hag.receives(&available_presence("firstwitch", "affiliation='owner' role='moderator'", &[]));
     hag.receives(&available_presence("oldhag", item, &[110, 170]));
-    hag.receives(NO_SUBJECT);
+    hag.receives(EMPTY_SUBJECT_MESSAGE);
     world.nobody_receives_anything();
 }
 
@@ -91,7 +103,7 @@ fn rejoin_under_another_nick_resends_the_join_sequence() {
 #[test]
 fn occupant_can_probe_another_occupants_presence() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     crone.sends(&format!("<presence to='{ROOM}/firstwitch'><show>away</show></presence>"));
     world.forget_received();
     let probe = |actor: &Actor<'_>, target: &str| actor.sends(&format!("<presence type='probe' to='{target}'/>"));
@@ -109,7 +121,7 @@ fn occupant_can_probe_another_occupants_presence() {
     probe(&hag, &format!("{ROOM}/secondwitch"));
     hag.receives(&unavailable_presence("secondwitch", "affiliation='none' role='none'", &[]).replace(OCCUPANT_ID, ""));
     // A non-occupant is told that it is not in the room, also if the room no longer exists.
-    let outsider = world.online("hecate@example.com/broom");
+    let outsider = world.connect_available("hecate@example.com/broom");
     for target in [ROOM, "heath@rooms.example.com"].map(|room| format!("{room}/firstwitch")) {
         probe(&outsider, &target);
         outsider.receives(&format!(
@@ -125,7 +137,7 @@ fn occupant_can_probe_another_occupants_presence() {
 #[test]
 fn leave_or_disconnect_broadcasts_unavailable_presence() {
     let world = world();
-    let (crone, [hag, wise]) = room_with_occupants(&world, &[], [HAG, WISE]);
+    let (crone, [hag, wise]) = room_with_occupants(&world, &[], [THIRD_WITCH, SECOND_WITCH]);
     hag.sends(&format!(
         "<presence id='1' to='{ROOM}/thirdwitch' type='unavailable'><status>gone where the goblins go</status></presence>"
     ));
@@ -151,14 +163,14 @@ fn leave_or_disconnect_broadcasts_unavailable_presence() {
 #[test]
 fn self_ping_succeeds_only_for_an_occupant() {
     let world = world();
-    let (_, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (_, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     let ping = format!("<iq type='get' id='s' to='{ROOM}/thirdwitch'><ping xmlns='urn:xmpp:ping'/></iq>");
     hag.sends(&ping);
     hag.receives(&format!("<iq type='result' id='s' from='{ROOM}/thirdwitch'/>"));
-    let outsider = world.online("hecate@example.com/broom");
+    let outsider = world.connect_available("hecate@example.com/broom");
     outsider.sends(&ping);
     outsider.receives(
-        &error("iq", "thirdwitch", "<ping xmlns='urn:xmpp:ping'/>", "cancel", "not-acceptable")
+        &error_stanza_xml("iq", "thirdwitch", "<ping xmlns='urn:xmpp:ping'/>", "cancel", "not-acceptable")
             .replace("<iq", "<iq id='s'"),
     );
 }
@@ -167,17 +179,17 @@ fn self_ping_succeeds_only_for_an_occupant() {
 #[test]
 fn two_clients_of_one_account_share_a_nick() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
-    let phone = world.online("hag66@example.com/phone");
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
+    let phone = world.connect_available("hag66@example.com/phone");
     join(&phone, "thirdwitch");
     world.forget_received();
     send_groupchat(&phone, "Hail");
     for occupant in [crone, hag, phone] {
-        assert!(occupant.takes().is_some());
+        assert!(occupant.take_received().is_some());
         occupant.receives_nothing();
     }
     hag.sends(&format!("<presence to='{ROOM}/thirdwitch' type='unavailable'/>"));
-    hag.takes();
+    hag.take_received();
     world.nobody_receives_anything();
     phone.disconnects();
     crone.receives(&unavailable_presence(
@@ -191,15 +203,15 @@ fn two_clients_of_one_account_share_a_nick() {
 #[test]
 fn uncommitted_exit_is_broadcast_but_not_applied() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     let wise = world.connect("wiccarocks@example.net/laptop");
-    world.set_undecided(true);
+    world.set_commits_failing(true);
     hag.sends(&format!("<presence to='{ROOM}/thirdwitch' type='unavailable'/>"));
-    world.set_undecided(false);
-    assert!(crone.takes().is_some(), "the exit is broadcast");
+    world.set_commits_failing(false);
+    assert!(crone.take_received().is_some(), "the exit is broadcast");
     world.forget_received();
     send_groupchat(&hag, "Still here");
-    assert!(crone.takes().is_some());
+    assert!(crone.take_received().is_some());
     wise.receives_nothing();
 }
 
@@ -213,7 +225,7 @@ fn repeated_leave_is_rebroadcast_if_user_could_have_been_an_occupant() {
     for (members_only, is_broadcast) in [("0", true), ("1", false)] {
         let world = world();
         let (crone, []) = room_with_occupants(&world, &[("membersonly", members_only)], []);
-        let hag = world.online(HAG.0);
+        let hag = world.connect_available(THIRD_WITCH.0);
         hag.sends(&leave);
         world.nobody_receives_anything();
         hag.sends_again(&leave);

@@ -2,7 +2,10 @@
 
 use vesta_engine::testing::Actor;
 
-use super::{HAG, ROOM, WISE, available_presence, error, join, room_with_occupants, with_list_version, world};
+use super::{
+    ROOM, SECOND_WITCH, THIRD_WITCH, available_presence, error_stanza_xml, join, room_with_occupants,
+    with_list_version, world,
+};
 
 const FORM_TYPE: &str = "<field var='FORM_TYPE'><value>http://jabber.org/protocol/muc#register</value></field>";
 
@@ -19,7 +22,7 @@ fn result_iq() -> String {
 
 /// The error condition of the next response.
 fn next_error_condition(actor: &Actor<'_>) -> String {
-    let answer = actor.takes().expect("an answer").to_element().expect("XML");
+    let answer = actor.take_received().expect("an answer").to_element().expect("XML");
     let error = answer.child("jabber:client", "error").expect("an error");
     error.children().next().map(|condition| condition.name().to_owned()).unwrap_or_default()
 }
@@ -28,7 +31,7 @@ fn next_error_condition(actor: &Actor<'_>) -> String {
 #[test]
 fn registration_grants_membership_and_reserves_the_nick() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     register(&hag, "thirdwitch");
     let item = "affiliation='member' jid='hag66@example.com/pda' role='participant'";
     crone.receives(&with_list_version(&available_presence("thirdwitch", item, &[])));
@@ -44,9 +47,9 @@ fn registration_grants_membership_and_reserves_the_nick() {
     hag.sends(&format!("<presence to='{ROOM}/thirdwitch' type='unavailable'/>"));
     world.forget_received();
     world.forget_caches();
-    let wise = world.online(WISE.0);
+    let wise = world.connect_available(SECOND_WITCH.0);
     join(&wise, "thirdwitch");
-    wise.receives(&error(
+    wise.receives(&error_stanza_xml(
         "presence",
         "thirdwitch",
         "<x xmlns='http://jabber.org/protocol/muc'/>",
@@ -62,12 +65,12 @@ fn registration_grants_membership_and_reserves_the_nick() {
 #[test]
 fn admins_assign_and_release_reserved_nicks() {
     let world = world();
-    let (crone, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (crone, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     let change = |item: &str| {
         crone.sends(&format!(
             "<iq type='set' id='r' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'><item {item}/></query></iq>"
         ));
-        let answer = std::iter::from_fn(|| crone.takes()).last().expect("an answer");
+        let answer = std::iter::from_fn(|| crone.take_received()).last().expect("an answer");
         !answer.kind.is_error()
     };
     assert!(change("affiliation='member' jid='hecate@example.com' nick='hecate'"));
@@ -77,18 +80,18 @@ fn admins_assign_and_release_reserved_nicks() {
     assert!(change("affiliation='member' jid='macbeth@example.com' nick='hecate'"));
     assert!(change("affiliation='member' jid='macbeth@example.com' nick=''"));
     register(&hag, "hecate");
-    assert!(std::iter::from_fn(|| hag.takes()).all(|it| !it.kind.is_error()), "the nick is free");
+    assert!(std::iter::from_fn(|| hag.take_received()).all(|it| !it.kind.is_error()), "the nick is free");
 }
 
 /// §7.10: a registered user can query the registration, and cancel it (XEP-0077 §3.2).
 #[test]
 fn member_can_query_and_cancel_registration() {
     let world = world();
-    let (_, [hag]) = room_with_occupants(&world, &[], [HAG]);
+    let (_, [hag]) = room_with_occupants(&world, &[], [THIRD_WITCH]);
     let query = format!("<iq type='get' id='r' to='{ROOM}'><query xmlns='jabber:iq:register'/></iq>");
     let assert_registration = |expected: &str| {
         hag.sends(&query);
-        let answer = hag.takes().expect("an answer").to_element().expect("XML");
+        let answer = hag.take_received().expect("an answer").to_element().expect("XML");
         let answer = String::from_utf8_lossy(&answer.to_bytes("")).into_owned();
         assert!(answer.contains("muc#register_roomnick"), "{answer}");
         assert_eq!(answer.contains("<registered/>"), !expected.is_empty(), "{answer}");
@@ -110,10 +113,10 @@ fn admin_approves_registration_in_members_only_room() {
     let (crone, []) = room_with_occupants(&world, &[("membersonly", "1"), ("persistentroom", "1")], []);
     crone.sends(&format!("<presence to='{ROOM}/firstwitch' type='unavailable'/>"));
     world.forget_received();
-    let hag = world.online(HAG.0);
+    let hag = world.connect_available(THIRD_WITCH.0);
     register(&hag, "thirdwitch");
     hag.receives(&result_iq());
-    let request = crone.takes().expect("the owner gets the request").to_element().expect("XML");
+    let request = crone.take_received().expect("the owner gets the request").to_element().expect("XML");
     let request = String::from_utf8_lossy(&request.to_bytes("")).into_owned();
     for part in ["hag66@example.com wants to be a member", "muc#register_allow", "<value>thirdwitch</value>"] {
         assert!(request.contains(part), "{part} is not in {request}");

@@ -2,17 +2,18 @@
 
 use vesta_engine::testing::Actor;
 
-use super::{HAG, ROOM, room_with_occupants, world};
+use super::{ROOM, THIRD_WITCH, room_with_occupants, world};
 
 fn join_and_leave(actor: &Actor<'_>, since: &str) -> Vec<String> {
     actor.sends(&format!(
         "<presence to='{ROOM}/hecate'><x xmlns='http://jabber.org/protocol/muc'><mav xmlns='urn:xmpp:muc:affiliations:1'{since}/></x></presence>"
     ));
     let to_xml = |it: vesta_xmpp::Envelope| it.to_element().expect("XML").to_bytes("");
-    let received =
-        std::iter::from_fn(|| actor.takes()).map(|it| String::from_utf8_lossy(&to_xml(it)).into_owned()).collect();
+    let received = std::iter::from_fn(|| actor.take_received())
+        .map(|it| String::from_utf8_lossy(&to_xml(it)).into_owned())
+        .collect();
     actor.sends(&format!("<presence to='{ROOM}/hecate' type='unavailable'/>"));
-    while actor.takes().is_some() {}
+    while actor.take_received().is_some() {}
     received
 }
 
@@ -24,7 +25,7 @@ fn list_version(received: &str) -> String {
 #[test]
 fn known_affiliation_version_returns_only_changes() {
     let world = world();
-    let (crone, [_hag]) = room_with_occupants(&world, &[("persistentroom", "1"), ("whois", "anyone")], [HAG]);
+    let (crone, [_hag]) = room_with_occupants(&world, &[("persistentroom", "1"), ("whois", "anyone")], [THIRD_WITCH]);
     let set_affiliation = |jid: &str, affiliation: &str| {
         crone.sends(&format!(
             "<iq type='set' id='a' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
@@ -32,7 +33,7 @@ fn known_affiliation_version_returns_only_changes() {
         ));
     };
     set_affiliation("hecate@example.com", "admin");
-    let hecate = world.online("hecate@example.com/broom");
+    let hecate = world.connect_available("hecate@example.com/broom");
     let received = join_and_leave(&hecate, "");
     // §5.2.1: the list arrives before any presence.
     assert!(received[0].starts_with("<message") && received[0].contains("crone1@example.com"), "{received:?}");

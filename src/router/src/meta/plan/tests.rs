@@ -6,16 +6,16 @@ use super::*;
 struct ModelCluster {
     view: ClusterView,
     seed: u64,
-    last_node: u64,
-    moves: usize,
+    last_node_id: u64,
+    move_count: usize,
 }
 
 impl ModelCluster {
     /// A newly bootstrapped cluster: one router that holds and leads every shard.
     fn bootstrapped(shards: usize, seed: u64) -> Self {
-        let replicas = ShardReplicas { voters: vec![NodeId(1)], next: Vec::new(), leader: Some(NodeId(1)) };
+        let replicas = ShardReplicas { voters: vec![NodeId(1)], target_voters: Vec::new(), leader: Some(NodeId(1)) };
         let view = ClusterView { members: Vec::new(), shards: vec![replicas; shards] };
-        let mut cluster = Self { view, seed, last_node: 0, moves: 0 };
+        let mut cluster = Self { view, seed, last_node_id: 0, move_count: 0 };
         cluster.join("");
         cluster
     }
@@ -29,10 +29,10 @@ impl ModelCluster {
     }
 
     fn join(&mut self, zone: &str) -> NodeId {
-        self.last_node += 1;
-        let node = NodeId(self.last_node);
+        self.last_node_id += 1;
+        let node = NodeId(self.last_node_id);
         let name = format!("sr-{node}").into();
-        self.view.members.push(Member { node, name, zone: zone.into(), leaving: false, lost: false });
+        self.view.members.push(Member { node, name, zone: zone.into(), is_leaving: false, is_unreachable: false });
         node
     }
 
@@ -47,36 +47,36 @@ impl ModelCluster {
     }
 
     fn is_reachable(&self, node: NodeId) -> bool {
-        self.view.members.iter().any(|member| member.node == node && !member.lost)
+        self.view.members.iter().any(|member| member.node == node && !member.is_unreachable)
     }
 
     fn staying_count(&self) -> usize {
-        self.view.members.iter().filter(|member| !member.leaving).count()
+        self.view.members.iter().filter(|member| !member.is_leaving).count()
     }
 
     fn has_majority(&self, voters: &[NodeId]) -> bool {
         voters.is_empty() || 2 * voters.iter().filter(|node| self.is_reachable(**node)).count() > voters.len()
     }
 
-    fn has_majorities(&self) -> bool {
-        self.view.shards.iter().all(|it| self.has_majority(&it.voters) && self.has_majority(&it.next))
+    fn all_shards_have_quorum(&self) -> bool {
+        self.view.shards.iter().all(|it| self.has_majority(&it.voters) && self.has_majority(&it.target_voters))
     }
 
     /// Makes a plan, checks and starts each step, and returns the number of steps.
-    fn plan(&mut self) -> usize {
+    fn plan_and_start_steps(&mut self) -> usize {
         let steps = plan(&self.view);
         let mut touched = std::collections::BTreeSet::new();
         for step in &steps {
             assert!(touched.insert(step.shard()), "two steps for one shard: {steps:?}");
             match step {
-                Step::Move { shard, to } => {
+                Step::Move { shard, target_voters: to } => {
                     self.check_move(*shard, to);
-                    self.view.shards[shard.0 as usize].next = to.clone();
-                    self.moves += 1;
+                    self.view.shards[shard.0 as usize].target_voters = to.clone();
+                    self.move_count += 1;
                 }
                 Step::HandOver { shard, to } => {
                     let replicas = &mut self.view.shards[shard.0 as usize];
-                    assert!(replicas.voters.contains(to) && replicas.next.is_empty());
+                    assert!(replicas.voters.contains(to) && replicas.target_voters.is_empty());
                     replicas.leader = Some(*to);
                 }
             }
@@ -87,31 +87,40 @@ impl ModelCluster {
     fn check_move(&self, shard: ShardId, to: &[NodeId]) {
         let replicas = &self.view.shards[shard.0 as usize];
         let lost = |node: &NodeId| !replicas.voters.contains(node) && !self.is_reachable(*node);
-        assert!(replicas.next.is_empty() || replicas.next.iter().any(lost), "one change at a time: {replicas:?}");
+        assert!(
+            replicas.target_voters.is_empty() || replicas.target_voters.iter().any(lost),
+            "one change at a time: {replicas:?}"
+        );
         let mut unique = to.to_vec();
         unique.sort_unstable();
         unique.dedup();
         assert_eq!(unique.len(), to.len(), "a router votes once");
         assert!(self.has_majority(&replicas.voters) && self.has_majority(to), "{replicas:?} → {to:?}");
-        assert!(to.len() >= REPLICAS.min(self.staying_count()).min(replicas.voters.len()), "{replicas:?} → {to:?}");
+        assert!(
+            to.len() >= REPLICAS_PER_SHARD.min(self.staying_count()).min(replicas.voters.len()),
+            "{replicas:?} → {to:?}"
+        );
         for node in to.iter().filter(|node| !replicas.voters.contains(node)) {
             let member = self.view.members.iter().find(|it| it.node == *node).expect("a member");
-            assert!(!member.leaving && !member.lost, "{member:?} gets a shard");
+            assert!(!member.is_leaving && !member.is_unreachable, "{member:?} gets a shard");
         }
     }
 
     /// Completes a shard's change of voters if both the old and the new voters have a quorum.
     fn finish_move(&mut self, shard: usize) {
         let replicas = self.view.shards[shard].clone();
-        if replicas.next.is_empty() || !self.has_majority(&replicas.voters) || !self.has_majority(&replicas.next) {
+        if replicas.target_voters.is_empty()
+            || !self.has_majority(&replicas.voters)
+            || !self.has_majority(&replicas.target_voters)
+        {
             return;
         }
-        self.view.shards[shard].voters = replicas.next;
-        self.view.shards[shard].next = Vec::new();
-        self.elect();
+        self.view.shards[shard].voters = replicas.target_voters;
+        self.view.shards[shard].target_voters = Vec::new();
+        self.elect_leaders();
     }
 
-    fn elect(&mut self) {
+    fn elect_leaders(&mut self) {
         for shard in 0..self.view.shards.len() {
             let replicas = &self.view.shards[shard];
             if replicas.leader.is_none_or(|leader| !self.is_reachable(leader) || !replicas.voters.contains(&leader)) {
@@ -126,21 +135,21 @@ impl ModelCluster {
     /// Applies a random event: a router dies, comes back, joins or is decommissioned.
     fn apply_random_event(&mut self) {
         let at = self.random_below(self.view.members.len());
-        let Member { node, lost, leaving, .. } = self.view.members[at];
+        let Member { node, is_unreachable, is_leaving, .. } = self.view.members[at];
         match self.random_below(4) {
-            0 if !lost => {
-                self.member(node).lost = true;
+            0 if !is_unreachable => {
+                self.member(node).is_unreachable = true;
                 // Quorum loss is outside the scope of these tests.
-                if !self.has_majorities() {
-                    self.member(node).lost = false;
+                if !self.all_shards_have_quorum() {
+                    self.member(node).is_unreachable = false;
                 }
-                self.elect();
+                self.elect_leaders();
             }
-            1 => self.member(node).lost = false,
+            1 => self.member(node).is_unreachable = false,
             2 if self.view.members.len() < 16 => {
                 self.join("");
             }
-            3 if !leaving && self.staying_count() > 1 => self.member(node).leaving = true,
+            3 if !is_leaving && self.staying_count() > 1 => self.member(node).is_leaving = true,
             _ => {}
         }
     }
@@ -148,13 +157,13 @@ impl ModelCluster {
     /// Executes plans until none has any steps, and removes leaving routers that no longer hold a replica.
     fn run_until_stable(&mut self) {
         for _ in 0..10_000 {
-            let planned = self.plan();
+            let planned = self.plan_and_start_steps();
             let moving: Vec<_> =
-                (0..self.view.shards.len()).filter(|at| !self.view.shards[*at].next.is_empty()).collect();
+                (0..self.view.shards.len()).filter(|at| !self.view.shards[*at].target_voters.is_empty()).collect();
             if planned == 0 && moving.is_empty() {
                 let shards = &self.view.shards;
                 let holds = |node| shards.iter().any(|replicas| replicas.voters.contains(&node));
-                self.view.members.retain(|member| !member.leaving || holds(member.node));
+                self.view.members.retain(|member| !member.is_leaving || holds(member.node));
                 return;
             }
             if !moving.is_empty() {
@@ -167,11 +176,11 @@ impl ModelCluster {
 
     /// Asserts that the cluster is fully replicated and balanced. Zones are not checked.
     fn assert_balanced(&self) {
-        let size = REPLICAS.min(self.staying_count());
+        let size = REPLICAS_PER_SHARD.min(self.staying_count());
         for replicas in &self.view.shards {
             assert_eq!(replicas.voters.len(), size, "{replicas:?}");
         }
-        assert!(self.view.members.iter().all(|member| !member.leaving), "{:?}", self.view.members);
+        assert!(self.view.members.iter().all(|member| !member.is_leaving), "{:?}", self.view.members);
         self.assert_evenly_distributed("replicas", |replicas, node| replicas.voters.contains(&node));
         self.assert_evenly_distributed("leaderships", |replicas, node| replicas.leader == Some(node));
     }
@@ -190,9 +199,10 @@ fn shards_stay_balanced_when_scaling_from_one_router_to_sixteen_and_back() {
         for size in [1, 3, 5, 9, 16, 9, 5, 3, 1, 2, 1] {
             cluster.join_up_to(size);
             while cluster.staying_count() > size {
-                let staying: Vec<_> = cluster.view.members.iter().filter(|it| !it.leaving).map(|it| it.node).collect();
+                let staying: Vec<_> =
+                    cluster.view.members.iter().filter(|it| !it.is_leaving).map(|it| it.node).collect();
                 let at = cluster.random_below(staying.len());
-                cluster.member(staying[at]).leaving = true;
+                cluster.member(staying[at]).is_leaving = true;
             }
             cluster.run_until_stable();
             cluster.assert_balanced();
@@ -209,15 +219,15 @@ fn placement_converges_after_random_disturbances() {
         for _ in 0..200 {
             match cluster.random_below(3) {
                 0 => cluster.apply_random_event(),
-                1 => drop(cluster.plan()),
+                1 => drop(cluster.plan_and_start_steps()),
                 _ => {
                     let at = cluster.random_below(shards);
                     cluster.finish_move(at);
                 }
             }
         }
-        cluster.view.members.iter_mut().for_each(|member| member.lost = false);
-        cluster.elect();
+        cluster.view.members.iter_mut().for_each(|member| member.is_unreachable = false);
+        cluster.elect_leaders();
         cluster.run_until_stable();
         cluster.assert_balanced();
     }
@@ -228,14 +238,14 @@ fn adding_or_removing_a_router_moves_only_its_share_of_replicas() {
     let mut cluster = ModelCluster::bootstrapped(64, 7);
     cluster.join_up_to(5);
     cluster.run_until_stable();
-    cluster.moves = 0;
+    cluster.move_count = 0;
     let sixth = cluster.join("");
     cluster.run_until_stable();
-    assert_eq!(cluster.moves, 64 * REPLICAS / 6, "only the new router's share moves");
-    cluster.moves = 0;
-    cluster.member(sixth).leaving = true;
+    assert_eq!(cluster.move_count, 64 * REPLICAS_PER_SHARD / 6, "only the new router's share moves");
+    cluster.move_count = 0;
+    cluster.member(sixth).is_leaving = true;
     cluster.run_until_stable();
-    assert_eq!(cluster.moves, 64 * REPLICAS / 6, "only the leaving router's replicas move");
+    assert_eq!(cluster.move_count, 64 * REPLICAS_PER_SHARD / 6, "only the leaving router's replicas move");
     cluster.assert_balanced();
 }
 
@@ -244,13 +254,13 @@ fn unreachable_router_keeps_its_replicas() {
     let mut cluster = ModelCluster::bootstrapped(16, 8);
     cluster.join_up_to(5);
     cluster.run_until_stable();
-    cluster.moves = 0;
-    cluster.member(NodeId(2)).lost = true;
-    cluster.elect();
+    cluster.move_count = 0;
+    cluster.member(NodeId(2)).is_unreachable = true;
+    cluster.elect_leaders();
     cluster.run_until_stable();
-    assert_eq!(cluster.moves, 0);
+    assert_eq!(cluster.move_count, 0);
     // Once the lost router is decommissioned, its replicas move to other routers.
-    cluster.member(NodeId(2)).leaving = true;
+    cluster.member(NodeId(2)).is_leaving = true;
     cluster.run_until_stable();
     cluster.assert_balanced();
 }
@@ -274,8 +284,15 @@ fn voters_of_a_shard_are_in_different_zones() {
 
 #[test]
 fn membership_change_without_a_reachable_quorum_is_not_planned() {
-    let member = |node, leaving, lost| Member { node: NodeId(node), name: "".into(), zone: "".into(), leaving, lost };
-    let shard = ShardReplicas { voters: [1, 2, 3].map(NodeId).into(), next: Vec::new(), leader: Some(NodeId(1)) };
+    let member = |node, is_leaving, is_unreachable| Member {
+        node: NodeId(node),
+        name: "".into(),
+        zone: "".into(),
+        is_leaving,
+        is_unreachable,
+    };
+    let shard =
+        ShardReplicas { voters: [1, 2, 3].map(NodeId).into(), target_voters: Vec::new(), leader: Some(NodeId(1)) };
     // Only two voters would remain, and one of them is unreachable.
     let members = vec![member(1, false, false), member(2, false, true), member(3, true, false)];
     assert_eq!(plan(&ClusterView { members, shards: vec![shard] }), []);
@@ -284,8 +301,13 @@ fn membership_change_without_a_reachable_quorum_is_not_planned() {
 #[test]
 fn meta_group_prefers_an_odd_voter_count_and_keeps_current_voters() {
     let members = |count| -> Vec<_> {
-        let member =
-            |node| Member { node: NodeId(node), name: "".into(), zone: "".into(), leaving: false, lost: false };
+        let member = |node| Member {
+            node: NodeId(node),
+            name: "".into(),
+            zone: "".into(),
+            is_leaving: false,
+            is_unreachable: false,
+        };
         (1..=count).map(member).collect()
     };
     let sizes: Vec<_> = (1..=7).map(|count| meta_voters(&members(count), &[]).len()).collect();
@@ -293,8 +315,8 @@ fn meta_group_prefers_an_odd_voter_count_and_keeps_current_voters() {
     let mut seven = members(7);
     let voters = [3, 4, 5, 6, 7].map(NodeId);
     assert_eq!(meta_voters(&seven, &voters), voters);
-    seven[3].lost = true;
+    seven[3].is_unreachable = true;
     assert_eq!(meta_voters(&seven, &voters), voters, "an unreachable voter keeps its vote");
-    seven[3].leaving = true;
+    seven[3].is_leaving = true;
     assert_eq!(meta_voters(&seven, &voters), [1, 3, 5, 6, 7].map(NodeId));
 }

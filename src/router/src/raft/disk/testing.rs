@@ -25,10 +25,10 @@ const SYNC_LATENCY: Duration = Duration::from_millis(2);
 
 /// A disk's persistent content, independent of the node that uses it. Clones share the same disk.
 #[derive(Clone, Default)]
-pub(crate) struct DiskImage(Arc<Mutex<Content>>);
+pub(crate) struct DiskImage(Arc<Mutex<DiskContent>>);
 
 #[derive(Default)]
-struct Content {
+struct DiskContent {
     records: BTreeMap<(GroupId, RecordId), Vec<u8>>,
     /// Overrides [`SYNC_LATENCY`].
     sync_latency: Option<Duration>,
@@ -53,7 +53,7 @@ impl DiskImage {
     }
 
     /// Replaces the disk with an empty one.
-    pub(crate) fn replace(&self) {
+    pub(crate) fn wipe(&self) {
         self.0.lock().records.clear();
     }
 
@@ -130,7 +130,7 @@ pub(crate) struct SimulatedDisk {
 }
 
 impl SimulatedDisk {
-    fn group(&self, group: GroupId) -> GroupDisk {
+    fn for_group(&self, group: GroupId) -> GroupDisk {
         GroupDisk { group, commands: self.commands.clone() }
     }
 }
@@ -143,16 +143,16 @@ impl Storage for SimulatedDisk {
         let entries = entries.iter().map(|stored| codec::decode_entry(stored).expect("a stored record decodes"));
         let stored_group = StoredGroup {
             vote: self.image.read(group, RecordId::Vote, codec::decode_vote),
-            committed: self.image.read(group, RecordId::Committed, codec::decode_log_id),
-            purged: self.image.read(group, RecordId::Purged, codec::decode_log_id),
+            last_committed: self.image.read(group, RecordId::Committed, codec::decode_log_id),
+            last_purged: self.image.read(group, RecordId::Purged, codec::decode_log_id),
             entries: entries.map(|entry| (entry.log_id.index(), entry)).collect(),
             snapshot: self.image.read(group, RecordId::Snapshot, codec::decode_snapshot),
         };
-        Ok(Some((self.group(group), stored_group)))
+        Ok(Some((self.for_group(group), stored_group)))
     }
 
     async fn sync(&self) -> io::Result<()> {
-        self.group(GroupId::META).write_durably(Vec::new()).await
+        self.for_group(GroupId::META).write_durably(Vec::new()).await
     }
 
     fn read_identity(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
@@ -161,7 +161,7 @@ impl Storage for SimulatedDisk {
 
     async fn write_identity(&self, name: &str, value: Bytes) -> io::Result<()> {
         let change = Change { record: RecordId::Identity(name.to_owned()), value: Some(codec::encode_value(&value)) };
-        self.group(GroupId::META).write_durably(vec![change]).await
+        self.for_group(GroupId::META).write_durably(vec![change]).await
     }
 
     async fn stop(&self) {

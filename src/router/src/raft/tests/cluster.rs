@@ -14,12 +14,12 @@ use vesta_wire::NodeId;
 use vesta_wire::attach::RouterInfo;
 use vesta_wire::link::LinkError;
 use vesta_wire::raft::{
-    AppendReply, AppendRequest, GroupId, RaftAcceptor, RaftCallError, RaftDialer, SnapshotRequest, TransferRequest,
-    Vote, VoteReply, VoteRequest,
+    AppendReply, AppendRequest, GroupId, LeadershipTransferRequest, RaftAcceptor, RaftCallError, RaftDialer,
+    SnapshotRequest, Vote, VoteReply, VoteRequest,
 };
 
 use crate::raft::codec;
-use crate::raft::types::Batch;
+use crate::raft::types::CommandBatch;
 use crate::raft::{FailureHandler, Group, Leadership, Machine, RaftHost, RaftSettings, RestoreError};
 
 pub(super) const GROUP: GroupId = GroupId(1);
@@ -41,7 +41,7 @@ impl Machine for RecordingMachine {
     }
 
     fn restore(&mut self, state: &[u8]) -> Result<(), RestoreError> {
-        let commands = codec::decode_batch(&Batch(Bytes::copy_from_slice(state)));
+        let commands = codec::decode_batch(&CommandBatch(Bytes::copy_from_slice(state)));
         self.commands = commands.map_err(|error| RestoreError(error.to_string()))?;
         Ok(())
     }
@@ -50,7 +50,7 @@ impl Machine for RecordingMachine {
 /// Timeouts that are short enough for a test and long enough for a busy machine.
 pub(super) fn settings() -> RaftSettings {
     RaftSettings {
-        heartbeat: Duration::from_millis(100),
+        heartbeat_interval: Duration::from_millis(100),
         election_timeout: (Duration::from_millis(600), Duration::from_millis(1200)),
         proposal_timeout: Duration::from_secs(3),
         ..RaftSettings::default()
@@ -70,31 +70,31 @@ pub(super) fn router(node: u64) -> RouterInfo {
 #[derive(Default)]
 pub(super) struct TestNetwork {
     hosts: RwLock<HashMap<NodeId, RaftHost>>,
-    partitioned: RwLock<HashSet<NodeId>>,
+    partitioned_nodes: RwLock<HashSet<NodeId>>,
     /// How many snapshots were sent.
-    pub(super) snapshots: AtomicUsize,
+    pub(super) snapshots_sent: AtomicUsize,
     /// The total number of calls of all kinds.
-    pub(super) calls: AtomicUsize,
+    pub(super) call_count: AtomicUsize,
 }
 
 impl TestNetwork {
     /// Partitions a node from all others.
     pub(super) fn partition(&self, node: u64) {
-        self.partitioned.write().insert(NodeId(node));
+        self.partitioned_nodes.write().insert(NodeId(node));
     }
 
     /// Ends a node's partition.
     pub(super) fn heal(&self, node: u64) {
-        self.partitioned.write().remove(&NodeId(node));
+        self.partitioned_nodes.write().remove(&NodeId(node));
     }
 
-    fn call(&self, from: NodeId, to: NodeId) -> Result<RaftHost, RaftCallError> {
-        self.calls.fetch_add(1, Ordering::SeqCst);
+    fn count_and_route_call(&self, from: NodeId, to: NodeId) -> Result<RaftHost, RaftCallError> {
+        self.call_count.fetch_add(1, Ordering::SeqCst);
         self.reachable_host(from, to)
     }
 
     fn reachable_host(&self, from: NodeId, to: NodeId) -> Result<RaftHost, RaftCallError> {
-        let partitioned = self.partitioned.read();
+        let partitioned = self.partitioned_nodes.read();
         let host = self.hosts.read().get(&to).cloned();
         match host {
             Some(host) if !partitioned.contains(&from) && !partitioned.contains(&to) => Ok(host),
@@ -111,24 +111,28 @@ struct TestDialer {
 #[async_trait]
 impl RaftDialer for TestDialer {
     async fn append(&self, to: &RouterInfo, request: AppendRequest) -> Result<AppendReply, RaftCallError> {
-        let reply = self.network.call(self.from, to.node)?.append(request).await?;
+        let reply = self.network.count_and_route_call(self.from, to.node)?.append(request).await?;
         self.network.reachable_host(self.from, to.node)?;
         Ok(reply)
     }
 
     async fn vote(&self, to: &RouterInfo, request: VoteRequest) -> Result<VoteReply, RaftCallError> {
-        let reply = self.network.call(self.from, to.node)?.vote(request).await?;
+        let reply = self.network.count_and_route_call(self.from, to.node)?.vote(request).await?;
         self.network.reachable_host(self.from, to.node)?;
         Ok(reply)
     }
 
-    async fn snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
-        self.network.snapshots.fetch_add(1, Ordering::SeqCst);
-        Ok(self.network.call(self.from, to.node)?.snapshot(request).await?)
+    async fn install_snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
+        self.network.snapshots_sent.fetch_add(1, Ordering::SeqCst);
+        Ok(self.network.count_and_route_call(self.from, to.node)?.install_snapshot(request).await?)
     }
 
-    async fn transfer(&self, to: &RouterInfo, request: TransferRequest) -> Result<(), RaftCallError> {
-        Ok(self.network.call(self.from, to.node)?.transfer(request).await?)
+    async fn transfer_leadership(
+        &self,
+        to: &RouterInfo,
+        request: LeadershipTransferRequest,
+    ) -> Result<(), RaftCallError> {
+        Ok(self.network.count_and_route_call(self.from, to.node)?.transfer_leadership(request).await?)
     }
 
     async fn has_exited(&self, to: &RouterInfo) -> bool {
@@ -220,7 +224,7 @@ impl Cluster {
         let candidates = self.nodes.iter().filter(|(node, _)| **node != other);
         let leading = candidates.map(|(node, member)| {
             Box::pin(async {
-                wait_for(&member.group, |leadership| leadership.leading).await;
+                wait_for_leadership(&member.group, |leadership| leadership.is_leader).await;
                 *node
             })
         });
@@ -239,11 +243,14 @@ impl Cluster {
 }
 
 /// Waits until the replica's leadership state satisfies `condition`.
-pub(super) async fn wait_for(group: &Group<RecordingMachine>, condition: impl Fn(&Leadership) -> bool) -> Leadership {
-    *group.leadership().wait_for(|leadership| condition(leadership)).await.unwrap()
+pub(super) async fn wait_for_leadership(
+    group: &Group<RecordingMachine>,
+    condition: impl Fn(&Leadership) -> bool,
+) -> Leadership {
+    *group.watch_leadership().wait_for(|leadership| condition(leadership)).await.unwrap()
 }
 
 /// Waits until a replica has applied `count` commands.
 pub(super) async fn wait_for_commands(group: &Group<RecordingMachine>, count: usize) {
-    group.applied().wait_for(|_| group.read(|machine| machine.commands.len() >= count)).await.unwrap();
+    group.watch_applied_index().wait_for(|_| group.read(|machine| machine.commands.len() >= count)).await.unwrap();
 }

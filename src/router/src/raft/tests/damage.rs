@@ -30,7 +30,7 @@ async fn filled_directory() -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
     for index in 0..ENTRY_COUNT {
-        disk.group(GROUP).write_durably(vec![Change::append(&entry(index))]).await.unwrap();
+        disk.for_group(GROUP).write_durably(vec![Change::append(&entry(index))]).await.unwrap();
     }
     disk.stop().await;
     directory
@@ -42,7 +42,7 @@ async fn flushed_directory() -> TempDir {
     let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
     disk.write_identity(IDENTITY_KEY, b"node 1").await.unwrap();
     for index in 0..ENTRY_COUNT {
-        disk.group(GROUP).write_durably(vec![Change::append(&entry(index))]).await.unwrap();
+        disk.for_group(GROUP).write_durably(vec![Change::append(&entry(index))]).await.unwrap();
         if index == ENTRY_COUNT / 2 {
             disk.flush_memtables().unwrap();
         }
@@ -137,7 +137,7 @@ async fn bit_flips_in_durable_batches_never_lose_entries_silently() {
 }
 
 #[tokio::test]
-async fn directory_missing_a_file_is_rejected_or_intact_or_has_no_node_identity() {
+async fn missing_file_never_loses_entries_silently() {
     let directory = flushed_directory().await;
     let mut refused = 0;
     for file in files(directory.path()) {
@@ -212,7 +212,7 @@ async fn a_damaged_directory_stays_refused() {
 async fn gap_in_the_log_fails_the_open() {
     let directory = filled_directory().await;
     let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
-    disk.group(GROUP).write_durably(vec![Change::remove(7)]).await.unwrap();
+    disk.for_group(GROUP).write_durably(vec![Change::remove(7)]).await.unwrap();
     disk.stop().await;
     assert!(matches!(count_entries(directory.path()).await, Err(OpenError::Damaged { .. })));
 }
@@ -233,8 +233,8 @@ async fn record_missing_from_the_database_fails_the_open() {
 async fn torn_tail_that_was_never_durable_is_discarded() {
     let directory = tempfile::tempdir().unwrap();
     let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
-    disk.group(GROUP).write_durably(vec![Change::append(&entry(0))]).await.unwrap();
-    disk.group(GROUP).write_durably(vec![Change::append(&entry(1))]).await.unwrap();
+    disk.for_group(GROUP).write_durably(vec![Change::append(&entry(0))]).await.unwrap();
+    disk.for_group(GROUP).write_durably(vec![Change::append(&entry(1))]).await.unwrap();
     // Simulate a crash by copying the files without a clean shutdown.
     let crashed = copy_with_changed_journal(directory.path(), |_| {});
     disk.stop().await;
@@ -254,7 +254,7 @@ async fn groups_do_not_see_each_others_entries() {
     let directory = filled_directory().await;
     let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
     for other in [GroupId::META, GroupId(GROUP.0 - 1), GroupId(GROUP.0 + 1), GroupId(u32::MAX)] {
-        disk.group(other).write(vec![Change::append(&entry(0))], Waiter::None).await.unwrap();
+        disk.for_group(other).write(vec![Change::append(&entry(0))], Waiter::None).await.unwrap();
     }
     disk.stop().await;
     assert_eq!(count_entries(directory.path()).await.unwrap(), ENTRY_COUNT as usize);

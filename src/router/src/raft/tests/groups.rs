@@ -10,12 +10,12 @@ use futures_util::future::join_all;
 use vesta_wire::NodeId;
 use vesta_wire::attach::RouterInfo;
 use vesta_wire::raft::{
-    AppendReply, AppendRequest, LogId, RaftAcceptor, RaftCallError, RaftDialer, RaftRefusal, Receiver, SnapshotRequest,
-    TransferRequest, Vote, VoteReply, VoteRequest,
+    AppendReply, AppendRequest, LeadershipTransferRequest, LogId, RaftAcceptor, RaftCallError, RaftDialer, RaftRefusal,
+    SnapshotRequest, TargetReplica, Vote, VoteReply, VoteRequest,
 };
 
 use super::cluster::{
-    Cluster, GROUP, RecordingMachine, panic_on_failure, router, settings, wait_for, wait_for_commands,
+    Cluster, GROUP, RecordingMachine, panic_on_failure, router, settings, wait_for_commands, wait_for_leadership,
 };
 use crate::raft::{Machine, OpenError, ProposeError, RaftHost, RaftSettings, RestoreError};
 
@@ -30,18 +30,22 @@ impl RaftDialer for NoPeers {
     async fn vote(&self, _: &RouterInfo, request: VoteRequest) -> Result<VoteReply, RaftCallError> {
         Err(RaftRefusal::NoReplica(request.receiver.group).into())
     }
-    async fn snapshot(&self, _: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
+    async fn install_snapshot(&self, _: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
         Err(RaftRefusal::NoReplica(request.receiver.group).into())
     }
-    async fn transfer(&self, _: &RouterInfo, request: TransferRequest) -> Result<(), RaftCallError> {
+    async fn transfer_leadership(
+        &self,
+        _: &RouterInfo,
+        request: LeadershipTransferRequest,
+    ) -> Result<(), RaftCallError> {
         Err(RaftRefusal::NoReplica(request.receiver.group).into())
     }
 }
 
 /// Replies with the index of the entry that carried the command.
-struct IndexMachine;
+struct LogIndexMachine;
 
-impl Machine for IndexMachine {
+impl Machine for LogIndexMachine {
     const COMMANDS_PER_ENTRY: usize = 1;
     fn apply(&mut self, index: u64, _command: &[u8]) -> Bytes {
         Bytes::from(index.to_string())
@@ -84,7 +88,7 @@ async fn followers_elect_a_new_leader_at_once_after_the_leader_exits() {
     cluster.propose("bind").await;
     let leader = cluster.leader().await;
     cluster.stop(leader).await;
-    join_all(cluster.nodes.values().map(|node| node.host.link_lost(NodeId(leader)))).await;
+    join_all(cluster.nodes.values().map(|node| node.host.on_leader_link_lost(NodeId(leader)))).await;
     assert_eq!(cluster.propose("unbind").await, "2");
 }
 
@@ -96,7 +100,7 @@ async fn partitioned_leader_keeps_its_lease() {
     let leader = cluster.leader().await;
     let term = cluster.group(leader).status().term;
     cluster.network.partition(leader);
-    join_all(cluster.nodes.values().map(|node| node.host.link_lost(NodeId(leader)))).await;
+    join_all(cluster.nodes.values().map(|node| node.host.on_leader_link_lost(NodeId(leader)))).await;
     cluster.network.heal(leader);
     cluster.propose("unbind").await;
     assert_eq!((cluster.leader().await, cluster.group(leader).status().term), (leader, term));
@@ -107,12 +111,12 @@ async fn partitioned_leader_keeps_its_lease() {
 async fn standalone_node_applies_commands_in_order_without_a_log() {
     let cluster = Cluster::in_memory(1, 1, RaftSettings::standalone()).await;
     let group = cluster.group(cluster.leader().await);
-    let (last_log_before, mut applied) = (group.status().last_log, group.applied());
+    let (last_log_before, mut applied) = (group.status().last_log_index, group.watch_applied_index());
     let before = *applied.borrow_and_update();
     for number in 1..=100 {
         assert_eq!(cluster.propose("bind").await, number.to_string());
     }
-    assert_eq!(group.status().last_log, last_log_before);
+    assert_eq!(group.status().last_log_index, last_log_before);
     assert_eq!(*applied.borrow_and_update(), before.map(|index| index + 100));
 }
 
@@ -123,9 +127,9 @@ async fn idle_group_keeps_its_leader_and_sends_only_heartbeats() {
     cluster.propose("before").await;
     let leader = cluster.leader().await;
     let term = cluster.group(leader).status().term;
-    let before = cluster.network.calls.load(Ordering::SeqCst);
+    let before = cluster.network.call_count.load(Ordering::SeqCst);
     tokio::time::sleep(Duration::from_secs(60)).await;
-    let calls = cluster.network.calls.load(Ordering::SeqCst) - before;
+    let calls = cluster.network.call_count.load(Ordering::SeqCst) - before;
     assert_eq!((cluster.leader().await, cluster.group(leader).status().term), (leader, term));
     // Two followers, two heartbeats a second, each rounded up to the timer's milliseconds.
     assert!((230..=242).contains(&calls), "{calls} calls in a minute");
@@ -135,22 +139,22 @@ async fn idle_group_keeps_its_leader_and_sends_only_heartbeats() {
 async fn concurrent_proposals_share_entries_and_each_gets_its_own_reply() {
     let cluster = Cluster::in_memory(1, 1, long_timeouts()).await;
     let group = cluster.group(cluster.leader().await);
-    let before = group.status().last_log.unwrap();
+    let before = group.status().last_log_index.unwrap();
     let replies = join_all((0..2000).map(|n| group.propose(Bytes::from(n.to_string())))).await;
     let mut counts: Vec<usize> =
         replies.into_iter().map(|reply| std::str::from_utf8(&reply.unwrap()).unwrap().parse().unwrap()).collect();
     counts.sort_unstable();
     assert_eq!(counts, (1..=2000).collect::<Vec<_>>());
-    let entries = group.status().last_log.unwrap() - before;
+    let entries = group.status().last_log_index.unwrap() - before;
     assert!(entries <= 100, "2,000 proposals took {entries} entries");
 }
 
 #[tokio::test]
 async fn state_machine_that_uses_log_indexes_gets_one_entry_per_command() {
     let host = RaftHost::in_memory(long_timeouts(), panic_on_failure());
-    let group = host.open_group(GROUP, NodeId(1), IndexMachine, Arc::new(NoPeers)).await.unwrap();
+    let group = host.open_group(GROUP, NodeId(1), LogIndexMachine, Arc::new(NoPeers)).await.unwrap();
     group.initialize(&[router(1)]).await.unwrap();
-    group.leadership().wait_for(|leadership| leadership.leading).await.unwrap();
+    group.watch_leadership().wait_for(|leadership| leadership.is_leader).await.unwrap();
     let replies = join_all((0..50).map(|_| group.propose(Bytes::new()))).await;
     let indexes: std::collections::HashSet<Bytes> = replies.into_iter().map(Result::unwrap).collect();
     assert_eq!(indexes.len(), 50);
@@ -163,10 +167,10 @@ async fn a_request_for_another_node_is_refused() {
     let cluster = Cluster::in_memory(1, 1, long_timeouts()).await;
     let request_vote = async |node| {
         let vote = Vote { term: 9, node: NodeId(7), committed: false };
-        let receiver = Receiver { group: GROUP, node: NodeId(node) };
+        let receiver = TargetReplica { group: GROUP, node: NodeId(node) };
         cluster.nodes[&1]
             .host
-            .vote(VoteRequest { receiver, vote, last: None, pre_vote: true, leader_transfer: false })
+            .vote(VoteRequest { receiver, vote, last_log_id: None, pre_vote: true, leader_transfer: false })
             .await
     };
     let refused = RaftRefusal::OtherNode("the request is for node 2, but this is node 1".into());
@@ -190,9 +194,9 @@ async fn restarted_follower_refuses_other_candidates_until_the_lease_expires() {
     cluster.start(follower).await;
     let request_vote = async |leader_transfer| {
         let vote = Vote { term: 99, node: NodeId(candidate), committed: false };
-        let last = Some(LogId { term: 98, index: 1_000 });
-        let receiver = Receiver { group: GROUP, node: NodeId(follower) };
-        let request = VoteRequest { receiver, vote, last, pre_vote: false, leader_transfer };
+        let last_log_id = Some(LogId { term: 98, index: 1_000 });
+        let receiver = TargetReplica { group: GROUP, node: NodeId(follower) };
+        let request = VoteRequest { receiver, vote, last_log_id, pre_vote: false, leader_transfer };
         cluster.nodes[&follower].host.vote(request).await.unwrap().granted
     };
     assert!(!request_vote(false).await);
@@ -225,7 +229,7 @@ async fn follower_rejects_proposals_with_a_leader_hint() {
     let cluster = Cluster::in_memory(3, 3, settings()).await;
     let leader = cluster.leader().await;
     let follower = cluster.group(leader % 3 + 1);
-    wait_for(follower, |leadership| leadership.leader == Some(NodeId(leader))).await;
+    wait_for_leadership(follower, |leadership| leadership.leader == Some(NodeId(leader))).await;
     let refused = follower.propose(Bytes::from_static(b"bind")).await;
     assert_eq!(refused, Err(ProposeError::NotLeader(Some(NodeId(leader)))));
 }
@@ -235,11 +239,11 @@ async fn group_keeps_committing_after_leader_failure() {
     let mut cluster = Cluster::in_memory(3, 3, settings()).await;
     cluster.propose("before").await;
     let lost = cluster.leader().await;
-    let term = wait_for(cluster.group(lost), |leadership| leadership.leading).await.term;
+    let term = wait_for_leadership(cluster.group(lost), |leadership| leadership.is_leader).await.term;
     cluster.stop(lost).await;
     assert_eq!(cluster.propose("after").await, "2");
     let leader = cluster.leader().await;
-    assert!(wait_for(cluster.group(leader), |leadership| leadership.leading).await.term > term);
+    assert!(wait_for_leadership(cluster.group(leader), |leadership| leadership.is_leader).await.term > term);
 }
 
 #[tokio::test]
@@ -249,8 +253,8 @@ async fn partitioned_leader_steps_down_and_reports_its_proposal_undecided() {
     let partitioned = cluster.leader().await;
     cluster.network.partition(partitioned);
     let undecided = cluster.group(partitioned).propose(Bytes::from_static(b"lost")).await;
-    assert_eq!(undecided, Err(ProposeError::Undecided));
-    wait_for(cluster.group(partitioned), |leadership| !leadership.leading).await;
+    assert_eq!(undecided, Err(ProposeError::OutcomeUnknown));
+    wait_for_leadership(cluster.group(partitioned), |leadership| !leadership.is_leader).await;
     assert!(!cluster.group(partitioned).is_leader_now());
     assert_eq!(cluster.group(partitioned).propose(Bytes::new()).await, Err(ProposeError::NotLeader(None)));
 
@@ -268,15 +272,15 @@ async fn a_follower_that_missed_purged_entries_gets_a_snapshot() {
     cluster.propose("first").await;
     let lagging = cluster.leader().await % 3 + 1;
     cluster.network.partition(lagging);
-    let known = cluster.group(lagging).status().last_log;
+    let known = cluster.group(lagging).status().last_log_index;
     let mut count = 1;
-    while cluster.group(cluster.leader_other_than(lagging).await).status().purged <= known {
+    while cluster.group(cluster.leader_other_than(lagging).await).status().purged_index <= known {
         cluster.propose("more").await;
         count += 1;
     }
     cluster.network.heal(lagging);
     wait_for_commands(cluster.group(lagging), count).await;
-    assert!(cluster.network.snapshots.load(Ordering::SeqCst) > 0);
+    assert!(cluster.network.snapshots_sent.load(Ordering::SeqCst) > 0);
 }
 
 #[tokio::test]
@@ -309,7 +313,7 @@ async fn closed_group_reopens_with_its_state_intact() {
     let undecided = cluster.group(1).propose(Bytes::from_static(b"too late")).await;
     assert!(undecided.is_err());
     let again = host.open_group(GROUP, NodeId(1), RecordingMachine::default(), Arc::new(NoPeers)).await.unwrap();
-    wait_for(&again, |leadership| leadership.leading).await;
+    wait_for_leadership(&again, |leadership| leadership.is_leader).await;
     assert_eq!(again.read(|machine| machine.commands.len()), 20);
     host.stop().await;
 }
@@ -330,7 +334,7 @@ async fn node_identity_survives_a_restart() {
 
 #[tokio::test]
 async fn inconsistent_heartbeat_and_election_timeouts_are_rejected() {
-    let settings = RaftSettings { heartbeat: Duration::from_secs(3), ..RaftSettings::default() };
+    let settings = RaftSettings { heartbeat_interval: Duration::from_secs(3), ..RaftSettings::default() };
     let host = RaftHost::in_memory(settings, panic_on_failure());
     let opened = host.open_group(GROUP, NodeId(1), RecordingMachine::default(), Arc::new(NoPeers)).await;
     assert!(matches!(opened, Err(OpenError::Start { .. })));
@@ -341,14 +345,14 @@ async fn a_deferred_command_shares_the_next_entry_or_is_committed_alone() {
     let cluster = Cluster::in_memory(3, 3, settings()).await;
     cluster.propose("first").await;
     let group = cluster.group(cluster.leader().await);
-    let before = group.applied().borrow().unwrap();
+    let before = group.watch_applied_index().borrow().unwrap();
 
     let deferred = group.propose_deferred("deferred".into()).await;
     tokio::time::sleep(Duration::from_millis(100)).await;
     assert_eq!(group.read(|machine| machine.commands.len()), 1);
     assert_eq!(group.propose("urgent".into()).await, Ok("3".into()));
     assert_eq!(deferred.await, Ok("2".into()));
-    assert_eq!(*group.applied().borrow(), Some(before + 1));
+    assert_eq!(*group.watch_applied_index().borrow(), Some(before + 1));
 
     let alone = group.propose_deferred("alone".into()).await;
     assert_eq!(tokio::time::timeout(Duration::from_millis(300), alone).await, Ok(Ok("4".into())));

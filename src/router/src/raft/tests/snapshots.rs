@@ -40,7 +40,8 @@ async fn an_older_snapshot_never_replaces_a_newer_one() {
 
         let directory = tempfile::tempdir().unwrap();
         let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
-        race_build_against_install(&mut StateMachine::on_disk(replica(), disk.group(GROUP), None), is_concurrent).await;
+        race_build_against_install(&mut StateMachine::on_disk(replica(), disk.for_group(GROUP), None), is_concurrent)
+            .await;
         assert_eq!(disk.load(GROUP).unwrap().snapshot.unwrap().meta.last_log_id, Some(log_id(1, 9)));
     }
 }

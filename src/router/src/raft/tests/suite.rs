@@ -15,36 +15,36 @@ use crate::raft::types::Types;
 
 type BuildResult<G> = Result<(G, LogStore, StateMachine<RecordingMachine>), StorageError<Types>>;
 
-struct InMemory;
+struct InMemoryStoreBuilder;
 
-impl StoreBuilder<Types, LogStore, StateMachine<RecordingMachine>> for InMemory {
+impl StoreBuilder<Types, LogStore, StateMachine<RecordingMachine>> for InMemoryStoreBuilder {
     async fn build(&self) -> BuildResult<()> {
         let replica = Arc::new(Replica::new(RecordingMachine::default()));
         Ok(((), LogStore::in_memory(), StateMachine::in_memory(replica)))
     }
 }
 
-struct OnDisk;
+struct OnDiskStoreBuilder;
 
-impl StoreBuilder<Types, LogStore, StateMachine<RecordingMachine>, (Disk, TempDir)> for OnDisk {
+impl StoreBuilder<Types, LogStore, StateMachine<RecordingMachine>, (Disk, TempDir)> for OnDiskStoreBuilder {
     async fn build(&self) -> BuildResult<(Disk, TempDir)> {
         let directory = tempfile::tempdir().unwrap();
         let disk = Disk::open(directory.path(), panic_on_failure()).unwrap();
         let group = GroupId(7);
         let found = disk.load(group).unwrap();
         let replica = Arc::new(Replica::new(RecordingMachine::default()));
-        let log = LogStore::on_disk(disk.group(group), found);
-        let machine = StateMachine::on_disk(replica, disk.group(group), None);
+        let log = LogStore::on_disk(disk.for_group(group), found);
+        let machine = StateMachine::on_disk(replica, disk.for_group(group), None);
         Ok(((disk, directory), log, machine))
     }
 }
 
 #[tokio::test]
 async fn in_memory_store_passes_the_openraft_test_suite() {
-    Suite::test_all(InMemory).await.unwrap();
+    Suite::test_all(InMemoryStoreBuilder).await.unwrap();
 }
 
 #[tokio::test]
 async fn on_disk_store_passes_the_openraft_test_suite() {
-    Suite::test_all(OnDisk).await.unwrap();
+    Suite::test_all(OnDiskStoreBuilder).await.unwrap();
 }

@@ -22,7 +22,7 @@ pub struct CsiBuffer {
 
 impl CsiBuffer {
     pub fn queue_level(&self) -> vesta_telemetry::QueueLevel {
-        vesta_telemetry::QueueLevel::of(self.stanzas.len(), BUFFERED_STANZAS_MAX)
+        vesta_telemetry::QueueLevel::new(self.stanzas.len(), BUFFERED_STANZAS_MAX)
     }
 
     pub fn new(may_have_missed_stanzas: bool) -> Self {
@@ -36,13 +36,13 @@ impl CsiBuffer {
             return false;
         }
         // Drop a carbon of a chat state, because it would be stale when the buffer is flushed.
-        if stanza.flags.has(Flags::COPY) {
+        if stanza.flags.has(Flags::SESSION_COPY) {
             return true;
         }
         let is_out_of_date =
             |older: &Envelope| discriminant(&older.kind) == discriminant(&stanza.kind) && older.from == stanza.from;
         self.stanzas.retain(|older| !is_out_of_date(older));
-        let bytes: usize = self.stanzas.iter().chain([stanza]).map(|it| it.weight()).sum();
+        let bytes: usize = self.stanzas.iter().chain([stanza]).map(|it| it.estimated_size()).sum();
         if self.stanzas.len() >= BUFFERED_STANZAS_MAX || bytes > BUFFERED_BYTES_MAX {
             return false;
         }
@@ -86,7 +86,7 @@ mod tests {
     #[test]
     fn carbons_of_chat_states_are_dropped() {
         let mut buffer = CsiBuffer::default();
-        assert!(buffer.try_buffer(&message(Flags::CHAT_STATE | Flags::COPY)));
+        assert!(buffer.try_buffer(&message(Flags::CHAT_STATE | Flags::SESSION_COPY)));
         assert!(buffer.take().is_empty());
     }
 

@@ -6,14 +6,14 @@
 use std::collections::VecDeque;
 
 use vesta_wire::Sequence;
-use vesta_wire::attach::Inbound;
+use vesta_wire::attach::InboundEvent;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Arrival {
+pub enum FrameArrival {
     /// The frame is new. The caller processes it, then calls [`Inbox::finish`].
     Next,
     /// Like `Next`, but an earlier leader may have processed part of the frame.
-    Repeated,
+    NextMaybeProcessed,
     Duplicate,
     /// Earlier frames are missing. The manager will retransmit this frame after them.
     Gap,
@@ -30,12 +30,12 @@ pub struct Inbox {
     /// Finished frames after `accepted_up_to`, sorted. Bounded by the manager's window.
     finished_out_of_order: Vec<u64>,
     /// Copies of all frames after `accepted_up_to`, for the next leader in a leadership transfer. Empty in a single process.
-    frames: VecDeque<Inbound>,
+    frames: VecDeque<InboundEvent>,
 }
 
 impl Inbox {
     /// Creates an inbox that continues from an earlier leader, which was sent the frames up to `sent` and accepted those up to `accepted`.
-    pub fn inherited(accepted: Sequence, sent: Sequence) -> Self {
+    pub fn for_inherited_session(accepted: Sequence, sent: Sequence) -> Self {
         Self {
             received_up_to: accepted.0,
             accepted_up_to: accepted.0,
@@ -44,21 +44,21 @@ impl Inbox {
         }
     }
 
-    pub fn register(&mut self, sequence: Sequence) -> Arrival {
+    pub fn register(&mut self, sequence: Sequence) -> FrameArrival {
         if sequence.0 <= self.received_up_to {
-            return Arrival::Duplicate;
+            return FrameArrival::Duplicate;
         }
         if sequence.0 - self.received_up_to > 1 {
-            return Arrival::Gap;
+            return FrameArrival::Gap;
         }
         self.received_up_to = sequence.0;
-        if sequence.0 <= self.last_inherited_sequence { Arrival::Repeated } else { Arrival::Next }
+        if sequence.0 <= self.last_inherited_sequence { FrameArrival::NextMaybeProcessed } else { FrameArrival::Next }
     }
 
     /// Like [`Inbox::register`], and keeps a new frame until it is accepted.
-    pub fn register_and_keep(&mut self, sequence: Sequence, frame: &Inbound) -> Arrival {
+    pub fn register_and_keep(&mut self, sequence: Sequence, frame: &InboundEvent) -> FrameArrival {
         let arrival = self.register(sequence);
-        if matches!(arrival, Arrival::Next | Arrival::Repeated) {
+        if matches!(arrival, FrameArrival::Next | FrameArrival::NextMaybeProcessed) {
             self.frames.push_back(frame.clone());
         }
         arrival
@@ -67,7 +67,7 @@ impl Inbox {
     /// Marks a frame as done. Returns the highest sequence number up to which all frames are done, if that number has risen.
     pub fn finish(&mut self, sequence: Sequence) -> Option<Sequence> {
         let accepted = self.advance_accepted_prefix(sequence)?;
-        if self.is_settled() {
+        if self.are_all_frames_finished() {
             self.frames = VecDeque::new();
         } else {
             self.frames.drain(
@@ -107,25 +107,25 @@ impl Inbox {
     }
 
     /// Whether every received frame is done.
-    pub fn is_settled(&self) -> bool {
+    pub fn are_all_frames_finished(&self) -> bool {
         self.accepted_up_to == self.received_up_to
     }
 
-    pub fn accepted(&self) -> Sequence {
+    pub fn accepted_up_to(&self) -> Sequence {
         Sequence(self.accepted_up_to)
     }
 
-    pub fn received(&self) -> Sequence {
+    pub fn received_up_to(&self) -> Sequence {
         Sequence(self.received_up_to)
     }
 
     /// The last frame that this or an earlier leader may have processed.
-    pub fn last_seen(&self) -> Sequence {
+    pub fn last_seen_sequence(&self) -> Sequence {
         Sequence(self.received_up_to.max(self.last_inherited_sequence))
     }
 
     /// The frames after the accepted prefix, which are kept for a hand-over.
-    pub fn unfinished(&self) -> impl Iterator<Item = &Inbound> {
+    pub fn unfinished_frames(&self) -> impl Iterator<Item = &InboundEvent> {
         self.frames.iter()
     }
 }
@@ -137,11 +137,11 @@ mod tests {
     #[test]
     fn duplicate_and_out_of_order_frames_are_detected() {
         let mut inbox = Inbox::default();
-        assert_eq!(inbox.register(Sequence(1)), Arrival::Next);
-        assert_eq!(inbox.register(Sequence(1)), Arrival::Duplicate);
-        assert_eq!(inbox.register(Sequence(3)), Arrival::Gap);
-        assert_eq!(inbox.register(Sequence(2)), Arrival::Next);
-        assert_eq!(inbox.register(Sequence(3)), Arrival::Next);
+        assert_eq!(inbox.register(Sequence(1)), FrameArrival::Next);
+        assert_eq!(inbox.register(Sequence(1)), FrameArrival::Duplicate);
+        assert_eq!(inbox.register(Sequence(3)), FrameArrival::Gap);
+        assert_eq!(inbox.register(Sequence(2)), FrameArrival::Next);
+        assert_eq!(inbox.register(Sequence(3)), FrameArrival::Next);
     }
 
     #[test]
@@ -160,21 +160,21 @@ mod tests {
     fn frames_are_kept_until_they_are_accepted() {
         let mut inbox = Inbox::default();
         for sequence in [1, 2, 2, 3, 5] {
-            inbox.register_and_keep(Sequence(sequence), &Inbound::Rejected(None));
+            inbox.register_and_keep(Sequence(sequence), &InboundEvent::Rejected(None));
         }
         let kept = [2, 1, 3].map(|sequence| {
             inbox.finish(Sequence(sequence));
-            inbox.unfinished().count()
+            inbox.unfinished_frames().count()
         });
         assert_eq!(kept, [3, 1, 0]);
     }
 
     #[test]
     fn new_leader_resumes_after_the_last_accepted_frame() {
-        let mut inbox = Inbox::inherited(Sequence(7), Sequence(8));
-        assert_eq!(inbox.register(Sequence(7)), Arrival::Duplicate);
-        assert_eq!(inbox.register(Sequence(8)), Arrival::Repeated);
-        assert_eq!(inbox.register(Sequence(9)), Arrival::Next);
+        let mut inbox = Inbox::for_inherited_session(Sequence(7), Sequence(8));
+        assert_eq!(inbox.register(Sequence(7)), FrameArrival::Duplicate);
+        assert_eq!(inbox.register(Sequence(8)), FrameArrival::NextMaybeProcessed);
+        assert_eq!(inbox.register(Sequence(9)), FrameArrival::Next);
         assert_eq!(inbox.finish(Sequence(8)), Some(Sequence(8)));
     }
 }

@@ -11,9 +11,9 @@ use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 use super::csi::CsiBuffer;
 use super::hibernation::Hibernation;
 use super::inbox::Inbox;
-use super::limits::SlowReader;
+use super::limits::SlowReaderMarker;
 use super::outbox::{Outbox, ReleasedGuards};
-use super::{OrphanedStanzas, SessionProgress, Unconfirmed};
+use super::{OrphanedStanzas, SessionProgress, UnconfirmedStanza};
 use crate::routing::AckGuard;
 use crate::routing::managers::ManagerHandle;
 
@@ -37,15 +37,15 @@ pub(super) struct Mailbox {
     /// `None` until the session is announced, while the link is down, and after its stream has ended.
     pub(super) link: Option<Arc<ManagerHandle>>,
     /// Whether the link's writer is draining the outbox. New stanzas then queue behind.
-    pub(super) lagging: bool,
+    pub(super) is_lagging: bool,
     /// Whether the outbox overflowed, so that the session is about to end.
-    pub(super) overflowing: bool,
-    pub(super) slow_reader: Option<SlowReader>,
+    pub(super) is_overflowing: bool,
+    pub(super) slow_reader_marker: Option<SlowReaderMarker>,
     /// Whether the session is detached or being resumed. Cleared when a manager announces the session.
     pub(super) is_detached: bool,
     pub(super) hibernation: Option<Hibernation>,
     /// The stored messages that the manager had when it first announced the session here.
-    pub(super) announced_messages: ReceivedMessages,
+    pub(super) messages_received_at_announcement: ReceivedMessages,
     /// The id of the newest message that the session has received from each room or other broadcast source.
     pub(super) high_water_marks: Option<Box<HighWaterMarks>>,
     /// Set while the client is inactive (XEP-0352).
@@ -53,20 +53,20 @@ pub(super) struct Mailbox {
     pub(super) checkpoint: CheckpointState,
     /// The number of the last granted resumption request, or 0 if there was none.
     pub(super) resume_attempt: u64,
-    /// Set while a resumption fences the old stream. Notified whenever [`Delivery::settled_counts`](super::Delivery::settled_counts) may
+    /// Set while a resumption fences the old stream. Notified whenever [`ShardDelivery::sequences_if_drained`](super::ShardDelivery::sequences_if_drained) may
     /// have become available.
-    pub(super) fence: Option<Arc<Notify>>,
+    pub(super) resumption_fence: Option<Arc<Notify>>,
 }
 
 impl Mailbox {
     /// Creates the mailbox of a session from an earlier leader, which its manager has not announced to this leader yet.
-    pub(super) fn inherited(key: SessionKey) -> Self {
-        Self { epoch: Epoch(key.epoch), outbox: Outbox::inherited(), ..Self::default() }
+    pub(super) fn for_inherited_session(key: SessionKey) -> Self {
+        Self { epoch: Epoch(key.epoch), outbox: Outbox::for_inherited_session(), ..Self::default() }
     }
 
     /// Wakes a resumption that waits for the old stream's frames to finish.
     pub(super) fn notify_progress(&self) {
-        if let Some(fence) = &self.fence {
+        if let Some(fence) = &self.resumption_fence {
             fence.notify_waiters();
         }
     }
@@ -80,10 +80,10 @@ impl Mailbox {
     /// The session's sequence numbers, as a manager that had received the stanzas up to `last` would report them.
     pub(super) fn progress(&self, inbox: &Inbox, last: Sequence, confirmed: Sequence) -> SessionProgress {
         SessionProgress {
-            received: last,
-            delivered: confirmed,
-            accepted: inbox.accepted(),
-            sent: inbox.last_seen(),
+            outbound_received_up_to: last,
+            outbound_delivered_up_to: confirmed,
+            inbound_accepted_up_to: inbox.accepted_up_to(),
+            inbound_sent_up_to: inbox.last_seen_sequence(),
             received_messages: self.outbox.delivered_messages(last),
             high_water_marks: self.high_water_marks_up_to(last),
         }
@@ -91,27 +91,27 @@ impl Mailbox {
 
     /// Returns the stanzas that only this ending leadership holds. Leaves out those that a connected manager already has, and those of a
     /// hibernating session that are in its snapshot or may be dropped.
-    pub(super) fn into_orphaned(self, number: u64, has_snapshot: bool) -> OrphanedStanzas {
-        let (sent, mut stanzas) = match (self.link, self.checkpoint, self.hibernation) {
-            (None, CheckpointState::None, None) => (self.outbox.sent().count(), self.outbox.into_unconfirmed()),
+    pub(super) fn into_orphaned_stanzas(self, number: u64, has_snapshot: bool) -> OrphanedStanzas {
+        let (sent_count, mut stanzas) = match (self.link, self.checkpoint, self.hibernation) {
+            (None, CheckpointState::None, None) => (self.outbox.sent_stanzas().count(), self.outbox.into_unconfirmed()),
             _ => (0, self.outbox.into_unreceived()),
         };
         if self.hibernation.is_some() {
-            let is_groupchat = |it: &Unconfirmed| it.stanza.kind == StanzaType::Message(MessageType::Groupchat);
+            let is_groupchat = |it: &UnconfirmedStanza| it.stanza.kind == StanzaType::Message(MessageType::Groupchat);
             stanzas.retain(|it| it.guard.is_awaited() || !(has_snapshot || is_groupchat(it)));
         }
         let csi_buffer = self.csi_buffer.map(|mut csi_buffer| csi_buffer.take()).unwrap_or_default();
-        stanzas.extend(csi_buffer.into_iter().map(|stanza| Unconfirmed {
+        stanzas.extend(csi_buffer.into_iter().map(|stanza| UnconfirmedStanza {
             stanza,
             guard: AckGuard::none(),
-            other_holders: 1,
+            other_recipient_count: 1,
         }));
-        OrphanedStanzas { key: SessionKey { number, epoch: self.epoch.0 }, stanzas, sent }
+        OrphanedStanzas { key: SessionKey { number, epoch: self.epoch.0 }, stanzas, sent_count }
     }
 
     /// Unlinks the session from its manager. Stanzas in flight are held in the outbox again, with their guards.
     pub(super) fn unlink_manager(&mut self, id: SessionId) -> Option<Arc<ManagerHandle>> {
-        self.lagging = false;
+        self.is_lagging = false;
         let link = self.link.take()?;
         link.for_each_in_flight(id, |sequence, it| self.outbox.set_sent_guard(sequence, &it.stanza, &it.guard));
         Some(link)
@@ -137,12 +137,14 @@ impl Mailbox {
                 }
                 None => {
                     let was_announced = match stanza.flags.has(Flags::MAYBE_DELIVERED) {
-                        true => self.announced_messages.contains(stanza.stored_id()),
+                        true => self.messages_received_at_announcement.contains(stanza.stored_id()),
                         // An offline message may be older than many that have arrived.
-                        false => self.announced_messages.contains_explicitly(stanza.stored_id()),
+                        false => self.messages_received_at_announcement.contains_explicitly(stanza.stored_id()),
                     };
-                    let is_known = was_announced || self.outbox.has_seen_stored(stanza.stored_id());
-                    is_known && (stanza.flags.has(Flags::COPY) || !self.outbox.has_only_carbon_copy(stanza.stored_id()))
+                    let is_known = was_announced || self.outbox.has_seen_stored_message(stanza.stored_id());
+                    is_known
+                        && (stanza.flags.has(Flags::SESSION_COPY)
+                            || !self.outbox.has_only_carbon_copy(stanza.stored_id()))
                 }
             }
     }
@@ -169,8 +171,8 @@ impl Mailbox {
 
     /// Marks the session as lagging if it has unsent stanzas, so that the link's writer drains the outbox.
     pub(super) fn start_draining(&mut self, id: SessionId) {
-        if let Some(link) = self.link.as_ref().filter(|_| !self.lagging && self.outbox.has_unsent()) {
-            self.lagging = true;
+        if let Some(link) = self.link.as_ref().filter(|_| !self.is_lagging && self.outbox.has_unsent()) {
+            self.is_lagging = true;
             link.mark_lagging(id);
         }
     }
@@ -181,7 +183,7 @@ impl Mailbox {
         for undelivered in
             self.outbox.stanzas_after(delivered).filter_map(|stanza| BroadcastEntry::from_envelope(stanza))
         {
-            let of_room = high_water_marks.0.iter_mut().filter(|it| it.source == undelivered.source);
+            let of_room = high_water_marks.0.iter_mut().filter(|it| it.sender_hash == undelivered.sender_hash);
             of_room.for_each(|it| it.stored_id = it.stored_id.min(undelivered.stored_id - 1));
         }
         high_water_marks
@@ -203,9 +205,9 @@ impl Mailbox {
     /// are kept for rerouting, up to a hard limit.
     pub(super) fn enqueue(&mut self, stanza: &Arc<Envelope>, others: usize) -> bool {
         if let Some(hibernation) = &mut self.hibernation {
-            hibernation.thin_outbox_if_due(&mut self.outbox, stanza);
+            hibernation.compact_outbox_if_due(&mut self.outbox, stanza);
         }
-        if !self.overflowing && self.outbox.push(stanza.clone(), others).is_ok() {
+        if !self.is_overflowing && self.outbox.push(stanza.clone(), others).is_ok() {
             return true;
         }
         if self.outbox.push_over_limit(stanza.clone(), others).is_err() {

@@ -27,7 +27,7 @@ use smallvec::SmallVec;
 use vesta_engine::SessionKey;
 use vesta_engine::dedup::DedupTable;
 use vesta_telemetry::QueueLevel;
-use vesta_wire::attach::{Inbound, Target};
+use vesta_wire::attach::{DeliveryTarget, InboundEvent};
 use vesta_wire::high_water::{HighWaterMarks, ReceivedMessages};
 use vesta_wire::{Epoch, Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
@@ -36,36 +36,36 @@ use vesta_xmpp::hash::HashMap;
 
 use self::csi::CsiBuffer;
 use self::inbox::Inbox;
-use self::limits::SlowReader;
+use self::limits::SlowReaderMarker;
 use self::mailbox::Mailbox;
 use self::outbox::{MapByMessagePointer, ReleasedGuards, is_to_bare_jid};
 use crate::routing::AckGuard;
 use crate::routing::managers::{InFlightStanza, ManagerHandle};
 
 pub use hand_over::MailboxSnapshot;
-pub use inbox::Arrival;
+pub use inbox::FrameArrival;
 #[cfg(test)]
-pub use outbox::STANZAS_MAX;
-pub use outbox::{Unconfirmed, is_rerouted_on_session_end};
-pub use resumption::SettledCounts;
+pub use outbox::OUTBOX_STANZAS_MAX;
+pub use outbox::{UnconfirmedStanza, is_rerouted_on_session_end};
+pub use resumption::DrainedSequences;
 
 /// The mailboxes of one leadership.
 #[derive(Debug)]
-pub struct Delivery {
+pub struct ShardDelivery {
     shard: ShardId,
     term: Term,
     /// Deduplicates stanzas that both an earlier leader and their sender retransmit.
     dedup_table: Arc<DedupTable>,
     /// The mailboxes by session number. `None` once the leadership has ended.
-    sessions: Mutex<Option<HashMap<u64, Mailbox>>>,
-    slow_reader: SlowReader,
+    mailboxes: Mutex<Option<HashMap<u64, Mailbox>>>,
+    slow_reader_marker: SlowReaderMarker,
 }
 
 /// The leader's reply when a manager announces a session, that is, reports its sequence numbers to a new leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Announcement {
+pub struct AnnouncementReply {
     /// The last inbound frame that is finished, along with all earlier frames.
-    pub accepted: Sequence,
+    pub accepted_up_to: Sequence,
     /// Whether unacked stanzas are missing here, so that the manager must restore them.
     pub needs_restore: bool,
 }
@@ -75,9 +75,9 @@ pub struct Announcement {
 pub struct EndedSession {
     pub link: Option<Arc<ManagerHandle>>,
     /// The stanzas that its client has not received, oldest first.
-    pub undelivered: Vec<Unconfirmed>,
+    pub undelivered: Vec<UnconfirmedStanza>,
     /// The last accepted inbound frame, if known.
-    pub accepted: Option<Sequence>,
+    pub accepted_up_to: Option<Sequence>,
 }
 
 /// A session's stanzas that exist only in the memory of a leader whose term has ended.
@@ -85,22 +85,22 @@ pub struct EndedSession {
 pub struct OrphanedStanzas {
     pub key: SessionKey,
     /// The unconfirmed stanzas, oldest first.
-    pub stanzas: Vec<Unconfirmed>,
+    pub stanzas: Vec<UnconfirmedStanza>,
     /// How many of `stanzas` were sent to a manager whose link is lost.
-    pub sent: usize,
+    pub sent_count: usize,
 }
 
 /// A session's sequence numbers at its manager.
 #[derive(Clone, Debug, Default)]
 pub struct SessionProgress {
     /// The last outbound stanza that the manager has.
-    pub received: Sequence,
+    pub outbound_received_up_to: Sequence,
     /// The last outbound stanza that the client has.
-    pub delivered: Sequence,
+    pub outbound_delivered_up_to: Sequence,
     /// The last inbound frame that was accepted.
-    pub accepted: Sequence,
+    pub inbound_accepted_up_to: Sequence,
     /// The last inbound frame that was sent to a leader.
-    pub sent: Sequence,
+    pub inbound_sent_up_to: Sequence,
     /// The stored messages that the manager has.
     pub received_messages: ReceivedMessages,
     /// The manager's high-water mark for each broadcast source.
@@ -111,21 +111,21 @@ pub struct SessionProgress {
 #[derive(Debug, Default)]
 pub struct DeliveryFollowUp {
     /// Sessions that must end because their outboxes are full.
-    pub overflowing: SmallVec<[SessionKey; 1]>,
-    /// Sessions with a backlog, which must be checked with [`Delivery::mark_overflowing_if_account_over_limit`].
-    pub with_backlog: SmallVec<[SessionKey; 1]>,
+    pub overflowing_sessions: SmallVec<[SessionKey; 1]>,
+    /// Sessions with a backlog, which must be checked with [`ShardDelivery::mark_overflowing_if_account_over_limit`].
+    pub backlogged_sessions: SmallVec<[SessionKey; 1]>,
     /// Hibernating sessions. The sender waits until the message or its id is replicated.
-    pub hibernating: SmallVec<[SessionKey; 1]>,
+    pub hibernating_sessions: SmallVec<[SessionKey; 1]>,
 }
 
-impl Delivery {
+impl ShardDelivery {
     pub fn new(shard: ShardId, term: Term, dedup_table: Arc<DedupTable>) -> Self {
         Self {
             shard,
             term,
             dedup_table,
-            sessions: Mutex::new(Some(HashMap::default())),
-            slow_reader: SlowReader::default(),
+            mailboxes: Mutex::new(Some(HashMap::default())),
+            slow_reader_marker: SlowReaderMarker::default(),
         }
     }
 
@@ -135,7 +135,7 @@ impl Delivery {
 
     /// How full the sessions' outboxes and their CSI buffers are.
     pub fn queue_levels(&self) -> (QueueLevel, QueueLevel) {
-        let sessions = self.sessions.lock();
+        let sessions = self.mailboxes.lock();
         let all = || sessions.iter().flat_map(HashMap::values);
         let buffers = all().filter_map(|mailbox| mailbox.csi_buffer.as_ref()).map(|buffer| buffer.queue_level());
         (all().map(|mailbox| mailbox.outbox.queue_level()).collect(), buffers.collect())
@@ -143,9 +143,9 @@ impl Delivery {
 
     /// Creates the mailbox of a session that was just bound over `link`.
     pub fn on_bound(&self, key: SessionKey, link: Arc<ManagerHandle>) {
-        let mut sessions = self.sessions.lock();
+        let mut sessions = self.mailboxes.lock();
         let Some(mailbox) = sessions.as_mut().map(|sessions| sessions.entry(key.number)) else { return };
-        let mailbox = mailbox.or_insert_with(|| Mailbox::inherited(key));
+        let mailbox = mailbox.or_insert_with(|| Mailbox::for_inherited_session(key));
         mailbox.inbox = Some(Inbox::default());
         let released = self.attach(mailbox, key, Some(link), SessionProgress::default());
         drop(sessions);
@@ -153,28 +153,28 @@ impl Delivery {
     }
 
     /// Handles a manager's announcement of a session's progress. Returns `None` if the leadership has ended.
-    pub fn on_announced(
+    pub fn on_session_announced(
         &self,
         key: SessionKey,
         link: Arc<ManagerHandle>,
         progress: SessionProgress,
-    ) -> Option<Announcement> {
-        let mut sessions = self.sessions.lock();
-        let mailbox = sessions.as_mut()?.entry(key.number).or_insert_with(|| Mailbox::inherited(key));
-        let inbox = Inbox::inherited(progress.accepted, progress.sent);
+    ) -> Option<AnnouncementReply> {
+        let mut sessions = self.mailboxes.lock();
+        let mailbox = sessions.as_mut()?.entry(key.number).or_insert_with(|| Mailbox::for_inherited_session(key));
+        let inbox = Inbox::for_inherited_session(progress.inbound_accepted_up_to, progress.inbound_sent_up_to);
         mailbox.discard_checkpoint();
         let released = self.attach(mailbox, key, Some(link), progress);
-        let accepted = mailbox.inbox.get_or_insert(inbox).accepted();
+        let accepted_up_to = mailbox.inbox.get_or_insert(inbox).accepted_up_to();
         mailbox.notify_progress();
-        let announcement = Announcement { accepted, needs_restore: mailbox.outbox.is_incomplete() };
+        let announcement = AnnouncementReply { accepted_up_to, needs_restore: mailbox.outbox.is_incomplete() };
         drop(sessions);
         complete_guards(released);
         Some(announcement)
     }
 
     /// Restores the unacked stanzas that an earlier leader sent and that the manager has returned.
-    pub fn restore(&self, number: u64, epoch: Epoch, last: Sequence, stanzas: Vec<Arc<Envelope>>) {
-        self.update_in_epoch(number, epoch, |mailbox| {
+    pub fn restore_outbox(&self, number: u64, epoch: Epoch, last: Sequence, stanzas: Vec<Arc<Envelope>>) {
+        self.update_mailbox_in_epoch(number, epoch, |mailbox| {
             mailbox.outbox.restore(last, stanzas);
             mailbox.notify_progress();
         });
@@ -183,7 +183,7 @@ impl Delivery {
     /// Records that the client has become active or inactive. Returns whether it may have missed presence that an earlier leader buffered.
     pub fn set_client_state(&self, number: u64, epoch: Epoch, state: ClientState, was_inactive_before: bool) -> bool {
         let mut missed = false;
-        self.update_in_epoch(number, epoch, |mailbox| match state {
+        self.update_mailbox_in_epoch(number, epoch, |mailbox| match state {
             ClientState::Inactive => {
                 mailbox.csi_buffer.get_or_insert_with(|| Box::new(CsiBuffer::new(was_inactive_before)));
             }
@@ -204,7 +204,7 @@ impl Delivery {
     ) -> ReleasedGuards {
         // Record only the first announcement. This leader tracks later messages itself, and they may not have arrived in id order.
         if mailbox.inbox.is_none() {
-            mailbox.announced_messages = progress.received_messages.clone();
+            mailbox.messages_received_at_announcement = progress.received_messages.clone();
         }
         let mut released = mailbox.outbox.apply_announcement(&progress.received_messages, &progress.high_water_marks);
         progress
@@ -213,42 +213,44 @@ impl Delivery {
             .into_iter()
             .for_each(|entry| mailbox.high_water_marks.get_or_insert_default().record(entry));
         // The link's writer is already draining this outbox.
-        let is_queued = mailbox.lagging && link.as_ref().is_some_and(|link| mailbox.uses_link(link));
-        released.extend(mailbox.outbox.resynchronise(progress.received, progress.delivered));
-        mailbox.lagging = link.is_some() && mailbox.outbox.has_unsent() && !mailbox.overflowing;
-        if let Some(link) = link.as_ref().filter(|_| mailbox.lagging && !is_queued) {
+        let is_queued = mailbox.is_lagging && link.as_ref().is_some_and(|link| mailbox.uses_link(link));
+        released
+            .extend(mailbox.outbox.resynchronise(progress.outbound_received_up_to, progress.outbound_delivered_up_to));
+        mailbox.is_lagging = link.is_some() && mailbox.outbox.has_unsent() && !mailbox.is_overflowing;
+        if let Some(link) = link.as_ref().filter(|_| mailbox.is_lagging && !is_queued) {
             link.mark_lagging(self.id(key.number));
         }
         if link.is_some() {
             mailbox.hibernation = None;
         }
-        // `link_lost` is not called again for a link that is already gone.
+        // `on_link_lost` is not called again for a link that is already gone.
         mailbox.link = link.filter(|link| !link.is_closed());
         mailbox.is_detached &= mailbox.link.is_none();
         released
     }
 
     /// Whether the session's manager has bound or announced it here.
-    pub fn is_linked(&self, key: SessionKey) -> bool {
-        self.read(key, |mailbox| mailbox.link.is_some())
+    pub fn has_manager_link(&self, key: SessionKey) -> bool {
+        self.read_mailbox(key, |mailbox| mailbox.link.is_some())
     }
 
     /// Whether a message is known to have been sent to a session.
     pub fn was_sent_to(&self, key: SessionKey, stanza: &Envelope) -> bool {
         let was_sent_to = |mailbox: &mut Mailbox| match stanza.unstored_dedup_key() {
-            Some(dedup_key) => mailbox.outbox.has_seen_unstored(dedup_key),
-            None => mailbox.outbox.has_seen_stored(stanza.stored_id()),
+            Some(dedup_key) => mailbox.outbox.has_seen_unstored_message(dedup_key),
+            None => mailbox.outbox.has_seen_stored_message(stanza.stored_id()),
         };
-        self.update_in_epoch(key.number, Epoch(key.epoch), was_sent_to).unwrap_or(false)
+        self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), was_sent_to).unwrap_or(false)
     }
 
     pub fn is_inactive(&self, key: SessionKey) -> bool {
-        self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.csi_buffer.is_some()).unwrap_or(false)
+        self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.csi_buffer.is_some())
+            .unwrap_or(false)
     }
 
     /// The stanzas that a session's client has not confirmed, oldest first.
-    pub fn unacked(&self, key: SessionKey) -> Vec<Arc<Envelope>> {
-        self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| {
+    pub fn unacked_stanzas(&self, key: SessionKey) -> Vec<Arc<Envelope>> {
+        self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| {
             mailbox.outbox.stanzas_after(Sequence(0)).cloned().collect()
         })
         .unwrap_or_default()
@@ -256,14 +258,16 @@ impl Delivery {
 
     /// Whether a stanza would go to the session's manager at once.
     pub fn can_deliver_now(&self, key: SessionKey) -> bool {
-        self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.link.is_some() && !mailbox.lagging)
-            .unwrap_or(false)
+        self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| {
+            mailbox.link.is_some() && !mailbox.is_lagging
+        })
+        .unwrap_or(false)
     }
 
     /// Handles a lost link: the ack guards of the `in_flight` stanzas go back into their outboxes. Returns `false` if the leadership has
     /// ended.
-    pub fn link_lost(&self, link: &Arc<ManagerHandle>, in_flight: &[InFlightStanza]) -> bool {
-        let mut guard = self.sessions.lock();
+    pub fn on_link_lost(&self, link: &Arc<ManagerHandle>, in_flight: &[InFlightStanza]) -> bool {
+        let mut guard = self.mailboxes.lock();
         let Some(sessions) = guard.as_mut() else { return false };
         for lost in in_flight.iter().filter(|lost| self.was_sent_in_this_term(lost)) {
             restore_guard(sessions, lost);
@@ -271,7 +275,7 @@ impl Delivery {
         let mut released = ReleasedGuards::new();
         for mailbox in sessions.values_mut().filter(|mailbox| mailbox.uses_link(link)) {
             mailbox.link = None;
-            mailbox.lagging = false;
+            mailbox.is_lagging = false;
             if mailbox.is_detached {
                 released.extend(mailbox.outbox.release_unreplicable_guards());
             }
@@ -283,9 +287,9 @@ impl Delivery {
 
     /// Puts the ack guard of a stanza that a manager refused back into the outbox, until the session is announced again or ends. Returns
     /// `false` if the leadership that sent it has ended.
-    pub fn on_refused(&self, refused: &InFlightStanza) -> bool {
+    pub fn on_delivery_refused(&self, refused: &InFlightStanza) -> bool {
         self.was_sent_in_this_term(refused)
-            && self.sessions.lock().as_mut().map(|sessions| restore_guard(sessions, refused)).is_some()
+            && self.mailboxes.lock().as_mut().map(|sessions| restore_guard(sessions, refused)).is_some()
     }
 
     /// Whether this leadership sent a stanza, rather than an earlier one on this router.
@@ -296,12 +300,14 @@ impl Delivery {
     /// Whether a session has capacity for more offline messages.
     pub fn has_capacity(&self, key: SessionKey) -> bool {
         // Require a link, because otherwise only this leader would have the messages.
-        self.read(key, |mailbox| mailbox.link.is_some() && mailbox.outbox.has_capacity())
+        self.read_mailbox(key, |mailbox| mailbox.link.is_some() && mailbox.outbox.has_capacity())
     }
 
     /// Unlinks a session whose stream has ended, so that further stanzas stay in its outbox.
     pub fn on_stream_ended(&self, key: SessionKey) {
-        self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.unlink_manager(self.id(key.number)));
+        self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| {
+            mailbox.unlink_manager(self.id(key.number))
+        });
     }
 
     /// Marks a session as detached, and releases the senders of its stanzas. Senders of messages with a deduplication id keep waiting,
@@ -312,19 +318,19 @@ impl Delivery {
 
     /// Returns the messages that only these detached sessions hold, without duplicates, so that another session can get them too. Counts
     /// that session as a further holder of each message.
-    pub fn share_messages(&self, keys: &[SessionKey]) -> Vec<Arc<Envelope>> {
-        let mut guard = self.sessions.lock();
+    pub fn copy_messages_for_other_session(&self, keys: &[SessionKey]) -> Vec<Arc<Envelope>> {
+        let mut guard = self.mailboxes.lock();
         let Some(sessions) = guard.as_mut() else { return Vec::new() };
         let mut holders: MapByMessagePointer<usize> = MapByMessagePointer::new();
         for Mailbox { outbox, .. } in keys.iter().filter_map(|key| sessions.get(&key.number)) {
-            for stanza in outbox.sent().chain(outbox.unsent()).filter(|stanza| is_to_bare_jid(stanza)) {
+            for stanza in outbox.sent_stanzas().chain(outbox.unsent_stanzas()).filter(|stanza| is_to_bare_jid(stanza)) {
                 *holders.entry(Arc::as_ptr(stanza)).or_default() += 1;
             }
         }
         let mut shared = Vec::new();
         for key in keys {
             if let Some(mailbox) = sessions.get_mut(&key.number) {
-                merge_messages(&mut shared, mailbox.outbox.share_messages(&holders));
+                merge_messages(&mut shared, mailbox.outbox.copy_messages_for_other_session(&holders));
             }
         }
         shared
@@ -332,18 +338,18 @@ impl Delivery {
 
     /// Removes an ended session. Messages that the account's `others` sessions also hold are left for those sessions to deliver.
     pub fn remove_session(&self, key: SessionKey, others: &[SessionKey]) -> EndedSession {
-        let mut guard = self.sessions.lock();
+        let mut guard = self.mailboxes.lock();
         let Some(sessions) = guard.as_mut() else { return EndedSession::default() };
         let Some(mut mailbox) = sessions.remove(&key.number) else { return EndedSession::default() };
         let link = mailbox.unlink_manager(self.id(key.number));
         let mut undelivered = mailbox.outbox.into_unconfirmed();
-        transfer_responsibility(&mut undelivered, others, sessions);
-        EndedSession { accepted: mailbox.inbox.map(|inbox| inbox.accepted()), link, undelivered }
+        transfer_reroute_responsibility(&mut undelivered, others, sessions);
+        EndedSession { accepted_up_to: mailbox.inbox.map(|inbox| inbox.accepted_up_to()), link, undelivered }
     }
 
     /// Drops the stanzas that were delivered to a session after its mailbox had been removed, and completes their guards.
     pub fn discard_late_stanzas(&self, key: SessionKey) {
-        self.remove_session(key, &[]).undelivered.into_iter().for_each(|it| it.guard.done());
+        self.remove_session(key, &[]).undelivered.into_iter().for_each(|it| it.guard.mark_done());
     }
 
     /// Registers an inbound frame, and keeps `frame` for a hand-over. Returns `None` if the session is unknown in this epoch, is not yet
@@ -353,10 +359,10 @@ impl Delivery {
         number: u64,
         epoch: Epoch,
         sequence: Sequence,
-        frame: Option<&Inbound>,
-    ) -> Option<Arrival> {
-        self.update_in_epoch(number, epoch, |it| {
-            let inbox = it.inbox.as_mut().filter(|_| it.fence.is_none() && it.hibernation.is_none())?;
+        frame: Option<&InboundEvent>,
+    ) -> Option<FrameArrival> {
+        self.update_mailbox_in_epoch(number, epoch, |it| {
+            let inbox = it.inbox.as_mut().filter(|_| it.resumption_fence.is_none() && it.hibernation.is_none())?;
             Some(match frame {
                 Some(frame) => inbox.register_and_keep(sequence, frame),
                 None => inbox.register(sequence),
@@ -366,22 +372,22 @@ impl Delivery {
 
     /// Marks an inbound frame as done, and acks to the manager the frames that are now finished without a gap.
     pub fn finish_frame(&self, number: u64, epoch: Epoch, sequence: Sequence) {
-        self.update_in_epoch(number, epoch, |mailbox| {
+        self.update_mailbox_in_epoch(number, epoch, |mailbox| {
             let Some(accepted) = mailbox.inbox.as_mut().and_then(|inbox| inbox.finish(sequence)) else { return };
             if let Some(link) = &mailbox.link {
-                link.accept(self.id(number), epoch, accepted);
+                link.queue_accepted_ack(self.id(number), epoch, accepted);
             }
             mailbox.notify_progress();
         });
     }
 
     /// Handles the manager's confirmation of the stanzas up to `sequence`.
-    pub fn confirm(&self, number: u64, epoch: Epoch, sequence: Sequence) {
-        let released = self.update_in_epoch(number, epoch, |mailbox| {
-            let before = mailbox.outbox.bytes();
-            let released = mailbox.outbox.confirm(sequence);
-            if mailbox.outbox.bytes() < before {
-                mailbox.update_slow_reader_marker(&self.slow_reader);
+    pub fn confirm_up_to(&self, number: u64, epoch: Epoch, sequence: Sequence) {
+        let released = self.update_mailbox_in_epoch(number, epoch, |mailbox| {
+            let before = mailbox.outbox.size_bytes();
+            let released = mailbox.outbox.confirm_up_to(sequence);
+            if mailbox.outbox.size_bytes() < before {
+                mailbox.update_slow_reader_marker(&self.slow_reader_marker);
             }
             released
         });
@@ -389,17 +395,22 @@ impl Delivery {
     }
 
     /// Reads a session's mailbox in any epoch. Returns the default value if there is no mailbox.
-    fn read<R: Default>(&self, key: SessionKey, reader: impl FnOnce(&Mailbox) -> R) -> R {
-        self.sessions.lock().as_ref().and_then(|all| all.get(&key.number)).map(reader).unwrap_or_default()
+    fn read_mailbox<R: Default>(&self, key: SessionKey, reader: impl FnOnce(&Mailbox) -> R) -> R {
+        self.mailboxes.lock().as_ref().and_then(|all| all.get(&key.number)).map(reader).unwrap_or_default()
     }
 
     /// Updates a session's mailbox in any epoch. Returns the default value if there is no mailbox.
     fn update_mailbox<R: Default>(&self, number: u64, update: impl FnOnce(&mut Mailbox) -> R) -> R {
-        self.sessions.lock().as_mut().and_then(|all| all.get_mut(&number)).map(update).unwrap_or_default()
+        self.mailboxes.lock().as_mut().and_then(|all| all.get_mut(&number)).map(update).unwrap_or_default()
     }
 
     /// Changes a session's mailbox if it is in this epoch.
-    fn update_in_epoch<R>(&self, number: u64, epoch: Epoch, update: impl FnOnce(&mut Mailbox) -> R) -> Option<R> {
+    fn update_mailbox_in_epoch<R>(
+        &self,
+        number: u64,
+        epoch: Epoch,
+        update: impl FnOnce(&mut Mailbox) -> R,
+    ) -> Option<R> {
         self.update_mailbox(number, |mailbox| (mailbox.epoch == epoch).then(|| update(mailbox)))
     }
 }
@@ -408,10 +419,11 @@ impl Delivery {
 fn restore_guard(sessions: &mut HashMap<u64, Mailbox>, sent: &InFlightStanza) {
     // A resumption replicates which stored messages are still to be delivered, and sends them again. The new manager may have
     // confirmed them already, so no receipt would release their senders.
-    let is_settled =
-        |mailbox: &Mailbox, target: &Target| mailbox.epoch > target.epoch && sent.stanza.account_stored_id() > 0;
+    let is_settled = |mailbox: &Mailbox, target: &DeliveryTarget| {
+        mailbox.epoch > target.epoch && sent.stanza.account_stored_id() > 0
+    };
     for target in &sent.targets {
-        if let Some(mailbox) = sessions.get_mut(&target.session).filter(|mailbox| !is_settled(mailbox, target)) {
+        if let Some(mailbox) = sessions.get_mut(&target.session_number).filter(|mailbox| !is_settled(mailbox, target)) {
             mailbox.outbox.set_sent_guard(target.sequence, &sent.stanza, &sent.guard);
         }
     }
@@ -439,24 +451,24 @@ fn merge_messages(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) 
 }
 
 /// Leaves the delivery of an ended session's messages to the `others` sessions that also hold them.
-fn transfer_responsibility(
-    undelivered: &mut [Unconfirmed],
+fn transfer_reroute_responsibility(
+    undelivered: &mut [UnconfirmedStanza],
     others: &[SessionKey],
     sessions: &mut HashMap<u64, Mailbox>,
 ) {
     let messages = undelivered.iter_mut().filter(|it| is_rerouted_on_session_end(&it.stanza));
     let mut counts: MapByMessagePointer<_> =
-        messages.map(|it| (Arc::as_ptr(&it.stanza), &mut it.other_holders)).collect();
+        messages.map(|it| (Arc::as_ptr(&it.stanza), &mut it.other_recipient_count)).collect();
     if counts.is_empty() {
         return;
     }
     for other in others {
         if let Some(mailbox) = sessions.get_mut(&other.number) {
-            mailbox.outbox.inherit_responsibility(&mut counts);
+            mailbox.outbox.inherit_reroute_responsibility(&mut counts);
         }
     }
 }
 
 fn complete_guards(released: ReleasedGuards) {
-    released.into_iter().for_each(AckGuard::done);
+    released.into_iter().for_each(AckGuard::mark_done);
 }

@@ -21,24 +21,24 @@ use self::thinning::is_placeholder;
 use crate::routing::{AckGuard, MessageId};
 
 /// The most stanzas in an outbox (P7). A client that is further behind loses its session, and its stanzas are rerouted.
-pub const STANZAS_MAX: usize = 2_000;
-const _: () = assert!(STANZAS_MAX >= 2 * crate::routing::queued::BROADCASTS_PER_SHARD_MAX);
-/// The most bytes in an outbox, as measured by [`Envelope::weight`].
-pub const BYTES_MAX: usize = 4 * 1024 * 1024;
-/// The most stanzas in an outbox when [bulk stanzas](is_bulk) are included. Those may also take a further `BYTES_MAX` bytes.
-const STANZAS_WITH_BULK_MAX: usize = 5 * STANZAS_MAX;
+pub const OUTBOX_STANZAS_MAX: usize = 2_000;
+const _: () = assert!(OUTBOX_STANZAS_MAX >= 2 * crate::routing::queued::BROADCASTS_PER_SHARD_MAX);
+/// The most bytes in an outbox, as measured by [`Envelope::estimated_size`].
+pub const OUTBOX_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// The most stanzas in an outbox when [bulk stanzas](is_bulk) are included. Those may also take a further `OUTBOX_BYTES_MAX` bytes.
+const STANZAS_INCLUDING_BULK_MAX: usize = 5 * OUTBOX_STANZAS_MAX;
 
 /// The outbox is full, and its session must end.
 #[derive(Debug, PartialEq, Eq)]
 pub struct OutboxFull;
 
 #[derive(Clone, Debug)]
-pub struct Unconfirmed {
+pub struct UnconfirmedStanza {
     pub stanza: Arc<Envelope>,
     /// Released when a manager has the stanza.
     pub guard: AckGuard,
     /// How many of the account's other sessions also have the stanza. If none has, it is rerouted when this session ends.
-    pub other_holders: usize,
+    pub other_recipient_count: usize,
 }
 
 /// A map keyed by a message's address in memory, which all sessions' copies of that message share.
@@ -65,20 +65,20 @@ fn is_bulk(stanza: &Envelope) -> bool {
 /// The size of an outbox's stanzas.
 #[derive(Clone, Copy, Debug, Default)]
 struct OutboxUsage {
-    bytes: usize,
+    total_bytes: usize,
     bulk_stanzas: usize,
     bulk_bytes: usize,
     /// The number of placeholders for dropped stanzas. They count only towards the hard limit.
-    placeholders: usize,
+    placeholder_count: usize,
 }
 
 impl OutboxUsage {
     fn add(&mut self, stanza: &Envelope) {
         if is_placeholder(stanza) {
-            return self.placeholders += 1;
+            return self.placeholder_count += 1;
         }
-        let weight = stanza.weight();
-        self.bytes += weight;
+        let weight = stanza.estimated_size();
+        self.total_bytes += weight;
         if is_bulk(stanza) {
             self.bulk_stanzas += 1;
             self.bulk_bytes += weight;
@@ -87,10 +87,10 @@ impl OutboxUsage {
 
     fn remove(&mut self, stanza: &Envelope) {
         if is_placeholder(stanza) {
-            return self.placeholders -= 1;
+            return self.placeholder_count -= 1;
         }
-        let weight = stanza.weight();
-        self.bytes -= weight;
+        let weight = stanza.estimated_size();
+        self.total_bytes -= weight;
         if is_bulk(stanza) {
             self.bulk_stanzas -= 1;
             self.bulk_bytes -= weight;
@@ -105,7 +105,7 @@ pub type ReleasedGuards = Vec<AckGuard>;
 #[derive(Debug, Default)]
 pub struct Outbox {
     /// The unconfirmed stanzas, oldest first.
-    stanzas: VecDeque<Unconfirmed>,
+    stanzas: VecDeque<UnconfirmedStanza>,
     usage: OutboxUsage,
     /// The first stanza's number. `None` until the manager has announced the session.
     first_sequence: Option<u64>,
@@ -119,17 +119,17 @@ pub struct Outbox {
 
 impl Outbox {
     pub fn queue_level(&self) -> vesta_telemetry::QueueLevel {
-        vesta_telemetry::QueueLevel::of(self.stanzas.len() - self.usage.placeholders, STANZAS_MAX)
+        vesta_telemetry::QueueLevel::new(self.stanzas.len() - self.usage.placeholder_count, OUTBOX_STANZAS_MAX)
     }
 
     /// The outbox of a new session.
     #[cfg(test)]
-    pub fn fresh() -> Self {
+    pub fn for_new_session() -> Self {
         Self { first_sequence: Some(1), ..Self::default() }
     }
 
     /// The outbox of a session taken over from another leader. [`Outbox::resynchronise`] supplies the numbers.
-    pub fn inherited() -> Self {
+    pub fn for_inherited_session() -> Self {
         Self::default()
     }
 
@@ -143,46 +143,50 @@ impl Outbox {
     }
 
     pub fn is_full_for(&self, stanza: &Envelope) -> bool {
-        let OutboxUsage { bulk_stanzas, bulk_bytes, placeholders, .. } = self.usage;
-        let (stanzas, bytes) = (self.stanzas.len() - placeholders, self.usage.bytes + stanza.weight());
+        let OutboxUsage { bulk_stanzas, bulk_bytes, placeholder_count, .. } = self.usage;
+        let (stanzas, bytes) =
+            (self.stanzas.len() - placeholder_count, self.usage.total_bytes + stanza.estimated_size());
         // One stanza of any size is allowed. Otherwise a stanza of the largest configurable size would end every session.
-        let is_full_without_bulk = stanzas - bulk_stanzas >= STANZAS_MAX
-            || (bytes - bulk_bytes > BYTES_MAX && !self.is_under_half_byte_limit());
-        is_full_without_bulk || stanzas >= STANZAS_WITH_BULK_MAX || bytes > 2 * BYTES_MAX
+        let is_full_without_bulk = stanzas - bulk_stanzas >= OUTBOX_STANZAS_MAX
+            || (bytes - bulk_bytes > OUTBOX_BYTES_MAX && !self.is_under_half_byte_limit());
+        is_full_without_bulk || stanzas >= STANZAS_INCLUDING_BULK_MAX || bytes > 2 * OUTBOX_BYTES_MAX
     }
 
     fn is_under_half_byte_limit(&self) -> bool {
-        self.usage.bytes < BYTES_MAX / 2
+        self.usage.total_bytes < OUTBOX_BYTES_MAX / 2
     }
 
-    pub fn bytes(&self) -> usize {
-        self.usage.bytes
+    pub fn size_bytes(&self) -> usize {
+        self.usage.total_bytes
     }
 
     /// Whether the outbox holds more unconfirmed stanzas than one sender can have in flight.
     pub fn has_large_backlog(&self) -> bool {
-        self.stanzas.len() >= STANZAS_MAX * 3 / 8 || self.usage.bytes >= BYTES_MAX * 3 / 8
+        self.stanzas.len() >= OUTBOX_STANZAS_MAX * 3 / 8 || self.usage.total_bytes >= OUTBOX_BYTES_MAX * 3 / 8
     }
 
     /// Whether the outbox is close to a limit, and the selected stanzas are at least half of its load. The remaining capacity is reserved
     /// for their sender's in-flight stanzas and for other senders.
     pub fn is_nearly_filled_by(&self, is_selected: impl Fn(&Envelope) -> bool) -> bool {
         let selected = || self.stanzas.iter().map(|it| &it.stanza).filter(|it| is_selected(it));
-        let (stanzas, bytes) = (self.stanzas.len(), self.usage.bytes);
-        let has_many =
-            stanzas - self.usage.bulk_stanzas >= STANZAS_MAX * 3 / 4 || stanzas >= STANZAS_WITH_BULK_MAX * 3 / 4;
+        let (stanzas, bytes) = (self.stanzas.len(), self.usage.total_bytes);
+        let has_many = stanzas - self.usage.bulk_stanzas >= OUTBOX_STANZAS_MAX * 3 / 4
+            || stanzas >= STANZAS_INCLUDING_BULK_MAX * 3 / 4;
         (has_many && 2 * selected().count() >= stanzas)
-            || (bytes >= BYTES_MAX * 5 / 8 && 2 * selected().map(|it| it.weight()).sum::<usize>() >= bytes)
+            || (bytes >= OUTBOX_BYTES_MAX * 5 / 8
+                && 2 * selected().map(|it| it.estimated_size()).sum::<usize>() >= bytes)
     }
 
     /// Whether the client keeps up, so that more offline messages may be sent.
     pub fn has_capacity(&self) -> bool {
-        !self.is_incomplete() && self.stanzas.len() < STANZAS_MAX / 4 && self.usage.bytes < BYTES_MAX / 4
+        !self.is_incomplete()
+            && self.stanzas.len() < OUTBOX_STANZAS_MAX / 4
+            && self.usage.total_bytes < OUTBOX_BYTES_MAX / 4
     }
 
     /// Appends beyond the limit, up to a hard one, so that an overflowed session's stanzas can be rerouted.
     pub fn push_over_limit(&mut self, stanza: Arc<Envelope>, other_holders: usize) -> Result<(), OutboxFull> {
-        if self.would_exceed_hard_limit(1, stanza.weight()) {
+        if self.would_exceed_hard_limit(1, stanza.estimated_size()) {
             return Err(OutboxFull);
         }
         self.append(stanza, other_holders);
@@ -190,37 +194,38 @@ impl Outbox {
     }
 
     fn would_exceed_hard_limit(&self, stanzas: usize, bytes: usize) -> bool {
-        self.stanzas.len() + stanzas > STANZAS_WITH_BULK_MAX + STANZAS_MAX || self.usage.bytes + bytes > 3 * BYTES_MAX
+        self.stanzas.len() + stanzas > STANZAS_INCLUDING_BULK_MAX + OUTBOX_STANZAS_MAX
+            || self.usage.total_bytes + bytes > 3 * OUTBOX_BYTES_MAX
     }
 
-    fn append(&mut self, stanza: Arc<Envelope>, other_holders: usize) {
+    fn append(&mut self, stanza: Arc<Envelope>, other_recipient_count: usize) {
         self.usage.add(&stanza);
         self.seen_messages.record_stanza(&stanza);
-        self.stanzas.push_back(Unconfirmed { stanza, guard: AckGuard::none(), other_holders });
+        self.stanzas.push_back(UnconfirmedStanza { stanza, guard: AckGuard::none(), other_recipient_count });
     }
 
     /// Makes this session solely responsible for a message, after a duplicate was dropped because this outbox holds the message.
-    pub fn take_sole_responsibility(&mut self, message: MessageId) {
+    pub fn mark_sole_recipient(&mut self, message: MessageId) {
         let same = self.stanzas.iter_mut().filter(|it| message.matches(&it.stanza));
-        same.for_each(|it| it.other_holders = 0);
+        same.for_each(|it| it.other_recipient_count = 0);
     }
 
     /// Takes over responsibility for an ended session's `undelivered` messages that are also in this outbox.
-    pub fn inherit_responsibility(&mut self, undelivered: &mut MapByMessagePointer<&mut usize>) {
+    pub fn inherit_reroute_responsibility(&mut self, undelivered: &mut MapByMessagePointer<&mut usize>) {
         for it in &mut self.stanzas {
             if let Some(other_holders) = undelivered.get_mut(&Arc::as_ptr(&it.stanza)) {
                 **other_holders = usize::max(**other_holders, 1);
-                it.other_holders = it.other_holders.saturating_sub(1);
+                it.other_recipient_count = it.other_recipient_count.saturating_sub(1);
             }
         }
     }
 
     /// Returns the messages that were sent only to the sessions counted in `holders`, and counts one more holder for each.
-    pub fn share_messages(&mut self, holders: &MapByMessagePointer<usize>) -> Vec<Arc<Envelope>> {
+    pub fn copy_messages_for_other_session(&mut self, holders: &MapByMessagePointer<usize>) -> Vec<Arc<Envelope>> {
         let mut shared = Vec::new();
         for it in &mut self.stanzas {
-            if holders.get(&Arc::as_ptr(&it.stanza)).is_some_and(|holders| it.other_holders < *holders) {
-                it.other_holders += 1;
+            if holders.get(&Arc::as_ptr(&it.stanza)).is_some_and(|holders| it.other_recipient_count < *holders) {
+                it.other_recipient_count += 1;
                 shared.push(it.stanza.clone());
             }
         }
@@ -258,7 +263,7 @@ impl Outbox {
 
     /// Releases the guards of stanzas that cannot be replicated: broadcasts, and stanzas without an id.
     pub fn release_unreplicable_guards(&mut self) -> ReleasedGuards {
-        self.release_guards(|stanza| MessageId::of_account_message(stanza).is_none())
+        self.release_guards(|stanza| MessageId::from_account_message(stanza).is_none())
     }
 
     /// Takes the ack guard of the stanza from the last [`Outbox::next_unsent`], so that the link can hold it until the receipt arrives.
@@ -285,12 +290,12 @@ impl Outbox {
     }
 
     /// Drops the confirmed stanzas. Numbers that were never sent are ignored.
-    pub fn confirm(&mut self, up_to: Sequence) -> ReleasedGuards {
+    pub fn confirm_up_to(&mut self, up_to: Sequence) -> ReleasedGuards {
         let Some(first) = self.first_sequence else { return ReleasedGuards::new() };
         self.delivered_up_to = self.delivered_up_to.max(up_to.0.min(first - 1 + self.sent_count as u64));
         let confirmed = up_to.0.saturating_add(1).saturating_sub(first).min(self.sent_count as u64) as usize;
         let mut released = ReleasedGuards::new();
-        for Unconfirmed { stanza, guard, .. } in self.stanzas.drain(..confirmed) {
+        for UnconfirmedStanza { stanza, guard, .. } in self.stanzas.drain(..confirmed) {
             self.usage.remove(&stanza);
             released.extend(Some(guard).filter(AckGuard::is_awaited));
         }
@@ -305,7 +310,7 @@ impl Outbox {
     /// Aligns the sequence numbers with the manager, which has all stanzas up to `received`. Its client has those up to `delivered`. Later
     /// stanzas are sent again.
     pub fn resynchronise(&mut self, received: Sequence, delivered: Sequence) -> ReleasedGuards {
-        let mut released = self.confirm(delivered);
+        let mut released = self.confirm_up_to(delivered);
         let first = *self.first_sequence.get_or_insert(received.0.saturating_add(1));
         self.delivered_up_to = self.delivered_up_to.max(delivered.0.min(received.0));
         let kept = received.0.saturating_add(1).saturating_sub(first);
@@ -337,7 +342,7 @@ impl Outbox {
                 (Some(entry), true) => high_water_marks.covers(entry),
                 (Some(entry), false) => high_water_marks.is_stale(stanza, entry),
                 (None, _) if let Some(dedup_key) = stanza.unstored_dedup_key() => {
-                    entries.unstored().contains(dedup_key)
+                    entries.unstored_dedup_keys().contains(dedup_key)
                 }
                 (None, true) => entries.contains(stanza.stored_id()),
                 (None, false) => stanza.flags.has(Flags::DELAY) && entries.contains_explicitly(stanza.stored_id()),
@@ -347,34 +352,34 @@ impl Outbox {
         self.stanzas = remaining;
         self.usage = OutboxUsage::default();
         self.stanzas.iter().for_each(|it| self.usage.add(&it.stanza));
-        let received_stanzas: VecDeque<Unconfirmed> = received_stanzas;
+        let received_stanzas: VecDeque<UnconfirmedStanza> = received_stanzas;
         received_stanzas.into_iter().map(|received_stanzas| received_stanzas.guard).collect()
     }
 
     /// Whether this outbox or the manager is known to have had this stored message.
-    pub fn has_seen_stored(&self, entry: u64) -> bool {
+    pub fn has_seen_stored_message(&self, entry: u64) -> bool {
         self.seen_messages.contains_explicitly(entry)
     }
 
     /// Whether this outbox or the manager is known to have had the unstored message with this deduplication key.
-    pub fn has_seen_unstored(&self, dedup_key: DedupKey) -> bool {
-        self.seen_messages.unstored().contains(dedup_key)
+    pub fn has_seen_unstored_message(&self, dedup_key: DedupKey) -> bool {
+        self.seen_messages.unstored_dedup_keys().contains(dedup_key)
     }
 
     /// Whether the outbox holds a stored message only as a carbon copy (XEP-0280). A carbon copy is not rerouted if the session ends.
     pub fn has_only_carbon_copy(&self, entry: u64) -> bool {
         let mut matching = self.stanzas.iter().filter(|it| it.stanza.account_stored_id() == entry).peekable();
-        matching.peek().is_some() && matching.all(|it| it.stanza.flags.has(Flags::COPY))
+        matching.peek().is_some() && matching.all(|it| it.stanza.flags.has(Flags::SESSION_COPY))
     }
 
     /// The ids of the messages that the client has, given that it has received all stanzas up to `delivered`.
     pub fn delivered_messages(&self, delivered: Sequence) -> ReceivedMessages {
-        let mut unstored = self.seen_messages.unstored().clone();
+        let mut unstored = self.seen_messages.unstored_dedup_keys().clone();
         self.stanzas_after(delivered)
             .filter_map(|stanza| stanza.unstored_dedup_key())
             .for_each(|dedup_key| unstored.forget(dedup_key));
         let undelivered: Vec<_> = self.undelivered_ids(delivered).map(|entry| entry.0).collect();
-        self.seen_messages.without_ids(&undelivered).with_unstored(unstored)
+        self.seen_messages.without_ids(&undelivered).with_unstored_dedup_keys(unstored)
     }
 
     /// Whether some unacked stanzas are only at the manager.
@@ -386,7 +391,7 @@ impl Outbox {
     /// exceeds the hard limit, and then the client cannot resume.
     pub fn restore(&mut self, last: Sequence, stanzas: Vec<Arc<Envelope>>) {
         let Some(first) = self.first_sequence.filter(|first| *first == last.0.saturating_add(1)) else { return };
-        let bytes: usize = stanzas.iter().map(|stanza| stanza.weight()).sum();
+        let bytes: usize = stanzas.iter().map(|stanza| stanza.estimated_size()).sum();
         if self.would_exceed_hard_limit(stanzas.len(), bytes) {
             return;
         }
@@ -398,8 +403,11 @@ impl Outbox {
         self.sent_count += stanzas.len();
         stanzas.iter().for_each(|stanza| self.usage.add(stanza));
         // Their other recipients are unknown, so each session is responsible for them. Duplicates are skipped later.
-        let restored =
-            stanzas.into_iter().map(|stanza| Unconfirmed { stanza, guard: AckGuard::none(), other_holders: 0 });
+        let restored = stanzas.into_iter().map(|stanza| UnconfirmedStanza {
+            stanza,
+            guard: AckGuard::none(),
+            other_recipient_count: 0,
+        });
         restored.rev().for_each(|stanza| self.stanzas.push_front(stanza));
     }
 
@@ -414,36 +422,36 @@ impl Outbox {
 
     /// The sequence numbers of the last stanza sent and the last one confirmed. `None` if they are unknown, or if unacked stanzas are
     /// missing.
-    pub fn progress(&self) -> Option<(Sequence, Sequence)> {
+    pub fn last_sent_and_confirmed(&self) -> Option<(Sequence, Sequence)> {
         let first = self.first_sequence.filter(|_| !self.is_incomplete())?;
         Some((Sequence(first - 1 + self.sent_count as u64), Sequence(first - 1)))
     }
 
     /// The sent but unconfirmed stanzas, oldest first.
-    pub fn sent(&self) -> impl Iterator<Item = &Arc<Envelope>> {
+    pub fn sent_stanzas(&self) -> impl Iterator<Item = &Arc<Envelope>> {
         self.stanzas.iter().take(self.sent_count).map(|it| &it.stanza)
     }
 
-    pub fn unsent(&self) -> impl Iterator<Item = &Arc<Envelope>> {
+    pub fn unsent_stanzas(&self) -> impl Iterator<Item = &Arc<Envelope>> {
         self.stanzas.iter().skip(self.sent_count).map(|it| &it.stanza)
     }
 
     /// Drops the sent stanzas and the sequence numbers, so that the manager's newer state can replace them.
     pub fn forget_sent(&mut self) {
-        for Unconfirmed { stanza, .. } in self.stanzas.drain(..self.sent_count) {
+        for UnconfirmedStanza { stanza, .. } in self.stanzas.drain(..self.sent_count) {
             self.usage.remove(&stanza);
         }
         (self.first_sequence, self.sent_count, self.delivered_up_to) = (None, 0, 0);
     }
 
     /// The stanzas that were not sent or may not have arrived, oldest first.
-    pub fn into_unreceived(self) -> Vec<Unconfirmed> {
+    pub fn into_unreceived(self) -> Vec<UnconfirmedStanza> {
         let sent = self.sent_count;
         let unreceived = self.stanzas.into_iter().enumerate().filter(|(at, it)| *at >= sent || it.guard.is_awaited());
         unreceived.map(|(_, it)| it).collect()
     }
 
-    pub fn into_unconfirmed(self) -> Vec<Unconfirmed> {
+    pub fn into_unconfirmed(self) -> Vec<UnconfirmedStanza> {
         self.stanzas.into()
     }
 

@@ -6,15 +6,15 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use vesta_engine::SessionKey;
 use vesta_wire::Sequence;
 
-use super::{Delivery, is_rerouted_on_session_end};
+use super::{ShardDelivery, is_rerouted_on_session_end};
 use crate::routing::managers::ManagerHandle;
 
-impl Delivery {
+impl ShardDelivery {
     /// Whether each message has reached the manager of at least one of its `recipients`. If all those sessions are detached and have no
     /// manager, one of the `eligible` sessions must be connected instead.
     pub async fn confirm_all_received(&self, eligible: &[SessionKey], recipients: &[Vec<SessionKey>]) -> bool {
         let mut pending: Vec<_> =
-            recipients.iter().map(|sessions| self.reachable_or_eligible(sessions, eligible)).collect();
+            recipients.iter().map(|sessions| self.reachable_sessions_or_fallback(sessions, eligible)).collect();
         let mut to_confirm = pending.concat();
         to_confirm.sort_unstable();
         to_confirm.dedup();
@@ -29,14 +29,14 @@ impl Delivery {
         true
     }
 
-    fn reachable_or_eligible(&self, sessions: &[SessionKey], eligible: &[SessionKey]) -> Vec<SessionKey> {
+    fn reachable_sessions_or_fallback(&self, sessions: &[SessionKey], eligible: &[SessionKey]) -> Vec<SessionKey> {
         let reachable: Vec<_> = sessions.iter().copied().filter(|key| !self.is_abandoned(*key)).collect();
         if reachable.is_empty() { eligible.to_vec() } else { reachable }
     }
 
     /// Whether a session is detached and has no manager.
     fn is_abandoned(&self, key: SessionKey) -> bool {
-        !self.read(key, |mailbox| mailbox.link.is_some() || !mailbox.is_detached)
+        !self.read_mailbox(key, |mailbox| mailbox.link.is_some() || !mailbox.is_detached)
     }
 
     /// Waits until a session's manager has all its stanzas. Returns `false` if some exist only on this leader.
@@ -51,7 +51,7 @@ impl Delivery {
 
     /// Whether a session's client has confirmed all messages, and has closed its stream since.
     fn has_closed_with_all_confirmed(&self, key: SessionKey) -> bool {
-        self.read(key, |mailbox| {
+        self.read_mailbox(key, |mailbox| {
             let is_known = mailbox.inbox.is_some() && !mailbox.is_detached && !mailbox.outbox.is_incomplete();
             is_known
                 && mailbox.link.is_none()
@@ -61,6 +61,6 @@ impl Delivery {
 
     /// A session's link to its manager, if every stanza in its outbox has been sent.
     fn link_if_all_sent(&self, key: SessionKey) -> Option<Arc<ManagerHandle>> {
-        self.read(key, |mailbox| mailbox.link.clone().filter(|_| !mailbox.outbox.has_unsent()))
+        self.read_mailbox(key, |mailbox| mailbox.link.clone().filter(|_| !mailbox.outbox.has_unsent()))
     }
 }

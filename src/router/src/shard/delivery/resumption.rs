@@ -13,31 +13,31 @@ use vesta_xmpp::Envelope;
 
 use super::inbox::Inbox;
 use super::mailbox::{CheckpointState, Mailbox};
-use super::{Delivery, SessionProgress, complete_guards};
+use super::{SessionProgress, ShardDelivery, complete_guards};
 use crate::routing::MessageId;
 use crate::routing::managers::ManagerHandle;
 
 /// The counts of a session that has no frame in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SettledCounts {
+pub struct DrainedSequences {
     /// The last frame accepted from the client.
-    pub accepted: Sequence,
+    pub accepted_up_to: Sequence,
     /// The last frame sent to the client.
     pub last_sent_to_client: Sequence,
     /// The last frame that the client confirmed.
-    pub confirmed: Sequence,
+    pub confirmed_up_to: Sequence,
 }
 
-impl Delivery {
-    /// Makes the session ignore its old stream. Returns a notifier that fires whenever [`Delivery::settled_counts`] may have become
+impl ShardDelivery {
+    /// Makes the session ignore its old stream. Returns a notifier that fires whenever [`ShardDelivery::sequences_if_drained`] may have become
     /// available, or `None` if the leadership has ended or the session has a newer epoch.
-    pub fn fence(&self, key: SessionKey) -> Option<Arc<Notify>> {
-        let mut sessions = self.sessions.lock();
-        let mailbox = sessions.as_mut()?.entry(key.number).or_insert_with(|| Mailbox::inherited(key));
+    pub fn fence_old_stream(&self, key: SessionKey) -> Option<Arc<Notify>> {
+        let mut sessions = self.mailboxes.lock();
+        let mailbox = sessions.as_mut()?.entry(key.number).or_insert_with(|| Mailbox::for_inherited_session(key));
         if mailbox.epoch > Epoch(key.epoch) {
             return None;
         }
-        let notifier = mailbox.fence.get_or_insert_default().clone();
+        let notifier = mailbox.resumption_fence.get_or_insert_default().clone();
         let released = mailbox.detach();
         drop(sessions);
         complete_guards(released);
@@ -45,12 +45,13 @@ impl Delivery {
     }
 
     pub fn is_fenced(&self, key: SessionKey) -> bool {
-        self.update_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.fence.is_some()).unwrap_or(false)
+        self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.resumption_fence.is_some())
+            .unwrap_or(false)
     }
 
     /// The ids of a session's stored messages whose senders still wait for an ack.
     pub fn stored_ids_awaiting_ack(&self, key: SessionKey) -> Vec<StoredId> {
-        self.read(key, |mailbox| mailbox.outbox.stored_ids_awaiting_ack())
+        self.read_mailbox(key, |mailbox| mailbox.outbox.stored_ids_awaiting_ack())
     }
 
     /// Releases the guards of a session's stanzas that match `is_safe`.
@@ -60,59 +61,61 @@ impl Delivery {
 
     /// The ids of a session's stored messages after `delivered`.
     pub fn undelivered_ids(&self, key: SessionKey, delivered: Sequence) -> Vec<StoredId> {
-        self.read(key, |mailbox| mailbox.outbox.undelivered_ids(delivered).collect())
+        self.read_mailbox(key, |mailbox| mailbox.outbox.undelivered_ids(delivered).collect())
     }
 
     /// A session's messages after `delivered` that have an id for deduplication, stored or not, oldest first.
     pub fn undelivered_messages(&self, key: SessionKey, delivered: Sequence) -> Vec<Arc<Envelope>> {
-        let is_recognisable = |stanza: &&Arc<Envelope>| MessageId::of_account_message(stanza).is_some();
-        self.read(key, |mailbox| mailbox.outbox.stanzas_after(delivered).filter(is_recognisable).cloned().collect())
+        let is_recognisable = |stanza: &&Arc<Envelope>| MessageId::from_account_message(stanza).is_some();
+        self.read_mailbox(key, |mailbox| {
+            mailbox.outbox.stanzas_after(delivered).filter(is_recognisable).cloned().collect()
+        })
     }
 
     /// The session's final stanza counts. `None` while frames are in progress, or if no manager has announced the session to this leader.
-    pub fn settled_counts(&self, key: SessionKey) -> Option<SettledCounts> {
-        let sessions = self.sessions.lock();
+    pub fn sequences_if_drained(&self, key: SessionKey) -> Option<DrainedSequences> {
+        let sessions = self.mailboxes.lock();
         let mailbox = sessions.as_ref()?.get(&key.number)?;
-        let inbox = mailbox.inbox.as_ref().filter(|inbox| inbox.is_settled())?;
-        let (sent, confirmed) = mailbox.outbox.progress()?;
-        Some(SettledCounts { accepted: inbox.accepted(), last_sent_to_client: sent, confirmed })
+        let inbox = mailbox.inbox.as_ref().filter(|inbox| inbox.are_all_frames_finished())?;
+        let (sent, confirmed_up_to) = mailbox.outbox.last_sent_and_confirmed()?;
+        Some(DrainedSequences { accepted_up_to: inbox.accepted_up_to(), last_sent_to_client: sent, confirmed_up_to })
     }
 
     /// The ids of the messages that a session's client has, given that it has received all stanzas up to `delivered`.
     pub fn delivered_messages(&self, key: SessionKey, delivered: Sequence) -> ReceivedMessages {
-        self.read(key, |mailbox| mailbox.outbox.delivered_messages(delivered))
+        self.read_mailbox(key, |mailbox| mailbox.outbox.delivered_messages(delivered))
     }
 
     /// A session's broadcast high-water marks, given that its client has received all stanzas up to `delivered`.
     pub fn high_water_marks(&self, key: SessionKey, delivered: Sequence) -> HighWaterMarks {
-        self.read(key, |mailbox| mailbox.high_water_marks_up_to(delivered))
+        self.read_mailbox(key, |mailbox| mailbox.high_water_marks_up_to(delivered))
     }
 
     /// Whether the session's inbound count and all its unacked stanzas are known here.
     pub fn has_complete_state(&self, key: SessionKey) -> bool {
-        self.read(key, |mailbox| mailbox.inbox.is_some() && !mailbox.outbox.is_incomplete())
+        self.read_mailbox(key, |mailbox| mailbox.inbox.is_some() && !mailbox.outbox.is_incomplete())
     }
 
     /// Whether a later resumption request has been granted.
     pub fn is_attempt_superseded(&self, key: SessionKey, attempt: u64) -> bool {
-        self.read(key, |mailbox| mailbox.resume_attempt > attempt)
+        self.read_mailbox(key, |mailbox| mailbox.resume_attempt > attempt)
     }
 
     /// Attaches a resumed session to `link`, and retransmits the stanzas after `delivered`. Returns whether the session may have missed
     /// presence.
     pub fn attach_resumed(&self, key: SessionKey, link: Arc<ManagerHandle>, attempt: u64, delivered: Sequence) -> bool {
-        let mut sessions = self.sessions.lock();
+        let mut sessions = self.mailboxes.lock();
         let Some(mailbox) = sessions.as_mut().and_then(|mailbox| mailbox.get_mut(&key.number)) else { return false };
         mailbox.epoch = Epoch(key.epoch);
         mailbox.resume_attempt = attempt;
-        mailbox.fence = None;
+        mailbox.resumption_fence = None;
         mailbox.link = None;
-        mailbox.lagging = false;
+        mailbox.is_lagging = false;
         let missed = mailbox.end_csi_buffering() || mailbox.hibernation.is_some_and(|it| it.is_inherited);
         let progress = SessionProgress {
-            received: delivered,
-            delivered,
-            received_messages: mailbox.announced_messages.clone(),
+            outbound_received_up_to: delivered,
+            outbound_delivered_up_to: delivered,
+            received_messages: mailbox.messages_received_at_announcement.clone(),
             ..SessionProgress::default()
         };
         mailbox.checkpoint = CheckpointState::None;
@@ -125,17 +128,19 @@ impl Delivery {
     /// The progress and unacked stanzas of a session without a manager. `None` if the session has a manager, has frames in progress, or is
     /// unknown.
     pub fn checkpoint_data(&self, key: SessionKey) -> Option<(SessionProgress, Vec<Arc<Envelope>>)> {
-        let sessions = self.sessions.lock();
-        let mailbox =
-            sessions.as_ref()?.get(&key.number).filter(|mailbox| mailbox.link.is_none() && mailbox.fence.is_none())?;
-        let inbox = mailbox.inbox.as_ref().filter(|inbox| inbox.is_settled())?;
-        let (sent, confirmed) = mailbox.outbox.progress()?;
-        Some((mailbox.progress(inbox, sent, confirmed), mailbox.outbox.sent().cloned().collect()))
+        let sessions = self.mailboxes.lock();
+        let mailbox = sessions
+            .as_ref()?
+            .get(&key.number)
+            .filter(|mailbox| mailbox.link.is_none() && mailbox.resumption_fence.is_none())?;
+        let inbox = mailbox.inbox.as_ref().filter(|inbox| inbox.are_all_frames_finished())?;
+        let (sent, confirmed) = mailbox.outbox.last_sent_and_confirmed()?;
+        Some((mailbox.progress(inbox, sent, confirmed), mailbox.outbox.sent_stanzas().cloned().collect()))
     }
 
     /// Marks the session's checkpoint as saved. Returns `false` if the manager is back, which makes the checkpoint stale.
     pub fn mark_checkpoint_saved(&self, key: SessionKey) -> bool {
-        let mut sessions = self.sessions.lock();
+        let mut sessions = self.mailboxes.lock();
         let Some(mailbox) = sessions.as_mut().and_then(|mailbox| mailbox.get_mut(&key.number)) else { return true };
         if mailbox.link.is_none() {
             mailbox.checkpoint = CheckpointState::Saved;
@@ -145,13 +150,13 @@ impl Delivery {
 
     /// Restores a checkpoint. Returns `false` if this leader already has newer state for the session.
     pub fn restore_checkpoint(&self, key: SessionKey, progress: SessionProgress) -> bool {
-        let mut guard = self.sessions.lock();
+        let mut guard = self.mailboxes.lock();
         let Some(sessions) = guard.as_mut() else { return false };
-        let mailbox = sessions.entry(key.number).or_insert_with(|| Mailbox::inherited(key));
+        let mailbox = sessions.entry(key.number).or_insert_with(|| Mailbox::for_inherited_session(key));
         if mailbox.inbox.is_some() {
             return false;
         }
-        let inbox = Inbox::inherited(progress.accepted, progress.sent);
+        let inbox = Inbox::for_inherited_session(progress.inbound_accepted_up_to, progress.inbound_sent_up_to);
         let released = self.attach(mailbox, key, None, progress);
         mailbox.inbox = Some(inbox);
         mailbox.checkpoint = CheckpointState::Restored;

@@ -6,30 +6,30 @@ use smallvec::SmallVec;
 use tokio::sync::mpsc;
 use vesta_engine::SessionKey;
 use vesta_telemetry::Trace;
-use vesta_wire::attach::{Target, ToManager};
+use vesta_wire::attach::{DeliveryTarget, ToManager};
 use vesta_wire::high_water::BroadcastEntry;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{Envelope, Flags};
 
 use super::mailbox::Mailbox;
-use super::{Delivery, DeliveryFollowUp};
+use super::{DeliveryFollowUp, ShardDelivery};
 use crate::routing::managers::ManagerHandle;
 use crate::routing::{AckGuard, MessageId};
 
 #[derive(Clone, Copy)]
-struct Outgoing<'a> {
+struct OutgoingStanza<'a> {
     stanza: &'a Arc<Envelope>,
     /// The source and stored id of a broadcast message. `None` for other stanzas.
-    entry: Option<BroadcastEntry>,
+    broadcast_entry: Option<BroadcastEntry>,
     /// The number of sessions that the stanza goes to.
     target_count: usize,
     guard: &'a AckGuard,
 }
 
 /// The target sessions of each link.
-type TargetsByManager = SmallVec<[(Arc<ManagerHandle>, Vec<Target>); 2]>;
+type TargetsByManager = SmallVec<[(Arc<ManagerHandle>, Vec<DeliveryTarget>); 2]>;
 
-impl Delivery {
+impl ShardDelivery {
     /// Puts a stanza into the sessions' outboxes and sends it. `guard` stays pending until a manager has the stanza. Returns `None` if the
     /// leadership has ended.
     pub fn deliver(
@@ -40,18 +40,22 @@ impl Delivery {
     ) -> Option<DeliveryFollowUp> {
         // A dead manager must not let presence fill other routers' lanes (P7).
         let guard = if stanza.is_ephemeral() && guard.is_from_congested_router() { &AckGuard::none() } else { guard };
-        let outgoing =
-            Outgoing { stanza, entry: BroadcastEntry::from_envelope(stanza), target_count: targets.len(), guard };
+        let outgoing = OutgoingStanza {
+            stanza,
+            broadcast_entry: BroadcastEntry::from_envelope(stanza),
+            target_count: targets.len(),
+            guard,
+        };
         let (mut backlogged, mut frames) = (DeliveryFollowUp::default(), TargetsByManager::new());
         let mut searched_links = Vec::new();
-        let mut sessions = self.sessions.lock();
+        let mut sessions = self.mailboxes.lock();
         let sessions = sessions.as_mut()?;
         for key in targets {
             // Matches the session in any epoch, because it may have been resumed meanwhile.
-            let mailbox = sessions.entry(key.number).or_insert_with(|| Mailbox::inherited(*key));
+            let mailbox = sessions.entry(key.number).or_insert_with(|| Mailbox::for_inherited_session(*key));
             if self.should_skip(key.number, mailbox, outgoing) {
                 if guard.is_awaited() {
-                    self.await_first_copy(mailbox, outgoing, &mut searched_links);
+                    self.join_guard_to_first_copy(mailbox, outgoing, &mut searched_links);
                 }
                 continue;
             }
@@ -60,16 +64,17 @@ impl Delivery {
             }
             mailbox.flush_csi_buffer(self.id(key.number));
             if mailbox.has_backlog() {
-                backlogged.with_backlog.push(*key);
+                backlogged.backlogged_sessions.push(*key);
             }
             if !mailbox.enqueue(stanza, targets.len() - 1) {
-                if !std::mem::replace(&mut mailbox.overflowing, true) {
-                    backlogged.overflowing.push(*key);
+                if !std::mem::replace(&mut mailbox.is_overflowing, true) {
+                    backlogged.overflowing_sessions.push(*key);
                 }
                 continue;
             }
-            if mailbox.hibernation.is_some() && guard.is_awaited() && MessageId::of_account_message(stanza).is_some() {
-                backlogged.hibernating.push(*key);
+            if mailbox.hibernation.is_some() && guard.is_awaited() && MessageId::from_account_message(stanza).is_some()
+            {
+                backlogged.hibernating_sessions.push(*key);
             }
             if let Some((link, target)) = assign_target(key.number, mailbox, outgoing) {
                 match frames.iter_mut().find(|(it, _)| Arc::ptr_eq(it, link)) {
@@ -84,53 +89,59 @@ impl Delivery {
     }
 
     /// Whether a session skips a stanza, as a duplicate or as a late broadcast from an earlier leader.
-    fn should_skip(&self, number: u64, mailbox: &mut Mailbox, outgoing: Outgoing<'_>) -> bool {
-        let Outgoing { stanza, entry, .. } = outgoing;
+    fn should_skip(&self, number: u64, mailbox: &mut Mailbox, outgoing: OutgoingStanza<'_>) -> bool {
+        let OutgoingStanza { stanza, broadcast_entry, .. } = outgoing;
         if let Some(dedup_key) = stanza.unstored_dedup_key() {
-            let is_duplicate = mailbox.outbox.has_seen_unstored(dedup_key);
+            let is_duplicate = mailbox.outbox.has_seen_unstored_message(dedup_key);
             if is_duplicate && outgoing.target_count == 1 {
-                mailbox.outbox.take_sole_responsibility(MessageId::Unstored(dedup_key));
+                mailbox.outbox.mark_sole_recipient(MessageId::Unstored(dedup_key));
             }
             return is_duplicate;
         }
         if stanza.flags.has(Flags::JOIN_RESPONSE) {
             return false;
         }
-        if entry.is_some_and(|entry| mailbox.is_late_broadcast(stanza, entry)) {
+        if broadcast_entry.is_some_and(|broadcast_entry| mailbox.is_late_broadcast(stanza, broadcast_entry)) {
             return true;
         }
         let is_retransmitted = stanza.flags.has(Flags::MAYBE_DELIVERED);
         // An offline message can come again from its sender, from an ended session or from the store. A broadcast can
         // come again from its source's next leader, before the session's high-water marks are known.
-        let is_before_announcement = entry.is_some() && mailbox.inbox.is_none();
+        let is_before_announcement = broadcast_entry.is_some() && mailbox.inbox.is_none();
         let is_offline = stanza.flags.has(Flags::DELAY) && stanza.stored_id() > 0;
         if !is_retransmitted && !is_before_announcement && !is_offline {
             return false;
         }
-        let dedup_hash = self.dedup_table.hash_key((number, entry.map(|entry| entry.source), stanza.stored_id()));
-        let may_be_duplicate = is_retransmitted || (is_offline && entry.is_none());
-        let is_duplicate =
-            may_be_duplicate && (mailbox.has_received(stanza, entry) || self.dedup_table.contains(dedup_hash));
+        let dedup_hash = self.dedup_table.hash_key((
+            number,
+            broadcast_entry.map(|broadcast_entry| broadcast_entry.sender_hash),
+            stanza.stored_id(),
+        ));
+        let may_be_duplicate = is_retransmitted || (is_offline && broadcast_entry.is_none());
+        let is_duplicate = may_be_duplicate
+            && (mailbox.has_received(stanza, broadcast_entry) || self.dedup_table.contains(dedup_hash));
         if !is_duplicate {
             self.dedup_table.insert(dedup_hash);
             return false;
         }
-        if entry.is_none() && outgoing.target_count == 1 {
-            mailbox.outbox.take_sole_responsibility(MessageId::Stored(stanza.stored_id()));
+        if broadcast_entry.is_none() && outgoing.target_count == 1 {
+            mailbox.outbox.mark_sole_recipient(MessageId::Stored(stanza.stored_id()));
         }
         true
     }
 
     /// Makes a skipped duplicate wait for the first copy to reach the manager. Otherwise later stanzas could overtake it at the next
     /// leader. `searched_links` lists the links that were already searched for the first copy.
-    fn await_first_copy(
+    fn join_guard_to_first_copy(
         &self,
         mailbox: &mut Mailbox,
-        outgoing: Outgoing<'_>,
+        outgoing: OutgoingStanza<'_>,
         searched_links: &mut Vec<Arc<ManagerHandle>>,
     ) {
-        let Some(message) =
-            outgoing.entry.map(MessageId::Broadcast).or_else(|| MessageId::of_account_message(outgoing.stanza))
+        let Some(message) = outgoing
+            .broadcast_entry
+            .map(MessageId::Broadcast)
+            .or_else(|| MessageId::from_account_message(outgoing.stanza))
         else {
             return;
         };
@@ -144,9 +155,14 @@ impl Delivery {
         }
     }
 
-    fn send_frames(&self, frames: TargetsByManager, sessions: &mut HashMap<u64, Mailbox>, outgoing: Outgoing<'_>) {
+    fn send_frames(
+        &self,
+        frames: TargetsByManager,
+        sessions: &mut HashMap<u64, Mailbox>,
+        outgoing: OutgoingStanza<'_>,
+    ) {
         for (link, targets) in frames {
-            let numbers: SmallVec<[u64; 2]> = targets.iter().map(|target| target.session).collect();
+            let numbers: SmallVec<[u64; 2]> = targets.iter().map(|target| target.session_number).collect();
             if link.try_deliver(self.delivery_frame(targets, outgoing.stanza.clone()), outgoing.guard) {
                 continue;
             }
@@ -154,7 +170,7 @@ impl Delivery {
                 if let Some(mailbox) = sessions.get_mut(&number) {
                     mailbox.outbox.undo_send();
                     mailbox.outbox.set_last_guard(outgoing.guard.clone());
-                    mailbox.lagging = true;
+                    mailbox.is_lagging = true;
                     link.mark_lagging(self.id(number));
                 }
             }
@@ -162,7 +178,7 @@ impl Delivery {
     }
 
     /// Keeps `guard` pending until the first copy of a message reaches the manager, if that copy is still in flight.
-    pub fn await_message(&self, number: u64, message: MessageId, guard: &AckGuard) {
+    pub fn join_guard_to_message(&self, number: u64, message: MessageId, guard: &AckGuard) {
         self.update_mailbox(number, |mailbox| match mailbox.outbox.guard_of(message) {
             Some(existing_guard) => existing_guard.join(guard),
             None => mailbox.link.iter().for_each(|link| link.join_guard_to_message(self.shard, message, guard)),
@@ -170,7 +186,7 @@ impl Delivery {
     }
 
     /// Keeps `guard` pending until the manager has the session's newest stanza that a sender waits on.
-    pub fn await_last_stanza(&self, number: u64, guard: &AckGuard) {
+    pub fn join_guard_to_last_stanza(&self, number: u64, guard: &AckGuard) {
         self.update_mailbox(number, |mailbox| match mailbox.outbox.last_guard() {
             Some(existing_guard) => existing_guard.join(guard),
             None => mailbox.link.iter().for_each(|link| link.join_guard_to_last_stanza(self.id(number), guard)),
@@ -180,46 +196,55 @@ impl Delivery {
     /// Sends a lagging session's next stanza and returns its guard. Returns `None` if the session has no more unsent stanzas.
     pub fn send_next(
         &self,
-        number: u64,
+        session_number: u64,
         link: &Arc<ManagerHandle>,
         permit: mpsc::Permit<'_, ToManager>,
     ) -> Option<AckGuard> {
-        let mut sessions = self.sessions.lock();
-        let mailbox =
-            sessions.as_mut()?.get_mut(&number).filter(|mailbox| mailbox.uses_link(link) && mailbox.lagging)?;
+        let mut sessions = self.mailboxes.lock();
+        let mailbox = sessions
+            .as_mut()?
+            .get_mut(&session_number)
+            .filter(|mailbox| mailbox.uses_link(link) && mailbox.is_lagging)?;
         let Some((sequence, stanza)) = mailbox.outbox.next_unsent() else {
-            mailbox.lagging = false;
+            mailbox.is_lagging = false;
             return None;
         };
-        let target = Target { session: number, epoch: mailbox.epoch, sequence };
+        let target = DeliveryTarget { session_number, epoch: mailbox.epoch, sequence };
         let guard = mailbox.outbox.take_guard();
         // Send under the lock, so that a duplicate of the stanza finds its guard either in the outbox or on the link.
         let _is_sent = link.deliver(permit, self.delivery_frame(vec![target], stanza), &guard);
         Some(guard)
     }
 
-    fn delivery_frame(&self, targets: Vec<Target>, stanza: Arc<Envelope>) -> ToManager {
-        ToManager::Deliver { shard: self.shard, term: self.term, targets, stanza, receipt: 0, trace: Trace::NONE }
+    fn delivery_frame(&self, targets: Vec<DeliveryTarget>, stanza: Arc<Envelope>) -> ToManager {
+        ToManager::Deliver {
+            shard: self.shard,
+            term: self.term,
+            targets,
+            stanza,
+            receipt_number: 0,
+            trace: Trace::NONE,
+        }
     }
 }
 
 /// The link and sequence number for the outbox's new stanza. `None` if the stanza cannot be sent now, and stays in the outbox with its
 /// guard.
 fn assign_target<'a>(
-    number: u64,
+    session_number: u64,
     mailbox: &'a mut Mailbox,
-    outgoing: Outgoing<'_>,
-) -> Option<(&'a Arc<ManagerHandle>, Target)> {
-    let Outgoing { stanza, entry, guard, .. } = outgoing;
-    if let Some(entry) = entry {
-        mailbox.advance_high_water_mark(stanza, entry);
+    outgoing: OutgoingStanza<'_>,
+) -> Option<(&'a Arc<ManagerHandle>, DeliveryTarget)> {
+    let OutgoingStanza { stanza, broadcast_entry, guard, .. } = outgoing;
+    if let Some(broadcast_entry) = broadcast_entry {
+        mailbox.advance_high_water_mark(stanza, broadcast_entry);
     }
-    let Some(link) = mailbox.link.as_ref().filter(|_| !mailbox.lagging) else {
-        if !mailbox.is_detached || MessageId::of_account_message(stanza).is_some() {
+    let Some(link) = mailbox.link.as_ref().filter(|_| !mailbox.is_lagging) else {
+        if !mailbox.is_detached || MessageId::from_account_message(stanza).is_some() {
             mailbox.outbox.set_last_guard(guard.clone());
         }
         return None;
     };
     let (sequence, _) = mailbox.outbox.next_unsent()?;
-    Some((link, Target { session: number, epoch: mailbox.epoch, sequence }))
+    Some((link, DeliveryTarget { session_number, epoch: mailbox.epoch, sequence }))
 }

@@ -10,7 +10,7 @@ use vesta_xmpp::{Flags, Jid, MessageType, StanzaType};
 
 use super::*;
 
-const KEY: SessionKey = SessionKey { number: 1, epoch: 1 };
+const SESSION_KEY: SessionKey = SessionKey { number: 1, epoch: 1 };
 
 fn link(capacity: usize) -> (Arc<ManagerHandle>, mpsc::Receiver<ToManager>) {
     let (sender, receiver) = mpsc::channel(capacity);
@@ -25,23 +25,23 @@ fn message(id: &str) -> Arc<Envelope> {
 }
 
 /// The next frame that the link's writer sends for the session.
-fn next_frame(delivery: &Delivery, link: &Arc<ManagerHandle>) -> Option<ToManager> {
+fn next_frame(delivery: &ShardDelivery, link: &Arc<ManagerHandle>) -> Option<ToManager> {
     let (sender, mut receiver) = mpsc::channel(1);
     let permit = sender.try_reserve().expect("a new link has capacity");
-    delivery.send_next(KEY.number, link, permit)?.done();
+    delivery.send_next(SESSION_KEY.number, link, permit)?.mark_done();
     receiver.try_recv().ok()
 }
 
-fn envelopes(stanzas: Vec<Unconfirmed>) -> Vec<Arc<Envelope>> {
+fn envelopes(stanzas: Vec<UnconfirmedStanza>) -> Vec<Arc<Envelope>> {
     stanzas.into_iter().map(|it| it.stanza).collect()
 }
 
-fn received(receiver: &mut mpsc::Receiver<ToManager>) -> Vec<(u64, u64, String)> {
+fn take_deliveries(receiver: &mut mpsc::Receiver<ToManager>) -> Vec<(u64, u64, String)> {
     let mut all = Vec::new();
     while let Ok(frame) = receiver.try_recv() {
         let ToManager::Deliver { targets, stanza, .. } = frame else { continue };
         for target in targets {
-            all.push((target.session, target.sequence.0, stanza.id.as_deref().unwrap_or_default().to_owned()));
+            all.push((target.session_number, target.sequence.0, stanza.id.as_deref().unwrap_or_default().to_owned()));
         }
     }
     all
@@ -49,12 +49,12 @@ fn received(receiver: &mut mpsc::Receiver<ToManager>) -> Vec<(u64, u64, String)>
 
 #[test]
 fn two_sessions_on_one_manager_share_a_frame() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
     let other = SessionKey { number: 2, epoch: 1 };
-    delivery.on_bound(KEY, link.clone());
+    delivery.on_bound(SESSION_KEY, link.clone());
     delivery.on_bound(other, link);
-    delivery.deliver(&[KEY, other], &message("a"), &AckGuard::none());
+    delivery.deliver(&[SESSION_KEY, other], &message("a"), &AckGuard::none());
     let Ok(ToManager::Deliver { targets, .. }) = receiver.try_recv() else { panic!("no frame was delivered") };
     assert_eq!(targets.len(), 2);
     assert!(receiver.try_recv().is_err());
@@ -62,91 +62,91 @@ fn two_sessions_on_one_manager_share_a_frame() {
 
 #[test]
 fn stanzas_blocked_by_a_full_link_are_sent_later_in_order() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(1);
-    delivery.on_bound(KEY, link.clone());
+    delivery.on_bound(SESSION_KEY, link.clone());
     for id in ["a", "b", "c"] {
-        delivery.deliver(&[KEY], &message(id), &AckGuard::none());
+        delivery.deliver(&[SESSION_KEY], &message(id), &AckGuard::none());
     }
-    assert_eq!(received(&mut receiver), [(1, 1, "a".into())]);
+    assert_eq!(take_deliveries(&mut receiver), [(1, 1, "a".into())]);
     let mut later = Vec::new();
     while let Some(ToManager::Deliver { stanza, .. }) = next_frame(&delivery, &link) {
         later.push(stanza.id.as_deref().unwrap_or_default().to_owned());
     }
     assert_eq!(later, ["b", "c"]);
-    delivery.deliver(&[KEY], &message("d"), &AckGuard::none());
-    assert_eq!(received(&mut receiver), [(1, 4, "d".into())]);
+    delivery.deliver(&[SESSION_KEY], &message("d"), &AckGuard::none());
+    assert_eq!(take_deliveries(&mut receiver), [(1, 4, "d".into())]);
 }
 
 #[test]
 fn inherited_session_gets_its_stanzas_once_its_manager_announces_it() {
-    let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(2), Arc::default());
     let (link, _receiver) = link(8);
-    delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
+    delivery.deliver(&[SESSION_KEY], &message("a"), &AckGuard::none());
     assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(1), None), None);
     let progress = SessionProgress {
-        received: Sequence(9),
-        delivered: Sequence(9),
-        accepted: Sequence(4),
+        outbound_received_up_to: Sequence(9),
+        outbound_delivered_up_to: Sequence(9),
+        inbound_accepted_up_to: Sequence(4),
         ..SessionProgress::default()
     };
-    let announcement = delivery.on_announced(KEY, link.clone(), progress);
-    assert_eq!(announcement.map(|it| it.accepted), Some(Sequence(4)));
+    let announcement = delivery.on_session_announced(SESSION_KEY, link.clone(), progress);
+    assert_eq!(announcement.map(|it| it.accepted_up_to), Some(Sequence(4)));
     let Some(ToManager::Deliver { targets, .. }) = next_frame(&delivery, &link) else {
         panic!("no frame was delivered")
     };
     assert_eq!(targets[0].sequence, Sequence(10));
-    assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(5), None), Some(Arrival::Next));
+    assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(5), None), Some(FrameArrival::Next));
 }
 
 #[test]
 fn old_epoch_is_ignored_and_its_stanzas_go_to_the_new_epoch() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
     delivery.on_bound(SessionKey { number: 1, epoch: 2 }, link);
     assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(1), None), None);
-    delivery.confirm(1, Epoch(1), Sequence(1));
-    delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
-    assert_eq!(received(&mut receiver), [(1, 1, "a".into())]);
+    delivery.confirm_up_to(1, Epoch(1), Sequence(1));
+    delivery.deliver(&[SESSION_KEY], &message("a"), &AckGuard::none());
+    assert_eq!(take_deliveries(&mut receiver), [(1, 1, "a".into())]);
 }
 
 /// P6: of two concurrent resumptions, the earlier one may still be pending briefly after the later one has won. It must not fence the new
 /// epoch.
 #[test]
 fn pending_resumption_of_stale_epoch_does_not_fence_the_new_epoch() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
-    delivery.on_bound(KEY, link.clone());
-    assert!(delivery.fence(KEY).is_some());
+    delivery.on_bound(SESSION_KEY, link.clone());
+    assert!(delivery.fence_old_stream(SESSION_KEY).is_some());
     assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(1), None), None, "the old stream is fenced");
-    delivery.attach_resumed(SessionKey { epoch: 2, ..KEY }, link, 2, Sequence(0));
-    assert!(delivery.fence(KEY).is_none());
-    assert_eq!(delivery.register_frame(1, Epoch(2), Sequence(1), None), Some(Arrival::Next));
+    delivery.attach_resumed(SessionKey { epoch: 2, ..SESSION_KEY }, link, 2, Sequence(0));
+    assert!(delivery.fence_old_stream(SESSION_KEY).is_none());
+    assert_eq!(delivery.register_frame(1, Epoch(2), Sequence(1), None), Some(FrameArrival::Next));
 }
 
 #[test]
 fn unconfirmed_stanzas_are_returned_when_the_session_ends() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
-    delivery.on_bound(KEY, link);
-    delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
-    delivery.deliver(&[KEY], &message("b"), &AckGuard::none());
-    delivery.confirm(1, Epoch(1), Sequence(1));
-    assert_eq!(envelopes(delivery.remove_session(KEY, &[]).undelivered), [message("b")]);
+    delivery.on_bound(SESSION_KEY, link);
+    delivery.deliver(&[SESSION_KEY], &message("a"), &AckGuard::none());
+    delivery.deliver(&[SESSION_KEY], &message("b"), &AckGuard::none());
+    delivery.confirm_up_to(1, Epoch(1), Sequence(1));
+    assert_eq!(envelopes(delivery.remove_session(SESSION_KEY, &[]).undelivered), [message("b")]);
 }
 
 /// P1: the manager may no longer accept an in-flight stanza, so its ack guard stays with the undelivered stanza.
 #[test]
 fn in_flight_stanza_keeps_its_ack_guard_when_the_session_ends() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
-    delivery.on_bound(KEY, link);
+    delivery.on_bound(SESSION_KEY, link);
     let mut awaited = AckGuard::none();
     awaited.join(&AckGuard::none());
-    delivery.deliver(&[KEY], &message("nobody waits"), &AckGuard::none());
-    delivery.deliver(&[KEY], &message("not stored"), &awaited);
-    delivery.deliver(&[KEY], &Arc::new(Envelope { logged: 10, ..Envelope::clone(&message("a")) }), &awaited);
-    let undelivered = delivery.remove_session(KEY, &[]).undelivered;
+    delivery.deliver(&[SESSION_KEY], &message("nobody waits"), &AckGuard::none());
+    delivery.deliver(&[SESSION_KEY], &message("not stored"), &awaited);
+    delivery.deliver(&[SESSION_KEY], &Arc::new(Envelope { logged: 10, ..Envelope::clone(&message("a")) }), &awaited);
+    let undelivered = delivery.remove_session(SESSION_KEY, &[]).undelivered;
     assert_eq!(undelivered.iter().map(|it| it.guard.is_awaited()).collect::<Vec<_>>(), [false, true, true]);
 }
 
@@ -154,59 +154,60 @@ fn in_flight_stanza_keeps_its_ack_guard_when_the_session_ends() {
 #[test]
 fn losing_the_old_link_after_a_resumption_does_not_hold_a_stored_message_again() {
     for (stored_id, is_held) in [(7, false), (0, true)] {
-        let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+        let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
         let ((old, _old_frames), (new, _new_frames)) = (link(8), link(8));
-        delivery.on_bound(KEY, old.clone());
+        delivery.on_bound(SESSION_KEY, old.clone());
         let stanza = Arc::new(Envelope { logged: stored_id, ..Envelope::clone(&message("a")) });
         let mut guard = AckGuard::none();
         guard.join(&AckGuard::none());
-        delivery.deliver(&[KEY], &stanza, &guard);
-        let resumed = SessionKey { epoch: 2, ..KEY };
+        delivery.deliver(&[SESSION_KEY], &stanza, &guard);
+        let resumed = SessionKey { epoch: 2, ..SESSION_KEY };
         delivery.attach_resumed(resumed, new.clone(), 1, Sequence(0));
         while next_frame(&delivery, &new).is_some() {}
 
-        assert!(delivery.link_lost(&old, &old.mark_closed()));
-        let is_awaited =
-            delivery.update_in_epoch(KEY.number, Epoch(2), |mailbox| mailbox.outbox.last_guard().is_some());
+        assert!(delivery.on_link_lost(&old, &old.mark_closed()));
+        let is_awaited = delivery
+            .update_mailbox_in_epoch(SESSION_KEY.number, Epoch(2), |mailbox| mailbox.outbox.last_guard().is_some());
         assert_eq!(is_awaited, Some(is_held));
     }
 }
 
 #[test]
 fn stanzas_for_a_session_that_left_its_manager_stay_in_the_outbox() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
-    delivery.on_bound(KEY, link);
+    delivery.on_bound(SESSION_KEY, link);
     let mut awaited = AckGuard::none();
     awaited.join(&AckGuard::none());
     let entry = |id, stored_id| Arc::new(Envelope { logged: stored_id, ..Envelope::clone(&message(id)) });
-    delivery.deliver(&[KEY], &entry("in flight", 10), &awaited);
-    delivery.on_stream_ended(KEY);
-    delivery.deliver(&[KEY], &entry("late", 20), &awaited);
-    assert_eq!(received(&mut receiver), [(1, 1, "in flight".into())]);
-    assert_eq!(delivery.stored_ids_awaiting_ack(KEY), [StoredId(10), StoredId(20)]);
+    delivery.deliver(&[SESSION_KEY], &entry("in flight", 10), &awaited);
+    delivery.on_stream_ended(SESSION_KEY);
+    delivery.deliver(&[SESSION_KEY], &entry("late", 20), &awaited);
+    assert_eq!(take_deliveries(&mut receiver), [(1, 1, "in flight".into())]);
+    assert_eq!(delivery.stored_ids_awaiting_ack(SESSION_KEY), [StoredId(10), StoredId(20)]);
 }
 
 /// P1: an offline message stays in the message store until the manager of one of its recipient sessions has received it.
 #[test]
-fn message_is_unconfirmed_while_all_its_recipient_sessions_lag_or_just_left() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+fn message_is_unconfirmed_while_all_recipients_are_lagging_or_disconnected() {
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let other = SessionKey { number: 2, epoch: 1 };
     let [(small_link, _narrow), (large_link, _wide)] = [1, 8].map(link);
-    delivery.on_bound(KEY, small_link.clone());
+    delivery.on_bound(SESSION_KEY, small_link.clone());
     delivery.on_bound(other, large_link.clone());
-    let (one_for_both, one_for_each) = ([vec![KEY, other]], [vec![KEY], vec![other]]);
+    let (one_for_both, one_for_each) = ([vec![SESSION_KEY, other]], [vec![SESSION_KEY], vec![other]]);
     // `None` means that the result is still pending.
-    let are_received =
-        |recipients: &[Vec<SessionKey>]| delivery.confirm_all_received(&[KEY, other], recipients).now_or_never();
-    delivery.deliver(&[KEY, other], &message("a"), &AckGuard::none());
+    let are_received = |recipients: &[Vec<SessionKey>]| {
+        delivery.confirm_all_received(&[SESSION_KEY, other], recipients).now_or_never()
+    };
+    delivery.deliver(&[SESSION_KEY, other], &message("a"), &AckGuard::none());
     assert_eq!(are_received(&one_for_both), None);
     large_link.handle_receipt(1, &[]);
     assert_eq!(are_received(&one_for_both), Some(true));
     assert_eq!(are_received(&one_for_each), None);
     small_link.handle_receipt(1, &[]);
     assert_eq!(are_received(&one_for_each), Some(true));
-    delivery.deliver(&[KEY], &message("b"), &AckGuard::none());
+    delivery.deliver(&[SESSION_KEY], &message("b"), &AckGuard::none());
     assert_eq!(are_received(&one_for_each), Some(false), "the link was full");
     assert_eq!(are_received(&one_for_both), Some(true));
     assert!(next_frame(&delivery, &small_link).is_some());
@@ -214,98 +215,98 @@ fn message_is_unconfirmed_while_all_its_recipient_sessions_lag_or_just_left() {
     assert_eq!(are_received(&one_for_each), Some(true));
     delivery.on_stream_ended(other);
     assert_eq!(are_received(&one_for_each), Some(false), "the unconfirmed message exists only on the leader");
-    delivery.confirm(other.number, Epoch(1), Sequence(1));
+    delivery.confirm_up_to(other.number, Epoch(1), Sequence(1));
     assert_eq!(are_received(&one_for_each), Some(true), "its client got the message before it left");
     delivery.on_detached(other);
     assert_eq!(are_received(&one_for_each), Some(true), "a detached session is not waited for");
     // The client is about to resume on another stream, and closes this one.
-    assert!(delivery.fence(KEY).is_some());
-    delivery.on_stream_ended(KEY);
+    assert!(delivery.fence_old_stream(SESSION_KEY).is_some());
+    delivery.on_stream_ended(SESSION_KEY);
     assert_eq!(are_received(&one_for_each), Some(false), "no connected session has the message");
 }
 
 #[test]
 fn rebind_over_a_new_link_retransmits_all_stanzas() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (first, _receiver) = link(8);
-    delivery.on_bound(KEY, first.clone());
-    delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
+    delivery.on_bound(SESSION_KEY, first.clone());
+    delivery.deliver(&[SESSION_KEY], &message("a"), &AckGuard::none());
     first.mark_closed();
-    delivery.link_lost(&first, &[]);
+    delivery.on_link_lost(&first, &[]);
     let (second, mut receiver) = link(8);
-    delivery.on_bound(KEY, second.clone());
+    delivery.on_bound(SESSION_KEY, second.clone());
     let Some(frame) = next_frame(&delivery, &second) else { panic!("no frame was delivered") };
     let ToManager::Deliver { targets, .. } = frame else { panic!("{frame:?}") };
     assert_eq!(targets[0].sequence, Sequence(1));
     assert!(next_frame(&delivery, &second).is_none());
-    delivery.deliver(&[KEY], &message("b"), &AckGuard::none());
-    assert_eq!(received(&mut receiver), [(1, 2, "b".into())]);
-    assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(1), None), Some(Arrival::Next));
+    delivery.deliver(&[SESSION_KEY], &message("b"), &AckGuard::none());
+    assert_eq!(take_deliveries(&mut receiver), [(1, 2, "b".into())]);
+    assert_eq!(delivery.register_frame(1, Epoch(1), Sequence(1), None), Some(FrameArrival::Next));
 }
 
 #[test]
 fn session_bound_over_a_lost_link_counts_as_unannounced() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
     link.mark_closed();
-    delivery.link_lost(&link, &[]);
-    delivery.on_bound(KEY, link);
-    assert!(!delivery.is_linked(KEY));
+    delivery.on_link_lost(&link, &[]);
+    delivery.on_bound(SESSION_KEY, link);
+    assert!(!delivery.has_manager_link(SESSION_KEY));
 }
 
 #[test]
 fn a_full_outbox_ends_its_session_once_and_loses_nothing() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
-    delivery.deliver(&[KEY], &message("first"), &AckGuard::none());
-    let more = super::outbox::STANZAS_MAX + 9;
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
+    delivery.deliver(&[SESSION_KEY], &message("first"), &AckGuard::none());
+    let more = super::outbox::OUTBOX_STANZAS_MAX + 9;
     let overflowing: usize = (0..more)
-        .filter_map(|_| delivery.deliver(&[KEY], &message("more"), &AckGuard::none()))
-        .map(|follow_up| follow_up.overflowing.len())
+        .filter_map(|_| delivery.deliver(&[SESSION_KEY], &message("more"), &AckGuard::none()))
+        .map(|follow_up| follow_up.overflowing_sessions.len())
         .sum();
     assert_eq!(overflowing, 1);
-    assert_eq!(delivery.remove_session(KEY, &[]).undelivered.len(), more + 1);
+    assert_eq!(delivery.remove_session(SESSION_KEY, &[]).undelivered.len(), more + 1);
 }
 
 /// P1: even the stanza that overflows the outbox must not count as held by other sessions.
 #[test]
 fn stanzas_in_a_full_outbox_do_not_count_as_held_by_other_sessions() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
-    for _ in 0..=super::outbox::STANZAS_MAX {
-        delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
+    for _ in 0..=super::outbox::OUTBOX_STANZAS_MAX {
+        delivery.deliver(&[SESSION_KEY], &message("a"), &AckGuard::none());
     }
-    assert!(delivery.remove_session(KEY, &[]).undelivered.iter().all(|it| it.other_holders == 0));
+    assert!(delivery.remove_session(SESSION_KEY, &[]).undelivered.iter().all(|it| it.other_recipient_count == 0));
 }
 
 /// P1: a message for a vanished resource went to all other sessions (RFC 6121 §8.5.3.2.1). Each session that ends leaves the
 /// responsibility to the remaining ones.
 #[test]
 fn last_session_holding_a_rerouted_message_is_responsible_for_it() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let other = SessionKey { number: 2, epoch: 1 };
     let vanished_resource = Jid::parse("juliet@example.com/gone").expect("a JID");
     delivery.deliver(
-        &[KEY, other],
+        &[SESSION_KEY, other],
         &Arc::new(Envelope::clone(&message("a")).with_to(vanished_resource)),
         &AckGuard::none(),
     );
-    for (key, remaining, others) in [(KEY, vec![other], 1), (other, Vec::new(), 0)] {
+    for (key, remaining, others) in [(SESSION_KEY, vec![other], 1), (other, Vec::new(), 0)] {
         let undelivered = delivery.remove_session(key, &remaining).undelivered;
-        assert_eq!(undelivered.iter().map(|it| it.other_holders).collect::<Vec<_>>(), [others]);
+        assert_eq!(undelivered.iter().map(|it| it.other_recipient_count).collect::<Vec<_>>(), [others]);
     }
 }
 
 #[test]
 fn close_stops_delivery_and_returns_unsent_stanzas() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(1);
-    delivery.on_bound(KEY, link);
-    delivery.deliver(&[KEY], &message("sent"), &AckGuard::none());
-    delivery.deliver(&[KEY], &message("not sent"), &AckGuard::none());
+    delivery.on_bound(SESSION_KEY, link);
+    delivery.deliver(&[SESSION_KEY], &message("sent"), &AckGuard::none());
+    delivery.deliver(&[SESSION_KEY], &message("not sent"), &AckGuard::none());
     let OrphanedStanzas { key, stanzas, .. } = delivery.close(|_| false).0.pop().expect("a stanza is unsent");
-    assert_eq!((key, envelopes(stanzas)), (KEY, vec![message("not sent")]));
-    assert!(delivery.deliver(&[KEY], &message("late"), &AckGuard::none()).is_none());
+    assert_eq!((key, envelopes(stanzas)), (SESSION_KEY, vec![message("not sent")]));
+    assert!(delivery.deliver(&[SESSION_KEY], &message("late"), &AckGuard::none()).is_none());
     delivery.finish_frame(1, Epoch(1), Sequence(1));
-    assert_eq!(received(&mut receiver), [(1, 1, "sent".into())]);
+    assert_eq!(take_deliveries(&mut receiver), [(1, 1, "sent".into())]);
 }
 
 fn presence(show: &str) -> Arc<Envelope> {
@@ -317,14 +318,14 @@ fn presence(show: &str) -> Arc<Envelope> {
 /// XEP-0352: sequence numbers have no gaps, and only stanzas in the CSI buffer can be reordered.
 #[test]
 fn csi_buffer_is_flushed_before_the_next_urgent_stanza() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
-    delivery.on_bound(KEY, link.clone());
+    delivery.on_bound(SESSION_KEY, link.clone());
     assert!(!delivery.set_client_state(1, Epoch(1), ClientState::Inactive, false));
-    delivery.deliver(&[KEY], &presence("away"), &AckGuard::none());
-    delivery.deliver(&[KEY], &presence("xa"), &AckGuard::none());
-    assert_eq!(received(&mut receiver), []);
-    delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
+    delivery.deliver(&[SESSION_KEY], &presence("away"), &AckGuard::none());
+    delivery.deliver(&[SESSION_KEY], &presence("xa"), &AckGuard::none());
+    assert_eq!(take_deliveries(&mut receiver), []);
+    delivery.deliver(&[SESSION_KEY], &message("a"), &AckGuard::none());
     for expected in [Some((1, "xa")), Some((2, "a")), None] {
         let next = next_frame(&delivery, &link).map(|frame| match frame {
             ToManager::Deliver { targets, stanza, .. } => (targets[0].sequence.0, stanza.id.clone().expect("an id")),
@@ -332,19 +333,19 @@ fn csi_buffer_is_flushed_before_the_next_urgent_stanza() {
         });
         assert_eq!(next.as_ref().map(|(sequence, id)| (*sequence, &**id)), expected);
     }
-    delivery.deliver(&[KEY], &presence("dnd"), &AckGuard::none());
+    delivery.deliver(&[SESSION_KEY], &presence("dnd"), &AckGuard::none());
     assert!(!delivery.set_client_state(1, Epoch(1), ClientState::Active, false));
     assert!(next_frame(&delivery, &link).is_some());
     assert!(next_frame(&delivery, &link).is_none());
-    delivery.deliver(&[KEY], &presence("chat"), &AckGuard::none());
-    assert_eq!(received(&mut receiver), [(1, 4, "chat".into())]);
+    delivery.deliver(&[SESSION_KEY], &presence("chat"), &AckGuard::none());
+    assert_eq!(take_deliveries(&mut receiver), [(1, 4, "chat".into())]);
 }
 
 #[test]
 fn new_leader_assumes_an_already_inactive_client_missed_presence() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
-    delivery.on_announced(KEY, link, SessionProgress::default());
+    delivery.on_session_announced(SESSION_KEY, link, SessionProgress::default());
     assert!(!delivery.set_client_state(1, Epoch(1), ClientState::Inactive, true));
     assert!(delivery.set_client_state(1, Epoch(1), ClientState::Active, false));
     assert!(!delivery.set_client_state(1, Epoch(1), ClientState::Active, false));
@@ -352,19 +353,19 @@ fn new_leader_assumes_an_already_inactive_client_missed_presence() {
 
 #[test]
 fn repeated_session_announcements_do_not_grow_the_lagging_list() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
-    delivery.deliver(&[KEY], &message("a"), &AckGuard::none());
+    delivery.deliver(&[SESSION_KEY], &message("a"), &AckGuard::none());
     for _ in 0..3 {
-        delivery.on_announced(KEY, link.clone(), SessionProgress::default());
+        delivery.on_session_announced(SESSION_KEY, link.clone(), SessionProgress::default());
     }
-    assert_eq!(link.lagging(), 1);
+    assert_eq!(link.lagging_session_count(), 1);
 }
 
 /// P4: senders retransmit the messages that earlier leaders stored, in any order, and the session may be announced again in between.
 #[test]
 fn older_stored_message_is_delivered_after_a_newer_one() {
-    let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(2), Arc::default());
     let (link, mut receiver) = link(8);
     let entry = |id: &str, stored_id| {
         let mut envelope = Envelope { logged: stored_id, ..Envelope::clone(&message(id)) };
@@ -373,65 +374,68 @@ fn older_stored_message_is_delivered_after_a_newer_one() {
     };
     let announce = |received, entries: &[u64]| {
         let received_messages = ReceivedMessages::new(0, entries.iter().copied());
-        let progress =
-            SessionProgress { received: Sequence(received), received_messages, ..SessionProgress::default() };
-        delivery.on_announced(KEY, link.clone(), progress);
+        let progress = SessionProgress {
+            outbound_received_up_to: Sequence(received),
+            received_messages,
+            ..SessionProgress::default()
+        };
+        delivery.on_session_announced(SESSION_KEY, link.clone(), progress);
     };
     announce(4, &[10]);
-    delivery.deliver(&[KEY], &entry("newer", 30), &AckGuard::none());
+    delivery.deliver(&[SESSION_KEY], &entry("newer", 30), &AckGuard::none());
     announce(5, &[10, 30]);
     for (id, stored_id) in [("newer", 30), ("older", 20), ("older", 20), ("already received", 10)] {
-        delivery.deliver(&[KEY], &entry(id, stored_id), &AckGuard::none());
+        delivery.deliver(&[SESSION_KEY], &entry(id, stored_id), &AckGuard::none());
     }
-    assert_eq!(received(&mut receiver), [(1, 5, "newer".into()), (1, 6, "older".into())]);
+    assert_eq!(take_deliveries(&mut receiver), [(1, 5, "newer".into()), (1, 6, "older".into())]);
 }
 
 /// P4: an older entry is also delivered if yet another leader took over before it arrived.
 #[test]
 fn older_stored_message_is_delivered_after_two_leader_changes() {
-    let delivery = Delivery::new(ShardId(0), Term(3), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(3), Arc::default());
     let (link, mut receiver) = link(8);
     let received_messages = ReceivedMessages::new(0, [10, 30]);
-    delivery.on_announced(
-        KEY,
+    delivery.on_session_announced(
+        SESSION_KEY,
         link.clone(),
-        SessionProgress { received: Sequence(2), received_messages, ..SessionProgress::default() },
+        SessionProgress { outbound_received_up_to: Sequence(2), received_messages, ..SessionProgress::default() },
     );
     for (id, stored_id) in [("newer", 30), ("older", 20), ("already received", 10)] {
         let mut entry = Envelope { logged: stored_id, ..Envelope::clone(&message(id)) };
         entry.flags.set(Flags::MAYBE_DELIVERED);
-        delivery.deliver(&[KEY], &Arc::new(entry), &AckGuard::none());
+        delivery.deliver(&[SESSION_KEY], &Arc::new(entry), &AckGuard::none());
     }
-    assert_eq!(received(&mut receiver), [(1, 3, "older".into())]);
+    assert_eq!(take_deliveries(&mut receiver), [(1, 3, "older".into())]);
 }
 
 /// P2: an earlier leader flushed the offline messages, and failed before the message store recorded that.
 #[test]
 fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
-    let flush_offline = |delivery: &Delivery| {
+    let flush_offline = |delivery: &ShardDelivery| {
         for (id, stored_id) in [("old offline", 10), ("already received", 20), ("new offline", 30)] {
             let mut offline = Envelope { logged: stored_id, ..Envelope::clone(&message(id)) };
             offline.flags.set(Flags::DELAY);
-            delivery.deliver(&[KEY], &Arc::new(offline), &AckGuard::none());
+            delivery.deliver(&[SESSION_KEY], &Arc::new(offline), &AckGuard::none());
         }
     };
     let progress = SessionProgress {
-        received: Sequence(2),
+        outbound_received_up_to: Sequence(2),
         received_messages: ReceivedMessages::new(15, [20, 40]),
         ..SessionProgress::default()
     };
     let expected: [(u64, u64, String); 2] = [(1, 3, "old offline".into()), (1, 4, "new offline".into())];
     let (first, mut receiver) = link(8);
-    let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
-    delivery.on_announced(KEY, first, progress.clone());
+    let delivery = ShardDelivery::new(ShardId(0), Term(2), Arc::default());
+    delivery.on_session_announced(SESSION_KEY, first, progress.clone());
     flush_offline(&delivery);
     flush_offline(&delivery);
-    assert_eq!(received(&mut receiver), expected);
+    assert_eq!(take_deliveries(&mut receiver), expected);
     // The same holds if the flush happens before the manager has announced the session's progress.
     let (second, _receiver) = link(8);
-    let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(2), Arc::default());
     flush_offline(&delivery);
-    delivery.on_announced(KEY, second.clone(), progress);
+    delivery.on_session_announced(SESSION_KEY, second.clone(), progress);
     for (_, sequence, id) in expected {
         let Some(ToManager::Deliver { targets, stanza, .. }) = next_frame(&delivery, &second) else {
             panic!("no frame was delivered")
@@ -445,20 +449,20 @@ fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
 /// arrive.
 #[test]
 fn offline_message_is_not_flushed_to_a_session_that_has_its_carbon() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
-    delivery.on_bound(KEY, link);
+    delivery.on_bound(SESSION_KEY, link);
     let send = |id: &str, stored_id, flags| {
         let stanza = Envelope { logged: stored_id, flags, ..Envelope::clone(&message(id)) };
-        delivery.deliver(&[KEY], &Arc::new(stanza), &AckGuard::none());
+        delivery.deliver(&[SESSION_KEY], &Arc::new(stanza), &AckGuard::none());
     };
-    send("first copy", 10, Flags::COPY);
-    send("second copy", 20, Flags::COPY);
-    delivery.confirm(1, Epoch(1), Sequence(1));
+    send("first copy", 10, Flags::SESSION_COPY);
+    send("second copy", 20, Flags::SESSION_COPY);
+    delivery.confirm_up_to(1, Epoch(1), Sequence(1));
     for (id, stored_id) in [("first", 10), ("second", 20), ("third", 30)] {
         send(id, stored_id, Flags::DELAY);
     }
-    let received_ids: Vec<_> = received(&mut receiver).into_iter().map(|(.., id)| id).collect();
+    let received_ids: Vec<_> = take_deliveries(&mut receiver).into_iter().map(|(.., id)| id).collect();
     assert_eq!(received_ids, ["first copy", "second copy", "second", "third"]);
 }
 
@@ -466,46 +470,46 @@ fn offline_message_is_not_flushed_to_a_session_that_has_its_carbon() {
 /// redelivered.
 #[test]
 fn message_is_redelivered_to_a_session_whose_carbon_is_unacked() {
-    let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(2), Arc::default());
     let (link, mut receiver) = link(8);
     let entry =
         |id: &str, stored_id, flags| Arc::new(Envelope { logged: stored_id, flags, ..Envelope::clone(&message(id)) });
     let progress = SessionProgress {
-        received: Sequence(2),
+        outbound_received_up_to: Sequence(2),
         received_messages: ReceivedMessages::new(0, [10, 20]),
         ..SessionProgress::default()
     };
-    delivery.on_announced(KEY, link, progress);
-    assert!(!delivery.has_capacity(KEY), "the unacked stanzas are not restored yet");
-    let copies = [10, 20].map(|stored_id| entry("copy", stored_id, Flags::COPY));
-    delivery.restore(KEY.number, Epoch(1), Sequence(2), copies.into());
-    assert!(delivery.has_capacity(KEY));
-    delivery.confirm(KEY.number, Epoch(1), Sequence(1));
+    delivery.on_session_announced(SESSION_KEY, link, progress);
+    assert!(!delivery.has_capacity(SESSION_KEY), "the unacked stanzas are not restored yet");
+    let copies = [10, 20].map(|stored_id| entry("copy", stored_id, Flags::SESSION_COPY));
+    delivery.restore_outbox(SESSION_KEY.number, Epoch(1), Sequence(2), copies.into());
+    assert!(delivery.has_capacity(SESSION_KEY));
+    delivery.confirm_up_to(SESSION_KEY.number, Epoch(1), Sequence(1));
     let arrivals = [
         ("first", 10, Flags::MAYBE_DELIVERED),
         ("second", 20, Flags::MAYBE_DELIVERED),
-        ("copy", 20, Flags::MAYBE_DELIVERED | Flags::COPY),
+        ("copy", 20, Flags::MAYBE_DELIVERED | Flags::SESSION_COPY),
     ];
     for (id, stored_id, flags) in arrivals {
-        delivery.deliver(&[KEY], &entry(id, stored_id, flags), &AckGuard::none());
+        delivery.deliver(&[SESSION_KEY], &entry(id, stored_id, flags), &AckGuard::none());
     }
-    assert_eq!(received(&mut receiver), [(1, 3, "second".into())]);
+    assert_eq!(take_deliveries(&mut receiver), [(1, 3, "second".into())]);
 }
 
 /// P1: both devices received the message, and only one of them remains.
 #[test]
 fn session_skipped_as_a_duplicate_becomes_responsible_for_the_message() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, _receiver) = link(8);
     let other = SessionKey { number: 2, epoch: 1 };
-    delivery.on_bound(KEY, link.clone());
+    delivery.on_bound(SESSION_KEY, link.clone());
     delivery.on_bound(other, link);
     let entry = |flags| Arc::new(Envelope { logged: 10, flags, ..Envelope::clone(&message("a")) });
-    delivery.deliver(&[KEY, other], &entry(Flags::default()), &AckGuard::none());
-    delivery.deliver(&[KEY], &entry(Flags::MAYBE_DELIVERED), &AckGuard::none());
-    let undelivered = delivery.remove_session(KEY, &[]).undelivered;
+    delivery.deliver(&[SESSION_KEY, other], &entry(Flags::default()), &AckGuard::none());
+    delivery.deliver(&[SESSION_KEY], &entry(Flags::MAYBE_DELIVERED), &AckGuard::none());
+    let undelivered = delivery.remove_session(SESSION_KEY, &[]).undelivered;
     assert_eq!(
-        undelivered.iter().map(|it| it.other_holders).collect::<Vec<_>>(),
+        undelivered.iter().map(|it| it.other_recipient_count).collect::<Vec<_>>(),
         [0],
         "one copy, with no other holder"
     );
@@ -514,16 +518,19 @@ fn session_skipped_as_a_duplicate_becomes_responsible_for_the_message() {
 /// P3: the session that was bound first became available later than the other.
 #[test]
 fn messages_of_detached_sessions_are_shared_in_order() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let other = SessionKey { number: 2, epoch: 1 };
     let juliet = Jid::parse("juliet@example.com").expect("a JID");
     let all = ["1", "2", "3"].map(|id| Arc::new(Envelope::clone(&message(id)).with_to(juliet.clone())));
-    let recipients: [&[SessionKey]; 3] = [&[other], &[KEY, other], &[KEY, other]];
+    let recipients: [&[SessionKey]; 3] = [&[other], &[SESSION_KEY, other], &[SESSION_KEY, other]];
     for (stanza, targets) in all.iter().zip(recipients) {
         delivery.deliver(targets, stanza, &AckGuard::none());
     }
-    assert_eq!(delivery.share_messages(&[KEY, other]), all);
-    assert!(delivery.share_messages(&[KEY, other]).is_empty(), "the messages have another holder now");
+    assert_eq!(delivery.copy_messages_for_other_session(&[SESSION_KEY, other]), all);
+    assert!(
+        delivery.copy_messages_for_other_session(&[SESSION_KEY, other]).is_empty(),
+        "the messages have another holder now"
+    );
 }
 
 /// P2, P3: a chat state stays in an inactive client's CSI buffer, so that client gets it after newer stanzas.
@@ -546,23 +553,23 @@ fn groupchat(id: &str, stored_id: u64, flags: Flags) -> Arc<Envelope> {
 /// retransmissions.
 #[test]
 fn late_messages_from_old_room_leader_are_deduplicated() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
-    delivery.on_bound(KEY, link);
+    delivery.on_bound(SESSION_KEY, link);
     let none = Flags::default();
     let arrivals = [
-        ("join", 10, Flags::COPY),
+        ("join", 10, Flags::SESSION_COPY),
         ("a", 11, Flags::MAYBE_DELIVERED),
         ("b", 12, none),
         ("a", 11, none),
         ("b", 12, none),
     ];
     // A user who rejoins gets the subject again, even if the room was recreated and its ids are lower.
-    let rejoins = [("again", 12, Flags::COPY), ("recreated", 1, Flags::COPY), ("c", 2, none)];
+    let rejoins = [("again", 12, Flags::SESSION_COPY), ("recreated", 1, Flags::SESSION_COPY), ("c", 2, none)];
     for (id, stored_id, flags) in arrivals.into_iter().chain(rejoins) {
-        delivery.deliver(&[KEY], &groupchat(id, stored_id, flags), &AckGuard::none());
+        delivery.deliver(&[SESSION_KEY], &groupchat(id, stored_id, flags), &AckGuard::none());
     }
-    let received_ids: Vec<_> = received(&mut receiver).into_iter().map(|(.., id)| id).collect();
+    let received_ids: Vec<_> = take_deliveries(&mut receiver).into_iter().map(|(.., id)| id).collect();
     assert_eq!(received_ids, ["join", "a", "b", "again", "recreated", "c"]);
 }
 
@@ -570,20 +577,20 @@ fn late_messages_from_old_room_leader_are_deduplicated() {
 /// the session.
 #[test]
 fn room_messages_are_deduplicated_before_the_session_is_announced() {
-    let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
+    let delivery = ShardDelivery::new(ShardId(0), Term(2), Arc::default());
     let (link, _receiver) = link(8);
     let none = Flags::default();
     for (id, stored_id, flags) in
         [("a", 11, none), ("b", 12, none), ("a", 11, Flags::MAYBE_DELIVERED), ("b", 12, Flags::MAYBE_DELIVERED)]
     {
-        delivery.deliver(&[KEY], &groupchat(id, stored_id, flags), &AckGuard::none());
+        delivery.deliver(&[SESSION_KEY], &groupchat(id, stored_id, flags), &AckGuard::none());
     }
     let high_water_marks =
         HighWaterMarks(BroadcastEntry::from_envelope(&groupchat("a", 11, none)).into_iter().collect());
-    delivery.on_announced(
-        KEY,
+    delivery.on_session_announced(
+        SESSION_KEY,
         link.clone(),
-        SessionProgress { received: Sequence(4), high_water_marks, ..SessionProgress::default() },
+        SessionProgress { outbound_received_up_to: Sequence(4), high_water_marks, ..SessionProgress::default() },
     );
     let Some(ToManager::Deliver { stanza, .. }) = next_frame(&delivery, &link) else {
         panic!("no frame was delivered")
@@ -594,29 +601,29 @@ fn room_messages_are_deduplicated_before_the_session_is_announced() {
 
 /// A client waits for the subject that ends its join, so a retransmitted one is never dropped as a duplicate.
 #[test]
-fn retransmitted_subject_of_a_join_is_delivered() {
-    let delivery = Delivery::new(ShardId(0), Term(1), Arc::default());
+fn retransmitted_room_subject_is_delivered_on_join() {
+    let delivery = ShardDelivery::new(ShardId(0), Term(1), Arc::default());
     let (link, mut receiver) = link(8);
-    delivery.on_bound(KEY, link);
-    let flags = Flags::JOIN_RESPONSE | Flags::COPY | Flags::MAYBE_DELIVERED;
-    delivery.deliver(&[KEY], &groupchat("subject", 10, flags), &AckGuard::none());
-    assert_eq!(received(&mut receiver), [(1, 1, "subject".into())]);
+    delivery.on_bound(SESSION_KEY, link);
+    let flags = Flags::JOIN_RESPONSE | Flags::SESSION_COPY | Flags::MAYBE_DELIVERED;
+    delivery.deliver(&[SESSION_KEY], &groupchat("subject", 10, flags), &AckGuard::none());
+    assert_eq!(take_deliveries(&mut receiver), [(1, 1, "subject".into())]);
 }
 
 /// P3: a room's retransmitted message does not follow a newer one, even before the manager has announced the session.
 #[test]
-fn older_room_message_is_dropped_behind_a_newer_one_before_the_announcement() {
-    let delivery = Delivery::new(ShardId(0), Term(2), Arc::default());
+fn out_of_order_room_message_is_dropped_before_the_session_is_announced() {
+    let delivery = ShardDelivery::new(ShardId(0), Term(2), Arc::default());
     let (link, _receiver) = link(8);
     for (id, stored_id) in [("newer", 12), ("older", 11)] {
-        delivery.deliver(&[KEY], &groupchat(id, stored_id, Flags::MAYBE_DELIVERED), &AckGuard::none());
+        delivery.deliver(&[SESSION_KEY], &groupchat(id, stored_id, Flags::MAYBE_DELIVERED), &AckGuard::none());
     }
     let high_water_marks =
         HighWaterMarks(BroadcastEntry::from_envelope(&groupchat("last", 10, Flags::default())).into_iter().collect());
-    delivery.on_announced(
-        KEY,
+    delivery.on_session_announced(
+        SESSION_KEY,
         link.clone(),
-        SessionProgress { received: Sequence(4), high_water_marks, ..SessionProgress::default() },
+        SessionProgress { outbound_received_up_to: Sequence(4), high_water_marks, ..SessionProgress::default() },
     );
     let Some(ToManager::Deliver { stanza, .. }) = next_frame(&delivery, &link) else {
         panic!("no frame was delivered")
@@ -627,17 +634,18 @@ fn older_room_message_is_dropped_behind_a_newer_one_before_the_announcement() {
 
 #[test]
 fn flood_protection_applies_only_to_slow_readers_and_their_dominant_sender() {
-    let (delivery, (link, _receiver)) = (Delivery::new(ShardId(0), Term(1), Arc::default()), link(STANZAS_MAX));
+    let (delivery, (link, _receiver)) =
+        (ShardDelivery::new(ShardId(0), Term(1), Arc::default()), link(OUTBOX_STANZAS_MAX));
     let from = |sender| Arc::new(Envelope::clone(&message("a")).with_from(Jid::parse(sender).expect("a JID")));
-    delivery.on_bound(KEY, link);
-    delivery.deliver(&[KEY], &from("nurse@example.com/hall"), &AckGuard::none());
-    for _ in 0..STANZAS_MAX * 4 / 5 {
-        delivery.deliver(&[KEY], &from("tybalt@example.com/street"), &AckGuard::none());
+    delivery.on_bound(SESSION_KEY, link);
+    delivery.deliver(&[SESSION_KEY], &from("nurse@example.com/hall"), &AckGuard::none());
+    for _ in 0..OUTBOX_STANZAS_MAX * 4 / 5 {
+        delivery.deliver(&[SESSION_KEY], &from("tybalt@example.com/street"), &AckGuard::none());
     }
-    let floods = || ["tybalt@example.com", "nurse@example.com"].map(|party| delivery.is_flooded_by(KEY, party));
+    let floods = || ["tybalt@example.com", "nurse@example.com"].map(|party| delivery.is_flooded_by(SESSION_KEY, party));
     assert_eq!((delivery.has_slow_readers(), floods()), (false, [false, false]));
-    delivery.confirm(KEY.number, Epoch(KEY.epoch), Sequence(1));
+    delivery.confirm_up_to(SESSION_KEY.number, Epoch(SESSION_KEY.epoch), Sequence(1));
     assert_eq!((delivery.has_slow_readers(), floods()), (true, [true, false]));
-    delivery.confirm(KEY.number, Epoch(KEY.epoch), Sequence(STANZAS_MAX as u64 / 2));
+    delivery.confirm_up_to(SESSION_KEY.number, Epoch(SESSION_KEY.epoch), Sequence(OUTBOX_STANZAS_MAX as u64 / 2));
     assert_eq!((delivery.has_slow_readers(), floods()), (false, [false, false]));
 }

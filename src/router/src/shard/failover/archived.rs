@@ -10,7 +10,7 @@ use vesta_engine::SessionKey;
 use vesta_engine::message_store::StoredId;
 use vesta_wire::Sequence;
 
-use super::{Event, Failover};
+use super::{Failover, FailoverEvent};
 use crate::shard::state::{Command, Redelivery};
 
 /// Roughly how many ids one proposal holds, so that it does not delay other commands.
@@ -59,7 +59,7 @@ impl Failover {
         let mut pending_entries = self.delivery.undelivered_ids(key, delivered);
         // Redeliveries that an earlier leader recorded may not be in the outbox yet.
         pending_entries
-            .extend(self.pending_entries(key).into_iter().filter(|entry| !delivered_entries.contains(entry.0)));
+            .extend(self.pending_redelivery_ids(key).into_iter().filter(|entry| !delivered_entries.contains(entry.0)));
         pending_entries.sort_unstable();
         pending_entries.dedup();
         pending_entries
@@ -73,7 +73,8 @@ impl Failover {
             .filter(|key| !self.state.is_detached(*key) && self.delivery.has_complete_state(*key));
         let redelivery = |key| {
             let delivered = self.delivery.delivered_messages(key, Sequence(0));
-            let to_remove = self.pending_entries(key).into_iter().filter(|entry| delivered.contains(entry.0)).collect();
+            let to_remove =
+                self.pending_redelivery_ids(key).into_iter().filter(|entry| delivered.contains(entry.0)).collect();
             Redelivery { key, to_add: Vec::new(), to_remove }
         };
         let redeliveries = first_batch(attached.map(redelivery));
@@ -89,7 +90,7 @@ impl Failover {
         self.redeliver_replicated_messages();
         for key in self.sessions_with_pending_redeliveries() {
             if let Some(account) = self.state.account_of(key) {
-                self.enqueue(&account, Event::Redeliver(key.number));
+                self.enqueue(&account, FailoverEvent::Redeliver(key.number));
             }
         }
     }
@@ -98,15 +99,15 @@ impl Failover {
         self.state.read(|state| {
             let with_pending = state
                 .all_records()
-                .filter(|it| it.resumption.as_ref().is_some_and(|it| !it.pending_entries.is_empty()));
+                .filter(|it| it.resumption.as_ref().is_some_and(|it| !it.pending_redelivery_ids.is_empty()));
             with_pending.map(|record| record.session.key).collect()
         })
     }
 
-    pub fn pending_entries(&self, key: SessionKey) -> Vec<StoredId> {
+    pub fn pending_redelivery_ids(&self, key: SessionKey) -> Vec<StoredId> {
         self.state.read(|state| {
             let resumption = state.record(key).and_then(|record| record.resumption.as_ref());
-            resumption.map(|it| it.pending_entries.clone()).unwrap_or_default()
+            resumption.map(|it| it.pending_redelivery_ids.clone()).unwrap_or_default()
         })
     }
 }

@@ -14,9 +14,9 @@ use vesta_wire::attach::ToRouter;
 use vesta_wire::{Epoch, ManagerName, Sequence, SessionId, StreamId};
 use vesta_xmpp::Envelope;
 
-use super::{Event, Failover};
+use super::{Failover, FailoverEvent};
 use crate::shard::delivery::SessionProgress;
-use crate::shard::state::{Checkpoint, Command, Record};
+use crate::shard::state::{Checkpoint, Command, ReplicatedSession};
 
 /// The most sessions in one Raft proposal, which must fit into one message between nodes.
 const SESSIONS_PER_PROPOSAL: usize = 64;
@@ -36,7 +36,7 @@ impl Failover {
                 if !self.delivery.mark_checkpoint_saved(*key)
                     && let Some(account) = self.state.account_of(*key)
                 {
-                    self.enqueue(&account, Event::Attach(*key));
+                    self.enqueue(&account, FailoverEvent::Attach(*key));
                 }
             }
         }
@@ -45,7 +45,7 @@ impl Failover {
     /// Saves checkpoints for all unlinked managers, before a leadership transfer.
     pub async fn save_all_checkpoints(self: &Arc<Self>) {
         let absent: Vec<_> = self.state.read(|state| {
-            let managers = state.managers().map(|(name, _)| name);
+            let managers = state.session_counts_by_manager().map(|(name, _)| name);
             let absent: Vec<_> = managers.filter(|name| self.router.managers.link(name).is_none()).collect();
             match absent[..] {
                 [] => Vec::new(),
@@ -59,13 +59,13 @@ impl Failover {
 
     fn checkpoint_of(&self, key: SessionKey) -> Option<Checkpoint> {
         let needs_checkpoint =
-            |record: &&Record| record.resumption.as_deref().is_some_and(|it| it.checkpoint.is_empty());
+            |record: &&ReplicatedSession| record.resumption.as_deref().is_some_and(|it| it.checkpoint.is_empty());
         let record = self.state.read(|state| state.record(key).filter(needs_checkpoint).cloned())?;
         if self.delivery.is_hibernating(key) {
             return None;
         }
         let (progress, unacknowledged) = self.delivery.checkpoint_data(key)?;
-        if unacknowledged.iter().map(|stanza| stanza.weight()).sum::<usize>() > CHECKPOINT_BYTES_MAX {
+        if unacknowledged.iter().map(|stanza| stanza.estimated_size()).sum::<usize>() > CHECKPOINT_BYTES_MAX {
             return None;
         }
         Some(Checkpoint { key, frames: self.checkpoint_frames(&record, progress, unacknowledged) })
@@ -74,35 +74,42 @@ impl Failover {
     /// The frames in which a manager would announce a session and restore its unacked `stanzas`.
     pub(super) fn checkpoint_frames(
         &self,
-        record: &Record,
+        record: &ReplicatedSession,
         progress: SessionProgress,
         stanzas: Vec<Arc<Envelope>>,
     ) -> Vec<Bytes> {
         let key = record.session.key;
         let (session, epoch) = (SessionId { shard: self.state.shard, number: key.number }, Epoch(key.epoch));
-        let last = progress.received;
+        let last_sequence = progress.outbound_received_up_to;
         let mut frames = vec![self.encode_announcement(record, progress)];
         if !stanzas.is_empty() {
-            frames.push(ToRouter::Restore { session, epoch, last, stanzas }.to_bytes());
+            frames.push(ToRouter::Restore { session, epoch, last_sequence, stanzas }.to_bytes());
         }
         frames
     }
 
-    fn encode_announcement(&self, record: &Record, progress: SessionProgress) -> Bytes {
+    fn encode_announcement(&self, record: &ReplicatedSession, progress: SessionProgress) -> Bytes {
         let SessionKey { number, epoch } = record.session.key;
         let (session, epoch) = (SessionId { shard: self.state.shard, number }, Epoch(epoch));
         let (term, jid, stream) = (self.state.term(), record.session.jid.clone(), record.stream);
-        let SessionProgress { received, delivered, accepted, sent, received_messages, high_water_marks } = progress;
+        let SessionProgress {
+            outbound_received_up_to: received,
+            outbound_delivered_up_to: delivered,
+            inbound_accepted_up_to: accepted,
+            inbound_sent_up_to: sent,
+            received_messages,
+            high_water_marks,
+        } = progress;
         ToRouter::Announce {
             term,
             session,
             epoch,
             jid,
             stream,
-            received,
-            delivered,
-            accepted,
-            sent,
+            last_received: received,
+            last_delivered: delivered,
+            last_accepted: accepted,
+            last_sent: sent,
             received_messages,
             high_water_marks,
         }
@@ -110,17 +117,24 @@ impl Failover {
     }
 
     /// Encodes the checkpoint that is replicated with a resumption, in case the leader is lost before it answers.
-    pub fn resumption_checkpoint(&self, record: &Record, accepted: Sequence, delivered: Sequence) -> Bytes {
+    pub fn resumption_checkpoint(
+        &self,
+        record: &ReplicatedSession,
+        inbound_accepted_up_to: Sequence,
+        outbound_delivered_up_to: Sequence,
+    ) -> Bytes {
         let key = record.session.key;
-        let (received_messages, high_water_marks) =
-            (self.delivery.delivered_messages(key, delivered), self.delivery.high_water_marks(key, delivered));
+        let (received_messages, high_water_marks) = (
+            self.delivery.delivered_messages(key, outbound_delivered_up_to),
+            self.delivery.high_water_marks(key, outbound_delivered_up_to),
+        );
         self.encode_announcement(
             record,
             SessionProgress {
-                received: delivered,
-                delivered,
-                accepted,
-                sent: accepted,
+                outbound_received_up_to: outbound_delivered_up_to,
+                outbound_delivered_up_to,
+                inbound_accepted_up_to,
+                inbound_sent_up_to: inbound_accepted_up_to,
                 received_messages,
                 high_water_marks,
             },
@@ -132,14 +146,14 @@ impl Failover {
     pub fn restore_resumption_checkpoint(&self, key: SessionKey, manager: &ManagerName, stream: StreamId) -> bool {
         let checkpoint = self.state.read(|state| {
             let record = state.record(key).filter(|it| it.manager == *manager && it.stream == stream)?;
-            Some(record.resumption.as_ref()?.resumed_from.clone()).filter(|checkpoint| !checkpoint.is_empty())
+            Some(record.resumption.as_ref()?.last_resume_checkpoint.clone()).filter(|checkpoint| !checkpoint.is_empty())
         });
         self.replay_checkpoint(key, checkpoint)
     }
 
     /// Restores the checkpoint of a session without a manager. Returns `false` if there is none, or if it was restored already.
     pub fn restore_checkpoint(&self, key: SessionKey) -> bool {
-        let Some(Record { manager, resumption: Some(resumption), .. }) =
+        let Some(ReplicatedSession { manager, resumption: Some(resumption), .. }) =
             self.state.read(|state| state.record(key).cloned())
         else {
             return false;
@@ -154,20 +168,26 @@ impl Failover {
         for frame in frames {
             match ToRouter::from_bytes(frame) {
                 Some(ToRouter::Announce {
-                    received,
-                    delivered,
-                    accepted,
-                    sent,
+                    last_received: received,
+                    last_delivered: delivered,
+                    last_accepted: accepted,
+                    last_sent: sent,
                     received_messages,
                     high_water_marks,
                     ..
                 }) => {
-                    let progress =
-                        SessionProgress { received, delivered, accepted, sent, received_messages, high_water_marks };
+                    let progress = SessionProgress {
+                        outbound_received_up_to: received,
+                        outbound_delivered_up_to: delivered,
+                        inbound_accepted_up_to: accepted,
+                        inbound_sent_up_to: sent,
+                        received_messages,
+                        high_water_marks,
+                    };
                     is_restored = self.delivery.restore_checkpoint(key, progress);
                 }
-                Some(ToRouter::Restore { epoch, last, stanzas, .. }) if is_restored => {
-                    self.delivery.restore(key.number, epoch, last, stanzas);
+                Some(ToRouter::Restore { epoch, last_sequence, stanzas, .. }) if is_restored => {
+                    self.delivery.restore_outbox(key.number, epoch, last_sequence, stanzas);
                 }
                 Some(_) => {}
                 None => {

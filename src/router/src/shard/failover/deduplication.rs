@@ -1,7 +1,7 @@
 //! The deduplication window that a new leader reloads (P2), independent of clock skew.
 //!
 //! Stored messages' ids come from their leader's clock, which may be hours off. So the shard replicates two readings of its leaders'
-//! clocks, at least [`ROTATION_INTERVAL`] apart. No message stored since the older one has an id before [`WindowStart::since`]. If a
+//! clocks, at least [`ROTATION_INTERVAL`] apart. No message stored since the older one has an id before [`DedupWindowStart::earliest_timestamp`]. If a
 //! leader's clock jumps back, its ids keep their last timestamp until the new time is replicated.
 
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use vesta_engine::dedup::{DedupTable, ROTATION_INTERVAL};
 
 use super::Failover;
 use crate::clock;
-use crate::shard::state::{Command, WindowStart};
+use crate::shard::state::{Command, DedupWindowStart};
 
 /// A leader's in-memory state of the deduplication window.
 #[derive(Debug)]
@@ -28,11 +28,11 @@ pub struct DedupWindow {
 }
 
 impl DedupWindow {
-    pub fn new(window_start: WindowStart, dedup_table: Arc<DedupTable>) -> Self {
+    pub fn new(window_start: DedupWindowStart, dedup_table: Arc<DedupTable>) -> Self {
         Self {
             dedup_table,
-            last_advanced_at: Mutex::new(clock::instant()),
-            min_timestamp: AtomicU64::new(window_start.newest.0),
+            last_advanced_at: Mutex::new(clock::monotonic_now()),
+            min_timestamp: AtomicU64::new(window_start.latest_advance_at.0),
         }
     }
 
@@ -41,7 +41,7 @@ impl DedupWindow {
         Timestamp(clock::now().0.max(self.min_timestamp.load(Ordering::Relaxed)))
     }
 
-    fn is_due(&self, now: Instant) -> bool {
+    fn is_advance_due(&self, now: Instant) -> bool {
         let mut last_advanced_at = self.last_advanced_at.lock();
         let is_due = now.saturating_duration_since(*last_advanced_at) >= ROTATION_INTERVAL;
         if is_due {
@@ -53,25 +53,26 @@ impl DedupWindow {
 
 impl Failover {
     /// Drops expired deduplication keys and replicates the window's new start, if it is time to advance. Called about once a second.
-    pub fn advance_window(self: &Arc<Self>, now: Instant) {
-        let is_due = self.window.is_due(now);
+    pub fn advance_dedup_window(self: &Arc<Self>, now: Instant) {
+        let is_due = self.dedup_window.is_advance_due(now);
         if is_due {
-            self.window.dedup_table.rotate();
+            self.dedup_window.dedup_table.rotate();
         }
-        let (WindowStart { newest, .. }, time) = (self.state.read(|state| state.window_start()), clock::now());
-        let at = match newest {
+        let (DedupWindowStart { latest_advance_at, .. }, time) =
+            (self.state.read(|state| state.dedup_window_start()), clock::now());
+        let at = match latest_advance_at {
             Timestamp(0) => Timestamp(time.0.saturating_sub(ROTATION_INTERVAL.as_millis() as u64)),
-            newest if is_due || time < newest => time,
+            latest_advance_at if is_due || time < latest_advance_at => time,
             _ => return,
         };
-        if at >= newest {
-            self.window.min_timestamp.store(at.0, Ordering::Relaxed);
+        if at >= latest_advance_at {
+            self.dedup_window.min_timestamp.store(at.0, Ordering::Relaxed);
         }
         let this = self.clone();
         self.spawn(async move {
             // A failed proposal is harmless: the window then keeps its earlier start.
             if this.state.propose(Command::AdvanceWindow { at }).await.is_ok() {
-                this.window.min_timestamp.store(at.0, Ordering::Relaxed);
+                this.dedup_window.min_timestamp.store(at.0, Ordering::Relaxed);
             }
         });
     }

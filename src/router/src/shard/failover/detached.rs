@@ -11,9 +11,9 @@ use vesta_wire::ManagerName;
 use vesta_xmpp::BareJid;
 use vesta_xmpp::hash::HashMap;
 
-use super::{Event, Failover};
+use super::{Failover, FailoverEvent};
 use crate::clock;
-use crate::shard::state::{Command, Outcome, Record, Resumption};
+use crate::shard::state::{Command, Outcome, ReplicatedSession, Resumption};
 
 /// The most sessions that one sweep ends, so that their proposals do not delay everything else.
 const SESSIONS_PER_SWEEP: usize = 2_000;
@@ -34,9 +34,9 @@ pub enum ExpiryAction {
 #[derive(Debug, Default)]
 pub(super) struct DetachedSessions {
     /// The expiry time of each detached session, by session number.
-    deadlines: Mutex<HashMap<u64, Instant>>,
+    expiry_deadlines: Mutex<HashMap<u64, Instant>>,
     /// The detached sessions that no manager holds.
-    abandoned: Mutex<BTreeSet<SessionKey>>,
+    sessions_without_manager: Mutex<BTreeSet<SessionKey>>,
     /// The lost managers that have only hibernating sessions left. Only full-scan sweeps check their sessions.
     hibernating_only_managers: Mutex<Vec<ManagerName>>,
 }
@@ -44,61 +44,71 @@ pub(super) struct DetachedSessions {
 impl Failover {
     /// When a detached session expires. Each new leader restarts the timer.
     pub(super) fn expiry_deadline(&self, key: SessionKey, resumption: &Resumption, now: Instant) -> Instant {
-        let deadline = now + Duration::from_secs(resumption.seconds.into());
-        *self.detached.deadlines.lock().entry(key.number).or_insert(deadline)
+        let deadline = now + Duration::from_secs(resumption.timeout_seconds.into());
+        *self.detached_sessions.expiry_deadlines.lock().entry(key.number).or_insert(deadline)
     }
 
     fn overdue_sessions(&self, now: Instant) -> Vec<u64> {
-        self.detached.deadlines.lock().iter().filter(|(_, until)| **until <= now).map(|(number, _)| *number).collect()
+        self.detached_sessions
+            .expiry_deadlines
+            .lock()
+            .iter()
+            .filter(|(_, until)| **until <= now)
+            .map(|(number, _)| *number)
+            .collect()
     }
 
     /// Cancels a detached session's expiry timer, because the session was resumed or has ended.
     pub(super) fn clear_detached(&self, account: &BareJid, key: SessionKey) {
-        self.detached.deadlines.lock().remove(&key.number);
+        self.detached_sessions.expiry_deadlines.lock().remove(&key.number);
         self.with_leader(|leader| leader.on_session_reattached(account));
     }
 
     pub(super) fn expired_sessions(&self, now: Instant, is_full_scan: bool) -> Vec<SessionKey> {
         self.state.read(|state| {
-            let lost = state.managers().filter(|(name, _)| self.is_lost(name, now));
+            let lost = state.session_counts_by_manager().filter(|(name, _)| self.is_manager_lost(name, now));
             let lost: Vec<_> = lost.map(|(name, _)| name.clone()).collect();
-            let needs_action =
-                |record: &&Record| self.expiry_action_of(record, lost.contains(&record.manager), now).is_some();
-            let keys = |records: &mut dyn Iterator<Item = &Record>| {
+            let needs_action = |record: &&ReplicatedSession| {
+                self.expiry_action_of(record, lost.contains(&record.manager), now).is_some()
+            };
+            let keys = |records: &mut dyn Iterator<Item = &ReplicatedSession>| {
                 records.filter(needs_action).map(|record| record.session.key).take(SESSIONS_PER_SWEEP).collect()
             };
             match self.have_only_hibernating_sessions(&lost) && !is_full_scan {
-                true => keys(&mut self.overdue_sessions(now).into_iter().filter_map(|number| state.by_number(number))),
+                true => keys(
+                    &mut self.overdue_sessions(now).into_iter().filter_map(|number| state.record_by_number(number)),
+                ),
                 false => keys(&mut state.all_records()),
             }
         })
     }
 
     fn have_only_hibernating_sessions(&self, lost: &[ManagerName]) -> bool {
-        let dormant = self.detached.hibernating_only_managers.lock();
+        let dormant = self.detached_sessions.hibernating_only_managers.lock();
         lost.iter().all(|name| dormant.contains(name))
     }
 
     /// Replicates the stanzas of detached sessions without a manager, so that their senders can be released.
     pub(super) fn replicate_abandoned_sessions(self: &Arc<Self>, now: Instant, is_full_scan: bool) {
-        let known = std::mem::take(&mut *self.detached.abandoned.lock());
+        let known = std::mem::take(&mut *self.detached_sessions.sessions_without_manager.lock());
         let abandoned: Vec<SessionKey> = self.state.read(|state| {
-            let lost = state.managers().map(|(name, _)| name).filter(|it| self.is_lost(it, now));
+            let lost =
+                state.session_counts_by_manager().map(|(name, _)| name).filter(|it| self.is_manager_lost(it, now));
             let lost: Vec<_> = lost.cloned().collect();
-            let is_not_hibernating = |record: &Record| !self.delivery.is_hibernating(record.session.key);
+            let is_not_hibernating = |record: &ReplicatedSession| !self.delivery.is_hibernating(record.session.key);
             if is_full_scan {
                 let mut dormant = lost.clone();
                 state
                     .all_records()
                     .for_each(|record| dormant.retain(|name| *name != record.manager || !is_not_hibernating(record)));
-                *self.detached.hibernating_only_managers.lock() = dormant;
+                *self.detached_sessions.hibernating_only_managers.lock() = dormant;
             }
-            let is_only_on_leader = |record: &&Record| {
-                record.detached().is_some()
+            let is_only_on_leader = |record: &&ReplicatedSession| {
+                record.resumption_if_detached().is_some()
                     && self.is_abandoned(record, lost.contains(&record.manager), now)
                     && is_not_hibernating(record)
             };
-            let keys = |records: &mut dyn Iterator<Item = &Record>| {
+            let keys = |records: &mut dyn Iterator<Item = &ReplicatedSession>| {
                 records.filter(is_only_on_leader).map(|record| record.session.key).collect()
             };
             match self.have_only_hibernating_sessions(&lost) && !is_full_scan {
@@ -107,7 +117,7 @@ impl Failover {
             }
         });
         if !abandoned.is_empty() {
-            self.detached.abandoned.lock().extend(&abandoned);
+            self.detached_sessions.sessions_without_manager.lock().extend(&abandoned);
             // An earlier leader may have detached them.
             abandoned.iter().for_each(|key| self.delivery.on_detached(*key));
             let this = self.clone();
@@ -121,18 +131,18 @@ impl Failover {
     /// The action for a session that has lost its manager or has expired, or else `None`. Call this from an event in the account's queue,
     /// because elsewhere a session that is being bound looks as if it had no manager.
     pub fn expiry_action(&self, key: SessionKey) -> Option<ExpiryAction> {
-        let now = clock::instant();
+        let now = clock::monotonic_now();
         self.state.read(|state| {
             let record = state.record(key)?;
-            self.expiry_action_of(record, self.is_lost(&record.manager, now), now)
+            self.expiry_action_of(record, self.is_manager_lost(&record.manager, now), now)
         })
     }
 
-    fn expiry_action_of(&self, record: &Record, is_lost: bool, now: Instant) -> Option<ExpiryAction> {
+    fn expiry_action_of(&self, record: &ReplicatedSession, is_lost: bool, now: Instant) -> Option<ExpiryAction> {
         let key = record.session.key;
-        if let Some(resumption) = record.detached() {
+        if let Some(resumption) = record.resumption_if_detached() {
             if self.delivery.is_hibernating(key) {
-                self.detached.deadlines.lock().remove(&key.number);
+                self.detached_sessions.expiry_deadlines.lock().remove(&key.number);
                 return (!self.may_hibernate(record)).then_some(ExpiryAction::End);
             }
             let action = if self.may_hibernate(record) { ExpiryAction::Hibernate } else { ExpiryAction::End };
@@ -142,18 +152,20 @@ impl Failover {
         self.is_abandoned(record, is_lost, now).then_some(action)
     }
 
-    fn is_abandoned(&self, record: &Record, is_lost: bool, now: Instant) -> bool {
+    fn is_abandoned(&self, record: &ReplicatedSession, is_lost: bool, now: Instant) -> bool {
         is_lost || self.is_announcement_overdue(record.session.key, &record.manager, now)
     }
 
     /// Whether the session's manager is lost or does not know it.
     pub fn is_without_manager(&self, key: SessionKey) -> bool {
         let manager = self.state.read(|state| state.record(key).map(|record| record.manager.clone()));
-        let now = clock::instant();
-        manager.is_some_and(|manager| self.is_lost(&manager, now) || self.is_announcement_overdue(key, &manager, now))
+        let now = clock::monotonic_now();
+        manager.is_some_and(|manager| {
+            self.is_manager_lost(&manager, now) || self.is_announcement_overdue(key, &manager, now)
+        })
     }
 
-    fn is_lost(&self, manager: &ManagerName, now: Instant) -> bool {
+    fn is_manager_lost(&self, manager: &ManagerName, now: Instant) -> bool {
         let router = &self.router;
         router.managers.is_lost(manager, self.active_since(), now, router.config.manager_grace)
     }
@@ -162,7 +174,7 @@ impl Failover {
     fn is_announcement_overdue(&self, key: SessionKey, manager: &ManagerName, now: Instant) -> bool {
         self.has_announce_timeout_elapsed(now)
             && self.router.managers.time_since_attach(manager, now) > Some(ANNOUNCE_TIMEOUT)
-            && !self.delivery.is_linked(key)
+            && !self.delivery.has_manager_link(key)
     }
 
     fn has_announce_timeout_elapsed(&self, now: Instant) -> bool {
@@ -171,23 +183,23 @@ impl Failover {
 
     pub async fn detach(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
         if !self.try_detach(account, key).await {
-            self.enqueue_later(account, Event::Detach(key));
+            self.enqueue_later(account, FailoverEvent::Detach(key));
         }
     }
 
     /// Proposes to detach a session. Returns `false` if the proposal failed.
     pub(super) async fn try_detach(self: &Arc<Self>, account: &BareJid, key: SessionKey) -> bool {
-        match self.state.propose(Command::Detach { key, at: clock::now() }).await {
+        match self.state.propose(Command::Detach { key, detached_at: clock::now() }).await {
             // The session has ended or was resumed.
             Ok(Outcome::Unknown) => {}
             Ok(_) => {
                 self.delivery.on_detached(key);
-                if !self.delivery.is_linked(key) {
-                    self.detached.abandoned.lock().insert(key);
+                if !self.delivery.has_manager_link(key) {
+                    self.detached_sessions.sessions_without_manager.lock().insert(key);
                 }
                 self.state.read(|state| {
-                    if let Some(resumption) = state.record(key).and_then(Record::detached) {
-                        self.expiry_deadline(key, resumption, clock::instant());
+                    if let Some(resumption) = state.record(key).and_then(ReplicatedSession::resumption_if_detached) {
+                        self.expiry_deadline(key, resumption, clock::monotonic_now());
                     }
                 });
                 self.report_activity(key, Activity::Detached);
@@ -201,7 +213,9 @@ impl Failover {
     /// Marks a session as attached again, because its manager, which was presumed lost, has announced it. If the client has disconnected,
     /// the manager reports that next.
     pub async fn attach(self: &Arc<Self>, account: &BareJid, key: SessionKey) {
-        let lost = self.state.read(|state| state.record(key).and_then(Record::resumption_if_detached_or_lost).cloned());
+        let lost = self
+            .state
+            .read(|state| state.record(key).and_then(ReplicatedSession::resumption_if_detached_or_lost).cloned());
         // The session may have begun to hibernate since.
         let Some(lost) = lost.filter(|_| !self.delivery.is_hibernating(key)) else { return };
         let resumption = Resumption { detached_at: None, checkpoint: Vec::new(), ..lost };
@@ -210,7 +224,7 @@ impl Failover {
                 self.clear_detached(account, key);
                 self.report_activity(key, Activity::Resumed);
             }
-            Err(_) => self.enqueue_later(account, Event::Attach(key)),
+            Err(_) => self.enqueue_later(account, FailoverEvent::Attach(key)),
         }
     }
 }

@@ -21,7 +21,7 @@ use crate::shard::delivery::{MailboxSnapshot, SessionProgress};
 /// How long the old leader keeps trying to send the sessions. A stopping router waits this long at most.
 const SEND_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The pause before the old leader asks again whether the next leader is ready.
-const RETRY_AFTER: Duration = Duration::from_millis(10);
+const RETRY_DELAY: Duration = Duration::from_millis(10);
 /// How long a new leader expects sessions to be handed over or announced.
 const HAND_OVER_WINDOW: Duration = Duration::from_secs(2);
 /// Roughly how many bytes of sessions one call carries.
@@ -34,8 +34,8 @@ pub(super) struct HandedOverSessions(Mutex<BTreeMap<u64, HandedOverSession>>);
 /// Sending sessions, on the old leader.
 impl Failover {
     /// Sends the mailboxes of the ended leadership to the next one.
-    pub async fn hand_over(&self, snapshots: Vec<MailboxSnapshot>) {
-        let mut sessions = snapshots.into_iter().filter_map(|snapshot| self.encode(snapshot)).peekable();
+    pub async fn hand_over_sessions(&self, snapshots: Vec<MailboxSnapshot>) {
+        let mut sessions = snapshots.into_iter().filter_map(|snapshot| self.encode_snapshot(snapshot)).peekable();
         let send_all = async {
             while sessions.peek().is_some() {
                 let (mut batch, mut bytes) = (Vec::new(), 0);
@@ -45,8 +45,12 @@ impl Failover {
                     bytes += encoded_size(&session);
                     batch.push(session);
                 }
-                self.send(SessionHandOver { shard: self.state.shard, term: self.state.term(), sessions: batch })
-                    .await?;
+                self.send_hand_over(SessionHandOver {
+                    shard: self.state.shard,
+                    term: self.state.term(),
+                    sessions: batch,
+                })
+                .await?;
             }
             Ok(())
         };
@@ -57,39 +61,43 @@ impl Failover {
     }
 
     /// Sends one batch of sessions, and retries until the next leader has started.
-    async fn send(&self, hand_over: SessionHandOver) -> Result<(), String> {
+    async fn send_hand_over(&self, hand_over: SessionHandOver) -> Result<(), String> {
         let router = &self.router;
         loop {
             let leader = router.leader(hand_over.shard);
-            let answer = match leader.node.filter(|_| leader.term > hand_over.term).and_then(|node| router.router(node))
-            {
-                Some(next) if next.node == router.node() => router.accept_hand_over(hand_over.clone()),
-                Some(next) => {
-                    let call = router.dialers.cluster.hand_over(&next.address, hand_over.clone());
-                    call.await.map_err(|error| error.to_string())?
-                }
-                None => Err(AdministrationError::NoLeader),
-            };
+            let answer =
+                match leader.node.filter(|_| leader.term > hand_over.term).and_then(|node| router.router_info(node)) {
+                    Some(next) if next.node == router.node_id() => router.accept_hand_over(hand_over.clone()),
+                    Some(next) => {
+                        let call = router.dialers.cluster.hand_over_sessions(&next.address, hand_over.clone());
+                        call.await.map_err(|error| error.to_string())?
+                    }
+                    None => Err(AdministrationError::NoLeader),
+                };
             match answer {
                 Ok(_) => return Ok(()),
-                Err(AdministrationError::NoLeader) => tokio::time::sleep(RETRY_AFTER).await,
+                Err(AdministrationError::NoLeader) => tokio::time::sleep(RETRY_DELAY).await,
                 Err(error) => return Err(error.to_string()),
             }
         }
     }
 
-    fn encode(
+    fn encode_snapshot(
         &self,
-        MailboxSnapshot { key, progress, stanzas, unsent, frames }: MailboxSnapshot,
+        MailboxSnapshot { key, progress, stanzas, unsent_count, unaccepted_frames }: MailboxSnapshot,
     ) -> Option<HandedOverSession> {
         let record = self.state.read(|state| state.record(key).cloned())?;
         let (session, epoch) = (SessionId { shard: self.state.shard, number: key.number }, Epoch(key.epoch));
-        let sequences = (progress.accepted.0 + 1..).map(Sequence);
+        let sequences = (progress.inbound_accepted_up_to.0 + 1..).map(Sequence);
         let mut encoded = self.checkpoint_frames(&record, progress, stanzas);
-        let inbound =
-            sequences.zip(frames).map(|(sequence, event)| ToRouter::Inbound { session, epoch, sequence, event });
+        let inbound = sequences.zip(unaccepted_frames).map(|(sequence, event)| ToRouter::Inbound {
+            session,
+            epoch,
+            sequence,
+            event,
+        });
         encoded.extend(inbound.map(ToRouter::to_bytes));
-        Some(HandedOverSession { number: key.number, frames: encoded, unsent })
+        Some(HandedOverSession { session_number: key.number, frames: encoded, unsent_count })
     }
 }
 
@@ -97,22 +105,40 @@ fn encoded_size(session: &HandedOverSession) -> usize {
     session.frames.iter().map(Bytes::len).sum()
 }
 
-fn decode(HandedOverSession { number, frames, unsent }: HandedOverSession) -> Option<MailboxSnapshot> {
+fn decode_snapshot(
+    HandedOverSession { session_number: number, frames, unsent_count }: HandedOverSession,
+) -> Option<MailboxSnapshot> {
     let mut frames = frames.into_iter().map(ToRouter::from_bytes);
-    let ToRouter::Announce { epoch, received, delivered, accepted, sent, received_messages, high_water_marks, .. } =
-        frames.next()??
+    let ToRouter::Announce {
+        epoch,
+        last_received: received,
+        last_delivered: delivered,
+        last_accepted: accepted,
+        last_sent: sent,
+        received_messages,
+        high_water_marks,
+        ..
+    } = frames.next()??
     else {
         return None;
     };
     let (key, progress) = (
         SessionKey { number, epoch: epoch.0 },
-        SessionProgress { received, delivered, accepted, sent, received_messages, high_water_marks },
+        SessionProgress {
+            outbound_received_up_to: received,
+            outbound_delivered_up_to: delivered,
+            inbound_accepted_up_to: accepted,
+            inbound_sent_up_to: sent,
+            received_messages,
+            high_water_marks,
+        },
     );
-    let mut snapshot = MailboxSnapshot { key, progress, stanzas: Vec::new(), unsent, frames: Vec::new() };
+    let mut snapshot =
+        MailboxSnapshot { key, progress, stanzas: Vec::new(), unsent_count, unaccepted_frames: Vec::new() };
     for frame in frames {
         match frame? {
             ToRouter::Restore { stanzas, .. } => snapshot.stanzas = stanzas,
-            ToRouter::Inbound { event, .. } => snapshot.frames.push(event),
+            ToRouter::Inbound { event, .. } => snapshot.unaccepted_frames.push(event),
             _ => {}
         }
     }
@@ -125,7 +151,7 @@ impl Failover {
     pub fn accept_hand_over(&self, hand_over: SessionHandOver) -> bool {
         let follows = self.state.directly_follows_term(hand_over.term);
         if follows {
-            self.handed_over.0.lock().extend(hand_over.sessions.into_iter().map(|it| (it.number, it)));
+            self.handed_over_sessions.0.lock().extend(hand_over.sessions.into_iter().map(|it| (it.session_number, it)));
         }
         follows
     }
@@ -137,14 +163,14 @@ impl Failover {
 
     /// Restores a session from the previous leader's copy, unless its manager has already supplied the state.
     pub(super) fn restore_handed_over_session(&self, key: SessionKey) {
-        let session = self.handed_over.0.lock().remove(&key.number);
+        let session = self.handed_over_sessions.0.lock().remove(&key.number);
         let Some(session) = session.filter(|_| !self.delivery.is_up_to_date(key)) else { return };
-        let Some(snapshot) = decode(session) else {
+        let Some(snapshot) = decode_snapshot(session) else {
             return tracing::error!(shard = %self.state.shard, session = key.number, "cannot decode a session from the shard's previous leader; report this bug");
         };
         if snapshot.key == key {
             for (sequence, frame) in self.delivery.restore_snapshot(snapshot) {
-                self.with_leader(|leader| leader.replay(key, sequence, frame));
+                self.with_leader(|leader| leader.replay_frame(key, sequence, frame));
             }
         }
     }
@@ -158,11 +184,11 @@ impl Failover {
 
     /// Restores the sessions that no manager has announced, from the previous leader's copies or else from their checkpoints.
     pub fn restore_inherited_sessions(&self) {
-        let numbers: Vec<_> = self.handed_over.0.lock().keys().copied().collect();
+        let numbers: Vec<_> = self.handed_over_sessions.0.lock().keys().copied().collect();
         for number in numbers {
-            match self.state.read(|state| state.by_number(number).map(|record| record.session.key)) {
+            match self.state.read(|state| state.record_by_number(number).map(|record| record.session.key)) {
                 Some(key) => self.restore_handed_over_session(key),
-                None => drop(self.handed_over.0.lock().remove(&number)),
+                None => drop(self.handed_over_sessions.0.lock().remove(&number)),
             }
         }
         self.restore_hibernating_sessions();

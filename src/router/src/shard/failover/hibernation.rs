@@ -1,4 +1,4 @@
-//! Sessions that stay resumable for days, because a module has set [`Slot::HIBERNATES`].
+//! Sessions that stay resumable for days, because a module has set [`Slot::WAKEABLE_BY_PUSH`].
 //!
 //! Such a session hibernates when an ordinary one would end: when its resumption time is over, or when its outbox is full. The shard
 //! then replicates its [checkpoint](super::checkpoint), and its manager drops it. So it costs no periodic work, and outlives any
@@ -14,13 +14,13 @@ use vesta_engine::{SessionKey, Slot};
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, StreamError};
 
-use super::{Event, Failover};
+use super::{Failover, FailoverEvent};
 use crate::clock;
 use crate::routing::managers::ManagerHandle;
-use crate::shard::state::{Checkpoint, Command, Record, Redelivery};
+use crate::shard::state::{Checkpoint, Command, Redelivery, ReplicatedSession};
 
 /// The pause before messages whose proposal has failed are replicated again.
-const RETRY_AFTER: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// This leader's pending work for hibernating sessions. Both sets are bounded by the replicated state.
 #[derive(Debug, Default)]
@@ -32,16 +32,16 @@ pub(super) struct HibernatingSessions {
 }
 
 /// How long a session has been detached by the wall clock, which is the only one that all leaders share.
-fn time_since_detach(record: &Record) -> Duration {
-    let since = record.detached().and_then(|it| it.detached_at);
+fn time_since_detach(record: &ReplicatedSession) -> Duration {
+    let since = record.resumption_if_detached().and_then(|it| it.detached_at);
     Duration::from_millis(since.map_or(0, |since| clock::now().0.saturating_sub(since.0)))
 }
 
 impl Failover {
     /// Whether a session may begin or continue to hibernate.
-    pub(super) fn may_hibernate(&self, record: &Record) -> bool {
+    pub(super) fn may_hibernate(&self, record: &ReplicatedSession) -> bool {
         record.resumption.is_some()
-            && record.session.slots.get(Slot::HIBERNATES).is_some()
+            && record.session.slots.get(Slot::WAKEABLE_BY_PUSH).is_some()
             && time_since_detach(record) < self.router.config.hibernation_timeout
     }
 
@@ -56,7 +56,7 @@ impl Failover {
         }
         let has_begun = self.delivery.hibernate(key);
         if has_begun {
-            self.enqueue(&account, Event::Hibernate(key));
+            self.enqueue(&account, FailoverEvent::Hibernate(key));
         }
         has_begun
     }
@@ -67,8 +67,8 @@ impl Failover {
         if !self.delivery.is_hibernating(key) {
             return;
         }
-        if !self.replicate_hibernating(account, &record).await {
-            return self.enqueue_later(account, Event::Hibernate(key));
+        if !self.replicate_hibernating_session(account, &record).await {
+            return self.enqueue_later(account, FailoverEvent::Hibernate(key));
         }
         tracing::debug!(%account, session = key.number, "session hibernates");
         if let Some(link) = self.router.managers.link(&record.manager) {
@@ -78,9 +78,9 @@ impl Failover {
 
     /// Replicates a hibernating session's messages and checkpoint. Returns `false` if a proposal failed, or if the old stream's frames are
     /// still in progress.
-    async fn replicate_hibernating(self: &Arc<Self>, account: &BareJid, record: &Record) -> bool {
+    async fn replicate_hibernating_session(self: &Arc<Self>, account: &BareJid, record: &ReplicatedSession) -> bool {
         let key = record.session.key;
-        if record.detached().is_none() && !self.try_detach(account, key).await {
+        if record.resumption_if_detached().is_none() && !self.try_detach(account, key).await {
             return false;
         }
         self.replicate_and_release_senders(&[key]).await;
@@ -108,24 +108,25 @@ impl Failover {
         if is_replaced {
             let error = StreamError::new(StreamCondition::ConnectionTimeout)
                 .with_text("The client has stopped acknowledging stanzas. It can resume the session.");
-            link.close(self.state.shard, key, error);
+            link.close_session(self.state.shard, key, error);
         }
         is_replaced
     }
 
     /// Takes over the earlier leaders' hibernating sessions when a leadership begins.
-    pub fn inherit_hibernating(&self) {
-        let is_replicated = |record: &&Record| record.detached().is_some_and(|it| !it.checkpoint.is_empty());
+    pub fn inherit_hibernating_sessions(&self) {
+        let is_replicated =
+            |record: &&ReplicatedSession| record.resumption_if_detached().is_some_and(|it| !it.checkpoint.is_empty());
         let keys: Vec<_> = self.state.read(|state| {
             let records = state.all_records().filter(is_replicated).filter(|record| self.may_hibernate(record));
             records.map(|record| record.session.key).collect()
         });
-        keys.iter().for_each(|key| self.delivery.inherit_hibernating(*key));
-        *self.hibernating.inherited.lock() = keys;
+        keys.iter().for_each(|key| self.delivery.inherit_hibernating_session(*key));
+        *self.hibernating_sessions.inherited.lock() = keys;
     }
 
     pub(super) fn restore_hibernating_sessions(&self) {
-        for key in std::mem::take(&mut *self.hibernating.inherited.lock()) {
+        for key in std::mem::take(&mut *self.hibernating_sessions.inherited.lock()) {
             if !self.delivery.has_complete_state(key) {
                 self.restore_checkpoint(key);
             }
@@ -134,7 +135,7 @@ impl Failover {
 
     /// Replicates these hibernating sessions' new messages, so that their senders are released.
     pub fn replicate_hibernating_messages(self: &Arc<Self>, keys: &[SessionKey]) {
-        let mut unreplicated = self.hibernating.unreplicated.lock();
+        let mut unreplicated = self.hibernating_sessions.unreplicated.lock();
         let is_running = unreplicated.is_some();
         unreplicated.get_or_insert_default().extend(keys);
         drop(unreplicated);
@@ -143,13 +144,15 @@ impl Failover {
         }
         let this = self.clone();
         self.spawn(async move {
-            while let Some(mut keys) = this.take_unreplicated_sessions().filter(|_| !this.state.ended.is_cancelled()) {
+            while let Some(mut keys) =
+                this.take_unreplicated_sessions().filter(|_| !this.state.leadership_ended.is_cancelled())
+            {
                 this.replicate_and_release_senders(&keys).await;
                 keys.retain(|key| this.delivery.is_hibernating(*key) && this.delivery.has_waiting_sender(*key));
                 // A session that is already in the set has a newer message. For the others the proposal failed, so pause before the retry.
-                keys.retain(|key| this.hibernating.unreplicated.lock().get_or_insert_default().insert(*key));
+                keys.retain(|key| this.hibernating_sessions.unreplicated.lock().get_or_insert_default().insert(*key));
                 if !keys.is_empty() {
-                    tokio::time::sleep(RETRY_AFTER).await;
+                    tokio::time::sleep(RETRY_DELAY).await;
                 }
             }
         });
@@ -157,7 +160,7 @@ impl Failover {
 
     /// Takes the sessions that await replication. `None` ends the replication task.
     fn take_unreplicated_sessions(&self) -> Option<Vec<SessionKey>> {
-        let mut unreplicated = self.hibernating.unreplicated.lock();
+        let mut unreplicated = self.hibernating_sessions.unreplicated.lock();
         let keys = unreplicated.take().filter(|keys| !keys.is_empty())?;
         *unreplicated = Some(BTreeSet::new());
         Some(keys.into_iter().collect())

@@ -32,12 +32,12 @@ use vesta_engine::SessionKey;
 use vesta_engine::dedup::DedupTable;
 use vesta_engine::hooks::Activity;
 use vesta_wire::Sequence;
-use vesta_wire::attach::Inbound;
+use vesta_wire::attach::InboundEvent;
 use vesta_xmpp::{BareJid, Envelope, StanzaError, StreamError};
 
 use crate::clock;
 use crate::routing::RouterCore;
-use crate::shard::delivery::Delivery;
+use crate::shard::delivery::ShardDelivery;
 use crate::shard::state::{ReplicatedState, ShardState};
 
 pub use detached::ExpiryAction;
@@ -45,7 +45,7 @@ pub use resumption::{ResumeRequest, make_resumable_command};
 
 /// Failover work that has to be ordered with the other events of an account.
 #[derive(Debug)]
-pub enum Event {
+pub enum FailoverEvent {
     /// A new stream takes over a settled session.
     Resume { key: SessionKey, resume: ResumeRequest },
     /// A resumable session has lost its connection.
@@ -65,18 +65,18 @@ pub enum Event {
 /// The operations that failover needs from the shard's leader.
 pub trait Leader: Send + Sync {
     /// Adds an event to an account's queue.
-    fn enqueue(self: Arc<Self>, account: &BareJid, event: Event);
+    fn enqueue(self: Arc<Self>, account: &BareJid, event: FailoverEvent);
     /// Adds an event to an account's queue after a pause, because Raft could not commit.
-    fn enqueue_later(self: Arc<Self>, account: &BareJid, event: Event);
+    fn enqueue_later(self: Arc<Self>, account: &BareJid, event: FailoverEvent);
     /// Runs a task, and keeps the leader alive until it ends.
-    fn run(self: Arc<Self>, task: BoxFuture<'static, ()>);
+    fn spawn_task(self: Arc<Self>, task: BoxFuture<'static, ()>);
     /// Ends a session with `error`. Without an error, the session is ended as lost, but only if it still has no manager or is still expired
     /// when the event runs.
     fn end_session(self: Arc<Self>, account: &BareJid, key: SessionKey, error: Option<StreamError>);
     /// Puts a stanza into a session's outbox.
     fn redeliver(self: Arc<Self>, key: SessionKey, stanza: &Arc<Envelope>);
     /// Processes a client's frame that an earlier leader did not finish.
-    fn replay(self: Arc<Self>, key: SessionKey, sequence: Sequence, frame: Inbound);
+    fn replay_frame(self: Arc<Self>, key: SessionKey, sequence: Sequence, frame: InboundEvent);
     /// Notifies the leader that one of the account's sessions is no longer detached.
     fn on_session_reattached(self: Arc<Self>, account: &BareJid);
     /// Whether a stream that has authenticated in this credential generation may resume a session.
@@ -93,27 +93,39 @@ pub trait Leader: Send + Sync {
 pub struct Failover {
     router: Arc<RouterCore>,
     state: Arc<ReplicatedState>,
-    delivery: Arc<Delivery>,
+    delivery: Arc<ShardDelivery>,
     leader: Weak<dyn Leader>,
-    detached: detached::DetachedSessions,
-    handed_over: hand_over::HandedOverSessions,
-    hibernating: hibernation::HibernatingSessions,
+    detached_sessions: detached::DetachedSessions,
+    handed_over_sessions: hand_over::HandedOverSessions,
+    hibernating_sessions: hibernation::HibernatingSessions,
     resumptions: resumption::Resumptions,
-    unacked: unarchived::UnackedSessions,
-    pub window: deduplication::DedupWindow,
+    unacked_sessions: unarchived::UnackedSessions,
+    pub dedup_window: deduplication::DedupWindow,
 }
 
 impl Failover {
     pub fn new(
         router: Arc<RouterCore>,
         state: Arc<ReplicatedState>,
-        delivery: Arc<Delivery>,
+        delivery: Arc<ShardDelivery>,
         dedup_table: Arc<DedupTable>,
         leader: Weak<dyn Leader>,
     ) -> Self {
-        let window = deduplication::DedupWindow::new(state.read(ShardState::window_start), dedup_table);
-        let (detached, handed_over, hibernating, resumptions, unacked) = Default::default();
-        Self { router, state, delivery, leader, detached, handed_over, hibernating, resumptions, unacked, window }
+        let dedup_window = deduplication::DedupWindow::new(state.read(ShardState::dedup_window_start), dedup_table);
+        let (detached_sessions, handed_over_sessions, hibernating_sessions, resumptions, unacked_sessions) =
+            Default::default();
+        Self {
+            router,
+            state,
+            delivery,
+            leader,
+            detached_sessions,
+            handed_over_sessions,
+            hibernating_sessions,
+            resumptions,
+            unacked_sessions,
+            dedup_window,
+        }
     }
 
     /// Runs the periodic work. A full scan checks every session, not only those known to need it.
@@ -127,11 +139,11 @@ impl Failover {
             self.remove_completed_redeliveries();
         }
         self.drop_confirmed_messages();
-        self.advance_window(now);
+        self.advance_dedup_window(now);
     }
 
     /// Whether a session is detached, inactive or active.
-    pub fn activity(&self, key: SessionKey) -> Activity {
+    pub fn session_activity(&self, key: SessionKey) -> Activity {
         match self.state.is_presumed_lost(key) {
             true => Activity::Detached,
             false if self.delivery.is_inactive(key) => Activity::Inactive,
@@ -142,7 +154,7 @@ impl Failover {
     /// Reports a change in a session's activity to the modules, if any of them observes activity.
     pub fn report_activity(&self, key: SessionKey, activity: Activity) {
         if self.router.engine().observes_activity() {
-            self.state.account_of(key).inspect(|account| self.enqueue(account, Event::Activity(key, activity)));
+            self.state.account_of(key).inspect(|account| self.enqueue(account, FailoverEvent::Activity(key, activity)));
         }
     }
 
@@ -153,11 +165,11 @@ impl Failover {
         }
     }
 
-    fn enqueue(&self, account: &BareJid, event: Event) {
+    fn enqueue(&self, account: &BareJid, event: FailoverEvent) {
         self.with_leader(|leader| leader.enqueue(account, event));
     }
 
-    fn enqueue_later(&self, account: &BareJid, event: Event) {
+    fn enqueue_later(&self, account: &BareJid, event: FailoverEvent) {
         self.with_leader(|leader| leader.enqueue_later(account, event));
     }
 
@@ -166,10 +178,10 @@ impl Failover {
     }
 
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.with_leader(|leader| leader.run(Box::pin(task)));
+        self.with_leader(|leader| leader.spawn_task(Box::pin(task)));
     }
 
     fn active_since(&self) -> Instant {
-        self.leader.upgrade().map_or_else(clock::instant, |leader| leader.active_since())
+        self.leader.upgrade().map_or_else(clock::monotonic_now, |leader| leader.active_since())
     }
 }

@@ -10,7 +10,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use vesta_engine::session::Available;
+use vesta_engine::session::AvailablePresence;
 use vesta_engine::{Session, SessionKey};
 use vesta_wire::ShardId;
 use vesta_wire::raft::GroupId;
@@ -19,7 +19,7 @@ use vesta_xmpp::{Envelope, FullJid, PresenceType, StanzaType};
 use super::Failover;
 use crate::clock;
 use crate::raft::{Group, RaftHost};
-use crate::shard::state::{Command, Record, ShardMachine, ShardState, WindowStart, split_into_chunks};
+use crate::shard::state::{Command, DedupWindowStart, ReplicatedSession, ShardMachine, ShardState, split_into_chunks};
 
 /// The most sessions in one Raft proposal, which must fit into one message between nodes.
 const SESSIONS_PER_PROPOSAL: usize = 64;
@@ -59,7 +59,7 @@ fn apply_commands(mut state: ShardState, commands: Vec<Bytes>, group: GroupId) -
 
 /// Whether a group has its initial state. Recovery sets the session counter last, and every leader soon sets the deduplication window.
 fn is_initialised(state: &ShardState) -> bool {
-    state.last_session() > 0 || state.window_start() != WindowStart::default()
+    state.last_session_number() > 0 || state.dedup_window_start() != DedupWindowStart::default()
 }
 
 /// Proposes the recovered state to a new group, before the shard has a leader. Returns `false` if a proposal failed; the caller then
@@ -68,7 +68,7 @@ pub async fn restore_state(shard: ShardId, group: &Group<ShardMachine>, survivin
     if group.read(|machine| is_initialised(&machine.0)) {
         return true;
     }
-    let (sessions, entities) = (surviving.len(), surviving.entities().all().count());
+    let (sessions, entities) = (surviving.len(), surviving.entities().all_as_changes().count());
     for command in recovery_commands(surviving) {
         if let Err(error) = group.propose(command.encode()).await {
             tracing::warn!(%shard, %error, "cannot commit a recovered shard's state; retrying");
@@ -81,23 +81,32 @@ pub async fn restore_state(shard: ShardId, group: &Group<ShardMachine>, survivin
 
 /// The commands that turn an empty state into this one. The last one marks completion.
 fn recovery_commands(surviving: &ShardState) -> Vec<Command> {
-    let inherit = |records, departed| Command::Inherit {
-        last_session: 0,
-        window_start: WindowStart::default(),
+    let inherit = |records, departed_sessions| Command::Inherit {
+        last_session_number: 0,
+        window_start: DedupWindowStart::default(),
         records,
-        departed,
+        departed_sessions,
     };
-    let records: Vec<Record> = surviving.all_records().cloned().collect();
-    let departed: Vec<_> = surviving.all_departed().cloned().collect();
+    let records: Vec<ReplicatedSession> = surviving.all_records().cloned().collect();
+    let departed_sessions: Vec<_> = surviving.all_departed_sessions().cloned().collect();
     let mut commands: Vec<_> =
         records.chunks(SESSIONS_PER_PROPOSAL).map(|records| inherit(records.to_vec(), Vec::new())).collect();
-    commands.extend(departed.chunks(SESSIONS_PER_PROPOSAL).map(|departed| inherit(Vec::new(), departed.to_vec())));
-    for (entity, changes) in surviving.entities().all() {
+    commands.extend(
+        departed_sessions
+            .chunks(SESSIONS_PER_PROPOSAL)
+            .map(|departed_sessions| inherit(Vec::new(), departed_sessions.to_vec())),
+    );
+    for (entity, changes) in surviving.entities().all_as_changes() {
         let change = |changes| Command::ChangeRecords { entity: entity.clone(), changes };
         commands.extend(split_into_chunks(changes).into_iter().map(change));
     }
-    let (last_session, window_start) = (surviving.last_session(), surviving.window_start());
-    commands.push(Command::Inherit { last_session, window_start, records: Vec::new(), departed: Vec::new() });
+    let (last_session_number, window_start) = (surviving.last_session_number(), surviving.dedup_window_start());
+    commands.push(Command::Inherit {
+        last_session_number,
+        window_start,
+        records: Vec::new(),
+        departed_sessions: Vec::new(),
+    });
     commands
 }
 
@@ -105,7 +114,8 @@ impl Failover {
     /// Builds a placeholder for a session that a manager has announced but quorum recovery has lost, so that its contacts can get
     /// unavailable presence. `None` after a new bootstrap, because the contacts then log in again too.
     pub fn lost_session_placeholder(&self, key: SessionKey, jid: &FullJid) -> Option<Arc<Session>> {
-        let has_survived = |state: &ShardState| state.by_number(key.number).is_some() || state.departed(key).is_some();
+        let has_survived =
+            |state: &ShardState| state.record_by_number(key.number).is_some() || state.departed_session(key).is_some();
         let is_recovered = self.state.fence.generation > self.state.bootstrap_generation;
         if !is_recovered
             || key.number > self.state.max_session_of_earlier_generations()
@@ -114,7 +124,8 @@ impl Failover {
             return None;
         }
         let (now, stanza) = (clock::now(), Envelope::new(StanzaType::Presence(PresenceType::Available)));
-        let available = Some(Available { priority: 0, stanza: Arc::new(stanza.with_from(jid.clone())), since: now });
+        let available =
+            Some(AvailablePresence { priority: 0, stanza: Arc::new(stanza.with_from(jid.clone())), since: now });
         Some(Arc::new(Session { available, ..Session::new(key, jid.clone(), now) }))
     }
 }
@@ -135,12 +146,12 @@ mod tests {
         let mut last = None;
         for stream in 0..2 * SESSIONS_PER_PROPOSAL as u64 + 1 {
             let bound = surviving.apply(Command::Bind {
-                login: Default::default(),
+                login_data: Default::default(),
                 jid: FullJid::parse(&format!("user{stream}@example.com/phone")).expect("a full JID"),
                 manager: ManagerName { name: "cm-1".into(), incarnation: 7 },
                 stream: StreamId(stream),
-                at: Timestamp(1),
-                min_session: 0,
+                bound_at: Timestamp(1),
+                session_number_floor: 0,
             });
             let Outcome::Bound { session, .. } = bound else { panic!("not bound: {bound:?}") };
             last = Some(session);
@@ -162,6 +173,9 @@ mod tests {
         }
         assert!(is_initialised(&recovered));
         assert_eq!(recovered.encode(), surviving.encode());
-        assert_eq!(recovered.managers().collect::<Vec<_>>(), surviving.managers().collect::<Vec<_>>());
+        assert_eq!(
+            recovered.session_counts_by_manager().collect::<Vec<_>>(),
+            surviving.session_counts_by_manager().collect::<Vec<_>>()
+        );
     }
 }

@@ -20,21 +20,21 @@ use parking_lot::Mutex;
 use tokio::time::timeout;
 use vesta_engine::SessionKey;
 use vesta_engine::hooks::Activity;
-use vesta_wire::attach::{BoundSession, Digest, RequestId, ResumedSession, ToManager};
+use vesta_wire::attach::{BoundSession, RequestId, ResumedSession, ResumptionDigest, ToManager};
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
 use vesta_xmpp::management::{Counters, HandledCountTooHigh, Refusal};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, FullJid, StreamError};
 
-use super::{Event, Failover};
+use super::{Failover, FailoverEvent};
 use crate::clock;
 use crate::routing::managers::ManagerHandle;
-use crate::shard::delivery::SettledCounts;
-use crate::shard::state::{Command, Outcome, Record, Resumption};
+use crate::shard::delivery::DrainedSequences;
+use crate::shard::state::{Command, Outcome, ReplicatedSession, Resumption};
 
 /// How long the old stream's frames may take, which covers a short database outage. The client may then retry.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
+const OLD_STREAM_DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often to check whether the old manager is lost, while waiting for the old stream's frames.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The most ended sessions whose handled-stanza count a shard keeps (P7).
@@ -44,34 +44,34 @@ const ENDED_SESSIONS_MAX: usize = 1_024;
 #[derive(Clone, Debug)]
 pub struct ResumeRequest {
     /// The request's number on this leader. A higher number supersedes a lower one.
-    pub attempt: u64,
+    pub attempt_number: u64,
     pub manager: Arc<ManagerHandle>,
     pub request: RequestId,
     /// The session's number.
-    pub number: u64,
+    pub session_number: u64,
     /// The digest of the resumption secret.
-    pub digest: Digest,
+    pub secret_digest: ResumptionDigest,
     /// The client's count of received stanzas.
-    pub handled: u32,
+    pub handled_count: u32,
     /// The new stream.
     pub stream: StreamId,
     /// The new stream's login details, for the session's login slot.
-    pub login: bytes::Bytes,
+    pub login_data: bytes::Bytes,
     /// The account's credential generation when the new stream authenticated.
-    pub generation: Option<u64>,
+    pub credential_generation: Option<u64>,
 }
 
 /// Why a resumption is refused.
 #[derive(Clone, Copy, Debug)]
 enum RefusalReason {
     /// The session has ended; its client learns how many of its stanzas were handled.
-    Ended(u32),
+    SessionEnded(u32),
     /// No session has this id, secret and account. It may have ended under an earlier leader.
-    Unknown,
+    UnknownSession,
     /// The session's manager and the leader that knew its counts were both lost.
     StateLost,
     /// The old stream's stanzas are still being processed. The client may try again.
-    Unsettled,
+    OldStreamNotDrained,
     /// The new stream's login has been revoked since it authenticated.
     Revoked,
     /// The database is unavailable for the access check. The client may try again.
@@ -87,12 +87,12 @@ impl RefusalReason {
     fn to_label_and_refusal(self) -> (&'static str, Refusal) {
         let failed = |condition| Refusal::Failed { condition, handled: None };
         match self {
-            RefusalReason::Ended(handled) => {
+            RefusalReason::SessionEnded(handled) => {
                 ("ended", Refusal::Failed { condition: Condition::ItemNotFound, handled: Some(handled) })
             }
-            RefusalReason::Unknown => ("unknown", failed(Condition::ItemNotFound)),
+            RefusalReason::UnknownSession => ("unknown", failed(Condition::ItemNotFound)),
             RefusalReason::StateLost => ("state_lost", failed(Condition::ItemNotFound)),
-            RefusalReason::Unsettled => ("unsettled", failed(Condition::ResourceConstraint)),
+            RefusalReason::OldStreamNotDrained => ("unsettled", failed(Condition::ResourceConstraint)),
             RefusalReason::Revoked => ("revoked", failed(Condition::NotAuthorized)),
             RefusalReason::AccessCheckFailed => ("unchecked", failed(Condition::ResourceConstraint)),
             RefusalReason::Superseded => ("superseded", failed(Condition::Conflict)),
@@ -108,30 +108,30 @@ impl ResumeRequest {
 
     fn refuse(&self, failover: &Failover, account: &BareJid, reason: RefusalReason) {
         let (reason, refusal) = reason.to_label_and_refusal();
-        tracing::info!(%account, shard = %failover.state.shard, session = self.number, reason, "resumption refused");
+        tracing::info!(%account, shard = %failover.state.shard, session = self.session_number, reason, "resumption refused");
         failover.router.metrics.count_refused_resumption(reason);
         self.answer(Err(refusal));
     }
 
-    fn refuse_missing(&self, failover: &Failover, account: &BareJid) {
-        let handled = failover.resumptions.ended_counts.lock().get(self.digest);
-        self.refuse(failover, account, handled.map_or(RefusalReason::Unknown, RefusalReason::Ended));
+    fn refuse_missing_session(&self, failover: &Failover, account: &BareJid) {
+        let handled = failover.resumptions.ended_handled_counts.lock().get(self.secret_digest);
+        self.refuse(failover, account, handled.map_or(RefusalReason::UnknownSession, RefusalReason::SessionEnded));
     }
 }
 
 /// The handled-stanza counts of ended resumable sessions, which are reported to clients that resume too late (XEP-0198 §5).
 #[derive(Debug, Default)]
-struct EndedSessionCounts(VecDeque<(Digest, u32)>);
+struct EndedSessionHandledCounts(VecDeque<(ResumptionDigest, u32)>);
 
-impl EndedSessionCounts {
-    fn insert(&mut self, digest: Digest, handled: u32) {
+impl EndedSessionHandledCounts {
+    fn insert(&mut self, digest: ResumptionDigest, handled: u32) {
         if self.0.len() >= ENDED_SESSIONS_MAX {
             self.0.pop_front();
         }
         self.0.push_back((digest, handled));
     }
 
-    fn get(&self, digest: Digest) -> Option<u32> {
+    fn get(&self, digest: ResumptionDigest) -> Option<u32> {
         self.0.iter().find(|(known, _)| *known == digest).map(|(_, handled)| *handled)
     }
 }
@@ -140,17 +140,17 @@ impl EndedSessionCounts {
 pub fn make_resumable_command(
     key: SessionKey,
     sequence: Sequence,
-    resumable: &vesta_wire::attach::Resumable,
+    resumable: &vesta_wire::attach::ResumptionParameters,
 ) -> Command {
     let resumption = Resumption {
-        digest: resumable.digest,
-        seconds: resumable.seconds,
-        received_before: sequence.0,
-        sent_before: resumable.sent_before.0,
+        secret_digest: resumable.secret_digest,
+        timeout_seconds: resumable.timeout_seconds,
+        inbound_sequence_base: sequence.0,
+        outbound_sequence_base: resumable.sent_before_enable.0,
         detached_at: None,
-        pending_entries: Vec::new(),
-        unacked: Vec::new(),
-        resumed_from: Default::default(),
+        pending_redelivery_ids: Vec::new(),
+        unacked_messages: Vec::new(),
+        last_resume_checkpoint: Default::default(),
         checkpoint: Vec::new(),
     };
     Command::MakeResumable { key, resumption }
@@ -159,32 +159,32 @@ pub fn make_resumable_command(
 /// The resumption requests that this leader has seen.
 #[derive(Debug, Default)]
 pub(super) struct Resumptions {
-    attempts: AtomicU64,
-    ended_counts: Mutex<EndedSessionCounts>,
+    attempt_count: AtomicU64,
+    ended_handled_counts: Mutex<EndedSessionHandledCounts>,
 }
 
 impl Failover {
     /// Numbers a resumption request. A later request supersedes an earlier one.
     pub fn next_resume_attempt(&self) -> u64 {
-        self.resumptions.attempts.fetch_add(1, Ordering::Relaxed) + 1
+        self.resumptions.attempt_count.fetch_add(1, Ordering::Relaxed) + 1
     }
 
     #[cfg(test)]
-    pub fn attempts(&self) -> u64 {
-        self.resumptions.attempts.load(Ordering::Relaxed)
+    pub fn resume_attempt_count(&self) -> u64 {
+        self.resumptions.attempt_count.load(Ordering::Relaxed)
     }
 
     /// Records that a session has ended after `accepted` frames from its client.
-    pub fn session_ended(&self, record: &Record, accepted: Option<Sequence>) {
+    pub fn on_session_ended(&self, record: &ReplicatedSession, accepted: Option<Sequence>) {
         if let (Some(resumption), Some(accepted)) = (&record.resumption, accepted) {
-            let counters = Counters::new(resumption.received_before, resumption.sent_before);
-            self.resumptions.ended_counts.lock().insert(resumption.digest, counters.handled(accepted.0));
+            let counters = Counters::new(resumption.inbound_sequence_base, resumption.outbound_sequence_base);
+            self.resumptions.ended_handled_counts.lock().insert(resumption.secret_digest, counters.handled(accepted.0));
         }
         self.clear_detached(&record.session.jid.to_bare(), record.session.key);
     }
 
     /// Starts a resumption. The answer goes to the manager.
-    pub fn resume_when_settled(self: &Arc<Self>, account: BareJid, resume: ResumeRequest) {
+    pub fn resume_when_drained(self: &Arc<Self>, account: BareJid, resume: ResumeRequest) {
         let this = self.clone();
         self.spawn(async move { this.prepare_resumption(account, resume).await });
     }
@@ -192,7 +192,7 @@ impl Failover {
     /// Waits until the old stream's frames have finished, then queues the `Resume` event.
     async fn prepare_resumption(self: &Arc<Self>, account: BareJid, resume: ResumeRequest) {
         let Some(leader) = self.leader.upgrade() else { return };
-        if let Err(error) = leader.check_access(account.clone(), resume.generation).await {
+        if let Err(error) = leader.check_access(account.clone(), resume.credential_generation).await {
             let reason = if error.condition == Condition::NotAuthorized {
                 RefusalReason::Revoked
             } else {
@@ -201,51 +201,54 @@ impl Failover {
             return resume.refuse(self, &account, reason);
         }
         let Some((key, _)) = self.find_resumable(&account, &resume) else {
-            return resume.refuse_missing(self, &account);
+            return resume.refuse_missing_session(self, &account);
         };
         if self.restore_resumption_checkpoint(key, &resume.manager.name, resume.stream) {
             // Only messages were replicated, so presence must be refreshed.
             self.refresh_presence(key);
         }
-        let settled = timeout(SETTLE_TIMEOUT, self.fence_and_wait_until_settled(key)).await;
+        let settled = timeout(OLD_STREAM_DRAIN_TIMEOUT, self.fence_and_wait_until_drained(key)).await;
         match settled {
-            Ok(true) => self.enqueue(&account, Event::Resume { key, resume }),
+            Ok(true) => self.enqueue(&account, FailoverEvent::Resume { key, resume }),
             Ok(false) => {
                 let error = StreamError::new(StreamCondition::Reset).with_text("The session was lost.");
                 self.end_session(&account, key, Some(error));
                 resume.refuse(self, &account, RefusalReason::StateLost);
             }
-            Err(_) => resume.refuse(self, &account, RefusalReason::Unsettled),
+            Err(_) => resume.refuse(self, &account, RefusalReason::OldStreamNotDrained),
         }
     }
 
     /// The requested session, if the account and the secret match.
     fn find_resumable(&self, account: &BareJid, resume: &ResumeRequest) -> Option<(SessionKey, Resumption)> {
         self.state.read(|state| {
-            let record = state.by_number(resume.number)?;
+            let record = state.record_by_number(resume.session_number)?;
             let resumption = record.resumption.as_deref()?;
             // The comparison's timing reveals nothing useful about a 256-bit digest (T15).
-            let is_own = record.session.jid.bare_str() == account.as_str() && resumption.digest == resume.digest;
+            let is_own =
+                record.session.jid.bare_str() == account.as_str() && resumption.secret_digest == resume.secret_digest;
             is_own.then(|| (record.session.key, resumption.clone()))
         })
     }
 
     /// Fences the session's old stream and waits for its frames to finish. Returns `false` if no node knows its inbound count any more.
-    async fn fence_and_wait_until_settled(self: &Arc<Self>, key: SessionKey) -> bool {
+    async fn fence_and_wait_until_drained(self: &Arc<Self>, key: SessionKey) -> bool {
         loop {
             // Stop if the leadership or the session has ended, or if the session was resumed. The `Resume` event handles each case.
-            let Some(notifier) = self.state.session(key).and_then(|_| self.delivery.fence(key)) else { return true };
+            let Some(notifier) = self.state.session(key).and_then(|_| self.delivery.fence_old_stream(key)) else {
+                return true;
+            };
             let mut next = std::pin::pin!(notifier.notified());
             next.as_mut().enable();
             self.restore_handed_over_session(key);
-            if self.delivery.settled_counts(key).is_some() {
+            if self.delivery.sequences_if_drained(key).is_some() {
                 return true;
             }
             // Releases senders now, or two sessions that are being resumed could wait for each other.
             self.replicate_and_release_senders(&[key]).await;
             if !self.delivery.has_complete_state(key) {
                 // The previous leader has the stanzas that came after a hibernating session's checkpoint.
-                let is_early = self.expects_hand_over(clock::instant());
+                let is_early = self.expects_hand_over(clock::monotonic_now());
                 if !(is_early && self.delivery.is_hibernating(key)) && self.restore_checkpoint(key) {
                     continue;
                 }
@@ -264,21 +267,21 @@ impl Failover {
             return; // The manager has repeated the request over a newer link, and may already be using that one.
         }
         let Some((newest, resumption)) = self.find_resumable(account, &resume) else {
-            return resume.refuse_missing(self, account);
+            return resume.refuse_missing_session(self, account);
         };
-        if self.delivery.is_attempt_superseded(key, resume.attempt) {
+        if self.delivery.is_attempt_superseded(key, resume.attempt_number) {
             return resume.refuse(self, account, RefusalReason::Superseded);
         }
         // Another stream has resumed it meanwhile, or a frame was still in progress.
-        let Some(settled) = self.delivery.settled_counts(key).filter(|_| newest == key) else {
-            return self.resume_when_settled(account.clone(), resume);
+        let Some(settled) = self.delivery.sequences_if_drained(key).filter(|_| newest == key) else {
+            return self.resume_when_drained(account.clone(), resume);
         };
-        let counters = Counters::new(resumption.received_before, resumption.sent_before);
-        let mut counters = counters.with_acknowledged(settled.confirmed.0.max(resumption.sent_before));
+        let counters = Counters::new(resumption.inbound_sequence_base, resumption.outbound_sequence_base);
+        let mut counters = counters.with_acknowledged(settled.confirmed_up_to.0.max(resumption.outbound_sequence_base));
         let Some(old_record) = self.state.read(|state| state.record(key).cloned()) else {
-            return resume.refuse_missing(self, account);
+            return resume.refuse_missing_session(self, account);
         };
-        if let Err(too_many) = counters.acknowledge(resume.handled, settled.last_sent_to_client.0) {
+        if let Err(too_many) = counters.acknowledge(resume.handled_count, settled.last_sent_to_client.0) {
             // The client has left the old stream in any case.
             self.detach(account, key).await;
             self.delivery.on_stream_ended(key);
@@ -288,17 +291,17 @@ impl Failover {
         let delivered = Sequence(counters.acknowledged());
         // Replicate first: until the new manager has the retransmitted stanzas, only this leader holds them.
         if !self.replicate_unacked(&[key], delivered).await {
-            return self.router.redirect(self.state.shard, &resume.manager, resume.request);
+            return self.router.redirect_to_leader(self.state.shard, &resume.manager, resume.request);
         }
-        let pending_entries = self.stored_ids_to_redeliver(key, delivered);
-        let checkpoint = self.resumption_checkpoint(&old_record, settled.accepted, delivered);
+        let pending_redelivery_ids = self.stored_ids_to_redeliver(key, delivered);
+        let checkpoint = self.resumption_checkpoint(&old_record, settled.accepted_up_to, delivered);
         let command = Command::Resume {
             key,
             manager: resume.manager.name.clone(),
             stream: resume.stream,
-            pending_entries,
+            pending_redelivery_ids,
             checkpoint,
-            login: self.router.replicable_login(resume.login.clone()),
+            login_data: self.router.replicable_login(resume.login_data.clone()),
         };
         match self.state.propose(command).await {
             Ok(Outcome::Resumed { session }) => {
@@ -307,9 +310,9 @@ impl Failover {
                     self.close_old_stream(old_record);
                 }
             }
-            Ok(_) => resume.refuse_missing(self, account),
+            Ok(_) => resume.refuse_missing_session(self, account),
             // The command may still commit. The manager asks again, and then gets the same epoch.
-            Err(_) => self.router.redirect(self.state.shard, &resume.manager, resume.request),
+            Err(_) => self.router.redirect_to_leader(self.state.shard, &resume.manager, resume.request),
         }
     }
 
@@ -318,32 +321,32 @@ impl Failover {
         key: SessionKey,
         resumption: &Resumption,
         resume: &ResumeRequest,
-        (settled, delivered): (SettledCounts, Sequence),
+        (settled, last_delivered): (DrainedSequences, Sequence),
     ) {
         let Some(jid) = self.state.session(key).map(|session| session.jid.clone()) else { return };
-        let now = clock::instant();
+        let now = clock::monotonic_now();
         let remaining = self.expiry_deadline(key, resumption, now).saturating_duration_since(now);
         let age = match resumption.detached_at.filter(|_| self.delivery.is_hibernating(key)) {
             Some(since) => Duration::from_millis(clock::now().0.saturating_sub(since.0)),
-            None => Duration::from_secs(resumption.seconds.into()).saturating_sub(remaining),
+            None => Duration::from_secs(resumption.timeout_seconds.into()).saturating_sub(remaining),
         };
         self.router.metrics.detached_duration.observe(age);
         self.clear_detached(&jid.to_bare(), key);
-        self.unacked.insert(key);
+        self.unacked_sessions.insert(key);
         self.router.metrics.count_resumed_session();
         self.report_activity(key, Activity::Resumed);
         // The answer must precede the retransmitted stanzas.
         resume.answer(Ok(ResumedSession {
-            bound: self.bound_session(key, jid),
-            seconds: resumption.seconds,
-            accepted: settled.accepted,
-            received_before: Sequence(resumption.received_before),
-            delivered,
-            sent_before: Sequence(resumption.sent_before),
-            received_messages: self.delivery.delivered_messages(key, delivered),
-            high_water_marks: self.delivery.high_water_marks(key, delivered),
+            bound_session: self.bound_session(key, jid),
+            resumption_timeout_seconds: resumption.timeout_seconds,
+            last_accepted: settled.accepted_up_to,
+            received_before_enable: Sequence(resumption.inbound_sequence_base),
+            last_delivered,
+            sent_before_enable: Sequence(resumption.outbound_sequence_base),
+            received_messages: self.delivery.delivered_messages(key, last_delivered),
+            high_water_marks: self.delivery.high_water_marks(key, last_delivered),
         }));
-        if self.delivery.attach_resumed(key, resume.manager.clone(), resume.attempt, delivered) {
+        if self.delivery.attach_resumed(key, resume.manager.clone(), resume.attempt_number, last_delivered) {
             self.refresh_presence(key);
         }
     }
@@ -353,18 +356,18 @@ impl Failover {
         BoundSession { session, epoch: Epoch(key.epoch), jid, term: self.state.term() }
     }
 
-    fn close_old_stream(&self, old_record: Record) {
+    fn close_old_stream(&self, old_record: ReplicatedSession) {
         if let Some(link) = self.router.managers.link(&old_record.manager) {
             let conflict =
                 StreamError::new(StreamCondition::Conflict).with_text("Another stream has resumed this session.");
-            link.close(self.state.shard, old_record.session.key, conflict);
+            link.close_session(self.state.shard, old_record.session.key, conflict);
         }
     }
 
     /// Sends a session its contacts' presence again.
     pub fn refresh_presence(self: &Arc<Self>, key: SessionKey) {
         if let Some(account) = self.state.account_of(key) {
-            self.enqueue(&account, Event::RefreshPresence(key));
+            self.enqueue(&account, FailoverEvent::RefreshPresence(key));
         }
     }
 }
@@ -378,9 +381,9 @@ mod tests {
         let digest = |number: usize| {
             let mut bytes = [0; 32];
             bytes[..8].copy_from_slice(&number.to_be_bytes());
-            Digest(bytes)
+            ResumptionDigest(bytes)
         };
-        let mut counts = EndedSessionCounts::default();
+        let mut counts = EndedSessionHandledCounts::default();
         for number in 0..=ENDED_SESSIONS_MAX {
             counts.insert(digest(number), number as u32);
         }

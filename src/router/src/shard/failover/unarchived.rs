@@ -18,7 +18,7 @@ use vesta_xmpp::{Envelope, Flags};
 
 use super::Failover;
 use crate::routing::with_duplicate_flag;
-use crate::shard::state::{Command, Record, Unacked};
+use crate::shard::state::{Command, ReplicatedSession, UnackedMessages};
 
 /// The most bytes of replicated messages per session (P7). Messages beyond that stay only on the leader.
 const REPLICATED_BYTES_PER_SESSION_MAX: usize = 128 * 1024;
@@ -37,20 +37,23 @@ fn may_be_only_copy(message: &Envelope) -> bool {
 fn encode_up_to_limit(messages: &[Arc<Envelope>]) -> Vec<Bytes> {
     let mut bytes = 0;
     let has_capacity = |message: &&Arc<Envelope>| {
-        bytes += message.weight();
+        bytes += message.estimated_size();
         bytes <= REPLICATED_BYTES_PER_SESSION_MAX
     };
     messages.iter().take_while(has_capacity).cloned().map(stanza_to_bytes).collect()
 }
 
-fn replicated_messages(record: &Record) -> &[Bytes] {
-    record.resumption.as_ref().map_or(&[], |resumption| &resumption.unacked)
+fn replicated_messages(record: &ReplicatedSession) -> &[Bytes] {
+    record.resumption.as_ref().map_or(&[], |resumption| &resumption.unacked_messages)
 }
 
 /// Whether the shard holds unacked messages or a resumption checkpoint for the session. Both are obsolete once its manager has received all
 /// stanzas.
-fn has_replicated_data(record: &Record) -> bool {
-    record.resumption.as_ref().is_some_and(|it| !it.unacked.is_empty() || !it.resumed_from.is_empty())
+fn has_replicated_data(record: &ReplicatedSession) -> bool {
+    record
+        .resumption
+        .as_ref()
+        .is_some_and(|it| !it.unacked_messages.is_empty() || !it.last_resume_checkpoint.is_empty())
 }
 
 /// The numbers of the sessions that may have replicated stanzas. Bounded by the replicated state.
@@ -76,8 +79,9 @@ impl Failover {
             if batch.is_empty() {
                 return true;
             }
-            let sessions =
-                batch.iter().map(|(key, undelivered)| Unacked { key: *key, messages: encode_up_to_limit(undelivered) });
+            let sessions = batch
+                .iter()
+                .map(|(key, undelivered)| UnackedMessages { key: *key, messages: encode_up_to_limit(undelivered) });
             if !self.propose_unacked(sessions.collect()).await {
                 return false;
             }
@@ -96,7 +100,7 @@ impl Failover {
             records.map(|record| (record.session.key, replicated_messages(record).to_vec())).collect()
         });
         for (key, messages) in sessions {
-            self.unacked.0.lock().insert(key.number);
+            self.unacked_sessions.0.lock().insert(key.number);
             for message in messages {
                 match stanza_from_bytes(message) {
                     Some(stanza) => self.with_leader(|leader| leader.redeliver(key, &with_duplicate_flag(stanza))),
@@ -111,13 +115,13 @@ impl Failover {
     /// Drops the replicated messages that managers have received.
     pub fn drop_confirmed_messages(self: &Arc<Self>) {
         let mut sessions = Vec::new();
-        self.unacked.0.lock().retain(|number| {
-            let key_of = |record: &Record| has_replicated_data(record).then_some(record.session.key);
-            let key = self.state.read(|state| state.by_number(*number).and_then(key_of));
+        self.unacked_sessions.0.lock().retain(|number| {
+            let key_of = |record: &ReplicatedSession| has_replicated_data(record).then_some(record.session.key);
+            let key = self.state.read(|state| state.record_by_number(*number).and_then(key_of));
             sessions.extend(key);
             key.is_some()
         });
-        sessions.retain(|key| self.delivery.is_linked(*key));
+        sessions.retain(|key| self.delivery.has_manager_link(*key));
         if sessions.is_empty() {
             return;
         }
@@ -127,7 +131,7 @@ impl Failover {
             let answers =
                 join_all(sessions.iter().map(|key| timeout(RECEIPT_TIMEOUT, delivery.confirm_received(*key)))).await;
             // A session that is being resumed is about to leave its manager.
-            let stays_attached = |key| delivery.is_linked(key) && !delivery.is_fenced(key);
+            let stays_attached = |key| delivery.has_manager_link(key) && !delivery.is_fenced(key);
             let received =
                 answers.into_iter().flatten().filter(|(key, is_received)| *is_received && stays_attached(*key));
             let keys: Vec<_> = received.map(|(key, _)| key).collect();
@@ -139,13 +143,13 @@ impl Failover {
     }
 
     /// Proposes the lists of unacked messages that have changed. Returns `false` if the proposal failed.
-    async fn propose_unacked(&self, mut sessions: Vec<Unacked>) -> bool {
+    async fn propose_unacked(&self, mut sessions: Vec<UnackedMessages>) -> bool {
         let numbers: Vec<_> = sessions.iter().map(|it| it.key.number).collect();
         self.state.read(|state| {
             sessions.retain(|it| state.record(it.key).is_some_and(|record| replicated_messages(record) != it.messages));
         });
         let is_committed = sessions.is_empty() || self.state.propose(Command::SetUnacked { sessions }).await.is_ok();
-        self.unacked.0.lock().extend(numbers);
+        self.unacked_sessions.0.lock().extend(numbers);
         is_committed
     }
 }

@@ -9,16 +9,16 @@ use vesta_wire::{ShardId, Term};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::stanza_error::Condition;
 
-use super::{NotLeading, ShardLeader, SubmitError, Work};
-use crate::routing::commands::unavailable;
-use crate::routing::{AdminReply, Forward, LocalLeader, RoutedStanza};
+use super::{AccountEvent, NotLeading, ShardLeader, SubmitError};
+use crate::routing::commands::unavailable_error;
+use crate::routing::{AdminReply, ForwardItem, LocalLeader, RoutedStanza};
 
 impl LocalLeader for ShardLeader {
     fn shard_and_term(&self) -> (ShardId, Term) {
         (self.shard, self.state.term())
     }
 
-    fn submit_forward(self: Arc<Self>, forward: Forward) -> bool {
+    fn submit_forward(self: Arc<Self>, forward: ForwardItem) -> bool {
         self.accept_forward(forward)
     }
 
@@ -28,9 +28,9 @@ impl LocalLeader for ShardLeader {
         command: AdminCommand,
         reply: AdminReply,
     ) -> Result<(), AdministrationError> {
-        self.submit(account, Work::Administer { command, reply }).map_err(|refused| match refused {
+        self.submit(account, AccountEvent::Administer { command, reply }).map_err(|refused| match refused {
             SubmitError::LeadershipEnded(_) => AdministrationError::NoLeader,
-            SubmitError::QueueFull(_) => unavailable("the account is overloaded; try again later"),
+            SubmitError::QueueFull(_) => unavailable_error("the account is overloaded; try again later"),
         })
     }
 
@@ -41,17 +41,17 @@ impl LocalLeader for ShardLeader {
 
 impl ShardLeader {
     /// Accepts a routed stanza or broadcast. Returns `false` if it must go to the next leader instead.
-    pub fn accept_forward(self: &Arc<Self>, forward: Forward) -> bool {
+    pub fn accept_forward(self: &Arc<Self>, forward: ForwardItem) -> bool {
         match forward {
-            Forward::Single(routed) => self.accept_stanza(routed),
-            Forward::Broadcast(broadcast) => match self.broadcast(&broadcast) {
+            ForwardItem::Single(routed) => self.accept_stanza(routed),
+            ForwardItem::Broadcast(broadcast) => match self.broadcast(&broadcast) {
                 Ok(()) => {
-                    broadcast.guard.done();
+                    broadcast.guard.mark_done();
                     true
                 }
                 Err(NotLeading) => {
                     if !broadcast.guard.will_be_retransmitted() {
-                        self.router.forward(self.shard, Forward::Broadcast(broadcast));
+                        self.router.queue_forward(self.shard, ForwardItem::Broadcast(broadcast));
                     }
                     false
                 }
@@ -62,20 +62,20 @@ impl ShardLeader {
     fn accept_stanza(self: &Arc<Self>, routed: RoutedStanza) -> bool {
         let Some(to) = self.router.engine().recipient(&routed.stanza) else {
             // The route was removed while the stanza was on its way.
-            self.router.fail(routed, &Condition::RemoteServerNotFound.into());
+            self.router.fail_stanza(routed, &Condition::RemoteServerNotFound.into());
             return true;
         };
-        match self.submit(&to, Work::Inbound(routed)) {
+        match self.submit(&to, AccountEvent::Inbound(routed)) {
             Ok(()) => {}
             Err(SubmitError::LeadershipEnded(work)) => {
                 self.forward_to_next_leader(*work);
                 return false;
             }
-            Err(SubmitError::QueueFull(work)) => self.refuse(match *work {
+            Err(SubmitError::QueueFull(work)) => self.refuse_event(match *work {
                 // Send the error under the guard of the client's frame, so that the frame is never acked while its error is lost with this
                 // router.
-                Work::Inbound(routed) => {
-                    Work::Inbound(RoutedStanza { guard: routed.guard.remove_from_lane(), ..routed })
+                AccountEvent::Inbound(routed) => {
+                    AccountEvent::Inbound(RoutedStanza { guard: routed.guard.remove_from_lane(), ..routed })
                 }
                 work => work,
             }),

@@ -10,46 +10,51 @@ use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, StreamError};
 
-use super::{ShardLeader, Work};
+use super::{AccountEvent, ShardLeader};
 use crate::shard::delivery::{EndedSession, is_rerouted_on_session_end};
-use crate::shard::state::{Command, Departed};
+use crate::shard::state::{Command, DepartedSession};
 
 /// The departed sessions being processed, and whether their contacts have been notified. Bounded by the replicated state.
 #[derive(Debug, Default)]
-pub(super) struct Departures(Mutex<HashMap<SessionKey, bool>>);
+pub(super) struct DepartedSessionTracker(Mutex<HashMap<SessionKey, bool>>);
 
 impl ShardLeader {
     /// Closes a departed session's stream with `error`, or with `conflict` if it was replaced, and queues the notification of its contacts.
     /// Idempotent.
-    pub fn handle_departure(self: &Arc<Self>, key: SessionKey, error: Option<StreamError>) {
-        let departed = self.state.read(|state| state.departed(key).cloned());
-        let Some(Departed { record, replaced }) = departed else { return };
+    pub fn handle_departed_session(self: &Arc<Self>, key: SessionKey, error: Option<StreamError>) {
+        let departed = self.state.read(|state| state.departed_session(key).cloned());
+        let Some(DepartedSession { record, was_replaced }) = departed else { return };
         if self.departures.0.lock().insert(key, false).is_some() {
             return;
         }
         let account = record.session.jid.to_bare();
-        let EndedSession { link, undelivered, accepted } = self.take_mailbox_contents(&account, key);
-        self.failover.session_ended(&record, accepted);
+        let EndedSession { link, undelivered, accepted_up_to } = self.take_mailbox_contents(&account, key);
+        self.failover.on_session_ended(&record, accepted_up_to);
         let link = link.filter(|link| !link.is_closed()).or_else(|| self.router.managers.link(&record.manager));
         let conflict =
             || StreamError::new(StreamCondition::Conflict).with_text("Another stream has bound this resource.");
-        let error = if replaced { Some(conflict()) } else { error };
+        let error = if was_replaced { Some(conflict()) } else { error };
         if let (Some(link), Some(error)) = (link, error) {
-            link.close(self.shard, key, error);
+            link.close_session(self.shard, key, error);
         }
-        self.submit_or_refuse(&account, Work::SessionDeparted { session: record.session, undelivered });
+        self.submit_or_refuse(&account, AccountEvent::SessionDeparted { session: record.session, undelivered });
     }
 
     /// Ends the detached sessions that have queued messages, and waits until those are stored as offline messages.
     pub async fn end_detached_sessions(self: &Arc<Self>) {
         let mut sessions: Vec<_> = self.state.read(|state| {
-            let detached = state.all_records().filter(|record| record.detached().is_some());
+            let detached = state.all_records().filter(|record| record.resumption_if_detached().is_some());
             detached.map(|record| (record.session.jid.to_bare(), record.session.key)).collect()
         });
-        sessions.retain(|(_, key)| self.delivery.unacked(*key).iter().any(|stanza| is_rerouted_on_session_end(stanza)));
+        sessions.retain(|(_, key)| {
+            self.delivery.unacked_stanzas(*key).iter().any(|stanza| is_rerouted_on_session_end(stanza))
+        });
         for (account, key) in &sessions {
             let error = StreamError::new(StreamCondition::SystemShutdown);
-            self.submit_or_refuse(account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
+            self.submit_or_refuse(
+                account,
+                AccountEvent::Close { session_number: key.number, epoch: Epoch(key.epoch), error },
+            );
         }
         for (account, key) in sessions {
             while self.state.session(key).is_some() || !self.queues.may_bypass_queue(account.as_str(), |_| true) {
@@ -63,7 +68,7 @@ impl ShardLeader {
         let others: Vec<_> = self.state.read(|state| {
             // Other departed sessions are still responsible for their messages.
             let departed = state.departed_by_account(account).map(|departed| &departed.record);
-            state.records(account).chain(departed).map(|other| other.session.key).collect()
+            state.records_of_account(account).chain(departed).map(|other| other.session.key).collect()
         });
         self.delivery.remove_session(key, &others)
     }
@@ -76,15 +81,16 @@ impl ShardLeader {
     /// Handles the ended sessions that an earlier leader left behind or whose `End` command committed late. Removes those whose contacts
     /// have been notified from the replicated state.
     pub fn clean_up_ended_sessions(self: &Arc<Self>) {
-        let departed: Vec<_> =
-            self.state.read(|state| state.all_departed().map(|departed| departed.record.session.key).collect());
+        let departed: Vec<_> = self
+            .state
+            .read(|state| state.all_departed_sessions().map(|departed| departed.record.session.key).collect());
         let mut notified = Vec::new();
         for key in departed {
             let is_notified = self.departures.0.lock().get(&key).copied();
             match is_notified {
                 Some(true) => notified.push(key),
                 Some(false) => {}
-                None => self.handle_departure(key, None),
+                None => self.handle_departed_session(key, None),
             }
         }
         if notified.is_empty() {

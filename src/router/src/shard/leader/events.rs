@@ -7,47 +7,50 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use vesta_engine::{Account, SessionKey};
 use vesta_telemetry::Trace;
-use vesta_wire::attach::{EndReason, Inbound};
+use vesta_wire::attach::{EndReason, InboundEvent};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, Jid, StanzaType, StreamError};
 
-use super::process::process;
-use super::queues::{NextStep, Phase, PushOutcome};
-use super::{ShardLeader, Work, catch_panic, run_inline};
+use super::process::process_event;
+use super::queues::{LeadershipPhase, NextStep, PushOutcome};
+use super::{AccountEvent, ShardLeader, catch_panic, run_inline};
 use crate::routing::{AckGuard, FrameOwner};
 use crate::shard::failover;
-use crate::shard::failover::Event;
+use crate::shard::failover::FailoverEvent;
 
 /// Why an event was not queued. Each variant returns the event to the caller.
 pub enum SubmitError {
-    LeadershipEnded(Box<Work>),
-    QueueFull(Box<Work>),
+    LeadershipEnded(Box<AccountEvent>),
+    QueueFull(Box<AccountEvent>),
 }
 
 /// The pause before a failed proposal is retried.
-pub(super) const RETRY_AFTER: Duration = Duration::from_secs(1);
+pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 impl ShardLeader {
     /// Adds an event to an account's queue, and runs it inline if the account is idle. `account` may be a full JID.
-    pub fn submit(self: &Arc<Self>, account: &Jid, work: Work) -> Result<(), SubmitError> {
-        match self.queues.push_from(account, work, |sender| self.router.engine().routes().party(sender).to_owned()) {
+    pub fn submit(self: &Arc<Self>, account: &Jid, work: AccountEvent) -> Result<(), SubmitError> {
+        match self
+            .queues
+            .push_from_sender(account, work, |sender| self.router.engine().routes().sender_quota_key(sender).to_owned())
+        {
             PushOutcome::Queued => {}
             PushOutcome::Full(work) => return Err(SubmitError::QueueFull(work)),
             PushOutcome::Forward(work) => return Err(SubmitError::LeadershipEnded(work)),
-            PushOutcome::Run(caches, work) => self.start_runner(caches, Some(NextStep::Process(work))),
+            PushOutcome::Run(caches, work) => self.start_account_task(caches, Some(NextStep::Process(work))),
         }
         Ok(())
     }
 
     /// Like [`ShardLeader::submit`], but forwards the event if the leadership has ended, and refuses it if the queue is full.
-    pub fn submit_or_refuse(self: &Arc<Self>, account: &Jid, work: Work) {
+    pub fn submit_or_refuse(self: &Arc<Self>, account: &Jid, work: AccountEvent) {
         match self.submit(account, work) {
             Ok(()) => {}
             Err(SubmitError::LeadershipEnded(work)) => self.forward_to_next_leader(*work),
-            Err(SubmitError::QueueFull(work)) => self.refuse(*work),
+            Err(SubmitError::QueueFull(work)) => self.refuse_event(*work),
         }
     }
 
@@ -65,23 +68,23 @@ impl ShardLeader {
         self.queues.clear_cache();
     }
 
-    pub(super) fn start_runner(self: &Arc<Self>, caches: Box<Account>, first: Option<NextStep>) {
+    pub(super) fn start_account_task(self: &Arc<Self>, caches: Box<Account>, first: Option<NextStep>) {
         if let Some(remaining) = run_inline(Box::pin(run_account_events(self.clone(), caches, first))) {
             self.spawn(remaining);
         }
     }
 
     /// Submits an event again after a failed proposal. The account's other events continue meanwhile.
-    pub fn retry(self: &Arc<Self>, account: &BareJid, work: Work) {
-        self.submit_after(RETRY_AFTER, account, work);
+    pub fn retry(self: &Arc<Self>, account: &BareJid, work: AccountEvent) {
+        self.submit_after(RETRY_DELAY, account, work);
     }
 
     /// Submits an event after a delay, or when the leadership ends.
-    pub fn submit_after(self: &Arc<Self>, delay: Duration, account: &BareJid, work: Work) {
+    pub fn submit_after(self: &Arc<Self>, delay: Duration, account: &BareJid, work: AccountEvent) {
         let (leader, account) = (self.clone(), account.clone());
         self.spawn(async move {
             // If the leadership has ended, the event is forwarded.
-            let _ = leader.state.ended.run_until_cancelled(tokio::time::sleep(delay)).await;
+            let _ = leader.state.leadership_ended.run_until_cancelled(tokio::time::sleep(delay)).await;
             leader.submit_or_refuse(&account, work);
         });
     }
@@ -89,18 +92,18 @@ impl ShardLeader {
     /// Delivers a stanza, and closes the sessions that overflow and cannot hibernate. Returns `false` if the leadership has ended.
     pub fn deliver(self: &Arc<Self>, targets: &[SessionKey], stanza: &Arc<Envelope>, guard: &AckGuard) -> bool {
         let Some(backlogged) = self.delivery.deliver(targets, stanza, guard) else { return false };
-        if self.router.inspection.tap.is_active() {
+        if self.router.inspection.stanza_tracer.is_active() {
             for session in targets.iter().filter_map(|key| self.state.session(*key)) {
-                self.router.inspection.tap.record(&session.jid, false, stanza);
+                self.router.inspection.stanza_tracer.record(&session.jid, false, stanza);
             }
         }
-        if !backlogged.hibernating.is_empty() {
-            self.failover.replicate_hibernating_messages(&backlogged.hibernating);
+        if !backlogged.hibernating_sessions.is_empty() {
+            self.failover.replicate_hibernating_messages(&backlogged.hibernating_sessions);
         }
         let over_account_limit =
-            backlogged.with_backlog.into_iter().filter(|key| self.exceeds_account_outbox_limit(*key));
+            backlogged.backlogged_sessions.into_iter().filter(|key| self.exceeds_account_outbox_limit(*key));
         for key in backlogged
-            .overflowing
+            .overflowing_sessions
             .into_iter()
             .chain(over_account_limit)
             .filter(|key| !self.failover.begin_hibernation(*key))
@@ -109,7 +112,10 @@ impl ShardLeader {
             self.router.metrics.count_outbox_overflow();
             // The session may have ended meanwhile.
             if let Some(account) = self.state.account_of(key) {
-                self.submit_or_refuse(&account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
+                self.submit_or_refuse(
+                    &account,
+                    AccountEvent::Close { session_number: key.number, epoch: Epoch(key.epoch), error },
+                );
             }
         }
         true
@@ -121,21 +127,21 @@ async fn run_account_events(leader: Arc<ShardLeader>, account: Box<Account>, mut
     let jid = account.jid.clone();
     let mut account = Some(account);
     let keeps_caches = || leader.state.read(|state| state.is_connected(&jid) || state.entities().contains(&jid));
-    while let Some(step) = first.take().or_else(|| leader.queues.next(&jid, &mut account, keeps_caches)) {
+    while let Some(step) = first.take().or_else(|| leader.queues.next_step(&jid, &mut account, keeps_caches)) {
         match step {
             NextStep::Forward(work) => leader.forward_to_next_leader(work),
             NextStep::Process(work) => {
                 let caches = account.get_or_insert_with(|| Box::new(Account::new(jid.clone())));
                 let stanza = work.stanza_and_guard();
-                match catch_panic("an account's event", process(&leader, caches, work)).await {
+                match catch_panic("an account's event", process_event(&leader, caches, work)).await {
                     Some(()) => {
                         if let Some((_, guard)) = stanza {
-                            guard.done();
+                            guard.mark_done();
                         }
                     }
                     None => {
                         // The panic may have left the caches inconsistent.
-                        account = account.take().map(|caches| Box::new(caches.after_panic()));
+                        account = account.take().map(|caches| Box::new(caches.reset_after_panic()));
                         if let Some((stanza, guard)) = stanza {
                             leader.router.bounce(&stanza, &Condition::InternalServerError.into());
                             guard.abandon();
@@ -149,19 +155,19 @@ async fn run_account_events(leader: Arc<ShardLeader>, account: Box<Account>, mut
 
 impl FrameOwner for ShardLeader {
     fn has_ended(&self) -> bool {
-        self.state.ended.is_cancelled()
+        self.state.leadership_ended.is_cancelled()
     }
 
     fn has_been_active_for(&self, time: Duration, now: Instant) -> bool {
         match self.queues.phase() {
-            Phase::Active => now.saturating_duration_since(*self.lifecycle.quorum_since.lock()) >= time,
-            Phase::Suspended | Phase::SuspendedTooLong => false,
-            Phase::Ended => true,
+            LeadershipPhase::Active => now.saturating_duration_since(*self.lifecycle.has_quorum_since.lock()) >= time,
+            LeadershipPhase::Suspended | LeadershipPhase::SuspendedTooLong => false,
+            LeadershipPhase::Ended => true,
         }
     }
 
     /// Delivers the answer before it accepts the frame, because an accepted frame is never retransmitted.
-    fn frame_done(self: Arc<Self>, ingress: IngressId, answer: Option<Arc<Envelope>>) {
+    fn on_frame_done(self: Arc<Self>, ingress: IngressId, answer: Option<Arc<Envelope>>) {
         let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
         if let Some(mut answer) = answer {
             let must_wait = !self.delivery.can_deliver_now(key) && self.state.session(key).is_some();
@@ -173,7 +179,7 @@ impl FrameOwner for ShardLeader {
             if must_wait {
                 let guard = AckGuard::for_session(&self, ingress, Trace::NONE);
                 self.deliver(&[key], &answer, &guard);
-                return guard.done();
+                return guard.mark_done();
             }
             self.deliver(&[key], &answer, &AckGuard::none());
         }
@@ -182,29 +188,32 @@ impl FrameOwner for ShardLeader {
 }
 
 impl failover::Leader for ShardLeader {
-    fn enqueue(self: Arc<Self>, account: &BareJid, event: Event) {
-        self.submit_or_refuse(account, Work::Failover(event));
+    fn enqueue(self: Arc<Self>, account: &BareJid, event: FailoverEvent) {
+        self.submit_or_refuse(account, AccountEvent::Failover(event));
     }
 
-    fn enqueue_later(self: Arc<Self>, account: &BareJid, event: Event) {
-        self.retry(account, Work::Failover(event));
+    fn enqueue_later(self: Arc<Self>, account: &BareJid, event: FailoverEvent) {
+        self.retry(account, AccountEvent::Failover(event));
     }
 
-    fn run(self: Arc<Self>, task: BoxFuture<'static, ()>) {
+    fn spawn_task(self: Arc<Self>, task: BoxFuture<'static, ()>) {
         self.clone().spawn(task.map(move |()| drop(self)));
     }
 
     fn end_session(self: Arc<Self>, account: &BareJid, key: SessionKey, error: Option<StreamError>) {
-        let (session, epoch) = (key.number, Epoch(key.epoch));
-        let lost = Work::StreamEnded { session, epoch, reason: EndReason::Lost, reported_by: None };
-        self.submit_or_refuse(account, error.map_or(lost, |error| Work::Close { session, epoch, error }));
+        let (session_number, epoch) = (key.number, Epoch(key.epoch));
+        let lost = AccountEvent::StreamEnded { session_number, epoch, reason: EndReason::Lost, reported_by: None };
+        self.submit_or_refuse(
+            account,
+            error.map_or(lost, |error| AccountEvent::Close { session_number, epoch, error }),
+        );
     }
 
     fn redeliver(self: Arc<Self>, key: SessionKey, stanza: &Arc<Envelope>) {
         self.deliver(&[key], stanza, &AckGuard::none());
     }
 
-    fn replay(self: Arc<Self>, key: SessionKey, sequence: Sequence, frame: Inbound) {
+    fn replay_frame(self: Arc<Self>, key: SessionKey, sequence: Sequence, frame: InboundEvent) {
         if let Some(sender) = self.state.session(key) {
             self.process_frame(&sender, sequence, frame, true, None);
         }
@@ -220,12 +229,12 @@ impl failover::Leader for ShardLeader {
         generation: Option<u64>,
     ) -> BoxFuture<'static, Result<(), vesta_xmpp::StanzaError>> {
         Box::pin(async move {
-            let issued = generation.map(vesta_engine::login::Generation);
+            let issued = generation.map(vesta_engine::login::CredentialGeneration);
             self.router.engine().check_resumption(&account, issued, &super::ShardPorts::new(&self)).await
         })
     }
 
     fn active_since(&self) -> Instant {
-        *self.lifecycle.quorum_since.lock()
+        *self.lifecycle.has_quorum_since.lock()
     }
 }

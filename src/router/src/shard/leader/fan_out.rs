@@ -16,8 +16,8 @@ use vesta_wire::Term;
 use vesta_wire::ids::shard_of;
 use vesta_xmpp::{Envelope, Flags, Jid, MessageType, PresenceType, StanzaType};
 
-use super::queues::Phase;
-use super::{ShardLeader, Work};
+use super::queues::LeadershipPhase;
+use super::{AccountEvent, ShardLeader};
 use crate::routing::{AckGuard, Broadcast, RoutedStanza, with_duplicate_flag};
 use crate::shard::state::ShardState;
 
@@ -26,7 +26,7 @@ use crate::shard::state::ShardState;
 pub struct NotLeading;
 
 /// Where a broadcast goes for one recipient.
-enum Targets {
+enum DeliveryTargets {
     /// The recipient is a bare JID without a session.
     None,
     Sessions(SmallVec<[SessionKey; 2]>),
@@ -36,7 +36,7 @@ enum Targets {
 
 impl ShardLeader {
     pub fn broadcast(self: &Arc<Self>, broadcast: &Broadcast) -> Result<(), NotLeading> {
-        if self.queues.phase() != Phase::Active {
+        if self.queues.phase() != LeadershipPhase::Active {
             return Err(NotLeading);
         }
         let Broadcast { stanza, recipients, guard, term } = broadcast;
@@ -55,7 +55,7 @@ impl ShardLeader {
         } else if should_probe {
             // Waits for earlier stanzas, or a join could be retransmitted without the leave that followed it.
             let sessions = self.sessions_of(recipients).into_iter().flatten();
-            sessions.for_each(|key| self.delivery.await_last_stanza(key.number, guard));
+            sessions.for_each(|key| self.delivery.join_guard_to_last_stanza(key.number, guard));
         } else {
             self.deliver_broadcast(stanza, recipients, guard)?;
         }
@@ -76,7 +76,7 @@ impl ShardLeader {
             let stanza = Arc::new(Envelope { flags, ..Envelope::clone(stanza) }.with_to(recipient.clone()));
             self.submit_or_refuse(
                 recipient,
-                Work::Inbound(RoutedStanza { stanza, ingress: None, guard: guard.clone() }),
+                AccountEvent::Inbound(RoutedStanza { stanza, ingress: None, guard: guard.clone() }),
             );
         }
     }
@@ -89,11 +89,13 @@ impl ShardLeader {
     ) -> Result<(), NotLeading> {
         let mut direct: SmallVec<[SessionKey; 16]> = SmallVec::new();
         let mut queued: SmallVec<[&Jid; 4]> = SmallVec::new();
-        for (recipient, targets) in recipients.iter().zip(self.targets(stanza, recipients)) {
+        for (recipient, targets) in recipients.iter().zip(self.delivery_targets(stanza, recipients)) {
             match targets {
-                Targets::None => {}
-                Targets::Sessions(keys) if self.may_bypass_queue(recipient, &keys, stanza) => direct.extend(keys),
-                Targets::Sessions(_) | Targets::Account => queued.push(recipient),
+                DeliveryTargets::None => {}
+                DeliveryTargets::Sessions(keys) if self.may_bypass_queue(recipient, &keys, stanza) => {
+                    direct.extend(keys)
+                }
+                DeliveryTargets::Sessions(_) | DeliveryTargets::Account => queued.push(recipient),
             }
         }
         if !self.deliver(&direct, stanza, guard) {
@@ -102,12 +104,12 @@ impl ShardLeader {
         for recipient in queued {
             let stanza = Arc::new(Envelope::clone(stanza).with_to(recipient.clone()));
             let arrived = RoutedStanza { stanza, ingress: None, guard: guard.clone() };
-            self.submit_or_refuse(recipient, Work::Inbound(arrived));
+            self.submit_or_refuse(recipient, AccountEvent::Inbound(arrived));
         }
         Ok(())
     }
 
-    fn targets(&self, stanza: &Envelope, recipients: &[Jid]) -> Vec<Targets> {
+    fn delivery_targets(&self, stanza: &Envelope, recipients: &[Jid]) -> Vec<DeliveryTargets> {
         let accepts: Option<fn(&Session) -> bool> = match stanza.kind {
             StanzaType::Message(MessageType::Headline) => Some(Session::accepts_messages),
             StanzaType::Presence(_) if stanza.is_ephemeral() => Some(|session| session.available.is_some()),
@@ -116,12 +118,12 @@ impl ShardLeader {
         let targets = |state: &ShardState, recipient: &Jid| match (recipient.as_bare(), accepts) {
             (None, _) => state
                 .record_by_jid(recipient)
-                .map_or(Targets::Account, |it| Targets::Sessions(smallvec![it.session.key])),
-            (Some(account), _) if !state.is_connected(&account) => Targets::None,
-            (Some(account), Some(accepts)) => Targets::Sessions(
-                state.records(&account).filter(|it| accepts(&it.session)).map(|it| it.session.key).collect(),
+                .map_or(DeliveryTargets::Account, |it| DeliveryTargets::Sessions(smallvec![it.session.key])),
+            (Some(account), _) if !state.is_connected(&account) => DeliveryTargets::None,
+            (Some(account), Some(accepts)) => DeliveryTargets::Sessions(
+                state.records_of_account(&account).filter(|it| accepts(&it.session)).map(|it| it.session.key).collect(),
             ),
-            (Some(_), None) => Targets::Account,
+            (Some(_), None) => DeliveryTargets::Account,
         };
         self.state.read(|state| recipients.iter().map(|recipient| targets(state, recipient)).collect())
     }
@@ -139,7 +141,8 @@ impl ShardLeader {
             is_watched = engine.watches_broadcast(account, stanza);
             engine.admits_broadcast(account, stanza)
         });
-        is_admitted && (!is_watched || sessions.iter().all(|key| self.failover.activity(*key) == Activity::Active))
+        is_admitted
+            && (!is_watched || sessions.iter().all(|key| self.failover.session_activity(*key) == Activity::Active))
     }
 
     fn sessions_of(&self, recipients: &[Jid]) -> Vec<Option<SessionKey>> {
@@ -157,6 +160,6 @@ impl ShardLeader {
 
     /// Whether the sender's shard has had a newer leader since `term`.
     fn is_earlier_term(&self, sender: &Jid, term: Term) -> bool {
-        term < self.router.leader(shard_of(sender.bare_str(), self.router.shards())).term
+        term < self.router.leader(shard_of(sender.bare_str(), self.router.shard_count())).term
     }
 }

@@ -8,105 +8,110 @@ use vesta_wire::attach::ToManager;
 use vesta_wire::ids::shard_of;
 use vesta_xmpp::{Flags, Jid, PresenceType, StanzaType};
 
-use super::{ShardLeader, Work};
+use super::{AccountEvent, ShardLeader};
 use crate::routing::account_overloaded_error;
-use crate::routing::queued::Forward;
+use crate::routing::queued::ForwardItem;
 use crate::routing::{AckGuard, RoutedStanza, with_duplicate_flag};
-use crate::shard::delivery::Unconfirmed;
-use crate::shard::failover::Event;
+use crate::shard::delivery::UnconfirmedStanza;
+use crate::shard::failover::FailoverEvent;
 
 impl ShardLeader {
-    pub fn forward_to_next_leader(&self, work: Work) {
+    pub fn forward_to_next_leader(&self, work: AccountEvent) {
         match work {
             // Dropping the guard makes the lane retransmit it, in order.
-            Work::Inbound(routed) if routed.guard.will_be_retransmitted() => {}
-            Work::Inbound(routed) => self.forward_stanza(routed),
-            Work::WriteCompleted(write) => {
+            AccountEvent::Inbound(routed) if routed.guard.will_be_retransmitted() => {}
+            AccountEvent::Inbound(routed) => self.forward_stanza(routed),
+            AccountEvent::WriteCompleted(write) => {
                 if let Some(routed) = write.into_routed_stanza() {
-                    self.forward_to_next_leader(Work::Inbound(routed));
+                    self.forward_to_next_leader(AccountEvent::Inbound(routed));
                 }
             }
             // The manager retransmits these to the next leader.
-            Work::Outbound { .. } | Work::Rejected { .. } | Work::MakeResumable { .. } | Work::StreamEnded { .. } => {}
-            Work::Failover(Event::Resume { resume, .. }) => {
-                self.router.redirect(self.shard, &resume.manager, resume.request)
+            AccountEvent::Outbound { .. }
+            | AccountEvent::Rejected { .. }
+            | AccountEvent::MakeResumable { .. }
+            | AccountEvent::StreamEnded { .. } => {}
+            AccountEvent::Failover(FailoverEvent::Resume { resume, .. }) => {
+                self.router.redirect_to_leader(self.shard, &resume.manager, resume.request)
             }
             // The next leader learns of these from the managers and from the replicated state.
-            Work::Failover(_) | Work::LostSessionAnnounced { .. } => {}
+            AccountEvent::Failover(_) | AccountEvent::LostSessionAnnounced { .. } => {}
             // The next leader looks for offline messages itself. Timers end with the leadership.
-            Work::FlushOffline | Work::Timer(_) => {}
-            Work::AdmitLogin { manager, request, .. }
-            | Work::Bind { manager, request, .. }
-            | Work::Register { manager, request, .. } => {
-                self.router.redirect(self.shard, &manager, request);
+            AccountEvent::FlushOffline | AccountEvent::Timer(_) => {}
+            AccountEvent::AdmitLogin { manager, request, .. }
+            | AccountEvent::Bind { manager, request, .. }
+            | AccountEvent::Register { manager, request, .. } => {
+                self.router.redirect_to_leader(self.shard, &manager, request);
             }
             // The next leader finds the ended session in the replicated state and notifies its contacts. Messages that other sessions also
             // hold are not forwarded.
-            Work::SessionDeparted { undelivered, .. } => {
-                let is_message = |it: &Unconfirmed| matches!(it.stanza.kind, StanzaType::Message(_));
-                for Unconfirmed { stanza, guard, other_holders } in undelivered.into_iter().filter(is_message) {
+            AccountEvent::SessionDeparted { undelivered, .. } => {
+                let is_message = |it: &UnconfirmedStanza| matches!(it.stanza.kind, StanzaType::Message(_));
+                for UnconfirmedStanza { stanza, guard, other_recipient_count } in
+                    undelivered.into_iter().filter(is_message)
+                {
                     if guard.is_awaited() {
                         self.router.requeue_unconfirmed(self.shard, stanza, guard);
-                    } else if other_holders == 0 && stanza.to.is_some() {
+                    } else if other_recipient_count == 0 && stanza.to.is_some() {
                         self.forward_stanza(RoutedStanza { stanza: with_duplicate_flag(stanza), ingress: None, guard });
                     }
                 }
             }
             // The stream must end (T20). The next leader then finds the session unannounced.
-            Work::Close { session, epoch, error } => {
-                let key = SessionKey { number: session, epoch: epoch.0 };
+            AccountEvent::Close { session_number, epoch, error } => {
+                let key = SessionKey { number: session_number, epoch: epoch.0 };
                 let manager = self.state.read(|state| state.record(key).map(|record| record.manager.clone()));
                 if let Some(link) = manager.and_then(|manager| self.router.managers.link(&manager)) {
-                    link.close(self.shard, key, error);
+                    link.close_session(self.shard, key, error);
                 }
             }
             // Dropping the reply channel reports the failure to the administrator.
-            Work::Administer { .. } => {}
+            AccountEvent::Administer { .. } => {}
         }
     }
 
     /// Rejects an event because its account's queue is full.
-    pub fn refuse(&self, work: Work) {
+    pub fn refuse_event(&self, work: AccountEvent) {
         self.router.metrics.count_refused_event(match work {
-            Work::Inbound(routed) => {
-                self.router.fail(routed, &account_overloaded_error());
+            AccountEvent::Inbound(routed) => {
+                self.router.fail_stanza(routed, &account_overloaded_error());
                 "stanza"
             }
-            Work::Bind { manager, request, .. } => {
+            AccountEvent::Bind { manager, request, .. } => {
                 manager.send(ToManager::Bound { request, result: Err(account_overloaded_error()) });
                 "bind"
             }
-            Work::AdmitLogin { manager, request, .. } => {
+            AccountEvent::AdmitLogin { manager, request, .. } => {
                 self.router.send_login_verdict(&manager, request, crate::routing::TEMPORARY_AUTH_FAILURE, None);
                 "login"
             }
-            Work::Register { manager, request, stanza } => {
+            AccountEvent::Register { manager, request, stanza } => {
                 if let Some(stanza) = stanza.error(&account_overloaded_error()) {
                     manager.send(ToManager::Registered { request, stanza: Arc::new(stanza) });
                 }
                 "register"
             }
             // The redirect makes the manager retry shortly.
-            Work::Failover(Event::Resume { resume, .. }) => {
-                self.router.redirect(self.shard, &resume.manager, resume.request);
+            AccountEvent::Failover(FailoverEvent::Resume { resume, .. }) => {
+                self.router.redirect_to_leader(self.shard, &resume.manager, resume.request);
                 "resume"
             }
             // Dropping the reply channel reports the failure to the administrator.
-            Work::Administer { .. } => "administer",
+            AccountEvent::Administer { .. } => "administer",
             // The next sweep retries the end of a lost session. No other event is ever refused.
             _ => "session",
         });
     }
 
     /// Sends a session's unsent stanzas to the next leader, addressed to its full JID because other sessions have them.
-    pub(super) fn forward_unsent(&self, key: SessionKey, stanzas: Vec<Unconfirmed>) {
+    pub(super) fn forward_unsent(&self, key: SessionKey, stanzas: Vec<UnconfirmedStanza>) {
         let Some(session) = self.state.session(key) else { return };
         let mut to_probe = BTreeSet::new();
         // A roster push has no `from`, and is dropped. The client gets the change when it next reads the roster.
-        for Unconfirmed { stanza, guard, .. } in stanzas.into_iter().filter(|it| it.stanza.from.is_some()) {
+        for UnconfirmedStanza { stanza, guard, .. } in stanzas.into_iter().filter(|it| it.stanza.from.is_some()) {
             // A carbon copy is not requeued, because it is made again when its original is retransmitted.
             let is_join_response = stanza.flags.has(Flags::JOIN_RESPONSE);
-            if guard.is_awaited() && (is_join_response || !stanza.flags.has(Flags::COPY)) {
+            if guard.is_awaited() && (is_join_response || !stanza.flags.has(Flags::SESSION_COPY)) {
                 self.router.requeue_unconfirmed(self.shard, stanza, guard);
                 continue;
             }
@@ -136,8 +141,8 @@ impl ShardLeader {
     /// Discards a partitioned leader's unsent presence, which the next leader may have superseded. Dropping the guards makes senders
     /// retransmit the presence that is still needed.
     pub(super) fn discard_stale_presence(&self) {
-        let shards = self.router.shards();
-        self.router.lanes.discard(|RoutedStanza { stanza, guard, .. }| {
+        let shards = self.router.shard_count();
+        self.router.lanes.discard_if(|RoutedStanza { stanza, guard, .. }| {
             let StanzaType::Presence(kind) = stanza.kind else { return false };
             let is_own = stanza.from.as_ref().is_some_and(|from| shard_of(from.bare_str(), shards) == self.shard);
             // The next leader reports ended sessions itself.
@@ -154,6 +159,6 @@ impl ShardLeader {
     }
 
     fn forward_stanza(&self, routed: RoutedStanza) {
-        self.router.forward(self.shard, Forward::Single(routed));
+        self.router.queue_forward(self.shard, ForwardItem::Single(routed));
     }
 }

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use vesta_engine::Session;
 use vesta_engine::extension::Decision;
 use vesta_telemetry::Trace;
-use vesta_wire::attach::Inbound;
+use vesta_wire::attach::InboundEvent;
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, SessionId};
 use vesta_xmpp::{Envelope, Flags, IqType, Jid, MessageType, StanzaType};
 
-use super::{ShardLeader, Work};
+use super::{AccountEvent, ShardLeader};
 use crate::routing::AckGuard;
 use crate::routing::RouterCore;
 use crate::routing::managers::ManagerHandle;
@@ -22,37 +22,41 @@ impl ShardLeader {
         self: &Arc<Self>,
         sender: &Session,
         sequence: Sequence,
-        frame: Inbound,
+        frame: InboundEvent,
         is_repeated: bool,
         manager: Option<&Arc<ManagerHandle>>,
     ) {
         let key = sender.key;
         let (session, epoch) = (SessionId { shard: self.shard, number: key.number }, Epoch(key.epoch));
-        let ingress = IngressId { session, epoch, sequence, part: 0 };
+        let ingress = IngressId { session, epoch, sequence, stanza_index: 0 };
         let guard = || AckGuard::for_session(self, ingress, Trace::NONE);
         let work = match frame {
-            Inbound::Stanza(mut stanza, trace) => {
+            InboundEvent::Stanza(mut stanza, trace) => {
                 if is_repeated {
                     Arc::make_mut(&mut stanza).flags.set(Flags::MAYBE_APPLIED);
                 }
                 let guard = AckGuard::for_session(self, ingress, trace);
-                return self.inspect(&sender.jid, stanza, move |leader, sender, decision| {
+                return self.inspect_stanza(&sender.jid, stanza, move |leader, sender, decision| {
                     let work = match decision {
-                        Decision::Pass(stanza) => {
-                            Work::Outbound { ingress, stanza: with_dedup_key(&leader.router, stanza, ingress), guard }
-                        }
-                        Decision::Stop(answer) => Work::Rejected { session: key, answer, guard },
+                        Decision::Pass(stanza) => AccountEvent::Outbound {
+                            ingress,
+                            stanza: with_dedup_key(&leader.router, stanza, ingress),
+                            guard,
+                        },
+                        Decision::Stop(answer) => AccountEvent::Rejected { session: key, answer, guard },
                     };
                     leader.submit_or_refuse(sender, work);
                 });
             }
-            Inbound::Rejected(answer) => Work::Rejected { session: key, answer, guard: guard() },
-            Inbound::Resumable(resumable) => Work::MakeResumable { session: key, sequence, resumable, guard: guard() },
-            Inbound::Ended(reason) => {
+            InboundEvent::Rejected(answer) => AccountEvent::Rejected { session: key, answer, guard: guard() },
+            InboundEvent::Resumable(resumable) => {
+                AccountEvent::MakeResumable { session: key, sequence, resumable, guard: guard() }
+            }
+            InboundEvent::Ended(reason) => {
                 let reported_by = manager.map(|manager| (manager.clone(), sequence));
                 return self.submit_after_inspections(
                     &sender.jid,
-                    Work::StreamEnded { session: session.number, epoch, reason, reported_by },
+                    AccountEvent::StreamEnded { session_number: session.number, epoch, reason, reported_by },
                 );
             }
         };

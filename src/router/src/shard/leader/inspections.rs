@@ -12,7 +12,7 @@ use vesta_engine::extension::{Decision, PendingDecision};
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, Envelope, Jid, PresenceType, StanzaType};
 
-use super::{ShardLeader, Work, run_inline};
+use super::{AccountEvent, ShardLeader, run_inline};
 
 /// Maps each sender and recipient to a token that is cancelled when their newest stanza under inspection is released.
 type ReleaseTokens = HashMap<Jid, HashMap<Option<BareJid>, Arc<CancellationToken>>>;
@@ -66,7 +66,7 @@ impl PendingInspections {
 impl ShardLeader {
     /// Calls `proceed` with the plug-ins' decision on a stanza that enters the cluster. The call is immediate, unless a plug-in inspects
     /// the stanza or is still inspecting an earlier one.
-    pub fn inspect(
+    pub fn inspect_stanza(
         self: &Arc<Self>,
         sender: &Jid,
         stanza: Arc<Envelope>,
@@ -83,7 +83,7 @@ impl ShardLeader {
     }
 
     /// Submits a session's end once the plug-ins have decided on all its earlier stanzas.
-    pub fn submit_after_inspections(self: &Arc<Self>, sender: &Jid, work: Work) {
+    pub fn submit_after_inspections(self: &Arc<Self>, sender: &Jid, work: AccountEvent) {
         match self.inspections.predecessors(sender, None) {
             predecessors if predecessors.is_empty() => self.submit_or_refuse(sender, work),
             predecessors => self.run_after_predecessors(
@@ -106,14 +106,14 @@ impl ShardLeader {
     ) {
         let (leader, token) = (self.clone(), self.inspections.add(&sender, &to));
         let task = async move {
-            let waited = leader.state.ended.run_until_cancelled(async {
+            let waited = leader.state.leadership_ended.run_until_cancelled(async {
                 let outcome = pending.await;
                 for earlier in predecessors {
                     earlier.cancelled().await;
                 }
                 outcome
             });
-            if let Some(outcome) = waited.await.filter(|_| !leader.state.ended.is_cancelled()) {
+            if let Some(outcome) = waited.await.filter(|_| !leader.state.leadership_ended.is_cancelled()) {
                 proceed(&leader, &sender, outcome);
             }
             leader.inspections.release(&sender, &to, &token);

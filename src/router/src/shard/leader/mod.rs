@@ -46,12 +46,12 @@ use vesta_engine::dedup::DedupTable;
 use vesta_engine::store::Fence;
 use vesta_wire::ShardId;
 
-use self::queues::{Phase, Queues};
+use self::queues::{AccountQueues, LeadershipPhase};
 use crate::clock;
-use crate::federation::Peers;
+use crate::federation::PeerQueues;
 use crate::raft::Group;
 use crate::routing::RouterCore;
-use crate::shard::delivery::Delivery;
+use crate::shard::delivery::ShardDelivery;
 use crate::shard::failover::Failover;
 use crate::shard::state::{ReplicatedState, ShardMachine};
 
@@ -59,33 +59,33 @@ pub use events::SubmitError;
 pub use fan_out::NotLeading;
 pub use ports::ShardPorts;
 #[cfg(test)]
-pub use queues::QUEUED_MAX;
+pub use queues::QUEUED_EVENTS_PER_SENDER_MAX;
 pub use queues::{catch_panic, run_inline};
-pub use work::Work;
+pub use work::AccountEvent;
 
 /// How long a suspended leadership keeps stanzas that another router may be able to take.
 const SUSPENSION_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long an ending leadership waits for its tasks.
-const END_TIMEOUT: Duration = Duration::from_secs(5);
+const TASK_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub struct ShardLeader {
     pub router: Arc<RouterCore>,
     pub shard: ShardId,
     pub state: Arc<ReplicatedState>,
-    pub delivery: Arc<Delivery>,
+    pub delivery: Arc<ShardDelivery>,
     pub failover: Arc<Failover>,
     lifecycle: Lifecycle,
-    queues: Queues,
-    departures: departures::Departures,
+    queues: AccountQueues,
+    departures: departures::DepartedSessionTracker,
     inspections: inspections::PendingInspections,
-    offline: offline::DeferredFlushes,
-    writes: writes::Writes,
-    pub peers: Peers,
+    deferred_flushes: offline::DeferredFlushes,
+    store_writes: writes::StoreWrites,
+    pub peers: PeerQueues,
 }
 
 struct Lifecycle {
     /// The time since which a quorum has responded without interruption.
-    quorum_since: Mutex<Instant>,
+    has_quorum_since: Mutex<Instant>,
     /// Whether the leadership is suspended because it is being transferred.
     is_transferring: AtomicBool,
     tasks: TaskTracker,
@@ -99,17 +99,22 @@ struct Lifecycle {
 
 impl ShardLeader {
     /// Begins to lead. Redeliveries are queued first, so that no new stanza overtakes them (P3).
-    pub fn begin(router: Arc<RouterCore>, fence: Fence, group: Group<ShardMachine>) -> Arc<Self> {
+    pub fn begin_leadership(router: Arc<RouterCore>, fence: Fence, group: Group<ShardMachine>) -> Arc<Self> {
         let (shard, dedup_table) = (ShardId(fence.shard), Arc::<DedupTable>::default());
         let bootstrap_generation =
-            router.meta().map_or(fence.generation, |meta| meta.read(|meta| meta.0.bootstrap_generation()));
-        let state =
-            Arc::new(ReplicatedState { shard, fence, bootstrap_generation, group, ended: CancellationToken::new() });
-        let delivery = Arc::new(Delivery::new(shard, state.term(), dedup_table.clone()));
+            router.meta_group().map_or(fence.generation, |meta| meta.read(|meta| meta.0.bootstrap_generation()));
+        let state = Arc::new(ReplicatedState {
+            shard,
+            fence,
+            bootstrap_generation,
+            group,
+            leadership_ended: CancellationToken::new(),
+        });
+        let delivery = Arc::new(ShardDelivery::new(shard, state.term(), dedup_table.clone()));
         let (is_transferring, tasks, events_forwarded, sessions_handed_over) = Default::default();
-        let (quorum_since, cancel) = (Mutex::new(clock::instant()), router.cancel.child_token());
+        let (has_quorum_since, cancel) = (Mutex::new(clock::monotonic_now()), router.cancel.child_token());
         let leader = Arc::new_cyclic(|leader: &std::sync::Weak<Self>| Self {
-            peers: Peers::new(router.clone(), fence, state.ended.clone(), dedup_table.clone()),
+            peers: PeerQueues::new(router.clone(), fence, state.leadership_ended.clone(), dedup_table.clone()),
             failover: Arc::new(Failover::new(
                 router.clone(),
                 state.clone(),
@@ -118,28 +123,28 @@ impl ShardLeader {
                 leader.clone(),
             )),
             lifecycle: Lifecycle {
-                quorum_since,
+                has_quorum_since,
                 is_transferring,
                 tasks,
                 cancel,
                 events_forwarded,
                 sessions_handed_over,
             },
-            queues: Queues::default(),
+            queues: AccountQueues::default(),
             departures: Default::default(),
             inspections: Default::default(),
-            offline: Default::default(),
-            writes: Default::default(),
+            deferred_flushes: Default::default(),
+            store_writes: Default::default(),
             router,
             shard,
             state,
             delivery,
         });
-        leader.resize_cache(leader.router.config.cache_bytes / leader.router.shards().max(1) as usize);
-        leader.failover.inherit_hibernating();
+        leader.resize_cache(leader.router.config.cache_bytes / leader.router.shard_count().max(1) as usize);
+        leader.failover.inherit_hibernating_sessions();
         leader.failover.redeliver_all();
-        leader.flush_all_offline();
-        leader.federation().recover();
+        leader.flush_all_offline_messages();
+        leader.as_federation_leadership().recover_stored_queues();
         leader
     }
 
@@ -153,11 +158,12 @@ impl ShardLeader {
 
     /// Suspends event processing, because the quorum is lost. After `SUSPENSION_TIMEOUT`, inbound stanzas go back to their lanes.
     pub fn suspend(self: &Arc<Self>) {
-        self.queues.set_phase(Phase::Suspended);
+        self.queues.set_phase(LeadershipPhase::Suspended);
         let leader = self.clone();
         self.spawn(async move {
-            if leader.state.ended.run_until_cancelled(tokio::time::sleep(SUSPENSION_TIMEOUT)).await.is_some() {
-                leader.set_phase(Phase::SuspendedTooLong);
+            if leader.state.leadership_ended.run_until_cancelled(tokio::time::sleep(SUSPENSION_TIMEOUT)).await.is_some()
+            {
+                leader.set_phase(LeadershipPhase::SuspendedTooLong);
             }
         });
     }
@@ -174,25 +180,25 @@ impl ShardLeader {
 
     /// Resumes event processing, because the quorum is back. Restarts the managers' grace period.
     pub fn resume(self: &Arc<Self>) {
-        *self.lifecycle.quorum_since.lock() = clock::instant();
-        self.set_phase(Phase::Active);
+        *self.lifecycle.has_quorum_since.lock() = clock::monotonic_now();
+        self.set_phase(LeadershipPhase::Active);
     }
 
     /// Ends the leadership and forwards the queued events. Tasks that outlast the timeout are harmless: they cannot propose, and their
     /// writes are fenced.
-    pub async fn end(self: &Arc<Self>) {
+    pub async fn end_leadership(self: &Arc<Self>) {
         let may_be_deposed = self.may_be_deposed();
         let is_transfer = self.lifecycle.is_transferring.load(Ordering::Relaxed);
         if is_transfer {
             self.failover.restore_inherited_sessions();
         }
-        self.state.ended.cancel();
+        self.state.leadership_ended.cancel();
         let is_resumable = |key| self.state.read(|state| state.record(key).is_some_and(|it| it.resumption.is_some()));
         let (all_orphaned, snapshots) = self.delivery.close(|key| is_transfer && is_resumable(key));
         // Runs in a separate router task, so that the router can meanwhile learn who leads next.
         let (failover, handed_over) = (self.failover.clone(), self.lifecycle.sessions_handed_over.clone());
         self.router.spawn(async move {
-            failover.hand_over(snapshots).await;
+            failover.hand_over_sessions(snapshots).await;
             handed_over.cancel();
         });
         for mut orphaned in all_orphaned {
@@ -201,26 +207,29 @@ impl ShardLeader {
             }
             self.forward_unsent(orphaned.key, orphaned.stanzas);
         }
-        self.set_phase(Phase::Ended);
+        self.set_phase(LeadershipPhase::Ended);
         self.queues.clear_cache();
         if may_be_deposed {
             self.discard_stale_presence();
         }
         self.lifecycle.tasks.close();
-        let _ = tokio::time::timeout(END_TIMEOUT, self.lifecycle.tasks.wait()).await;
+        let _ = tokio::time::timeout(TASK_SHUTDOWN_TIMEOUT, self.lifecycle.tasks.wait()).await;
         self.lifecycle.events_forwarded.cancel();
     }
 
     /// Waits until the leadership has ended, and its events and sessions have been forwarded.
     pub async fn wait_until_forwarded(&self) {
         let Lifecycle { events_forwarded, sessions_handed_over, .. } = &self.lifecycle;
-        let _ = tokio::time::timeout(END_TIMEOUT, join(events_forwarded.cancelled(), sessions_handed_over.cancelled()))
-            .await;
+        let _ = tokio::time::timeout(
+            TASK_SHUTDOWN_TIMEOUT,
+            join(events_forwarded.cancelled(), sessions_handed_over.cancelled()),
+        )
+        .await;
     }
 
-    fn set_phase(self: &Arc<Self>, phase: Phase) {
+    fn set_phase(self: &Arc<Self>, phase: LeadershipPhase) {
         for caches in self.queues.set_phase(phase) {
-            self.start_runner(caches, None);
+            self.start_account_task(caches, None);
         }
     }
 }

@@ -8,14 +8,14 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use vesta_engine::StoreError;
-use vesta_engine::writes::FLUSH_PAGE_MAX;
+use vesta_engine::writes::OFFLINE_FLUSH_MESSAGES_MAX;
 use vesta_wire::high_water::OFFLINE_IDS_MAX;
 use vesta_xmpp::BareJid;
 
-use super::events::RETRY_AFTER;
-use super::{ShardLeader, Work};
+use super::events::RETRY_DELAY;
+use super::{AccountEvent, ShardLeader};
 
-const _: () = assert!(FLUSH_PAGE_MAX as usize <= OFFLINE_IDS_MAX);
+const _: () = assert!(OFFLINE_FLUSH_MESSAGES_MAX as usize <= OFFLINE_IDS_MAX);
 
 /// The most accounts in one query for offline messages.
 const ACCOUNTS_PER_QUERY: usize = 1_024;
@@ -30,11 +30,11 @@ pub(super) struct DeferredFlushes {
 impl ShardLeader {
     #[cfg(test)]
     pub fn is_flush_deferred(&self, account: &BareJid) -> bool {
-        self.offline.awaiting_resumption.lock().contains(account)
+        self.deferred_flushes.awaiting_resumption.lock().contains(account)
     }
 
     /// Flushes the offline messages of all available accounts when a leadership begins, in case the previous leader did not finish.
-    pub fn flush_all_offline(self: &Arc<Self>) {
+    pub fn flush_all_offline_messages(self: &Arc<Self>) {
         let mut recipients: Vec<BareJid> = self.state.read(|state| {
             let recipients = state.all_records().filter(|record| record.session.accepts_messages());
             recipients.map(|record| record.session.jid.to_bare()).collect()
@@ -47,15 +47,15 @@ impl ShardLeader {
             // Sorted inside the task, because there may be very many accounts.
             recipients.sort_unstable();
             recipients.dedup();
-            let _ = leader.state.ended.run_until_cancelled(leader.find_offline_messages(&recipients)).await;
+            let _ = leader.state.leadership_ended.run_until_cancelled(leader.find_offline_messages(&recipients)).await;
         });
     }
 
     /// Handles a failed flush. If the database is unavailable, the flush continues when it recovers.
-    pub fn offline_flush_failed(self: &Arc<Self>, account: &BareJid, error: &StoreError) {
+    pub fn on_offline_flush_failed(self: &Arc<Self>, account: &BareJid, error: &StoreError) {
         let (is_first, is_new) = match error {
             StoreError::Unavailable(_) => {
-                let mut deferred = self.offline.awaiting_store.lock();
+                let mut deferred = self.deferred_flushes.awaiting_store.lock();
                 (deferred.is_empty(), deferred.insert(account.clone()))
             }
             _ => (false, true),
@@ -68,13 +68,14 @@ impl ShardLeader {
         if is_first {
             let leader = self.clone();
             self.spawn(async move {
-                while leader.state.ended.run_until_cancelled(tokio::time::sleep(RETRY_AFTER)).await.is_some() {
-                    let answer = leader.state.ended.run_until_cancelled(leader.router.store.ping()).await;
+                while leader.state.leadership_ended.run_until_cancelled(tokio::time::sleep(RETRY_DELAY)).await.is_some()
+                {
+                    let answer = leader.state.leadership_ended.run_until_cancelled(leader.router.store.ping()).await;
                     if matches!(answer, Some(Ok(()))) {
-                        let deferred = std::mem::take(&mut *leader.offline.awaiting_store.lock());
+                        let deferred = std::mem::take(&mut *leader.deferred_flushes.awaiting_store.lock());
                         return deferred
                             .iter()
-                            .for_each(|account| leader.submit_or_refuse(account, Work::FlushOffline));
+                            .for_each(|account| leader.submit_or_refuse(account, AccountEvent::FlushOffline));
                     }
                 }
             });
@@ -87,22 +88,22 @@ impl ShardLeader {
         let are_detached = || {
             self.state.read(|state| {
                 let mut recipients =
-                    state.records(account).filter(|record| record.session.accepts_messages()).peekable();
-                recipients.peek().is_some() && recipients.all(|record| record.detached().is_some())
+                    state.records_of_account(account).filter(|record| record.session.accepts_messages()).peekable();
+                recipients.peek().is_some() && recipients.all(|record| record.resumption_if_detached().is_some())
             })
         };
         if !are_detached() {
             return false;
         }
-        self.offline.awaiting_resumption.lock().insert(account.clone());
+        self.deferred_flushes.awaiting_resumption.lock().insert(account.clone());
         // A session may have been resumed just before the insert.
-        are_detached() || !self.offline.awaiting_resumption.lock().remove(account)
+        are_detached() || !self.deferred_flushes.awaiting_resumption.lock().remove(account)
     }
 
     /// Continues a deferred flush, because a session was resumed, has ended or has changed its presence.
     pub fn resume_offline_flush(self: &Arc<Self>, account: &BareJid) {
-        if self.offline.awaiting_resumption.lock().remove(account) {
-            self.submit_or_refuse(account, Work::FlushOffline);
+        if self.deferred_flushes.awaiting_resumption.lock().remove(account) {
+            self.submit_or_refuse(account, AccountEvent::FlushOffline);
         }
     }
 
@@ -117,7 +118,7 @@ impl ShardLeader {
                         if !std::mem::replace(&mut is_store_unavailable, true) {
                             tracing::warn!(%shard, %error, "offline message lookup failed; retrying");
                         }
-                        tokio::time::sleep(RETRY_AFTER).await;
+                        tokio::time::sleep(RETRY_DELAY).await;
                     }
                 }
             };
@@ -125,7 +126,7 @@ impl ShardLeader {
                 tracing::info!(%shard, "offline message lookup recovered");
             }
             for account in with_offline_messages {
-                self.submit_or_refuse(&account, Work::FlushOffline);
+                self.submit_or_refuse(&account, AccountEvent::FlushOffline);
             }
         }
     }

@@ -2,35 +2,35 @@
 //! most contacts are offline.
 //!
 //! The cache is bounded in bytes, and evicts the least recently used account. Modules' values of unknown size, such as an empty room, stay
-//! only for the last [`ACCOUNTS_WITH_UNSIZED_VALUES_MAX`] accounts that have any.
+//! only for the last [`ACCOUNTS_WITH_UNKNOWN_SIZE_MAX`] accounts that have any.
 
 use hashlink::{LinkedHashMap, LinkedHashSet};
 use vesta_engine::Account;
 use vesta_xmpp::BareJid;
 
-use crate::metrics::cache::CACHE;
+use crate::metrics::cache::CACHE_METRICS;
 
 /// How many accounts of a shard keep values of unknown size.
-const ACCOUNTS_WITH_UNSIZED_VALUES_MAX: usize = 64;
+const ACCOUNTS_WITH_UNKNOWN_SIZE_MAX: usize = 64;
 /// The memory that the table needs for each account.
 const ENTRY_OVERHEAD_BYTES: usize = 96;
 
 /// One shard's cache of offline accounts.
 #[derive(Debug, Default)]
-pub(super) struct OfflineCache {
+pub(super) struct OfflineAccountCache {
     /// The accounts with their sizes, least recently used first.
     accounts: LinkedHashMap<BareJid, (Box<Account>, usize)>,
     /// The accounts that may have values of unknown size, least recently used first.
-    with_unsized_values: LinkedHashSet<BareJid>,
-    bytes: usize,
+    accounts_with_unknown_size: LinkedHashSet<BareJid>,
+    total_bytes: usize,
     bytes_max: usize,
 }
 
-impl OfflineCache {
+impl OfflineAccountCache {
     /// Removes an account for its next event.
     pub(super) fn take(&mut self, jid: &str) -> Option<Box<Account>> {
         let (account, bytes) = self.accounts.remove(jid)?;
-        self.bytes -= bytes;
+        self.total_bytes -= bytes;
         Some(account)
     }
 
@@ -39,22 +39,22 @@ impl OfflineCache {
         let Some(bytes) = account.offline_cache_bytes().map(|bytes| bytes + ENTRY_OVERHEAD_BYTES) else { return };
         // An account that cannot fit must not evict all others.
         if bytes > self.bytes_max {
-            CACHE.evictions.inc();
+            CACHE_METRICS.evictions.inc();
             return;
         }
-        match account.is_worth_keeping() && account.has_unsized_values() {
-            true => self.keep_unsized_values(account.jid.clone()),
+        match account.should_stay_cached() && account.has_unsized_values() {
+            true => self.keep_values_of_unknown_size(account.jid.clone()),
             false => account.drop_unsized_values(),
         }
-        self.bytes += bytes;
+        self.total_bytes += bytes;
         self.accounts.insert(account.jid.clone(), (account, bytes));
         self.evict_excess();
     }
 
-    fn keep_unsized_values(&mut self, jid: BareJid) {
-        self.with_unsized_values.insert(jid);
-        if self.with_unsized_values.len() > ACCOUNTS_WITH_UNSIZED_VALUES_MAX
-            && let Some(oldest) = self.with_unsized_values.pop_front()
+    fn keep_values_of_unknown_size(&mut self, jid: BareJid) {
+        self.accounts_with_unknown_size.insert(jid);
+        if self.accounts_with_unknown_size.len() > ACCOUNTS_WITH_UNKNOWN_SIZE_MAX
+            && let Some(oldest) = self.accounts_with_unknown_size.pop_front()
             && let Some((account, _)) = self.accounts.get_mut(&oldest)
         {
             account.drop_unsized_values();
@@ -65,7 +65,7 @@ impl OfflineCache {
     pub(super) fn resize(&mut self, bytes_max: usize) -> usize {
         self.bytes_max = bytes_max;
         self.evict_excess();
-        self.bytes
+        self.total_bytes
     }
 
     /// Empties the cache, and returns its contents.
@@ -74,11 +74,11 @@ impl OfflineCache {
     }
 
     fn evict_excess(&mut self) {
-        while self.bytes > self.bytes_max
+        while self.total_bytes > self.bytes_max
             && let Some((_, (_, bytes))) = self.accounts.pop_front()
         {
-            self.bytes -= bytes;
-            CACHE.evictions.inc();
+            self.total_bytes -= bytes;
+            CACHE_METRICS.evictions.inc();
         }
     }
 }
@@ -93,13 +93,13 @@ mod tests {
         Box::new(account)
     }
 
-    fn names(cache: &OfflineCache) -> Vec<&str> {
+    fn names(cache: &OfflineAccountCache) -> Vec<&str> {
         cache.accounts.keys().filter_map(|jid| jid.local()).collect()
     }
 
     #[test]
     fn least_recently_used_account_is_evicted_at_the_byte_limit() {
-        let mut cache = OfflineCache { bytes_max: 25_000, ..OfflineCache::default() };
+        let mut cache = OfflineAccountCache { bytes_max: 25_000, ..OfflineAccountCache::default() };
         cache.insert(account("a", 10_000));
         cache.insert(account("b", 10_000));
         let used = cache.take("a@example.com").expect("it is cached");
@@ -114,15 +114,15 @@ mod tests {
 
     #[test]
     fn account_without_data_is_not_cached() {
-        let mut cache = OfflineCache { bytes_max: usize::MAX, ..OfflineCache::default() };
+        let mut cache = OfflineAccountCache { bytes_max: usize::MAX, ..OfflineAccountCache::default() };
         cache.insert(account("nobody", 0));
-        assert_eq!(cache.bytes, 0);
+        assert_eq!(cache.total_bytes, 0);
     }
 
     #[test]
     fn only_recent_accounts_keep_values_of_unknown_size() {
-        let mut cache = OfflineCache { bytes_max: usize::MAX, ..OfflineCache::default() };
-        for number in 0..=ACCOUNTS_WITH_UNSIZED_VALUES_MAX {
+        let mut cache = OfflineAccountCache { bytes_max: usize::MAX, ..OfflineAccountCache::default() };
+        for number in 0..=ACCOUNTS_WITH_UNKNOWN_SIZE_MAX {
             let mut account = account(&format!("u{number}"), 1);
             account.cache(String::new());
             account.keep_cached();

@@ -13,12 +13,12 @@ use vesta_wire::peers::{PeerCall, PeerReply};
 use vesta_xmpp::{BareJid, Jid};
 
 use super::frames::with_dedup_key;
-use super::{ShardLeader, Work};
-use crate::federation::{Batch, Caller, Leadership, Peers};
+use super::{AccountEvent, ShardLeader};
+use crate::federation::{Batch, PeerQueueLeader, PeerQueues, PendingManagerCall};
 use crate::routing::{AckGuard, RoutedStanza};
 
-impl Leadership for ShardLeader {
-    fn peers(&self) -> &Peers {
+impl PeerQueueLeader for ShardLeader {
+    fn peer_queues(&self) -> &PeerQueues {
         &self.peers
     }
 
@@ -27,7 +27,7 @@ impl Leadership for ShardLeader {
     }
 
     fn quorum_held_since(&self) -> Instant {
-        *self.lifecycle.quorum_since.lock()
+        *self.lifecycle.has_quorum_since.lock()
     }
 
     fn dedup_key_of(&self, ingress: IngressId) -> DedupHash {
@@ -39,30 +39,30 @@ impl Leadership for ShardLeader {
     }
 
     fn retry_later(self: Arc<Self>, queue: &BareJid, arrived: RoutedStanza) {
-        self.retry(queue, Work::Inbound(arrived));
+        self.retry(queue, AccountEvent::Inbound(arrived));
     }
 
     fn forward_to_next_leader(&self, arrived: RoutedStanza) {
-        self.forward_to_next_leader(Work::Inbound(arrived));
+        self.forward_to_next_leader(AccountEvent::Inbound(arrived));
     }
 }
 
 impl ShardLeader {
-    pub fn federation(self: &Arc<Self>) -> Arc<dyn Leadership> {
+    pub fn as_federation_leadership(self: &Arc<Self>) -> Arc<dyn PeerQueueLeader> {
         self.clone()
     }
 
-    pub fn handle_peer_call(self: &Arc<Self>, queue: &BareJid, caller: Caller, call: PeerCall) {
-        if let Some((caller, stanzas)) = self.federation().serve(queue, caller, call) {
+    pub fn handle_peer_call(self: &Arc<Self>, queue: &BareJid, caller: PendingManagerCall, call: PeerCall) {
+        if let Some((caller, stanzas)) = self.as_federation_leadership().serve_manager_call(queue, caller, call) {
             self.receive_from_peer(caller, stanzas);
         }
     }
 
     /// Routes a batch of stanzas from another server or a component, and replies when all of them are processed.
-    fn receive_from_peer(self: &Arc<Self>, caller: Caller, stanzas: Batch) {
+    fn receive_from_peer(self: &Arc<Self>, caller: PendingManagerCall, stanzas: Batch) {
         let (done, completion) = oneshot::channel();
         let (guard, engine) = (AckGuard::for_peer(self, done), self.router.engine().clone());
-        self.router.metrics.peers.count("received", stanzas.len());
+        self.router.metrics.peers.count_stanzas("received", stanzas.len());
         for (ingress, stanza) in stanzas {
             // The domain may have been denied since its stream began.
             let is_peer = |from: &Jid| {
@@ -70,21 +70,21 @@ impl ShardLeader {
             };
             let Some(sender) = stanza.from.clone().filter(is_peer) else { continue };
             let guard = guard.clone();
-            self.inspect(&sender, stanza, move |leader, _, decision| match decision {
+            self.inspect_stanza(&sender, stanza, move |leader, _, decision| match decision {
                 Decision::Pass(stanza) => {
                     let stanza = with_dedup_key(&leader.router, stanza, ingress);
                     leader.router.route(RoutedStanza { stanza, ingress: Some(ingress), guard });
                 }
                 Decision::Stop(answer) => {
                     answer.into_iter().for_each(|answer| leader.router.send_generated(answer));
-                    guard.done();
+                    guard.mark_done();
                 }
             });
         }
-        guard.done();
+        guard.mark_done();
         let leader = self.clone();
         self.spawn(async move {
-            match leader.state.ended.run_until_cancelled(completion).await {
+            match leader.state.leadership_ended.run_until_cancelled(completion).await {
                 Some(Ok(())) => caller.reply(PeerReply::default()),
                 _ => caller.redirect(&leader.peers),
             }

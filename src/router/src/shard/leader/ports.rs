@@ -15,32 +15,32 @@ use vesta_engine::service::RecordChange;
 use vesta_engine::store::{Change, Fence, Store, StoreError};
 use vesta_engine::{DeliveryClass, DomainKind, Session, SessionChange, SessionKey, Timestamp, WriteContinuation};
 use vesta_wire::Epoch;
-use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, Outcome as AdminOutcome};
+use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, CommandOutcome as AdminOutcome};
 use vesta_wire::forward::IngressId;
 use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Flags, Jid, StreamError};
 
-use super::events::RETRY_AFTER;
-use super::{ShardLeader, Work};
+use super::events::RETRY_DELAY;
+use super::{AccountEvent, ShardLeader};
 use crate::clock;
 use crate::routing::{AckGuard, MessageId, RoutedStanza};
-use crate::shard::state::{Command, LEGACY_FLAG_SLOT, Outcome, Record, split_into_chunks};
+use crate::shard::state::{Command, LEGACY_FLAG_SLOT, Outcome, ReplicatedSession, split_into_chunks};
 
 impl ShardLeader {
     /// The deduplication key of an ingress id. It omits the epoch, because a resumed session continues its numbers.
-    pub(super) fn ingress_dedup_key(&self, IngressId { session, sequence, part, .. }: IngressId) -> DedupHash {
+    pub(super) fn ingress_dedup_key(&self, IngressId { session, sequence, stanza_index, .. }: IngressId) -> DedupHash {
         // Session numbers restart with each cluster bootstrap. A peer's ids do not.
         let bootstrap_generation =
             if session.shard == vesta_wire::peers::PEER_SHARD { 0 } else { self.state.bootstrap_generation };
-        DedupHash::ingress(bootstrap_generation, session.shard.0, session.number, sequence.0, part)
+        DedupHash::ingress(bootstrap_generation, session.shard.0, session.number, sequence.0, stanza_index)
     }
 }
 
 /// How often a deferred flush checks for capacity.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const CAPACITY_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a flush waits for a manager's receipt before the account's other events continue.
 const RECEIPT_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// The feature level at which every router can read opaque archive ids (`vesta_wire::attach::VERSION`).
+/// The feature level at which every router can read opaque archive ids (`vesta_wire::attach::FORMAT_VERSION`).
 const OPAQUE_IDS_FEATURE_LEVEL: u32 = 6;
 /// The feature level at which every router can read session slots. Below it they stay unset.
 const SESSION_SLOTS_FEATURE_LEVEL: u32 = 6;
@@ -51,7 +51,7 @@ pub struct ShardPorts<'a> {
     leader: &'a Arc<ShardLeader>,
     guard: AckGuard,
     /// Set if the event is a client's frame. The stanzas that it routes are numbered as its parts.
-    frame: Option<IngressId>,
+    client_frame_id: Option<IngressId>,
     routed_stanza_count: AtomicU32,
     /// The id of the frame with which the event's stanza entered the cluster.
     ingress: Option<IngressId>,
@@ -82,11 +82,20 @@ impl<'a> ShardPorts<'a> {
     fn from_parts(
         leader: &'a Arc<ShardLeader>,
         guard: AckGuard,
-        frame: Option<IngressId>,
+        client_frame_id: Option<IngressId>,
         ingress: Option<IngressId>,
     ) -> Self {
         let (routed_stanza_count, is_stored, has_lost_leadership, has_newer_leader) = Default::default();
-        Self { leader, guard, frame, ingress, routed_stanza_count, is_stored, has_lost_leadership, has_newer_leader }
+        Self {
+            leader,
+            guard,
+            client_frame_id,
+            ingress,
+            routed_stanza_count,
+            is_stored,
+            has_lost_leadership,
+            has_newer_leader,
+        }
     }
 
     pub fn is_stored(&self) -> bool {
@@ -94,20 +103,20 @@ impl<'a> ShardPorts<'a> {
     }
 
     /// Makes a duplicate's guard wait until the managers have the first copy.
-    fn await_message(&self, account: &BareJid, message: MessageId) {
+    fn join_guard_to_message(&self, account: &BareJid, message: MessageId) {
         for session in self.sessions(account) {
-            self.leader.delivery.await_message(session.key.number, message, &self.guard);
+            self.leader.delivery.join_guard_to_message(session.key.number, message, &self.guard);
         }
     }
 
     /// How many stanzas the event has routed.
-    pub fn routed_count(&self) -> usize {
+    pub fn routed_stanza_count(&self) -> usize {
         self.routed_stanza_count.load(Ordering::Relaxed) as usize
     }
 
     /// Ends the event. Returns `false` if the leadership had ended, so that the next leader must process the event.
     pub fn finish(self) -> bool {
-        self.guard.done();
+        self.guard.mark_done();
         !self.has_lost_leadership.into_inner()
     }
 
@@ -117,8 +126,8 @@ impl<'a> ShardPorts<'a> {
             if let Ok(outcome) = self.leader.state.propose(command.clone()).await {
                 return Ok(outcome);
             }
-            let pause = tokio::time::sleep(RETRY_AFTER);
-            if self.leader.state.ended.run_until_cancelled(pause).await.is_none() {
+            let pause = tokio::time::sleep(RETRY_DELAY);
+            if self.leader.state.leadership_ended.run_until_cancelled(pause).await.is_none() {
                 self.has_lost_leadership.store(true, Ordering::Relaxed);
                 return Err(OutcomeUnknown);
             }
@@ -132,15 +141,15 @@ impl<'a> ShardPorts<'a> {
 
     /// The ingress id of the next stanza that the frame causes. A retransmitted frame gets the same ids under another leader.
     fn next_ingress_id(&self) -> Option<IngressId> {
-        let part = self.routed_stanza_count.fetch_add(1, Ordering::Relaxed);
-        self.frame.map(|ingress| IngressId { part, ..ingress })
+        let stanza_index = self.routed_stanza_count.fetch_add(1, Ordering::Relaxed);
+        self.client_frame_id.map(|ingress| IngressId { stanza_index, ..ingress })
     }
 }
 
 #[async_trait]
 impl ClockPorts for ShardPorts<'_> {
     fn now(&self) -> Timestamp {
-        self.leader.failover.window.now()
+        self.leader.failover.dedup_window.now()
     }
 
     fn count(&self, module: &'static str, event: &'static str, times: u64) {
@@ -152,7 +161,7 @@ impl ClockPorts for ShardPorts<'_> {
     }
 
     fn set_timer(&self, account: &BareJid, delay: Duration, id: u64) {
-        self.leader.submit_after(delay, account, Work::Timer(id));
+        self.leader.submit_after(delay, account, AccountEvent::Timer(id));
     }
 
     async fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) {
@@ -166,7 +175,7 @@ impl ClockPorts for ShardPorts<'_> {
 #[async_trait]
 impl SessionPorts for ShardPorts<'_> {
     fn sessions(&self, account: &BareJid) -> Sessions {
-        self.leader.state.read(|state| state.records(account).map(|record| record.session.clone()).collect())
+        self.leader.state.read(|state| state.records_of_account(account).map(|record| record.session.clone()).collect())
     }
 
     fn session_count(&self, account: &BareJid) -> usize {
@@ -210,15 +219,18 @@ impl SessionPorts for ShardPorts<'_> {
     }
 
     fn activity(&self, session: SessionKey) -> Activity {
-        self.leader.failover.activity(session)
+        self.leader.failover.session_activity(session)
     }
 
     fn unacked(&self, session: SessionKey) -> Vec<Arc<Envelope>> {
-        self.leader.delivery.unacked(session)
+        self.leader.delivery.unacked_stanzas(session)
     }
 
     async fn close(&self, account: &BareJid, key: SessionKey, error: StreamError) {
-        self.leader.submit_or_refuse(account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
+        self.leader.submit_or_refuse(
+            account,
+            AccountEvent::Close { session_number: key.number, epoch: Epoch(key.epoch), error },
+        );
     }
 
     fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)> {
@@ -285,7 +297,13 @@ impl RoutingPorts for ShardPorts<'_> {
     async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
         let command =
             AccountCommand { account: entity.clone(), action: AccountAction::SendIq { is_set: true, payload } };
-        match self.leader.state.ended.run_until_cancelled(self.leader.router.administer(command)).await {
+        match self
+            .leader
+            .state
+            .leadership_ended
+            .run_until_cancelled(self.leader.router.run_account_command(command))
+            .await
+        {
             Some(Ok(AdminOutcome::Answered(answer))) => Ok(Some(answer)),
             Some(Ok(_) | Err(AdministrationError::NotFound(_))) => Ok(None),
             Some(Err(error)) => {
@@ -304,33 +322,32 @@ impl RoutingPorts for ShardPorts<'_> {
         if entry != StoredId(0) && self.guard.is_awaited() {
             // Counts as stored, so that a further duplicate waits too.
             self.is_stored.store(true, Ordering::Relaxed);
-            self.await_message(account, MessageId::Stored(entry.0));
+            self.join_guard_to_message(account, MessageId::Stored(entry.0));
         }
     }
 
     fn await_unlogged(&self, account: &BareJid, dedup_key: DedupKey) {
-        self.await_message(account, MessageId::Unstored(dedup_key));
+        self.join_guard_to_message(account, MessageId::Unstored(dedup_key));
     }
 
     fn remembers_since(&self) -> Timestamp {
-        let since = self.leader.state.read(|state| state.window_start().since());
+        let since = self.leader.state.read(|state| state.dedup_window_start().earliest_timestamp());
         since.unwrap_or_else(|| window_start(self.now()))
     }
 
     fn recent(&self) -> &DedupTable {
-        &self.leader.failover.window.dedup_table
+        &self.leader.failover.dedup_window.dedup_table
     }
 }
 
 #[async_trait]
 impl OfflinePorts for ShardPorts<'_> {
     fn share(&self, account: &BareJid) -> Vec<Arc<Envelope>> {
-        let is_detached = |record: &&Record| record.detached().is_some();
-        let detached: Vec<_> = self
-            .leader
-            .state
-            .read(|state| state.records(account).filter(is_detached).map(|record| record.session.key).collect());
-        self.leader.delivery.share_messages(&detached)
+        let is_detached = |record: &&ReplicatedSession| record.resumption_if_detached().is_some();
+        let detached: Vec<_> = self.leader.state.read(|state| {
+            state.records_of_account(account).filter(is_detached).map(|record| record.session.key).collect()
+        });
+        self.leader.delivery.copy_messages_for_other_session(&detached)
     }
 
     fn has_capacity(&self, sessions: &[SessionKey]) -> bool {
@@ -341,7 +358,7 @@ impl OfflinePorts for ShardPorts<'_> {
     async fn have_taken(&self, sessions: &[SessionKey], recipients: &[Vec<SessionKey>]) -> bool {
         let received =
             tokio::time::timeout(RECEIPT_TIMEOUT, self.leader.delivery.confirm_all_received(sessions, recipients));
-        let received = self.leader.state.ended.run_until_cancelled(received).await;
+        let received = self.leader.state.leadership_ended.run_until_cancelled(received).await;
         // Managers that know a newer leader have refused the stanzas.
         matches!(received, Some(Ok(true))) && self.leader.state.group.is_leader_now()
     }
@@ -350,7 +367,13 @@ impl OfflinePorts for ShardPorts<'_> {
         let (leader, account, sessions_before) =
             (self.leader.clone(), account.clone(), self.receiving_sessions(account));
         self.leader.spawn(async move {
-            while leader.state.ended.run_until_cancelled(tokio::time::sleep(POLL_INTERVAL)).await.is_some() {
+            while leader
+                .state
+                .leadership_ended
+                .run_until_cancelled(tokio::time::sleep(CAPACITY_POLL_INTERVAL))
+                .await
+                .is_some()
+            {
                 if leader.defer_flush_while_detached(&account) {
                     return;
                 }
@@ -365,7 +388,7 @@ impl OfflinePorts for ShardPorts<'_> {
                     break;
                 }
             }
-            leader.submit_or_refuse(&account, Work::FlushOffline);
+            leader.submit_or_refuse(&account, AccountEvent::FlushOffline);
         });
     }
 }

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use vesta_engine::dedup::KeyHash;
 use vesta_engine::engine::Undelivered;
 use vesta_engine::extension::EventKind;
-use vesta_engine::login::Generation;
+use vesta_engine::login::CredentialGeneration;
 use vesta_engine::ports::{OutcomeUnknown, RoutingPorts, SessionPorts};
 use vesta_engine::{Account, DomainKind, Session, SessionChange, SessionKey, Slot};
-use vesta_telemetry::{Span, Value};
-use vesta_wire::attach::{Announced, BoundSession, EndReason, RequestId, StreamDetails, ToManager};
+use vesta_telemetry::{AttributeValue, Span};
+use vesta_wire::attach::{AnnounceOutcome, BoundSession, EndReason, RequestId, StreamDetails, ToManager};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
 use vesta_xmpp::sasl::login::Verdict;
@@ -17,58 +17,60 @@ use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Envelope, Flags, StanzaError, StanzaType, StreamError};
 
-use super::{ShardLeader, ShardPorts, Work, writes};
+use super::{AccountEvent, ShardLeader, ShardPorts, writes};
 use crate::clock;
 use crate::routing::managers::ManagerHandle;
 use crate::routing::{AckGuard, RoutedStanza, with_duplicate_flag};
-use crate::shard::delivery::Unconfirmed;
-use crate::shard::failover::{Event, ExpiryAction, make_resumable_command};
+use crate::shard::delivery::UnconfirmedStanza;
+use crate::shard::failover::{ExpiryAction, FailoverEvent, make_resumable_command};
 use crate::shard::state::{Command, Outcome};
 
-pub async fn process(leader: &Arc<ShardLeader>, account: &mut Account, work: Work) {
+pub async fn process_event(leader: &Arc<ShardLeader>, account: &mut Account, work: AccountEvent) {
     match work {
-        Work::Outbound { ingress, stanza, guard } => process_outbound(leader, account, ingress, stanza, guard).await,
-        Work::Inbound(routed) => process_inbound(leader, account, routed).await,
-        Work::WriteCompleted(write) => writes::process_completed_write(leader, account, *write).await,
+        AccountEvent::Outbound { ingress, stanza, guard } => {
+            process_outbound(leader, account, ingress, stanza, guard).await
+        }
+        AccountEvent::Inbound(routed) => process_inbound(leader, account, routed).await,
+        AccountEvent::WriteCompleted(write) => writes::process_completed_write(leader, account, *write).await,
         // Box the rare events: otherwise this future would be as large as the largest handler's, and it is moved for every message.
         other => Box::pin(process_control_event(leader, account, other)).await,
     }
 }
 
 /// Handles all events except stanzas and completed writes.
-async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account, work: Work) {
+async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account, work: AccountEvent) {
     let engine = leader.router.engine();
     match work {
-        Work::Outbound { .. } | Work::Inbound(_) | Work::WriteCompleted(_) => {}
-        Work::Rejected { session, answer, guard } => {
+        AccountEvent::Outbound { .. } | AccountEvent::Inbound(_) | AccountEvent::WriteCompleted(_) => {}
+        AccountEvent::Rejected { session, answer, guard } => {
             let is_answered = |answer: &Arc<Envelope>| leader.deliver(&[session], answer, &guard);
             // Otherwise the leadership has ended, and the frame is retransmitted.
             if answer.as_ref().is_none_or(is_answered) {
-                guard.done();
+                guard.mark_done();
             }
         }
         // The manager has repeated the request over a newer link, and may already have the answer.
-        Work::Bind { manager, .. } if !leader.router.managers.is_newest_link(&manager) => {}
-        Work::AdmitLogin { manager, request, verified } => {
+        AccountEvent::Bind { manager, .. } if !leader.router.managers.is_newest_link(&manager) => {}
+        AccountEvent::AdmitLogin { manager, request, verified_login } => {
             let ports = ShardPorts::new(leader);
-            let login_result = engine.admit(account, *verified, &ports).await;
+            let login_result = engine.admit(account, *verified_login, &ports).await;
             let generation =
-                engine.admitted_generation(account).filter(|_| matches!(login_result, Verdict::Granted(_)));
+                engine.login_credential_generation(account).filter(|_| matches!(login_result, Verdict::Granted(_)));
             match ports.finish() {
                 true => leader.router.send_login_verdict(&manager, request, login_result, generation),
-                false => leader.router.redirect(leader.shard, &manager, request),
+                false => leader.router.redirect_to_leader(leader.shard, &manager, request),
             }
         }
-        Work::Bind { manager, request, resource, stream, details, trace } => {
+        AccountEvent::Bind { manager, request, resource, stream, details, trace } => {
             let span = Span::child_of(trace);
-            let bound = bind(leader, account, &manager, resource, stream, *details).await;
+            let bound = process_bind(leader, account, &manager, resource, stream, *details).await;
             if let Ok(Some(session)) = &bound {
                 engine.settings().emit(EventKind::Login, || {
                     vec![("account", account.jid.to_string()), ("session", session.jid.to_string())]
                 });
                 leader.router.inspection.usage.count_login(leader.shard, &account.jid);
             }
-            let shard = ("vesta.shard", Value::Number(leader.shard.0.into()));
+            let shard = ("vesta.shard", AttributeValue::Number(leader.shard.0.into()));
             span.end("bind", bound.as_ref().err().map(|error| error.condition.name()), &[shard]);
             manager.send(match bound.transpose() {
                 Some(result) => ToManager::Bound { request, result },
@@ -76,47 +78,47 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
                 None => ToManager::NotLeader { request, leader: leader.router.leader(leader.shard) },
             });
         }
-        Work::MakeResumable { session, sequence, resumable, guard } => {
+        AccountEvent::MakeResumable { session, sequence, resumable, guard } => {
             match leader.state.propose(make_resumable_command(session, sequence, &resumable)).await {
-                Ok(_) => guard.done(),
+                Ok(_) => guard.mark_done(),
                 Err(_) => {
-                    leader.retry(&account.jid, Work::MakeResumable { session, sequence, resumable, guard });
+                    leader.retry(&account.jid, AccountEvent::MakeResumable { session, sequence, resumable, guard });
                 }
             }
         }
-        Work::Timer(id) => engine.timer(account, id, &ShardPorts::new(leader)).await,
-        Work::Failover(event) => process_failover(leader, account, event).await,
-        Work::FlushOffline => {
+        AccountEvent::Timer(id) => engine.handle_timer(account, id, &ShardPorts::new(leader)).await,
+        AccountEvent::Failover(event) => process_failover(leader, account, event).await,
+        AccountEvent::FlushOffline => {
             if let Err(error) = engine.flush_offline(account, &ShardPorts::new(leader)).await {
-                leader.offline_flush_failed(&account.jid, &error);
+                leader.on_offline_flush_failed(&account.jid, &error);
             }
         }
-        Work::LostSessionAnnounced { session, manager } => {
+        AccountEvent::LostSessionAnnounced { session, manager } => {
             // Until it is answered, the manager announces the session to every new leader.
-            if notify_contacts_of_end(leader, account, &session).await {
+            if notify_contacts_of_session_end(leader, account, &session).await {
                 let SessionKey { number, epoch } = session.key;
                 let session = SessionId { shard: leader.shard, number };
-                manager.send(ToManager::Announced { session, epoch: Epoch(epoch), outcome: Announced::Unknown });
+                manager.send(ToManager::Announced { session, epoch: Epoch(epoch), outcome: AnnounceOutcome::Unknown });
             }
         }
-        Work::StreamEnded { session, epoch, reason, reported_by } => {
+        AccountEvent::StreamEnded { session_number: session, epoch, reason, reported_by } => {
             let key = SessionKey { number: session, epoch: epoch.0 };
             // The sweep may have checked the session while it was being bound or resumed.
             match reported_by.is_some().then_some(ExpiryAction::End).or_else(|| leader.failover.expiry_action(key)) {
                 Some(ExpiryAction::Hibernate)
                     if leader.failover.begin_hibernation(key) || leader.delivery.is_hibernating(key) => {}
                 Some(ExpiryAction::End | ExpiryAction::Hibernate) => {
-                    stream_ended(leader, &account.jid, key, reason, reported_by).await
+                    process_stream_ended(leader, &account.jid, key, reason, reported_by).await
                 }
                 Some(ExpiryAction::Detach) => leader.failover.detach(&account.jid, key).await,
                 None => {}
             }
         }
-        Work::Close { session, epoch, error } => {
-            close(leader, &account.jid, SessionKey { number: session, epoch: epoch.0 }, error).await;
+        AccountEvent::Close { session_number: session, epoch, error } => {
+            process_close(leader, &account.jid, SessionKey { number: session, epoch: epoch.0 }, error).await;
         }
-        Work::SessionDeparted { session, mut undelivered } => {
-            let is_notified = notify_contacts_of_end(leader, account, &session).await;
+        AccountEvent::SessionDeparted { session, mut undelivered } => {
+            let is_notified = notify_contacts_of_session_end(leader, account, &session).await;
             // Stanzas may have raced with the departure.
             undelivered.extend(leader.take_mailbox_contents(&account.jid, session.key).undelivered);
             reroute_undelivered(leader, account, &session, undelivered).await;
@@ -124,41 +126,44 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
                 leader.mark_contacts_notified(session.key);
             }
         }
-        Work::Administer { command, reply } => {
+        AccountEvent::Administer { command, reply } => {
             let outcome = engine.administer(account, command, &ShardPorts::new(leader)).await;
             // The administrator may have disconnected.
             let _ = reply.send(outcome);
         }
-        Work::Register { manager, request, stanza } => {
-            register(leader, account, &manager, request, &stanza).await;
+        AccountEvent::Register { manager, request, stanza } => {
+            process_registration(leader, account, &manager, request, &stanza).await;
         }
     }
 }
 
-async fn process_failover(leader: &Arc<ShardLeader>, account: &mut Account, event: Event) {
+async fn process_failover(leader: &Arc<ShardLeader>, account: &mut Account, event: FailoverEvent) {
     let (engine, failover) = (leader.router.engine(), &leader.failover);
     match event {
-        Event::Resume { key, resume } => failover.resume(&account.jid, key, resume).await,
-        Event::Detach(key) => failover.detach(&account.jid, key).await,
-        Event::Attach(key) => failover.attach(&account.jid, key).await,
-        Event::Hibernate(key) => failover.hibernate(&account.jid, key).await,
-        Event::RefreshPresence(key) => {
+        FailoverEvent::Resume { key, resume } => failover.resume(&account.jid, key, resume).await,
+        FailoverEvent::Detach(key) => failover.detach(&account.jid, key).await,
+        FailoverEvent::Attach(key) => failover.attach(&account.jid, key).await,
+        FailoverEvent::Hibernate(key) => failover.hibernate(&account.jid, key).await,
+        FailoverEvent::RefreshPresence(key) => {
             if let Some(session) = leader.state.session(key) {
-                engine.refresh(account, &session, &ShardPorts::new(leader)).await;
+                engine.resend_presence(account, &session, &ShardPorts::new(leader)).await;
             }
         }
-        Event::Activity(key, activity) => {
+        FailoverEvent::Activity(key, activity) => {
             if let Some(session) = leader.state.session(key) {
-                engine.activity(account, session, activity, &ShardPorts::new(leader)).await;
+                engine.handle_activity_change(account, session, activity, &ShardPorts::new(leader)).await;
             }
         }
-        Event::Redeliver(number) => {
-            let Some(key) = leader.state.read(|state| state.by_number(number).map(|it| it.session.key)) else { return };
-            if let Err(error) =
-                engine.send_again(account, key, &failover.pending_entries(key), &ShardPorts::new(leader)).await
+        FailoverEvent::Redeliver(number) => {
+            let Some(key) = leader.state.read(|state| state.record_by_number(number).map(|it| it.session.key)) else {
+                return;
+            };
+            if let Err(error) = engine
+                .resend_stored_messages(account, key, &failover.pending_redelivery_ids(key), &ShardPorts::new(leader))
+                .await
             {
                 tracing::warn!(account = %account.jid, %error, "cannot load messages for redelivery; retrying");
-                leader.retry(&account.jid, Work::Failover(Event::Redeliver(number)));
+                leader.retry(&account.jid, AccountEvent::Failover(FailoverEvent::Redeliver(number)));
             }
         }
     }
@@ -173,27 +178,27 @@ async fn process_outbound(
 ) {
     let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
     // The session has ended meanwhile.
-    let Some(session) = leader.state.session(key) else { return guard.done() };
+    let Some(session) = leader.state.session(key) else { return guard.mark_done() };
     leader.router.inspection.record_client_stanza(leader.shard, &session.jid, &stanza);
     let ports = ShardPorts::for_frame(leader, &guard, ingress);
     let (kind, is_broadcast) = (stanza.kind, stanza.to.is_none() && matches!(stanza.kind, StanzaType::Presence(_)));
-    leader.router.engine().outbound(account, &session, stanza, &ports).await;
+    leader.router.engine().handle_outbound(account, &session, stanza, &ports).await;
     if is_broadcast {
-        leader.router.metrics.observe_fan_out(kind, ports.routed_count());
+        leader.router.metrics.observe_fan_out(kind, ports.routed_stanza_count());
     }
     if ports.finish() {
-        guard.done();
+        guard.mark_done();
     }
 }
 
 async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, routed: RoutedStanza) {
     if !leader.router.engine().routes().is_local(account.jid.domain()) {
-        return leader.federation().send(&account.jid, routed);
+        return leader.as_federation_leadership().send(&account.jid, routed);
     }
     let RoutedStanza { stanza, ingress, guard } = routed;
     if stanza.flags.has(Flags::REORDERED) {
         leader.failover.bounce_reordered(&account.jid, &stanza);
-        return guard.done();
+        return guard.mark_done();
     }
     let dedup_id = ingress.map(|ingress| (dedup_key_of(leader, &account.jid, &stanza, ingress), ingress.sequence.0));
     let ports = ShardPorts::for_stanza(leader, &guard, ingress);
@@ -207,25 +212,25 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
             None => ports
                 .sessions(&account.jid)
                 .iter()
-                .for_each(|it| leader.delivery.await_last_stanza(it.key.number, &guard)),
+                .for_each(|it| leader.delivery.join_guard_to_last_stanza(it.key.number, &guard)),
         }
         ports.finish();
-        return guard.done();
+        return guard.mark_done();
     }
     if let Err(error) = leader.check_sender_outbox_limit(&account.jid, &stanza) {
         ports.finish();
-        return leader.router.fail(RoutedStanza { stanza, ingress, guard }, &error);
+        return leader.router.fail_stanza(RoutedStanza { stanza, ingress, guard }, &error);
     }
-    leader.router.engine().inbound(account, stanza.clone(), &ports).await;
+    leader.router.engine().handle_inbound(account, stanza.clone(), &ports).await;
     let is_stored = ports.is_stored() && !is_presence_to_entity(leader, &account.jid, &stanza);
     if !ports.finish() {
-        return leader.forward_to_next_leader(Work::Inbound(RoutedStanza { stanza, ingress, guard }));
+        return leader.forward_to_next_leader(AccountEvent::Inbound(RoutedStanza { stanza, ingress, guard }));
     }
     // The engine deduplicates the stanzas that it has stored or queued.
     if let Some((dedup_key, sequence)) = dedup_id.filter(|_| !is_stored) {
-        leader.failover.window.dedup_table.record_latest(dedup_key, sequence);
+        leader.failover.dedup_window.dedup_table.record_latest_number(dedup_key, sequence);
     }
-    guard.done();
+    guard.mark_done();
 }
 
 /// Whether a stanza is a duplicate, or has been superseded.
@@ -236,7 +241,7 @@ fn is_duplicate_or_superseded(
     dedup_key: KeyHash,
     sequence: u64,
 ) -> bool {
-    let Some(newest) = leader.failover.window.dedup_table.newest(dedup_key) else { return false };
+    let Some(newest) = leader.failover.dedup_window.dedup_table.latest_number(dedup_key) else { return false };
     // A room answers a retransmitted join again, because no ack guard protects its first answer any more.
     newest > sequence || (newest == sequence && !is_presence_to_entity(leader, account, stanza))
 }
@@ -250,20 +255,20 @@ fn is_presence_to_entity(leader: &ShardLeader, account: &BareJid, stanza: &Envel
 
 /// A stanza's deduplication key. It omits the epoch, because a resumed session continues its numbers.
 fn dedup_key_of(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, ingress: IngressId) -> KeyHash {
-    let IngressId { session, sequence, part, .. } = ingress;
+    let IngressId { session, sequence, stanza_index, .. } = ingress;
     match stanza.kind {
         // One key per sender, so that an older presence cannot replace a newer one.
         StanzaType::Presence(_) if stanza.is_ephemeral() => {
-            leader.failover.window.dedup_table.hash_key((&stanza.from, &stanza.to, session))
+            leader.failover.dedup_window.dedup_table.hash_key((&stanza.from, &stanza.to, session))
         }
         // The key includes the stanza's kind, because a retransmitted frame may produce different stanzas.
-        kind => leader.failover.window.dedup_table.hash_key((account, session, sequence, part, kind)),
+        kind => leader.failover.dedup_window.dedup_table.hash_key((account, session, sequence, stanza_index, kind)),
     }
 }
 
 /// Binds the requested resource or a random one (RFC 6120 §7.6, §7.7). The newest stream wins a conflict. Returns `None` if the proposal
 /// failed.
-async fn bind(
+async fn process_bind(
     leader: &Arc<ShardLeader>,
     account: &mut Account,
     manager: &Arc<ManagerHandle>,
@@ -272,29 +277,33 @@ async fn bind(
     details: StreamDetails,
 ) -> Result<Option<BoundSession>, StanzaError> {
     let refused = |condition: Condition, text: &str| StanzaError::new(condition).with_text(text);
-    let generation = details.generation.map(Generation);
-    leader.router.engine().check_bind(account, generation, &details.login, &ShardPorts::new(leader)).await?;
+    let generation = details.credential_generation.map(CredentialGeneration);
+    leader
+        .router
+        .engine()
+        .check_bind(account, generation, &details.login_description, &ShardPorts::new(leader))
+        .await?;
     let resource = resource.unwrap_or_else(clock::random_id);
     let jid = account.jid.with_resource(&resource);
     let jid = jid.map_err(|error| refused(Condition::BadRequest, &error.to_string()))?;
-    let (manager_name, at, min_session) =
+    let (manager_name, bound_at, session_number_floor) =
         (manager.name.clone(), clock::now(), leader.state.max_session_of_earlier_generations());
     let command = Command::Bind {
         jid: jid.clone(),
         manager: manager_name,
         stream,
-        at,
-        min_session,
-        login: leader.router.replicable_login(details.login),
+        bound_at,
+        session_number_floor,
+        login_data: leader.router.replicable_login(details.login_description),
     };
     match leader.state.propose(command).await {
-        Ok(Outcome::Bound { session: key, replaced }) => {
+        Ok(Outcome::Bound { session: key, replaced_session }) => {
             leader.delivery.on_bound(key, manager.clone());
-            if let Some(replaced) = replaced {
-                leader.handle_departure(replaced, None);
+            if let Some(replaced_session) = replaced_session {
+                leader.handle_departed_session(replaced_session, None);
             }
             leader.router.metrics.count_bound_session();
-            for flag in details.flags {
+            for flag in details.inline_feature_slots {
                 let change = SessionChange::Slot(Slot(flag), Some(Default::default()));
                 if ShardPorts::new(leader).change(&account.jid, key, change).await.is_err() {
                     return Ok(None);
@@ -311,7 +320,7 @@ async fn bind(
 }
 
 /// Ends the session of a stream that has ended.
-async fn stream_ended(
+async fn process_stream_ended(
     leader: &Arc<ShardLeader>,
     account: &BareJid,
     key: SessionKey,
@@ -328,7 +337,7 @@ async fn stream_ended(
         Ok(reply) => {
             let (owner, account) = (leader.clone(), account.clone());
             leader.spawn(async move {
-                let outcome = owner.state.outcome(reply.await);
+                let outcome = owner.state.decode_outcome(reply.await);
                 finish_stream(&owner, &account, key, reason, reported_by, outcome);
             });
         }
@@ -350,38 +359,43 @@ fn finish_stream(
             tracing::debug!(%account, session = key.number, ?reason, "session ended");
             // If no manager reported the end, the stream may still exist.
             let lost = StreamError::new(StreamCondition::Reset).with_text("The session was lost.");
-            leader.handle_departure(key, reported_by.is_none().then_some(lost));
+            leader.handle_departed_session(key, reported_by.is_none().then_some(lost));
         }
         Ok(_) => {}
         Err(_) => {
-            let retry = Work::StreamEnded { session: key.number, epoch: Epoch(key.epoch), reason, reported_by };
+            let retry =
+                AccountEvent::StreamEnded { session_number: key.number, epoch: Epoch(key.epoch), reason, reported_by };
             return leader.retry(account, retry);
         }
     }
     if let Some((manager, sequence)) = reported_by {
         let session = SessionId { shard: leader.shard, number: key.number };
-        manager.accept(session, Epoch(key.epoch), sequence);
+        manager.queue_accepted_ack(session, Epoch(key.epoch), sequence);
     }
 }
 
 /// Ends a session and its stream with an error.
-async fn close(leader: &Arc<ShardLeader>, account: &BareJid, key: SessionKey, error: StreamError) {
+async fn process_close(leader: &Arc<ShardLeader>, account: &BareJid, key: SessionKey, error: StreamError) {
     match leader.state.propose(Command::End { key }).await {
-        Ok(Outcome::Ended) => leader.handle_departure(key, Some(error)),
+        Ok(Outcome::Ended) => leader.handle_departed_session(key, Some(error)),
         Ok(_) => {}
         Err(_) => {
-            leader.retry(account, Work::Close { session: key.number, epoch: Epoch(key.epoch), error });
+            leader.retry(account, AccountEvent::Close { session_number: key.number, epoch: Epoch(key.epoch), error });
         }
     }
 }
 
 /// Sends a departed session's unavailable presence to its contacts. Returns `false` if the leadership has ended; the next leader then sends
 /// it.
-async fn notify_contacts_of_end(leader: &Arc<ShardLeader>, account: &mut Account, session: &Arc<Session>) -> bool {
+async fn notify_contacts_of_session_end(
+    leader: &Arc<ShardLeader>,
+    account: &mut Account,
+    session: &Arc<Session>,
+) -> bool {
     let ports = ShardPorts::new(leader);
     // After a leader change, a newer session with the same JID may have sent its presence already.
     let is_superseded = leader.state.read(|state| {
-        state.records(&account.jid).any(|it| it.session.jid == session.jid && it.session.available.is_some())
+        state.records_of_account(&account.jid).any(|it| it.session.jid == session.jid && it.session.available.is_some())
     });
     if !is_superseded {
         leader.router.engine().session_ended(account, session, &ports).await;
@@ -394,25 +408,25 @@ async fn reroute_undelivered(
     leader: &Arc<ShardLeader>,
     account: &mut Account,
     session: &Arc<Session>,
-    undelivered: Vec<Unconfirmed>,
+    undelivered: Vec<UnconfirmedStanza>,
 ) {
-    for Unconfirmed { stanza, guard, other_holders } in undelivered {
+    for UnconfirmedStanza { stanza, guard, other_recipient_count: other_holders } in undelivered {
         let ports = ShardPorts::for_stanza(leader, &guard, None);
         // Flag the stanza as a possible duplicate, because a partitioned earlier leader may forward it too.
         let returned = Undelivered { stanza: with_duplicate_flag(stanza.clone()), is_only: other_holders == 0 };
-        leader.router.engine().undelivered(account, returned, &ports).await;
+        leader.router.engine().handle_undelivered(account, returned, &ports).await;
         match ports.finish() {
-            true => guard.done(),
+            true => guard.mark_done(),
             false => {
-                let undelivered = vec![Unconfirmed { stanza, guard, other_holders }];
-                leader.forward_to_next_leader(Work::SessionDeparted { session: session.clone(), undelivered });
+                let undelivered = vec![UnconfirmedStanza { stanza, guard, other_recipient_count: other_holders }];
+                leader.forward_to_next_leader(AccountEvent::SessionDeparted { session: session.clone(), undelivered });
             }
         }
     }
 }
 
 /// Handles an in-band registration request before authentication (XEP-0077).
-async fn register(
+async fn process_registration(
     leader: &Arc<ShardLeader>,
     account: &mut Account,
     manager: &ManagerHandle,

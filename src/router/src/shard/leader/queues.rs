@@ -15,18 +15,18 @@ use std::task::{Context, Poll, Waker};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use vesta_engine::Account;
-use vesta_engine::host::belongs_to_sender;
+use vesta_engine::host::matches_quota_key;
 use vesta_telemetry::QueueLevel;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, Jid};
 
-use super::Work;
-use super::offline_cache::OfflineCache;
-use crate::metrics::cache::CACHE;
+use super::AccountEvent;
+use super::offline_cache::OfflineAccountCache;
+use crate::metrics::cache::CACHE_METRICS;
 
-/// The most events that [may be refused](Work::may_be_refused) which one sender can have in an account's queue (P7). All senders together
+/// The most events that [may be refused](AccountEvent::may_be_refused) which one sender can have in an account's queue (P7). All senders together
 /// can have twice as many.
-pub const QUEUED_MAX: usize = 4_096;
+pub const QUEUED_EVENTS_PER_SENDER_MAX: usize = 4_096;
 
 /// How deep inline runs may nest, when one account's event causes another's.
 const INLINE_RUN_DEPTH_MAX: u32 = 4;
@@ -36,21 +36,21 @@ thread_local! {
 }
 
 #[derive(Debug, Default)]
-pub struct Queues {
+pub struct AccountQueues {
     inner: Mutex<Inner>,
 }
 
 #[derive(Debug, Default)]
 struct Inner {
-    phase: Phase,
+    phase: LeadershipPhase,
     /// The accounts that are connected or have events.
-    slots: HashMap<BareJid, AccountQueue>,
-    offline: OfflineCache,
+    queues_by_account: HashMap<BareJid, AccountQueue>,
+    offline_cache: OfflineAccountCache,
 }
 
 /// Whether queued events run, wait or are forwarded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Phase {
+pub enum LeadershipPhase {
     /// Events run.
     #[default]
     Active,
@@ -66,78 +66,81 @@ pub enum Phase {
 struct AccountQueue {
     /// The account's caches. `None` while an event runs.
     account: Option<Box<Account>>,
-    running: bool,
-    queued: VecDeque<Work>,
+    is_running: bool,
+    queued_events: VecDeque<AccountEvent>,
     /// Whether the account began without caches, and has had no session since.
     is_cache_miss: bool,
     /// Whether the caches may be out of date, so that they must not be kept while the account is offline.
     is_stale: bool,
 }
 
-/// The result of [`Queues::push`].
+/// The result of [`AccountQueues::push`].
 pub enum PushOutcome {
-    /// The account was idle. The caller runs the event, then those from [`Queues::next`].
-    Run(Box<Account>, Work),
+    /// The account was idle. The caller runs the event, then those from [`AccountQueues::next_step`].
+    Run(Box<Account>, AccountEvent),
     /// The event is queued.
     Queued,
     /// The queue is full.
-    Full(Box<Work>),
+    Full(Box<AccountEvent>),
     /// The event must be forwarded.
-    Forward(Box<Work>),
+    Forward(Box<AccountEvent>),
 }
 
 /// The action to take on an account's next event.
 #[derive(Debug)]
 pub enum NextStep {
-    Process(Work),
-    Forward(Work),
+    Process(AccountEvent),
+    Forward(AccountEvent),
 }
 
-impl Queues {
-    /// [`Queues::push_from`], with each sending account as its own party.
+impl AccountQueues {
+    /// [`AccountQueues::push_from_sender`], with each sending account as its own party.
     #[cfg(test)]
-    pub fn push(&self, jid: &Jid, work: Work) -> PushOutcome {
-        self.push_from(jid, work, |sender| sender.bare_str().to_owned())
+    pub fn push(&self, jid: &Jid, work: AccountEvent) -> PushOutcome {
+        self.push_from_sender(jid, work, |sender| sender.bare_str().to_owned())
     }
 
     /// Adds an event to an account's queue. `jid` may be a full JID. `party` maps a stanza's sender to the party whose share it uses.
-    pub fn push_from(&self, jid: &Jid, work: Work, party: impl FnOnce(&Jid) -> String) -> PushOutcome {
+    pub fn push_from_sender(&self, jid: &Jid, work: AccountEvent, party: impl FnOnce(&Jid) -> String) -> PushOutcome {
         let mut inner = self.inner.lock();
-        let Inner { phase, slots, offline } = &mut *inner;
-        if phase.should_forward(&work) && slots.get(jid.bare_str()).is_none_or(|slot| !slot.running) {
+        let Inner { phase, queues_by_account, offline_cache } = &mut *inner;
+        if phase.should_forward(&work) && queues_by_account.get(jid.bare_str()).is_none_or(|slot| !slot.is_running) {
             return PushOutcome::Forward(Box::new(work));
         }
-        let slot = match slots.get_mut(jid.bare_str()) {
+        let slot = match queues_by_account.get_mut(jid.bare_str()) {
             Some(slot) => slot,
             None => {
-                let account = offline.take(jid.bare_str());
-                CACHE.hits.inc_by(account.is_some().into());
+                let account = offline_cache.take(jid.bare_str());
+                CACHE_METRICS.hits.inc_by(account.is_some().into());
                 let slot = AccountQueue { is_cache_miss: account.is_none(), account, ..AccountQueue::default() };
-                slots.entry(jid.to_bare()).or_insert(slot)
+                queues_by_account.entry(jid.to_bare()).or_insert(slot)
             }
         };
-        if !slot.running && !phase.is_suspended() {
+        if !slot.is_running && !phase.is_suspended() {
             // The queue is empty: a runner drains it, and `set_phase` restarts suspended ones.
-            return PushOutcome::Run(slot.start(jid), work);
+            return PushOutcome::Run(slot.start_processing(jid), work);
         }
-        if slot.queued.len() >= QUEUED_MAX && work.may_be_refused() && !slot.has_capacity_for(work.sender().map(party))
+        if slot.queued_events.len() >= QUEUED_EVENTS_PER_SENDER_MAX
+            && work.may_be_refused()
+            && !slot.has_capacity_for(work.sender().map(party))
         {
             return PushOutcome::Full(Box::new(work));
         }
         if work.has_top_priority() {
-            slot.queued.push_front(work)
+            slot.queued_events.push_front(work)
         } else if work.has_high_priority() {
-            let ahead = slot.queued.iter().take_while(|it| it.has_top_priority() || it.has_high_priority()).count();
-            slot.queued.insert(ahead, work);
+            let ahead =
+                slot.queued_events.iter().take_while(|it| it.has_top_priority() || it.has_high_priority()).count();
+            slot.queued_events.insert(ahead, work);
         } else {
-            slot.queued.push_back(work)
+            slot.queued_events.push_back(work)
         }
         PushOutcome::Queued
     }
 
     /// The next event for the task that runs the account's events. After `None` that task is done, and the account's caches move to the
     /// offline cache unless they are in use or `keep` returns `true`.
-    pub fn next(
+    pub fn next_step(
         &self,
         jid: &BareJid,
         account: &mut Option<Box<Account>>,
@@ -145,23 +148,23 @@ impl Queues {
     ) -> Option<NextStep> {
         let mut inner = self.inner.lock();
         let phase = inner.phase;
-        let slot = inner.slots.get_mut(jid)?;
+        let slot = inner.queues_by_account.get_mut(jid)?;
         let next = match phase {
-            Phase::Active => slot.queued.pop_front().map(NextStep::Process),
-            Phase::Suspended | Phase::SuspendedTooLong | Phase::Ended => {
-                slot.take_work_to_forward(phase).map(NextStep::Forward)
+            LeadershipPhase::Active => slot.queued_events.pop_front().map(NextStep::Process),
+            LeadershipPhase::Suspended | LeadershipPhase::SuspendedTooLong | LeadershipPhase::Ended => {
+                slot.take_event_to_forward(phase).map(NextStep::Forward)
             }
         };
         if next.is_some() {
             return next;
         }
-        slot.running = false;
+        slot.is_running = false;
         slot.account = account.take();
-        if slot.queued.is_empty() {
+        if slot.queued_events.is_empty() {
             // Frees the deque, because most accounts never queue again.
-            slot.queued = VecDeque::new();
-            if phase == Phase::Ended {
-                inner.slots.remove(jid);
+            slot.queued_events = VecDeque::new();
+            if phase == LeadershipPhase::Ended {
+                inner.queues_by_account.remove(jid);
             } else if !slot.is_in_use() {
                 // An account that is in use is checked again after its last pending event.
                 match keep() {
@@ -175,50 +178,56 @@ impl Queues {
 
     /// Changes the phase. Returns the accounts whose events the caller must run.
     #[expect(clippy::vec_box, reason = "the caches move between slots and runners in their boxes")]
-    pub fn set_phase(&self, phase: Phase) -> Vec<Box<Account>> {
+    pub fn set_phase(&self, phase: LeadershipPhase) -> Vec<Box<Account>> {
         let mut inner = self.inner.lock();
-        if inner.phase == Phase::Ended {
+        if inner.phase == LeadershipPhase::Ended {
             return Vec::new();
         }
         // The quorum came back in time.
-        if phase == Phase::SuspendedTooLong && inner.phase != Phase::Suspended {
+        if phase == LeadershipPhase::SuspendedTooLong && inner.phase != LeadershipPhase::Suspended {
             return Vec::new();
         }
         inner.phase = phase;
-        if phase == Phase::Suspended {
+        if phase == LeadershipPhase::Suspended {
             return Vec::new();
         }
-        let idle = inner.slots.iter_mut().filter(|(_, slot)| !slot.running && !slot.queued.is_empty());
-        idle.map(|(jid, slot)| slot.start(jid)).collect()
+        let idle =
+            inner.queues_by_account.iter_mut().filter(|(_, slot)| !slot.is_running && !slot.queued_events.is_empty());
+        idle.map(|(jid, slot)| slot.start_processing(jid)).collect()
     }
 
     /// Whether a stanza may skip an account's queue: the account is idle, and `admits` agrees.
     pub fn may_bypass_queue(&self, account: &str, admits: impl FnOnce(Option<&Account>) -> bool) -> bool {
         let inner = self.inner.lock();
-        let slot = inner.slots.get(account);
+        let slot = inner.queues_by_account.get(account);
         slot.is_none_or(AccountQueue::is_idle) && admits(slot.and_then(|slot| slot.account.as_deref()))
     }
 
     /// Sets the limit of the offline cache, and returns the bytes in use.
     pub fn resize_cache(&self, bytes_max: usize) -> usize {
-        self.inner.lock().offline.resize(bytes_max)
+        self.inner.lock().offline_cache.resize(bytes_max)
     }
 
     /// Drops the caches of offline accounts now, and those of the other accounts when they go offline.
     pub fn clear_cache(&self) {
         let mut inner = self.inner.lock();
-        inner.slots.values_mut().for_each(|slot| slot.is_stale = true);
-        let cached = inner.offline.take_all();
+        inner.queues_by_account.values_mut().for_each(|slot| slot.is_stale = true);
+        let cached = inner.offline_cache.take_all();
         // Freeing thousands of accounts must not block the shard's events.
         drop(inner);
         drop(cached);
     }
 
     pub fn queue_level(&self) -> QueueLevel {
-        self.inner.lock().slots.values().map(|slot| QueueLevel::of(slot.queued.len(), QUEUED_MAX)).collect()
+        self.inner
+            .lock()
+            .queues_by_account
+            .values()
+            .map(|slot| QueueLevel::new(slot.queued_events.len(), QUEUED_EVENTS_PER_SENDER_MAX))
+            .collect()
     }
 
-    pub fn phase(&self) -> Phase {
+    pub fn phase(&self) -> LeadershipPhase {
         self.inner.lock().phase
     }
 }
@@ -227,55 +236,57 @@ impl Inner {
     /// Removes the queue of an idle account without sessions, and moves its caches to the offline cache.
     fn move_to_offline_cache(&mut self, jid: &BareJid) {
         if let Some(AccountQueue { account: Some(account), is_stale: false, is_cache_miss, .. }) =
-            self.slots.remove(jid)
+            self.queues_by_account.remove(jid)
         {
-            CACHE.misses.inc_by((is_cache_miss && account.has_read_store()).into());
-            self.offline.insert(account);
+            CACHE_METRICS.misses.inc_by((is_cache_miss && account.has_loaded_from_store()).into());
+            self.offline_cache.insert(account);
         }
     }
 }
 
-impl Phase {
+impl LeadershipPhase {
     /// Whether the leadership is uncertain, so that events wait.
     pub fn is_suspended(self) -> bool {
-        matches!(self, Phase::Suspended | Phase::SuspendedTooLong)
+        matches!(self, LeadershipPhase::Suspended | LeadershipPhase::SuspendedTooLong)
     }
 
-    fn should_forward(self, work: &Work) -> bool {
+    fn should_forward(self, work: &AccountEvent) -> bool {
         match self {
-            Phase::Active | Phase::Suspended => false,
-            Phase::SuspendedTooLong => matches!(work, Work::Inbound(_)),
-            Phase::Ended => true,
+            LeadershipPhase::Active | LeadershipPhase::Suspended => false,
+            LeadershipPhase::SuspendedTooLong => matches!(work, AccountEvent::Inbound(_)),
+            LeadershipPhase::Ended => true,
         }
     }
 }
 
 impl AccountQueue {
     fn is_idle(&self) -> bool {
-        !self.running && self.queued.is_empty() && !self.account.as_ref().is_some_and(|it| it.has_pending_writes())
+        !self.is_running
+            && self.queued_events.is_empty()
+            && !self.account.as_ref().is_some_and(|it| it.has_pending_writes())
     }
 
     /// Whether a sender (`party`) may queue another event. It may use half of the capacity that other parties leave free. The account's own
     /// events count as one party.
     fn has_capacity_for(&self, party: Option<String>) -> bool {
-        let is_own = |work: &&Work| match (work.sender(), &party) {
-            (Some(sender), Some(party)) => belongs_to_sender(sender, party),
+        let is_own = |work: &&AccountEvent| match (work.sender(), &party) {
+            (Some(sender), Some(party)) => matches_quota_key(sender, party),
             (sender, party) => sender.is_none() && party.is_none(),
         };
-        self.queued.iter().filter(is_own).count() + self.queued.len() < 2 * QUEUED_MAX
+        self.queued_events.iter().filter(is_own).count() + self.queued_events.len() < 2 * QUEUED_EVENTS_PER_SENDER_MAX
     }
 
     fn is_in_use(&self) -> bool {
         self.account.as_ref().is_some_and(|account| account.is_in_use())
     }
 
-    fn take_work_to_forward(&mut self, phase: Phase) -> Option<Work> {
-        let at = self.queued.iter().position(|work| phase.should_forward(work))?;
-        self.queued.remove(at)
+    fn take_event_to_forward(&mut self, phase: LeadershipPhase) -> Option<AccountEvent> {
+        let at = self.queued_events.iter().position(|work| phase.should_forward(work))?;
+        self.queued_events.remove(at)
     }
 
-    fn start(&mut self, jid: &Jid) -> Box<Account> {
-        self.running = true;
+    fn start_processing(&mut self, jid: &Jid) -> Box<Account> {
+        self.is_running = true;
         self.account.take().unwrap_or_else(|| Box::new(Account::new(jid.to_bare())))
     }
 }
@@ -340,24 +351,32 @@ mod tests {
         BareJid::parse("juliet@example.com").expect("a JID")
     }
 
-    fn stream_ended(session: u64) -> Work {
-        Work::StreamEnded { session, epoch: Epoch(1), reason: EndReason::Lost, reported_by: None }
+    fn stream_ended_event(session_number: u64) -> AccountEvent {
+        AccountEvent::StreamEnded { session_number, epoch: Epoch(1), reason: EndReason::Lost, reported_by: None }
     }
 
-    fn close(session: u64) -> Work {
-        Work::Close { session, epoch: Epoch(1), error: StreamError::new(StreamCondition::Conflict) }
+    fn close_event(session_number: u64) -> AccountEvent {
+        AccountEvent::Close { session_number, epoch: Epoch(1), error: StreamError::new(StreamCondition::Conflict) }
     }
 
-    fn message() -> Work {
+    fn message() -> AccountEvent {
         let stanza = vesta_xmpp::Envelope::new(vesta_xmpp::StanzaType::Message(vesta_xmpp::MessageType::Chat));
-        Work::Inbound(RoutedStanza { stanza: std::sync::Arc::new(stanza), ingress: None, guard: AckGuard::none() })
+        AccountEvent::Inbound(RoutedStanza {
+            stanza: std::sync::Arc::new(stanza),
+            ingress: None,
+            guard: AckGuard::none(),
+        })
     }
 
-    fn completed_write(number: u64) -> Work {
+    fn completed_write(number: u64) -> AccountEvent {
         let session = vesta_wire::SessionId { shard: vesta_wire::ShardId(0), number };
-        let ingress =
-            vesta_wire::forward::IngressId { session, epoch: Epoch(1), sequence: vesta_wire::Sequence(1), part: 0 };
-        Work::WriteCompleted(Box::new(CompletedWrite {
+        let ingress = vesta_wire::forward::IngressId {
+            session,
+            epoch: Epoch(1),
+            sequence: vesta_wire::Sequence(1),
+            stanza_index: 0,
+        };
+        AccountEvent::WriteCompleted(Box::new(CompletedWrite {
             continuation: vesta_engine::WriteContinuation::noop(),
             outcome: Ok(()),
             ingress: Some(ingress),
@@ -365,147 +384,152 @@ mod tests {
         }))
     }
 
-    fn number(work: &Work) -> u64 {
+    fn session_number_of(work: &AccountEvent) -> u64 {
         match work {
-            Work::WriteCompleted(write) => write.ingress.map_or(0, |ingress| ingress.session.number),
-            Work::StreamEnded { session, .. } | Work::Close { session, .. } => *session,
+            AccountEvent::WriteCompleted(write) => write.ingress.map_or(0, |ingress| ingress.session.number),
+            AccountEvent::StreamEnded { session_number, .. } | AccountEvent::Close { session_number, .. } => {
+                *session_number
+            }
             other => panic!("{other:?}"),
         }
     }
 
     /// Drains the account's queue. Returns each event's number and whether the event was forwarded.
-    fn run(queues: &Queues, account: Box<Account>) -> Vec<(u64, bool)> {
+    fn drain_queue(queues: &AccountQueues, account: Box<Account>) -> Vec<(u64, bool)> {
         let mut account = Some(account);
         let mut all = Vec::new();
-        while let Some(step) = queues.next(&juliet(), &mut account, || false) {
+        while let Some(step) = queues.next_step(&juliet(), &mut account, || false) {
             all.push(match step {
-                NextStep::Process(work) => (number(&work), false),
-                NextStep::Forward(work) => (number(&work), true),
+                NextStep::Process(work) => (session_number_of(&work), false),
+                NextStep::Forward(work) => (session_number_of(&work), true),
             });
         }
         all
     }
 
     /// Pushes an event to the idle account, which starts processing it.
-    fn start(queues: &Queues, work: Work) -> Box<Account> {
+    fn start_processing(queues: &AccountQueues, work: AccountEvent) -> Box<Account> {
         let PushOutcome::Run(account, _) = queues.push(&juliet(), work) else { panic!("the account is not idle") };
         account
     }
 
     #[test]
     fn account_events_run_in_order_with_follow_up_events_first() {
-        let queues = Queues::default();
-        let account = start(&queues, stream_ended(1));
-        assert!(matches!(queues.push(&juliet(), stream_ended(2)), PushOutcome::Queued));
-        assert!(matches!(queues.push(&juliet(), close(3)), PushOutcome::Queued));
-        assert!(matches!(queues.push(&juliet(), stream_ended(4)), PushOutcome::Queued));
-        assert_eq!(run(&queues, account), [(3, false), (2, false), (4, false)]);
-        assert!(queues.inner.lock().slots.is_empty(), "an account without sessions leaves nothing");
+        let queues = AccountQueues::default();
+        let account = start_processing(&queues, stream_ended_event(1));
+        assert!(matches!(queues.push(&juliet(), stream_ended_event(2)), PushOutcome::Queued));
+        assert!(matches!(queues.push(&juliet(), close_event(3)), PushOutcome::Queued));
+        assert!(matches!(queues.push(&juliet(), stream_ended_event(4)), PushOutcome::Queued));
+        assert_eq!(drain_queue(&queues, account), [(3, false), (2, false), (4, false)]);
+        assert!(queues.inner.lock().queues_by_account.is_empty(), "an account without sessions leaves nothing");
     }
 
     #[test]
     fn clearing_the_cache_also_covers_an_account_whose_event_is_running() {
-        let queues = Queues::default();
+        let queues = AccountQueues::default();
         queues.resize_cache(usize::MAX);
-        let mut account = start(&queues, message());
+        let mut account = start_processing(&queues, message());
         account.cache_sized(7_u8, 1);
-        run(&queues, account);
-        let account = start(&queues, message());
+        drain_queue(&queues, account);
+        let account = start_processing(&queues, message());
         assert_eq!(account.cached(), Some(&7_u8));
         queues.clear_cache();
-        run(&queues, account);
-        assert_eq!(start(&queues, message()).cached::<u8>(), None);
+        drain_queue(&queues, account);
+        assert_eq!(start_processing(&queues, message()).cached::<u8>(), None);
     }
 
     /// P3: completed writes are older than the queued events, and keep their order.
     #[test]
     fn completed_writes_run_in_order_before_queued_events() {
-        let queues = Queues::default();
-        let account = start(&queues, stream_ended(1));
+        let queues = AccountQueues::default();
+        let account = start_processing(&queues, stream_ended_event(1));
         queues.push(&juliet(), message());
         queues.push(&juliet(), completed_write(2));
         queues.push(&juliet(), completed_write(3));
-        queues.push(&juliet(), close(4));
+        queues.push(&juliet(), close_event(4));
         queues.push(&juliet(), completed_write(5));
         let mut account = Some(account);
         let mut numbers = Vec::new();
-        while let Some(NextStep::Process(work)) = queues.next(&juliet(), &mut account, || false) {
-            numbers.push(if matches!(work, Work::Inbound(_)) { 0 } else { number(&work) });
+        while let Some(NextStep::Process(work)) = queues.next_step(&juliet(), &mut account, || false) {
+            numbers.push(if matches!(work, AccountEvent::Inbound(_)) { 0 } else { session_number_of(&work) });
         }
         assert_eq!(numbers, [4, 2, 3, 5, 0]);
     }
 
     #[test]
     fn suspended_events_run_in_order_when_leadership_is_confirmed() {
-        let queues = Queues::default();
-        let account = start(&queues, stream_ended(1));
-        assert_eq!(queues.set_phase(Phase::Suspended).len(), 0);
-        assert!(matches!(queues.push(&juliet(), stream_ended(2)), PushOutcome::Queued));
-        assert_eq!(run(&queues, account), []);
-        assert!(matches!(queues.push(&juliet(), stream_ended(3)), PushOutcome::Queued));
-        let account = queues.set_phase(Phase::Active).pop().expect("an account has queued events");
-        assert_eq!(run(&queues, account), [(2, false), (3, false)]);
+        let queues = AccountQueues::default();
+        let account = start_processing(&queues, stream_ended_event(1));
+        assert_eq!(queues.set_phase(LeadershipPhase::Suspended).len(), 0);
+        assert!(matches!(queues.push(&juliet(), stream_ended_event(2)), PushOutcome::Queued));
+        assert_eq!(drain_queue(&queues, account), []);
+        assert!(matches!(queues.push(&juliet(), stream_ended_event(3)), PushOutcome::Queued));
+        let account = queues.set_phase(LeadershipPhase::Active).pop().expect("an account has queued events");
+        assert_eq!(drain_queue(&queues, account), [(2, false), (3, false)]);
     }
 
     #[test]
     fn queued_events_are_forwarded_before_later_ones_when_leadership_ends() {
-        let queues = Queues::default();
-        let account = start(&queues, stream_ended(1));
-        queues.push(&juliet(), stream_ended(2));
-        assert!(queues.set_phase(Phase::Ended).is_empty(), "the account already has a runner");
-        assert!(matches!(queues.push(&juliet(), stream_ended(3)), PushOutcome::Queued), "queued behind earlier events");
-        assert_eq!(run(&queues, account), [(2, true), (3, true)]);
-        assert!(matches!(queues.push(&juliet(), stream_ended(4)), PushOutcome::Forward(_)));
-        assert!(queues.set_phase(Phase::Active).is_empty());
-        assert_eq!(queues.phase(), Phase::Ended, "an ended leadership never restarts");
+        let queues = AccountQueues::default();
+        let account = start_processing(&queues, stream_ended_event(1));
+        queues.push(&juliet(), stream_ended_event(2));
+        assert!(queues.set_phase(LeadershipPhase::Ended).is_empty(), "the account already has a runner");
+        assert!(
+            matches!(queues.push(&juliet(), stream_ended_event(3)), PushOutcome::Queued),
+            "queued behind earlier events"
+        );
+        assert_eq!(drain_queue(&queues, account), [(2, true), (3, true)]);
+        assert!(matches!(queues.push(&juliet(), stream_ended_event(4)), PushOutcome::Forward(_)));
+        assert!(queues.set_phase(LeadershipPhase::Active).is_empty());
+        assert_eq!(queues.phase(), LeadershipPhase::Ended, "an ended leadership never restarts");
     }
 
     #[test]
     fn suspended_leader_holds_inbound_stanzas_only_briefly() {
-        let queues = Queues::default();
-        let account = start(&queues, stream_ended(1));
-        queues.push(&juliet(), stream_ended(2));
+        let queues = AccountQueues::default();
+        let account = start_processing(&queues, stream_ended_event(1));
+        queues.push(&juliet(), stream_ended_event(2));
         queues.push(&juliet(), message());
-        queues.set_phase(Phase::Suspended);
+        queues.set_phase(LeadershipPhase::Suspended);
         assert!(matches!(queues.push(&juliet(), message()), PushOutcome::Queued));
-        assert_eq!(run(&queues, account), []);
-        let account = queues.set_phase(Phase::SuspendedTooLong).pop().expect("an account has queued events");
+        assert_eq!(drain_queue(&queues, account), []);
+        let account = queues.set_phase(LeadershipPhase::SuspendedTooLong).pop().expect("an account has queued events");
         let mut account = Some(account);
         for _ in 0..2 {
-            let step = queues.next(&juliet(), &mut account, || true);
-            assert!(matches!(step, Some(NextStep::Forward(Work::Inbound(_)))), "{step:?}");
+            let step = queues.next_step(&juliet(), &mut account, || true);
+            assert!(matches!(step, Some(NextStep::Forward(AccountEvent::Inbound(_)))), "{step:?}");
         }
-        assert!(queues.next(&juliet(), &mut account, || true).is_none());
+        assert!(queues.next_step(&juliet(), &mut account, || true).is_none());
         assert!(matches!(queues.push(&juliet(), message()), PushOutcome::Forward(_)));
-        assert_eq!(queues.set_phase(Phase::Active).len(), 1, "the other events stayed queued");
-        assert!(queues.set_phase(Phase::SuspendedTooLong).is_empty());
-        assert_eq!(queues.phase(), Phase::Active, "the quorum returned before the timeout");
+        assert_eq!(queues.set_phase(LeadershipPhase::Active).len(), 1, "the other events stayed queued");
+        assert!(queues.set_phase(LeadershipPhase::SuspendedTooLong).is_empty());
+        assert_eq!(queues.phase(), LeadershipPhase::Active, "the quorum returned before the timeout");
     }
 
     #[test]
     fn suspended_events_are_forwarded_when_leadership_ends() {
-        let queues = Queues::default();
-        queues.set_phase(Phase::Suspended);
-        queues.push(&juliet(), stream_ended(1));
-        let account = queues.set_phase(Phase::Ended).pop().expect("an account has queued events");
-        assert_eq!(run(&queues, account), [(1, true)]);
+        let queues = AccountQueues::default();
+        queues.set_phase(LeadershipPhase::Suspended);
+        queues.push(&juliet(), stream_ended_event(1));
+        let account = queues.set_phase(LeadershipPhase::Ended).pop().expect("an account has queued events");
+        assert_eq!(drain_queue(&queues, account), [(1, true)]);
     }
 
     #[test]
     fn full_queue_refuses_only_refusable_events() {
-        let queues = Queues::default();
-        let _running = start(&queues, stream_ended(1));
-        for _ in 0..QUEUED_MAX {
+        let queues = AccountQueues::default();
+        let _running = start_processing(&queues, stream_ended_event(1));
+        for _ in 0..QUEUED_EVENTS_PER_SENDER_MAX {
             assert!(matches!(queues.push(&juliet(), message()), PushOutcome::Queued));
         }
         assert!(matches!(queues.push(&juliet(), message()), PushOutcome::Full(_)));
-        let Work::Inbound(mut other) = message() else { panic!("a message is inbound") };
+        let AccountEvent::Inbound(mut other) = message() else { panic!("a message is inbound") };
         std::sync::Arc::make_mut(&mut other.stanza).from = Jid::parse("nurse@example.org/hall").ok();
         assert!(
-            matches!(queues.push(&juliet(), Work::Inbound(other)), PushOutcome::Queued),
+            matches!(queues.push(&juliet(), AccountEvent::Inbound(other)), PushOutcome::Queued),
             "another sender has a share"
         );
-        assert!(matches!(queues.push(&juliet(), close(1)), PushOutcome::Queued));
+        assert!(matches!(queues.push(&juliet(), close_event(1)), PushOutcome::Queued));
     }
 
     #[tokio::test]

@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 use vesta_engine::engine::{AdminCommand, AdminError};
 use vesta_engine::{Session, SessionKey};
 use vesta_telemetry::Trace;
-use vesta_wire::attach::{EndReason, RequestId, Resumable};
+use vesta_wire::attach::{EndReason, RequestId, ResumptionParameters};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, StreamId};
 use vesta_xmpp::{Element, Envelope, StreamError};
@@ -14,11 +14,11 @@ use vesta_xmpp::{Element, Envelope, StreamError};
 use super::writes::CompletedWrite;
 use crate::routing::managers::ManagerHandle;
 use crate::routing::{AckGuard, RoutedStanza};
-use crate::shard::delivery::Unconfirmed;
-use crate::shard::failover::Event;
+use crate::shard::delivery::UnconfirmedStanza;
+use crate::shard::failover::FailoverEvent;
 
 #[derive(Debug)]
-pub enum Work {
+pub enum AccountEvent {
     /// A stanza from a session's client.
     Outbound {
         ingress: IngressId,
@@ -34,7 +34,7 @@ pub enum Work {
     },
     /// A module's timer has expired.
     Timer(u64),
-    Failover(Event),
+    Failover(FailoverEvent),
     /// A stanza for the account.
     Inbound(RoutedStanza),
     /// A write to the message store has completed.
@@ -53,14 +53,14 @@ pub enum Work {
     AdmitLogin {
         manager: Arc<ManagerHandle>,
         request: RequestId,
-        verified: Box<vesta_engine::login::Verified>,
+        verified_login: Box<vesta_engine::login::VerifiedLogin>,
     },
     /// A client enables resumption.
     MakeResumable {
         session: SessionKey,
         /// The client's frames are counted from this sequence number.
         sequence: Sequence,
-        resumable: Resumable,
+        resumable: ResumptionParameters,
         guard: AckGuard,
     },
     /// A manager announces a session that quorum recovery has lost. Its contacts are told first, then the manager.
@@ -72,7 +72,7 @@ pub enum Work {
     FlushOffline,
     /// A session's stream has ended at its manager, or its manager is lost.
     StreamEnded {
-        session: u64,
+        session_number: u64,
         epoch: Epoch,
         reason: EndReason,
         /// The manager that reported the end, and the sequence number of the frame to accept. `None` if the manager is lost.
@@ -80,14 +80,14 @@ pub enum Work {
     },
     /// A session must end with an error.
     Close {
-        session: u64,
+        session_number: u64,
         epoch: Epoch,
         error: StreamError,
     },
     /// A session has ended. Its contacts are notified, and its undelivered stanzas are rerouted.
     SessionDeparted {
         session: Arc<Session>,
-        undelivered: Vec<Unconfirmed>,
+        undelivered: Vec<UnconfirmedStanza>,
     },
     Administer {
         command: AdminCommand,
@@ -101,54 +101,53 @@ pub enum Work {
     },
 }
 
-impl Work {
+impl AccountEvent {
     /// Whether a full queue may refuse this event. A session's own frames are bounded by its manager's window, and follow-up events by
     /// their causes.
     pub fn may_be_refused(&self) -> bool {
         match self {
-            Work::Inbound(_)
-            | Work::AdmitLogin { .. }
-            | Work::Bind { .. }
-            | Work::Administer { .. }
-            | Work::Register { .. } => true,
-            Work::StreamEnded { reported_by, .. } => reported_by.is_none(),
+            AccountEvent::Inbound(_)
+            | AccountEvent::AdmitLogin { .. }
+            | AccountEvent::Bind { .. }
+            | AccountEvent::Administer { .. }
+            | AccountEvent::Register { .. } => true,
+            AccountEvent::StreamEnded { reported_by, .. } => reported_by.is_none(),
             // The client can retry, and activity events are best effort.
-            Work::Failover(Event::Resume { .. } | Event::Activity(..)) => true,
-            Work::Outbound { .. }
-            | Work::Rejected { .. }
-            | Work::MakeResumable { .. }
-            | Work::Failover(_)
-            | Work::LostSessionAnnounced { .. }
-            | Work::FlushOffline
-            | Work::Timer(_)
-            | Work::Close { .. }
-            | Work::SessionDeparted { .. } => false,
+            AccountEvent::Failover(FailoverEvent::Resume { .. } | FailoverEvent::Activity(..)) => true,
+            AccountEvent::Outbound { .. }
+            | AccountEvent::Rejected { .. }
+            | AccountEvent::MakeResumable { .. }
+            | AccountEvent::Failover(_)
+            | AccountEvent::LostSessionAnnounced { .. }
+            | AccountEvent::FlushOffline
+            | AccountEvent::Timer(_)
+            | AccountEvent::Close { .. }
+            | AccountEvent::SessionDeparted { .. } => false,
             // The engine bounds the number of pending writes.
-            Work::WriteCompleted(_) => false,
+            AccountEvent::WriteCompleted(_) => false,
         }
     }
 
     /// Whether this event is queued ahead of ordinary events.
     pub fn has_high_priority(&self) -> bool {
-        matches!(self, Work::WriteCompleted(_))
+        matches!(self, AccountEvent::WriteCompleted(_))
     }
 
     /// Whether this event is queued ahead of all others, because a session's undelivered stanzas are older than the queue (P3).
     pub fn has_top_priority(&self) -> bool {
-        matches!(self, Work::Close { .. } | Work::SessionDeparted { .. })
+        matches!(self, AccountEvent::Close { .. } | AccountEvent::SessionDeparted { .. })
     }
 
     /// The sender of an inbound stanza.
     pub fn sender(&self) -> Option<&vesta_xmpp::Jid> {
-        if let Work::Inbound(routed) = self { routed.stanza.from.as_ref() } else { None }
+        if let AccountEvent::Inbound(routed) = self { routed.stanza.from.as_ref() } else { None }
     }
 
     pub fn stanza_and_guard(&self) -> Option<(Arc<Envelope>, AckGuard)> {
         match self {
-            Work::Outbound { stanza, guard, .. } | Work::Inbound(RoutedStanza { stanza, guard, .. }) => {
-                Some((stanza.clone(), guard.clone()))
-            }
-            Work::WriteCompleted(write) => Some((write.continuation.stanza()?.clone(), write.guard.clone())),
+            AccountEvent::Outbound { stanza, guard, .. }
+            | AccountEvent::Inbound(RoutedStanza { stanza, guard, .. }) => Some((stanza.clone(), guard.clone())),
+            AccountEvent::WriteCompleted(write) => Some((write.continuation.stanza()?.clone(), write.guard.clone())),
             _ => None,
         }
     }

@@ -3,7 +3,7 @@
 //! If the leadership ends first, an inbound stanza is forwarded to the next leader, which finds it in the store if it
 //! was written. A client's frame is retransmitted.
 //!
-//! The channel needs no bound of its own: the store's queue and `vesta_engine::writes::WRITES_MAX` limit its contents.
+//! The channel needs no bound of its own: the store's queue and `vesta_engine::writes::PENDING_WRITES_PER_SENDER_MAX` limit its contents.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -16,7 +16,7 @@ use vesta_telemetry::Span;
 use vesta_wire::forward::IngressId;
 use vesta_xmpp::BareJid;
 
-use super::{ShardLeader, ShardPorts, Work};
+use super::{AccountEvent, ShardLeader, ShardPorts};
 use crate::routing::{AckGuard, RoutedStanza};
 
 /// A finished write to the message store, with the work that continues after it.
@@ -31,25 +31,26 @@ pub struct CompletedWrite {
 impl CompletedWrite {
     /// The inbound stanza that caused the write, if any.
     pub fn into_routed_stanza(self) -> Option<RoutedStanza> {
-        let stanza = self.continuation.inbound()?.clone();
+        let stanza = self.continuation.inbound_stanza()?.clone();
         Some(RoutedStanza { stanza, ingress: self.ingress, guard: self.guard })
     }
 }
 
 /// A leader's state for writes to the store. The task that receives completions starts with the first write.
 #[derive(Debug, Default)]
-pub(super) struct Writes {
+pub(super) struct StoreWrites {
     completions: OnceLock<mpsc::UnboundedSender<(BareJid, Box<CompletedWrite>)>>,
     /// Whether the store is known to reject the writes of earlier leaders.
-    has_fenced: AtomicBool,
+    has_fenced_earlier_leaders: AtomicBool,
 }
 
 impl ShardLeader {
     /// Waits until no write of an earlier leader can still arrive.
     pub async fn fence_earlier_leaders(&self, account: &BareJid) -> Result<(), StoreError> {
-        if !self.router.config.is_single_node() && !self.writes.has_fenced.load(Ordering::Acquire) {
+        if !self.router.config.is_single_node() && !self.store_writes.has_fenced_earlier_leaders.load(Ordering::Acquire)
+        {
             self.router.store.log_state(self.state.fence, account, 0).await?;
-            self.writes.has_fenced.store(true, Ordering::Release);
+            self.store_writes.has_fenced_earlier_leaders.store(true, Ordering::Release);
         }
         Ok(())
     }
@@ -63,7 +64,7 @@ impl ShardLeader {
         ingress: Option<IngressId>,
         guard: &AckGuard,
     ) {
-        let sender = self.writes.completions.get_or_init(|| {
+        let sender = self.store_writes.completions.get_or_init(|| {
             let (sender, receiver) = mpsc::unbounded_channel();
             self.spawn(queue_completed_writes(self.clone(), receiver));
             sender
@@ -86,7 +87,7 @@ impl ShardLeader {
                 && let Some(leader) = leader.upgrade()
             {
                 let _entered = runtime.enter();
-                leader.forward_to_next_leader(Work::WriteCompleted(write));
+                leader.forward_to_next_leader(AccountEvent::WriteCompleted(write));
             }
         };
         match is_deferrable {
@@ -101,26 +102,26 @@ async fn queue_completed_writes(
     leader: Arc<ShardLeader>,
     mut receiver: mpsc::UnboundedReceiver<(BareJid, Box<CompletedWrite>)>,
 ) {
-    while let Some(Some((account, write))) = leader.state.ended.run_until_cancelled(receiver.recv()).await {
-        leader.submit_or_refuse(&account, Work::WriteCompleted(write));
+    while let Some(Some((account, write))) = leader.state.leadership_ended.run_until_cancelled(receiver.recv()).await {
+        leader.submit_or_refuse(&account, AccountEvent::WriteCompleted(write));
     }
     receiver.close();
     while let Some((account, write)) = receiver.recv().await {
-        leader.submit_or_refuse(&account, Work::WriteCompleted(write));
+        leader.submit_or_refuse(&account, AccountEvent::WriteCompleted(write));
     }
 }
 
 pub async fn process_completed_write(leader: &Arc<ShardLeader>, account: &mut Account, write: CompletedWrite) {
     let CompletedWrite { continuation, outcome, ingress, guard } = write;
-    let stanza = continuation.inbound().cloned();
+    let stanza = continuation.inbound_stanza().cloned();
     let is_fenced = outcome == Err(StoreError::Fenced);
     let ports = ShardPorts::for_stanza(leader, &guard, ingress);
-    leader.router.engine().write_completed(account, continuation, outcome, &ports).await;
+    leader.router.engine().handle_write_completed(account, continuation, outcome, &ports).await;
     if ports.finish() && !is_fenced {
-        return guard.done();
+        return guard.mark_done();
     }
     // The stanza needs a newer leader. Retry it here if it was routed within this process, because no sender would retransmit it.
     if let Some(stanza) = stanza.filter(|_| !guard.will_be_retransmitted()) {
-        leader.retry(&account.jid, Work::Inbound(RoutedStanza { stanza, ingress, guard }));
+        leader.retry(&account.jid, AccountEvent::Inbound(RoutedStanza { stanza, ingress, guard }));
     }
 }

@@ -7,7 +7,7 @@ use vesta_engine::{SessionChange, SessionKey, Timestamp};
 use vesta_wire::{ManagerName, StreamId};
 use vesta_xmpp::{BareJid, FullJid};
 
-use super::{Departed, Record, Resumption, WindowStart};
+use super::{DedupWindowStart, DepartedSession, ReplicatedSession, Resumption};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
@@ -17,11 +17,11 @@ pub enum Command {
         manager: ManagerName,
         /// A stream that binds again gets the same session.
         stream: StreamId,
-        at: Timestamp,
+        bound_at: Timestamp,
         /// The new session's number is above this one, which earlier generations may have used.
-        min_session: u64,
+        session_number_floor: u64,
         /// The value for the session's login slot. If it is empty, the slot stays unset.
-        login: Bytes,
+        login_data: Bytes,
     },
     MakeResumable {
         key: SessionKey,
@@ -30,7 +30,7 @@ pub enum Command {
     /// A resumable session has lost its connection.
     Detach {
         key: SessionKey,
-        at: Timestamp,
+        detached_at: Timestamp,
     },
     /// Adds and removes pending redeliveries of stored messages.
     TrackRedeliveries {
@@ -38,7 +38,7 @@ pub enum Command {
     },
     /// Replaces sessions' replicated unacked messages.
     SetUnacked {
-        sessions: Vec<Unacked>,
+        sessions: Vec<UnackedMessages>,
     },
     /// These sessions' managers have received their replicated messages.
     DropUnacked {
@@ -54,13 +54,13 @@ pub enum Command {
         manager: ManagerName,
         /// A stream that resumes again gets the same epoch.
         stream: StreamId,
-        pending_entries: Vec<StoredId>,
-        /// The resumption's checkpoint, saved as [`Resumption::resumed_from`].
+        pending_redelivery_ids: Vec<StoredId>,
+        /// The resumption's checkpoint, saved as [`Resumption::last_resume_checkpoint`].
         checkpoint: Bytes,
         /// The value for the session's login slot. If it is empty, the slot is unchanged.
-        login: Bytes,
+        login_data: Bytes,
     },
-    /// Ends a session. It stays in the state as [`Departed`] until its contacts have been notified.
+    /// Ends a session. It stays in the state as [`DepartedSession`] until its contacts have been notified.
     End {
         key: SessionKey,
     },
@@ -79,10 +79,10 @@ pub enum Command {
     },
     /// Restores part of an earlier generation's state during quorum recovery.
     Inherit {
-        last_session: u64,
-        window_start: WindowStart,
-        records: Vec<Record>,
-        departed: Vec<Departed>,
+        last_session_number: u64,
+        window_start: DedupWindowStart,
+        records: Vec<ReplicatedSession>,
+        departed_sessions: Vec<DepartedSession>,
     },
     /// Advances the deduplication window to the leader's time.
     AdvanceWindow {
@@ -95,7 +95,7 @@ pub enum Outcome {
     Bound {
         session: SessionKey,
         /// The session that had the resource before, and has been ended.
-        replaced: Option<SessionKey>,
+        replaced_session: Option<SessionKey>,
     },
     Resumed {
         session: SessionKey,
@@ -120,7 +120,7 @@ pub struct Redelivery {
 
 /// A session's unacked messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unacked {
+pub struct UnackedMessages {
     pub key: SessionKey,
     /// The messages, oldest first, encoded by `stanza_to_bytes`.
     pub messages: Vec<Bytes>,

@@ -28,9 +28,9 @@ pub fn split_into_chunks(changes: Vec<RecordChange>) -> Vec<Vec<RecordChange>> {
 
 /// Replicated records, keyed by entity and then by name. An entity without records has no entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Entities(BTreeMap<BareJid, BTreeMap<String, Bytes>>);
+pub struct EntityRecords(BTreeMap<BareJid, BTreeMap<String, Bytes>>);
 
-impl Entities {
+impl EntityRecords {
     /// Sets or removes an entity's records. Idempotent.
     pub fn apply(&mut self, entity: BareJid, changes: Vec<RecordChange>) {
         let records = self.0.entry(entity.clone()).or_default();
@@ -46,7 +46,7 @@ impl Entities {
     }
 
     /// The number of entities, and of their records.
-    pub fn counts(&self, domain: &str) -> (usize, usize) {
+    pub fn entity_and_record_counts(&self, domain: &str) -> (usize, usize) {
         let of_domain = self.0.iter().filter(|(entity, _)| entity.domain() == domain);
         of_domain.fold((0, 0), |(entities, all), (_, records)| (entities + 1, all + records.len()))
     }
@@ -62,7 +62,7 @@ impl Entities {
     }
 
     /// Each entity with the changes that recreate it, for snapshots.
-    pub fn all(&self) -> impl Iterator<Item = (&BareJid, Vec<RecordChange>)> {
+    pub fn all_as_changes(&self) -> impl Iterator<Item = (&BareJid, Vec<RecordChange>)> {
         let change = |(name, value): (&String, &Bytes)| RecordChange { name: name.clone(), value: Some(value.clone()) };
         self.0.iter().map(move |(entity, records)| (entity, records.iter().map(change).collect()))
     }
@@ -79,7 +79,7 @@ mod tests {
     #[test]
     fn entity_is_removed_with_its_last_record() {
         let coven = BareJid::parse("coven@rooms.example.com").expect("a JID");
-        let mut entities = Entities::default();
+        let mut entities = EntityRecords::default();
         let joined = vec![change("firstwitch", Some("1")), change("secondwitch", Some("2"))];
         entities.apply(coven.clone(), joined.clone());
         entities.apply(coven.clone(), joined);
@@ -87,7 +87,7 @@ mod tests {
         assert_eq!(entities.records(&coven), [("hag".into(), "3".into()), ("secondwitch".into(), "2".into())]);
         entities.apply(coven.clone(), vec![change("hag", None), change("secondwitch", None)]);
         assert!(!entities.contains(&coven));
-        assert_eq!(entities, Entities::default());
+        assert_eq!(entities, EntityRecords::default());
     }
 
     /// Granting voice to thousands of visitors at once produces more changes than fit in one message.

@@ -4,7 +4,7 @@
 //! that timed out may have been committed.
 //!
 //! A resumable session that loses its connection stays bound and available, as *detached*. An ended session stays as
-//! [`Departed`] until its contacts have been told, so that a leader change leaves nobody online by mistake (P5).
+//! [`DepartedSession`] until its contacts have been told, so that a leader change leaves nobody online by mistake (P5).
 
 mod codec;
 mod command;
@@ -21,15 +21,15 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 use vesta_engine::message_store::StoredId;
 use vesta_engine::{Session, SessionKey, Timestamp};
-use vesta_wire::attach::Digest;
+use vesta_wire::attach::ResumptionDigest;
 use vesta_wire::{ManagerName, StreamId};
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{BareJid, FullJid, Jid};
 
-pub use command::{Checkpoint, Command, Outcome, Redelivery, Unacked};
-pub use entities::{Entities, split_into_chunks};
-pub use replicated::{ReplicatedState, ShardMachine, term_of};
-pub use window::WindowStart;
+pub use command::{Checkpoint, Command, Outcome, Redelivery, UnackedMessages};
+pub use entities::{EntityRecords, split_into_chunks};
+pub use replicated::{ReplicatedState, ShardMachine, term_in_generation};
+pub use window::DedupWindowStart;
 
 /// The only session slot that protocol version 5 knows. It has no value, and is still encoded as a flag so that routers of that version can
 /// read it.
@@ -39,7 +39,7 @@ pub const SESSIONS_PER_ACCOUNT_MAX: usize = 64;
 
 /// A session and the location of its stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Record {
+pub struct ReplicatedSession {
     pub session: Arc<Session>,
     pub manager: ManagerName,
     pub stream: StreamId,
@@ -50,28 +50,28 @@ pub struct Record {
 /// A resumable session's secret, and where its stanzas are counted from (XEP-0198 §3).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Resumption {
-    pub digest: Digest,
+    pub secret_digest: ResumptionDigest,
     /// How long the session may stay detached.
-    pub seconds: u32,
+    pub timeout_seconds: u32,
     /// The last frame from the client before stanza counting starts.
-    pub received_before: u64,
+    pub inbound_sequence_base: u64,
     /// The last frame to the client before stanza counting starts.
-    pub sent_before: u64,
+    pub outbound_sequence_base: u64,
     /// When the session was detached, by the wall clock. `None` while it is attached. The hibernation timeout counts from this time,
     /// whereas each leader times the resumption timeout with its own monotonic clock.
     pub detached_at: Option<Timestamp>,
     /// The ids of the stored messages that a new leader must redeliver, in case no manager has them. Oldest first.
-    pub pending_entries: Vec<StoredId>,
+    pub pending_redelivery_ids: Vec<StoredId>,
     /// The encoded unstored messages that a new leader must redeliver, in case no manager has them. Oldest first.
-    pub unacked: Vec<Bytes>,
+    pub unacked_messages: Vec<Bytes>,
     /// The stream management checkpoint. Empty while the manager is linked.
     pub checkpoint: Vec<Bytes>,
     /// The checkpoint of a recent resumption, whose answer may not have reached the manager.
-    pub resumed_from: Bytes,
+    pub last_resume_checkpoint: Bytes,
 }
 
-impl Record {
-    pub fn detached(&self) -> Option<&Resumption> {
+impl ReplicatedSession {
+    pub fn resumption_if_detached(&self) -> Option<&Resumption> {
         self.resumption.as_deref().filter(|it| it.detached_at.is_some())
     }
 
@@ -83,25 +83,25 @@ impl Record {
 
 /// An ended session whose contacts may not have been notified yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Departed {
-    pub record: Record,
+pub struct DepartedSession {
+    pub record: ReplicatedSession,
     /// Whether another stream has taken its resource.
-    pub replaced: bool,
+    pub was_replaced: bool,
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct ShardState {
-    last_session: u64,
+    last_session_number: u64,
     /// Sessions by number.
-    sessions: BTreeMap<u64, Record>,
-    departed: BTreeMap<u64, Departed>,
+    sessions: BTreeMap<u64, ReplicatedSession>,
+    departed_sessions: BTreeMap<u64, DepartedSession>,
     departed_by_account: BTreeSet<(BareJid, u64)>,
     /// Each account's session numbers, in bind order.
-    accounts: HashMap<BareJid, SmallVec<[u64; 2]>>,
+    session_numbers_by_account: HashMap<BareJid, SmallVec<[u64; 2]>>,
     /// How many sessions each manager holds.
-    managers: HashMap<ManagerName, u64>,
-    entities: Entities,
-    window_start: WindowStart,
+    session_counts_by_manager: HashMap<ManagerName, u64>,
+    entities: EntityRecords,
+    dedup_window_start: DedupWindowStart,
 }
 
 /// Sets the session's login slot. The value is copied, so that it does not keep a log entry's buffer alive.
@@ -114,18 +114,19 @@ fn set_login_slot(session: &mut Session, login: &[u8]) {
 impl ShardState {
     pub fn apply(&mut self, command: Command) -> Outcome {
         match command {
-            Command::Bind { jid, manager, stream, at, min_session, login } => {
-                self.last_session = self.last_session.max(min_session);
-                self.bind(jid, (manager, stream), at, &login)
+            Command::Bind { jid, manager, stream, bound_at: at, session_number_floor, login_data } => {
+                self.last_session_number = self.last_session_number.max(session_number_floor);
+                self.bind(jid, (manager, stream), at, &login_data)
             }
-            Command::MakeResumable { key, mut resumption } => self.change(key, |record| {
+            Command::MakeResumable { key, mut resumption } => self.update_record(key, |record| {
                 // Pending redeliveries may have been added since this was proposed.
                 if let Some(before) = record.resumption.take() {
-                    (resumption.pending_entries, resumption.unacked) = (before.pending_entries, before.unacked);
+                    (resumption.pending_redelivery_ids, resumption.unacked_messages) =
+                        (before.pending_redelivery_ids, before.unacked_messages);
                 }
                 record.resumption = Some(Box::new(resumption));
             }),
-            Command::Detach { key, at } => self.change_resumption(key, |resumption| {
+            Command::Detach { key, detached_at: at } => self.update_resumption(key, |resumption| {
                 resumption.detached_at.get_or_insert(at);
             }),
             Command::TrackRedeliveries { redeliveries } => {
@@ -133,55 +134,57 @@ impl ShardState {
                 Outcome::Changed
             }
             Command::SetUnacked { sessions } => {
-                for Unacked { key, messages } in sessions {
-                    self.change_resumption(key, |resumption| resumption.unacked = messages);
+                for UnackedMessages { key, messages } in sessions {
+                    self.update_resumption(key, |resumption| resumption.unacked_messages = messages);
                 }
                 Outcome::Changed
             }
             Command::DropUnacked { keys } => {
                 for key in keys {
-                    self.change_resumption(key, |it| (it.unacked, it.resumed_from) = Default::default());
+                    self.update_resumption(key, |it| {
+                        (it.unacked_messages, it.last_resume_checkpoint) = Default::default()
+                    });
                 }
                 Outcome::Changed
             }
             Command::SaveCheckpoints { checkpoints } => {
                 for Checkpoint { key, frames } in checkpoints {
-                    self.change_resumption(key, |resumption| resumption.checkpoint = frames);
+                    self.update_resumption(key, |resumption| resumption.checkpoint = frames);
                 }
                 Outcome::Changed
             }
-            Command::Resume { key, manager, stream, pending_entries, checkpoint, login } => {
-                self.resume(key, (manager, stream), pending_entries, checkpoint, &login)
+            Command::Resume { key, manager, stream, pending_redelivery_ids, checkpoint, login_data } => {
+                self.resume(key, (manager, stream), pending_redelivery_ids, checkpoint, &login_data)
             }
-            Command::End { key } => self.end(key),
+            Command::End { key } => self.end_session(key),
             Command::ForgetDeparted { keys } => {
                 for key in keys {
-                    if let Some(departed) = self.departed.remove(&key.number) {
-                        self.departed_by_account.remove(&departed_index_key(&departed));
+                    if let Some(departed_sessions) = self.departed_sessions.remove(&key.number) {
+                        self.departed_by_account.remove(&departed_index_key(&departed_sessions));
                     }
                 }
                 Outcome::Changed
             }
             Command::Change { key, change } => {
-                self.change(key, |record| Arc::make_mut(&mut record.session).apply(change))
+                self.update_record(key, |record| Arc::make_mut(&mut record.session).apply(change))
             }
             Command::ChangeRecords { entity, changes } => {
                 self.entities.apply(entity, changes);
                 Outcome::Changed
             }
             Command::AdvanceWindow { at } => {
-                self.window_start.advance(at);
+                self.dedup_window_start.advance(at);
                 Outcome::Changed
             }
-            Command::Inherit { last_session, window_start, records, departed } => {
-                self.inherit(last_session, window_start, records);
-                departed.into_iter().for_each(|departed| self.insert_departed(departed));
+            Command::Inherit { last_session_number, window_start, records, departed_sessions } => {
+                self.restore_recovered_state(last_session_number, window_start, records);
+                departed_sessions.into_iter().for_each(|departed_sessions| self.insert_departed(departed_sessions));
                 Outcome::Changed
             }
         }
     }
 
-    fn change(&mut self, key: SessionKey, change: impl FnOnce(&mut Record)) -> Outcome {
+    fn update_record(&mut self, key: SessionKey, change: impl FnOnce(&mut ReplicatedSession)) -> Outcome {
         match self.sessions.get_mut(&key.number).filter(|record| record.session.key == key) {
             Some(record) => {
                 change(record);
@@ -192,8 +195,8 @@ impl ShardState {
     }
 
     /// Changes a session's resumption state. Does nothing if the session is not resumable.
-    fn change_resumption(&mut self, key: SessionKey, change: impl FnOnce(&mut Resumption)) -> Outcome {
-        self.change(key, |record| {
+    fn update_resumption(&mut self, key: SessionKey, change: impl FnOnce(&mut Resumption)) -> Outcome {
+        self.update_record(key, |record| {
             if let Some(resumption) = record.resumption.as_mut() {
                 change(resumption);
             }
@@ -202,19 +205,24 @@ impl ShardState {
 
     fn track_redelivery(&mut self, Redelivery { key, to_add, mut to_remove }: Redelivery) {
         to_remove.sort_unstable();
-        self.change_resumption(key, |resumption| {
-            resumption.pending_entries.extend(to_add);
-            resumption.pending_entries.retain(|entry| to_remove.binary_search(entry).is_err());
-            resumption.pending_entries.sort_unstable();
-            resumption.pending_entries.dedup();
+        self.update_resumption(key, |resumption| {
+            resumption.pending_redelivery_ids.extend(to_add);
+            resumption.pending_redelivery_ids.retain(|entry| to_remove.binary_search(entry).is_err());
+            resumption.pending_redelivery_ids.sort_unstable();
+            resumption.pending_redelivery_ids.dedup();
         });
     }
 
-    fn inherit(&mut self, last_session: u64, window_start: WindowStart, records: Vec<Record>) {
-        if window_start != WindowStart::default() {
-            self.window_start = window_start;
+    fn restore_recovered_state(
+        &mut self,
+        last_session: u64,
+        window_start: DedupWindowStart,
+        records: Vec<ReplicatedSession>,
+    ) {
+        if window_start != DedupWindowStart::default() {
+            self.dedup_window_start = window_start;
         }
-        self.last_session = self.last_session.max(last_session);
+        self.last_session_number = self.last_session_number.max(last_session);
         for record in records {
             if !self.sessions.contains_key(&record.session.key.number) {
                 self.insert(record);
@@ -238,8 +246,8 @@ impl ShardState {
             return Outcome::Unknown;
         };
         resumption.detached_at = None;
-        resumption.pending_entries = pending_entries;
-        resumption.resumed_from = checkpoint;
+        resumption.pending_redelivery_ids = pending_entries;
+        resumption.last_resume_checkpoint = checkpoint;
         resumption.checkpoint = Vec::new();
         let session = Arc::make_mut(&mut record.session);
         session.key.epoch += 1;
@@ -248,15 +256,15 @@ impl ShardState {
         record.stream = stream;
         let before = std::mem::replace(&mut record.manager, manager.clone());
         self.decrement_manager_count(&before);
-        *self.managers.entry(manager).or_default() += 1;
+        *self.session_counts_by_manager.entry(manager).or_default() += 1;
         Outcome::Resumed { session: resumed }
     }
 
     fn decrement_manager_count(&mut self, manager: &ManagerName) {
-        if let Some(count) = self.managers.get_mut(manager) {
+        if let Some(count) = self.session_counts_by_manager.get_mut(manager) {
             *count -= 1;
             if *count == 0 {
-                self.managers.remove(manager);
+                self.session_counts_by_manager.remove(manager);
             }
         }
     }
@@ -269,55 +277,60 @@ impl ShardState {
         login: &[u8],
     ) -> Outcome {
         let account = jid.to_bare();
-        if let Some(record) = self.records(&account).find(|it| it.manager == manager && it.stream == stream) {
-            return Outcome::Bound { session: record.session.key, replaced: None };
+        if let Some(record) = self.records_of_account(&account).find(|it| it.manager == manager && it.stream == stream)
+        {
+            return Outcome::Bound { session: record.session.key, replaced_session: None };
         }
-        let replaced = self.records(&account).find(|it| it.session.jid == jid).map(|it| it.session.key);
-        if replaced.is_none() && self.session_count(&account) >= SESSIONS_PER_ACCOUNT_MAX {
+        let replaced_session =
+            self.records_of_account(&account).find(|it| it.session.jid == jid).map(|it| it.session.key);
+        if replaced_session.is_none() && self.session_count(&account) >= SESSIONS_PER_ACCOUNT_MAX {
             return Outcome::TooManySessions;
         }
-        if let Some(key) = replaced {
+        if let Some(key) = replaced_session {
             self.mark_departed(key.number, true);
         }
-        self.last_session += 1;
-        let key = SessionKey { number: self.last_session, epoch: 1 };
+        self.last_session_number += 1;
+        let key = SessionKey { number: self.last_session_number, epoch: 1 };
         let mut session = Session::new(key, jid, at);
         set_login_slot(&mut session, login);
-        self.insert(Record { session: Arc::new(session), manager, stream, resumption: None });
-        Outcome::Bound { session: key, replaced }
+        self.insert(ReplicatedSession { session: Arc::new(session), manager, stream, resumption: None });
+        Outcome::Bound { session: key, replaced_session }
     }
 
-    fn end(&mut self, key: SessionKey) -> Outcome {
+    fn end_session(&mut self, key: SessionKey) -> Outcome {
         if self.record(key).is_some() {
             self.mark_departed(key.number, false);
         }
-        if self.departed(key).is_some() { Outcome::Ended } else { Outcome::Unknown }
+        if self.departed_session(key).is_some() { Outcome::Ended } else { Outcome::Unknown }
     }
 
-    fn mark_departed(&mut self, number: u64, replaced: bool) {
+    fn mark_departed(&mut self, number: u64, was_replaced: bool) {
         if let Some(record) = self.remove(number) {
-            self.insert_departed(Departed { record, replaced });
+            self.insert_departed(DepartedSession { record, was_replaced });
         }
     }
 
-    fn insert_departed(&mut self, departed: Departed) {
+    fn insert_departed(&mut self, departed: DepartedSession) {
         self.departed_by_account.insert(departed_index_key(&departed));
-        self.departed.insert(departed.record.session.key.number, departed);
+        self.departed_sessions.insert(departed.record.session.key.number, departed);
     }
 
-    fn insert(&mut self, record: Record) {
-        *self.managers.entry(record.manager.clone()).or_default() += 1;
-        self.accounts.entry(record.session.jid.to_bare()).or_default().push(record.session.key.number);
+    fn insert(&mut self, record: ReplicatedSession) {
+        *self.session_counts_by_manager.entry(record.manager.clone()).or_default() += 1;
+        self.session_numbers_by_account
+            .entry(record.session.jid.to_bare())
+            .or_default()
+            .push(record.session.key.number);
         self.sessions.insert(record.session.key.number, record);
     }
 
-    fn remove(&mut self, number: u64) -> Option<Record> {
+    fn remove(&mut self, number: u64) -> Option<ReplicatedSession> {
         let record = self.sessions.remove(&number)?;
         let account = record.session.jid.bare_str();
-        if let Some(numbers) = self.accounts.get_mut(account) {
+        if let Some(numbers) = self.session_numbers_by_account.get_mut(account) {
             numbers.retain(|it| *it != number);
             if numbers.is_empty() {
-                self.accounts.remove(account);
+                self.session_numbers_by_account.remove(account);
             }
         }
         self.decrement_manager_count(&record.manager);
@@ -325,52 +338,56 @@ impl ShardState {
     }
 
     /// The session in exactly this epoch.
-    pub fn record(&self, key: SessionKey) -> Option<&Record> {
+    pub fn record(&self, key: SessionKey) -> Option<&ReplicatedSession> {
         self.sessions.get(&key.number).filter(|record| record.session.key == key)
     }
 
     /// The session in any epoch.
-    pub fn by_number(&self, number: u64) -> Option<&Record> {
+    pub fn record_by_number(&self, number: u64) -> Option<&ReplicatedSession> {
         self.sessions.get(&number)
     }
 
-    pub fn departed(&self, key: SessionKey) -> Option<&Departed> {
-        self.departed.get(&key.number).filter(|departed| departed.record.session.key == key)
+    pub fn departed_session(&self, key: SessionKey) -> Option<&DepartedSession> {
+        self.departed_sessions.get(&key.number).filter(|departed| departed.record.session.key == key)
     }
 
-    pub fn departed_by_account(&self, account: &BareJid) -> impl Iterator<Item = &Departed> {
+    pub fn departed_by_account(&self, account: &BareJid) -> impl Iterator<Item = &DepartedSession> {
         let numbers = self.departed_by_account.range((account.clone(), 0)..=(account.clone(), u64::MAX));
-        numbers.filter_map(|(_, number)| self.departed.get(number))
+        numbers.filter_map(|(_, number)| self.departed_sessions.get(number))
     }
 
-    pub fn all_departed(&self) -> impl Iterator<Item = &Departed> {
-        self.departed.values()
+    pub fn all_departed_sessions(&self) -> impl Iterator<Item = &DepartedSession> {
+        self.departed_sessions.values()
     }
 
     pub fn is_connected(&self, account: &BareJid) -> bool {
-        self.accounts.contains_key(account)
+        self.session_numbers_by_account.contains_key(account)
     }
 
     pub fn session_count(&self, account: &BareJid) -> usize {
-        self.accounts.get(account).map_or(0, SmallVec::len)
+        self.session_numbers_by_account.get(account).map_or(0, SmallVec::len)
     }
 
-    pub fn entities(&self) -> &Entities {
+    pub fn entities(&self) -> &EntityRecords {
         &self.entities
     }
 
     /// An account's sessions, in the order of binding.
-    pub fn records(&self, account: &BareJid) -> impl Iterator<Item = &Record> {
-        self.accounts.get(account).into_iter().flatten().filter_map(|number| self.sessions.get(number))
+    pub fn records_of_account(&self, account: &BareJid) -> impl Iterator<Item = &ReplicatedSession> {
+        self.session_numbers_by_account
+            .get(account)
+            .into_iter()
+            .flatten()
+            .filter_map(|number| self.sessions.get(number))
     }
 
-    pub fn record_by_jid(&self, jid: &Jid) -> Option<&Record> {
-        let numbers = self.accounts.get(jid.bare_str())?;
+    pub fn record_by_jid(&self, jid: &Jid) -> Option<&ReplicatedSession> {
+        let numbers = self.session_numbers_by_account.get(jid.bare_str())?;
         numbers.iter().filter_map(|number| self.sessions.get(number)).find(|it| it.session.jid.as_str() == jid.as_str())
     }
 
     /// All sessions, in the order of binding.
-    pub fn all_records(&self) -> impl Iterator<Item = &Record> {
+    pub fn all_records(&self) -> impl Iterator<Item = &ReplicatedSession> {
         self.sessions.values()
     }
 
@@ -383,25 +400,25 @@ impl ShardState {
     }
 
     /// The managers, and how many sessions each holds.
-    pub fn managers(&self) -> impl Iterator<Item = (&ManagerName, u64)> {
-        self.managers.iter().map(|(name, count)| (name, *count))
+    pub fn session_counts_by_manager(&self) -> impl Iterator<Item = (&ManagerName, u64)> {
+        self.session_counts_by_manager.iter().map(|(name, count)| (name, *count))
     }
 
-    pub fn window_start(&self) -> WindowStart {
-        self.window_start
+    pub fn dedup_window_start(&self) -> DedupWindowStart {
+        self.dedup_window_start
     }
 
-    pub(crate) fn last_session(&self) -> u64 {
-        self.last_session
+    pub(crate) fn last_session_number(&self) -> u64 {
+        self.last_session_number
     }
 
     pub(super) fn from_parts(
-        (last_session, window_start): (u64, WindowStart),
-        records: impl IntoIterator<Item = Record>,
-        departed: impl IntoIterator<Item = Departed>,
-        entities: Entities,
+        (last_session_number, dedup_window_start): (u64, DedupWindowStart),
+        records: impl IntoIterator<Item = ReplicatedSession>,
+        departed: impl IntoIterator<Item = DepartedSession>,
+        entities: EntityRecords,
     ) -> Self {
-        let mut state = Self { last_session, entities, window_start, ..Self::default() };
+        let mut state = Self { last_session_number, entities, dedup_window_start, ..Self::default() };
         for record in records {
             state.insert(record);
         }
@@ -410,7 +427,7 @@ impl ShardState {
     }
 }
 
-fn departed_index_key(departed: &Departed) -> (BareJid, u64) {
+fn departed_index_key(departed: &DepartedSession) -> (BareJid, u64) {
     let session = &departed.record.session;
     (session.jid.to_bare(), session.key.number)
 }

@@ -23,7 +23,7 @@ impl Machine for ShardMachine {
     fn apply(&mut self, _index: u64, command: &[u8]) -> Bytes {
         match Command::decode(command) {
             Ok(command) => self.0.apply(command).encode(),
-            Err(error) => crate::unreadable::exit(&error),
+            Err(error) => crate::unreadable::exit_on_unreadable_state(&error),
         }
     }
 
@@ -46,7 +46,7 @@ pub struct ReplicatedState {
     pub bootstrap_generation: u64,
     pub group: Group<ShardMachine>,
     /// Cancelled when the leadership ends.
-    pub ended: CancellationToken,
+    pub leadership_ended: CancellationToken,
 }
 
 impl ReplicatedState {
@@ -57,12 +57,12 @@ impl ReplicatedState {
 
     /// The leadership's term, extended with its generation so that it rises across quorum recoveries too.
     pub fn term(&self) -> Term {
-        term_of(self.fence.generation, self.fence.term)
+        term_in_generation(self.fence.generation, self.fence.term)
     }
 
     /// Whether no other leader has acted between the leadership of `term` and this one.
     pub fn directly_follows_term(&self, term: Term) -> bool {
-        self.group.previous_term().is_some_and(|previous| term_of(self.fence.generation, previous) == term)
+        self.group.previous_term().is_some_and(|previous| term_in_generation(self.fence.generation, previous) == term)
     }
 
     /// The highest session number that an earlier generation may have used.
@@ -76,13 +76,13 @@ impl ReplicatedState {
     /// [`OutcomeUnknown`] if the outcome is unknown. The command may still be applied.
     pub async fn propose(&self, command: Command) -> Result<Outcome, OutcomeUnknown> {
         // An ended leadership must not propose, even if this node leads again in a newer term.
-        if self.ended.is_cancelled() {
+        if self.leadership_ended.is_cancelled() {
             return Err(OutcomeUnknown);
         }
-        self.outcome(self.group.propose(command.encode()).await)
+        self.decode_outcome(self.group.propose(command.encode()).await)
     }
 
-    /// Proposes a command that may share a later log entry ([`Group::propose_deferred`]). Pass the reply to [`Self::outcome`].
+    /// Proposes a command that may share a later log entry ([`Group::propose_deferred`]). Pass the reply to [`Self::decode_outcome`].
     ///
     /// # Errors
     /// [`OutcomeUnknown`]: the leadership has ended.
@@ -90,7 +90,7 @@ impl ReplicatedState {
         &self,
         command: Command,
     ) -> Result<impl Future<Output = Result<Bytes, ProposeError>> + use<>, OutcomeUnknown> {
-        if self.ended.is_cancelled() {
+        if self.leadership_ended.is_cancelled() {
             return Err(OutcomeUnknown);
         }
         Ok(self.group.propose_deferred(command.encode()).await)
@@ -100,7 +100,7 @@ impl ReplicatedState {
     ///
     /// # Errors
     /// [`OutcomeUnknown`]: the command may still be applied.
-    pub fn outcome(&self, reply: Result<Bytes, ProposeError>) -> Result<Outcome, OutcomeUnknown> {
+    pub fn decode_outcome(&self, reply: Result<Bytes, ProposeError>) -> Result<Outcome, OutcomeUnknown> {
         let reply = reply.map_err(|error| {
             tracing::warn!(shard = %self.shard, %error, "cannot commit a shard command; if this persists, check `vesta ctl cluster status`");
             OutcomeUnknown
@@ -112,7 +112,7 @@ impl ReplicatedState {
     }
 
     pub fn is_detached(&self, key: SessionKey) -> bool {
-        self.read(|state| state.record(key).is_some_and(|record| record.detached().is_some()))
+        self.read(|state| state.record(key).is_some_and(|record| record.resumption_if_detached().is_some()))
     }
 
     /// Whether a session is detached or its manager is presumed lost.
@@ -131,7 +131,7 @@ impl ReplicatedState {
 
 /// The term reported to connection managers and other routers. Raft terms restart with each generation, so this value includes the
 /// generation and is greater than that of every earlier leadership.
-pub fn term_of(generation: u64, term: u64) -> Term {
+pub fn term_in_generation(generation: u64, term: u64) -> Term {
     /// Enough for 100 elections per second for 300 years.
     const TERM_BITS: u32 = 40;
     Term((generation << TERM_BITS) + term)

@@ -6,16 +6,16 @@ use super::*;
 
 fn bind(state: &mut ShardState, jid: &str, stream: u64) -> Outcome {
     state.apply(Command::Bind {
-        login: Default::default(),
+        login_data: Default::default(),
         jid: FullJid::parse(jid).expect("a full JID"),
         manager: ManagerName { name: "cm-1".into(), incarnation: 7 },
         stream: StreamId(stream),
-        at: Timestamp(1),
-        min_session: 0,
+        bound_at: Timestamp(1),
+        session_number_floor: 0,
     })
 }
 
-fn key(outcome: &Outcome) -> SessionKey {
+fn bound_session_key(outcome: &Outcome) -> SessionKey {
     match outcome {
         Outcome::Bound { session, .. } => *session,
         other => panic!("not bound: {other:?}"),
@@ -27,11 +27,11 @@ fn the_newest_stream_takes_a_resource_over() {
     let mut state = ShardState::default();
     let first = bind(&mut state, "juliet@example.com/balcony", 1);
     let second = bind(&mut state, "juliet@example.com/balcony", 2);
-    let Outcome::Bound { replaced: Some(replaced), .. } = &second else { panic!("{second:?}") };
-    assert_eq!(*replaced, key(&first));
-    assert_ne!(key(&first), key(&second));
+    let Outcome::Bound { replaced_session: Some(replaced), .. } = &second else { panic!("{second:?}") };
+    assert_eq!(*replaced, bound_session_key(&first));
+    assert_ne!(bound_session_key(&first), bound_session_key(&second));
     assert_eq!(state.len(), 1);
-    assert!(state.departed(key(&first)).is_some_and(|departed| departed.replaced));
+    assert!(state.departed_session(bound_session_key(&first)).is_some_and(|departed| departed.was_replaced));
 }
 
 #[test]
@@ -49,25 +49,25 @@ fn manager(name: &str) -> ManagerName {
 
 fn resumption() -> Resumption {
     Resumption {
-        digest: Digest([7; 32]),
-        seconds: 300,
-        received_before: 1,
-        sent_before: 0,
+        secret_digest: ResumptionDigest([7; 32]),
+        timeout_seconds: 300,
+        inbound_sequence_base: 1,
+        outbound_sequence_base: 0,
         detached_at: None,
-        pending_entries: Vec::new(),
-        unacked: Vec::new(),
-        resumed_from: Default::default(),
+        pending_redelivery_ids: Vec::new(),
+        unacked_messages: Vec::new(),
+        last_resume_checkpoint: Default::default(),
         checkpoint: Vec::new(),
     }
 }
 
 fn resume(state: &mut ShardState, key: SessionKey, manager_name: &str, stream: u64) -> Outcome {
     state.apply(Command::Resume {
-        login: Default::default(),
+        login_data: Default::default(),
         key,
         manager: manager(manager_name),
         stream: StreamId(stream),
-        pending_entries: vec![StoredId(8)],
+        pending_redelivery_ids: vec![StoredId(8)],
         checkpoint: Bytes::new(),
     })
 }
@@ -75,27 +75,28 @@ fn resume(state: &mut ShardState, key: SessionKey, manager_name: &str, stream: u
 #[test]
 fn detached_session_stays_bound_and_resumes_in_the_next_epoch() {
     let mut state = ShardState::default();
-    let session = key(&bind(&mut state, "juliet@example.com/balcony", 1));
+    let session = bound_session_key(&bind(&mut state, "juliet@example.com/balcony", 1));
     state.apply(Command::MakeResumable { key: session, resumption: resumption() });
-    state.apply(Command::Detach { key: session, at: Timestamp(5) });
-    state.apply(Command::Detach { key: session, at: Timestamp(9) });
-    let detached = state.record(session).and_then(Record::detached).and_then(|it| it.detached_at);
+    state.apply(Command::Detach { key: session, detached_at: Timestamp(5) });
+    state.apply(Command::Detach { key: session, detached_at: Timestamp(9) });
+    let detached =
+        state.record(session).and_then(ReplicatedSession::resumption_if_detached).and_then(|it| it.detached_at);
     assert_eq!(detached, Some(Timestamp(5)), "a repeated Detach keeps the first time");
 
     let next = SessionKey { epoch: 2, ..session };
     assert_eq!(resume(&mut state, session, "cm-2", 4), Outcome::Resumed { session: next });
-    assert!(state.record(next).is_some_and(|record| record.detached().is_none()));
-    assert_eq!(state.managers().collect::<Vec<_>>(), [(&manager("cm-2"), 1)]);
+    assert!(state.record(next).is_some_and(|record| record.resumption_if_detached().is_none()));
+    assert_eq!(state.session_counts_by_manager().collect::<Vec<_>>(), [(&manager("cm-2"), 1)]);
     assert_eq!(state.apply(Command::End { key: session }), Outcome::Unknown, "the old epoch cannot end the session");
 }
 
 #[test]
-fn pending_entries_are_kept_until_the_session_receives_them() {
+fn pending_redeliveries_are_kept_until_the_session_receives_them() {
     let mut state = ShardState::default();
-    let session = key(&bind(&mut state, "juliet@example.com/balcony", 1));
+    let session = bound_session_key(&bind(&mut state, "juliet@example.com/balcony", 1));
     state.apply(Command::MakeResumable { key: session, resumption: resumption() });
     let pending_entries = |state: &ShardState, key| {
-        state.record(key).and_then(|it| Some(it.resumption.as_ref()?.pending_entries.clone()))
+        state.record(key).and_then(|it| Some(it.resumption.as_ref()?.pending_redelivery_ids.clone()))
     };
     let track_redelivery = |key, to_add: &[u64], to_remove: &[u64]| Command::TrackRedeliveries {
         redeliveries: vec![Redelivery {
@@ -117,7 +118,7 @@ fn pending_entries_are_kept_until_the_session_receives_them() {
 #[test]
 fn concurrent_resumptions_have_one_winner_and_retries_are_idempotent() {
     let mut state = ShardState::default();
-    let session = key(&bind(&mut state, "juliet@example.com/balcony", 1));
+    let session = bound_session_key(&bind(&mut state, "juliet@example.com/balcony", 1));
     assert_eq!(resume(&mut state, session, "cm-2", 4), Outcome::Unknown, "the session is not resumable yet");
     state.apply(Command::MakeResumable { key: session, resumption: resumption() });
     let next = SessionKey { epoch: 2, ..session };
@@ -132,24 +133,24 @@ fn concurrent_resumptions_have_one_winner_and_retries_are_idempotent() {
 fn an_account_has_a_bounded_number_of_sessions() {
     let mut state = ShardState::default();
     for n in 0..SESSIONS_PER_ACCOUNT_MAX as u64 {
-        key(&bind(&mut state, &format!("juliet@example.com/{n}"), n));
+        bound_session_key(&bind(&mut state, &format!("juliet@example.com/{n}"), n));
     }
     assert_eq!(bind(&mut state, "juliet@example.com/one-more", 999), Outcome::TooManySessions);
-    key(&bind(&mut state, "juliet@example.com/0", 1000));
+    bound_session_key(&bind(&mut state, "juliet@example.com/0", 1000));
 }
 
 #[test]
 fn ended_session_is_kept_as_departed_until_removed() {
     let mut state = ShardState::default();
-    let session = key(&bind(&mut state, "juliet@example.com/balcony", 1));
+    let session = bound_session_key(&bind(&mut state, "juliet@example.com/balcony", 1));
     assert_eq!(state.apply(Command::Change { key: session, change: SessionChange::Interested }), Outcome::Changed);
     assert_eq!(state.apply(Command::End { key: session }), Outcome::Ended);
     assert!(state.is_empty());
-    assert_eq!(state.managers().count(), 0);
-    assert_eq!(state.accounts.len(), 0);
+    assert_eq!(state.session_counts_by_manager().count(), 0);
+    assert_eq!(state.session_numbers_by_account.len(), 0);
     assert_eq!(state.apply(Command::End { key: session }), Outcome::Ended, "End is idempotent");
-    let departed = state.departed(session).expect("kept");
-    assert!(departed.record.session.interested && !departed.replaced);
+    let departed = state.departed_session(session).expect("kept");
+    assert!(departed.record.session.interested && !departed.was_replaced);
     let account = departed.record.session.jid.to_bare();
     let numbers = |state: &ShardState| -> Vec<_> {
         state.departed_by_account(&account).map(|departed| departed.record.session.key.number).collect()
@@ -158,5 +159,5 @@ fn ended_session_is_kept_as_departed_until_removed() {
     assert_eq!(state.apply(Command::ForgetDeparted { keys: vec![session] }), Outcome::Changed);
     assert!(numbers(&state).is_empty());
     assert_eq!(state.apply(Command::End { key: session }), Outcome::Unknown);
-    assert_eq!(state.all_departed().count(), 0);
+    assert_eq!(state.all_departed_sessions().count(), 0);
 }

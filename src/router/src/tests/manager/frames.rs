@@ -4,47 +4,48 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use vesta_wire::attach::{Announced, Inbound, Leader, Target, ToManager, ToRouter};
+use vesta_wire::attach::{AnnounceOutcome, DeliveryTarget, InboundEvent, Leader, ToManager, ToRouter};
 use vesta_wire::high_water::BroadcastEntry;
 use vesta_wire::{Sequence, SessionId, ShardId, Term};
 use vesta_xmpp::Envelope;
 use vesta_xmpp::stream_error::StreamCondition;
 
-use super::Manager;
+use super::FakeManager;
 
 /// How long a session waits before it is announced again.
 const REANNOUNCE_DELAY: Duration = Duration::from_secs(1);
 
-impl Manager {
+impl FakeManager {
     /// Handles a frame from a router. `None` means that the link was lost.
     pub(super) fn handle_frame(&mut self, router: &'static str, frame: Option<ToManager>) {
         match frame {
             None => {
                 self.links.remove(router);
-                self.link_all();
+                self.connect_to_all_routers();
             }
             Some(ToManager::Welcome { node, leaders, .. }) => {
-                self.nodes.insert(node, router);
+                self.router_names_by_node.insert(node, router);
                 self.update_leaders(leaders);
                 self.announce_where(|_| true);
-                self.link_all();
+                self.connect_to_all_routers();
             }
             Some(ToManager::Leaders(leaders)) => self.update_leaders(leaders),
             Some(ToManager::Announced { session, epoch: _, outcome }) => self.handle_announced(session, outcome),
             Some(ToManager::Deliver { .. }) if self.drops_deliveries => {}
-            Some(ToManager::Deliver { shard, term, targets, stanza, receipt, .. }) => {
+            Some(ToManager::Deliver { shard, term, targets, stanza, receipt_number: receipt, .. }) => {
                 let is_current = term >= self.term(shard);
                 // The manager accepts no deliveries for sessions whose client has left.
-                let is_stream_closing =
-                    |target: &Target| self.is_stream_closing(SessionId { shard, number: target.session });
+                let is_stream_closing = |target: &DeliveryTarget| {
+                    self.is_stream_closing(SessionId { shard, number: target.session_number })
+                };
                 let live_targets: Vec<_> = targets.into_iter().filter(|target| !is_stream_closing(target)).collect();
                 let mut is_accepted = is_current && !live_targets.is_empty();
                 for target in live_targets.iter().filter(|_| is_current) {
-                    let id = SessionId { shard, number: target.session };
+                    let id = SessionId { shard, number: target.session_number };
                     is_accepted &= self.handle_delivery((router, term), id, target.sequence, &stanza);
                 }
-                let refused = if is_accepted { Vec::new() } else { vec![receipt] };
-                let receipt_frame = ToRouter::Taken { receipt, refused };
+                let refused_receipts = if is_accepted { Vec::new() } else { vec![receipt] };
+                let receipt_frame = ToRouter::Taken { last_receipt: receipt, refused_receipts };
                 match &mut self.withheld_receipts {
                     _ if receipt == 0 => {}
                     Some(withheld) => withheld.push((router, receipt_frame)),
@@ -53,7 +54,7 @@ impl Manager {
             }
             Some(ToManager::Accepted { session, sequence, .. }) => self.accept_up_to(session, sequence),
             Some(ToManager::Close { session, epoch, error }) => {
-                if let Some(session) = self.sessions.get_mut(&session).filter(|it| it.bound.epoch == epoch) {
+                if let Some(session) = self.sessions.get_mut(&session).filter(|it| it.bound_session.epoch == epoch) {
                     session.close_condition = Some(error.condition);
                 }
             }
@@ -107,13 +108,13 @@ impl Manager {
             let announce = ToRouter::Announce {
                 term,
                 session: id,
-                epoch: session.bound.epoch,
-                jid: session.bound.jid.clone(),
+                epoch: session.bound_session.epoch,
+                jid: session.bound_session.jid.clone(),
                 stream: session.stream,
-                received: Sequence(session.last_received_sequence),
-                delivered: Sequence(session.last_delivered_sequence()),
-                accepted: Sequence(session.last_accepted_sequence),
-                sent: Sequence(session.last_accepted_sequence + session.unaccepted_events.len() as u64),
+                last_received: Sequence(session.last_received_sequence),
+                last_delivered: Sequence(session.last_delivered_sequence()),
+                last_accepted: Sequence(session.last_accepted_sequence),
+                last_sent: Sequence(session.last_accepted_sequence + session.unaccepted_events.len() as u64),
                 received_messages: session.received_messages.clone(),
                 high_water_marks: session.high_water_marks.clone(),
             };
@@ -124,7 +125,7 @@ impl Manager {
     /// Announces a session whose bind or resume response arrived after the manager had learned of the next leader. All other sessions were
     /// announced to that leader already.
     pub(super) fn announce_if_leader_changed(&mut self, id: SessionId) {
-        if self.sessions[&id].bound.term < self.term(id.shard) {
+        if self.sessions[&id].bound_session.term < self.term(id.shard) {
             self.announce_where(|it| it == id);
         }
     }
@@ -133,23 +134,28 @@ impl Manager {
         self.leaders.get(&shard).map_or(Term(0), |leader| leader.term)
     }
 
-    fn handle_announced(&mut self, id: SessionId, outcome: Announced) {
+    fn handle_announced(&mut self, id: SessionId, outcome: AnnounceOutcome) {
         let known = self.term(id.shard);
         let Some(session) = self.sessions.get_mut(&id) else { return };
         match outcome {
-            Announced::Continues { term, .. } if term < known => {}
-            Announced::Continues { accepted, needs_restore, .. } => {
+            AnnounceOutcome::Continues { term, .. } if term < known => {}
+            AnnounceOutcome::Continues { last_accepted, needs_restore, .. } => {
                 session.announced_term = None;
                 let restored = session.unacked_queue.clone().filter(|_| needs_restore).unwrap_or_default();
-                let (last, is_detached) = (Sequence(session.last_received_sequence), session.is_detached);
-                while session.last_accepted_sequence < accepted.0 && session.unaccepted_events.pop_front().is_some() {
+                let (last_sequence, is_detached) = (Sequence(session.last_received_sequence), session.is_detached);
+                while session.last_accepted_sequence < last_accepted.0
+                    && session.unaccepted_events.pop_front().is_some()
+                {
                     session.last_accepted_sequence += 1;
                 }
                 let to_retransmit: Vec<_> =
                     session.unaccepted_events.iter().cloned().zip(session.last_accepted_sequence + 1..).collect();
-                let epoch = session.bound.epoch;
+                let epoch = session.bound_session.epoch;
                 if !restored.is_empty() {
-                    self.send(id.shard, ToRouter::Restore { session: id, epoch, last, stanzas: restored.into() });
+                    self.send(
+                        id.shard,
+                        ToRouter::Restore { session: id, epoch, last_sequence, stanzas: restored.into() },
+                    );
                 }
                 for (event, sequence) in to_retransmit {
                     self.send(id.shard, ToRouter::Inbound { session: id, epoch, sequence: Sequence(sequence), event });
@@ -158,8 +164,8 @@ impl Manager {
                     self.send(id.shard, ToRouter::Detached { session: id, epoch });
                 }
             }
-            Announced::Unknown => session.close_condition = Some(StreamCondition::Reset),
-            Announced::NotLeader(leader) => {
+            AnnounceOutcome::Unknown => session.close_condition = Some(StreamCondition::Reset),
+            AnnounceOutcome::NotLeader(leader) => {
                 if self.sessions_to_reannounce.is_empty() {
                     self.reannounce_at = Instant::now() + REANNOUNCE_DELAY;
                 }
@@ -173,7 +179,7 @@ impl Manager {
     fn is_stream_closing(&self, id: SessionId) -> bool {
         self.sessions
             .get(&id)
-            .is_some_and(|session| matches!(session.unaccepted_events.back(), Some(Inbound::Ended(_))))
+            .is_some_and(|session| matches!(session.unaccepted_events.back(), Some(InboundEvent::Ended(_))))
     }
 
     /// Handles a delivery from the leader of a term. Returns `false` if the session must get it from another leader.
@@ -194,7 +200,11 @@ impl Manager {
             return true;
         }
         if sequence.0 > session.last_received_sequence + 1 {
-            assert!(session.announced_term.is_some(), "{}: a frame is missing before {sequence:?}", session.bound.jid);
+            assert!(
+                session.announced_term.is_some(),
+                "{}: a frame is missing before {sequence:?}",
+                session.bound_session.jid
+            );
             return false;
         }
         session.last_received_sequence += 1;
@@ -203,7 +213,7 @@ impl Manager {
             session.high_water_marks.record_stanza(stanza, entry);
         }
         session.inbox.push_back(stanza.clone());
-        let epoch = session.bound.epoch;
+        let epoch = session.bound_session.epoch;
         if let Some(unacked_queue) = &mut session.unacked_queue {
             unacked_queue.push_back(Arc::new(stanza.clone()));
         } else if !self.stalled_sessions.contains(&id) {

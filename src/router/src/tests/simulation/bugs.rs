@@ -3,11 +3,11 @@
 
 use vesta_engine::testing::Bug as StoreBug;
 
-use crate::tests::world::World;
+use crate::tests::test_cluster::TestCluster;
 
 /// A bug that can be planted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Bug {
+pub(super) enum InjectedBug {
     /// Messages are acknowledged before they are durable.
     HastyAcknowledgement,
     /// Deposed leaders keep writing.
@@ -22,14 +22,14 @@ pub(super) enum Bug {
     IdReused,
 }
 
-impl Bug {
-    pub(super) const ALL: [Bug; 6] = [
-        Bug::HastyAcknowledgement,
-        Bug::NoFence,
-        Bug::NoDeduplication,
-        Bug::EpochNotChecked,
-        Bug::VoteNotSynced,
-        Bug::IdReused,
+impl InjectedBug {
+    pub(super) const ALL: [InjectedBug; 6] = [
+        InjectedBug::HastyAcknowledgement,
+        InjectedBug::NoFence,
+        InjectedBug::NoDeduplication,
+        InjectedBug::EpochNotChecked,
+        InjectedBug::VoteNotSynced,
+        InjectedBug::IdReused,
     ];
 
     pub(super) fn from_name(name: &str) -> Self {
@@ -37,14 +37,18 @@ impl Bug {
         found.unwrap_or_else(|| panic!("{name} is none of {:?}", Self::ALL))
     }
 
-    pub(super) fn plant(self, world: &World) {
+    pub(super) fn inject(self, cluster: &TestCluster) {
         match self {
-            Bug::HastyAcknowledgement => world.store.plant_bug(StoreBug::Hasty),
-            Bug::NoFence => world.store.plant_bug(StoreBug::Unfenced),
-            Bug::NoDeduplication => world.store.plant_bug(StoreBug::Markless),
-            Bug::EpochNotChecked => drop(world.network.epochs.set(Default::default())),
-            Bug::VoteNotSynced => world.permanent_routers().iter().for_each(|name| world.disk(name).forget_votes()),
-            Bug::IdReused => world.permanent_routers().iter().for_each(|name| world.disk(name).forget_logs()),
+            InjectedBug::HastyAcknowledgement => cluster.store.plant_bug(StoreBug::Hasty),
+            InjectedBug::NoFence => cluster.store.plant_bug(StoreBug::Unfenced),
+            InjectedBug::NoDeduplication => cluster.store.plant_bug(StoreBug::Markless),
+            InjectedBug::EpochNotChecked => drop(cluster.network.epoch_rewriter.set(Default::default())),
+            InjectedBug::VoteNotSynced => {
+                cluster.permanent_routers().iter().for_each(|name| cluster.disk(name).forget_votes())
+            }
+            InjectedBug::IdReused => {
+                cluster.permanent_routers().iter().for_each(|name| cluster.disk(name).forget_logs())
+            }
         }
     }
 }

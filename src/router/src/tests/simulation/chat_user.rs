@@ -20,7 +20,7 @@ pub(super) const RUN_NAME: &str = "simulation";
 
 /// A simulated user with its client and its recorded history.
 pub(super) struct ChatUser {
-    pub(super) number: u32,
+    pub(super) account_number: u32,
     pub(super) client: Client,
     /// How many sessions the user has had.
     session_count: u32,
@@ -52,10 +52,10 @@ fn received_event(stanza: &Envelope) -> Event {
 }
 
 impl SimulatedUser for ChatUser {
-    fn new(number: u32) -> Self {
+    fn new(account_number: u32) -> Self {
         Self {
-            number,
-            client: Client::new(account(number)),
+            account_number,
+            client: Client::new(account(account_number)),
             session_count: 0,
             last_sequence_by_recipient: HashMap::new(),
             available_contacts: HashSet::new(),
@@ -90,7 +90,7 @@ impl SimulatedUser for ChatUser {
 
 impl ChatUser {
     fn record(&mut self, event: Event) {
-        tracing::debug!(talker = self.number, ?event);
+        tracing::debug!(talker = self.account_number, ?event);
         self.events.push(event);
     }
 
@@ -113,7 +113,7 @@ impl ChatUser {
     pub(super) fn send_message(&mut self, to: u32) {
         let sequence = self.last_sequence_by_recipient.entry(to).or_insert(0);
         *sequence += 1;
-        let line = TestMessage { from: self.number, to, sequence: *sequence };
+        let line = TestMessage { from: self.account_number, to, sequence: *sequence };
         self.record(Event::Sent(line));
         let (kind, to) = match rooms::room_jid(to) {
             Some(room) => (MessageType::Groupchat, room),
@@ -137,7 +137,7 @@ impl ChatUser {
             StanzaType::Message(MessageType::Error) => {
                 let line =
                     stanza.id.as_deref().and_then(TestMessage::from_id).expect("an error's id names a sent message");
-                tracing::debug!(talker = self.number, ?line, from = ?stanza.from, answer = ?stanza.to_element(), "refused");
+                tracing::debug!(talker = self.account_number, ?line, from = ?stanza.from, answer = ?stanza.to_element(), "refused");
                 self.record(Event::Bounced(line));
             }
             // A result of the archive query at the start of the session.
@@ -146,8 +146,9 @@ impl ChatUser {
             StanzaType::Presence(PresenceType::Available) => self.available_contacts.extend(from),
             // Ignore the response to a probe for a contact that has not been online yet.
             StanzaType::Presence(PresenceType::Unavailable) => {
-                let contact =
-                    from.and_then(|from| self.available_contacts.take(&from)).filter(|contact| *contact != self.number);
+                let contact = from
+                    .and_then(|from| self.available_contacts.take(&from))
+                    .filter(|contact| *contact != self.account_number);
                 contact.into_iter().for_each(|contact| self.record(Event::Unavailable(contact)));
             }
             _ => {}
@@ -158,7 +159,7 @@ impl ChatUser {
     fn handle_room_stanza(&mut self, room: u32, stanza: &Envelope) {
         let user = stanza.from.as_ref().and_then(|from| account_number_of(from.resource()?));
         if let Some(state) = self.join_states.get_mut(&room) {
-            state.apply(stanza, user == Some(self.number));
+            state.apply(stanza, user == Some(self.account_number));
         }
         let Some(user) = user.filter(|_| !stanza.kind.is_error()) else { return };
         match stanza.kind {
@@ -167,7 +168,7 @@ impl ChatUser {
             StanzaType::Message(_) => self.record(received_event(stanza)),
             StanzaType::Presence(kind) => {
                 let change = OccupancyChange { room, user, is_join: kind == PresenceType::Available };
-                tracing::debug!(talker = self.number, ?change);
+                tracing::debug!(talker = self.account_number, ?change);
                 self.occupancy_changes.push(change);
             }
             StanzaType::Iq(_) => {}

@@ -8,7 +8,7 @@ use futures_util::FutureExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::task::unconstrained;
 use vesta_engine::store::{Credentials, Verifier};
-use vesta_xmpp::management::{Command, Notice};
+use vesta_xmpp::management::{Command, ServerElement};
 use vesta_xmpp::negotiation::initiating::{Action, Config, Event, Initiating, Resumption};
 use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::sasl::{Hash, Mechanism};
@@ -63,7 +63,7 @@ pub(super) struct Client {
 
 struct Connection {
     /// The index of the manager at the other end.
-    manager: usize,
+    manager_index: usize,
     stream: DuplexStream,
     input: BytesMut,
     scanner: Scanner,
@@ -106,8 +106,8 @@ impl Client {
     }
 
     /// The number of the manager that the client is connected to.
-    pub(super) fn manager(&self) -> Option<usize> {
-        self.connection.as_ref().map(|connection| connection.manager)
+    pub(super) fn manager_index(&self) -> Option<usize> {
+        self.connection.as_ref().map(|connection| connection.manager_index)
     }
 
     /// Whether the client has a session and can send stanzas.
@@ -121,16 +121,16 @@ impl Client {
     }
 
     /// Begins to log in over a new connection.
-    pub(super) fn connect(&mut self, manager: usize, stream: DuplexStream) {
+    pub(super) fn connect(&mut self, manager_index: usize, stream: DuplexStream) {
         let config = Config {
             resource: Some(RESOURCE.to_owned()),
             require_tls: false,
             mechanisms: Mechanism::from_name("SCRAM-SHA-256").into_iter().collect(),
             ..Config::new(self.account.clone(), Secret::from(PASSWORD))
         };
-        let negotiation = Some(Initiating::new(config).resuming(self.resumption.clone()));
+        let negotiation = Some(Initiating::new(config).with_resumption(self.resumption.clone()));
         let (input, scanner) = (BytesMut::new(), Scanner::new(Limits::REPARSE));
-        self.connection = Some(Connection { manager, stream, input, scanner, negotiation });
+        self.connection = Some(Connection { manager_index, stream, input, scanner, negotiation });
         self.negotiate(Event::Connected);
     }
 
@@ -169,17 +169,17 @@ impl Client {
     /// Drops the connection. The manager notices immediately.
     pub(super) fn drop_connection(&mut self) {
         self.abandon_connection();
-        self.close_abandoned();
+        self.close_abandoned_connection();
     }
 
-    /// Abandons the connection, as on a network change. The manager does not notice until [`Client::close_abandoned`].
+    /// Abandons the connection, as on a network change. The manager does not notice until [`Client::close_abandoned_connection`].
     pub(super) fn abandon_connection(&mut self) {
         self.abandoned_connection = self.connection.take();
         self.events.push_back(ClientEvent::Disconnected);
     }
 
     /// Closes the abandoned connection, so that its manager notices the loss.
-    pub(super) fn close_abandoned(&mut self) {
+    pub(super) fn close_abandoned_connection(&mut self) {
         self.abandoned_connection = None;
     }
 
@@ -207,7 +207,7 @@ impl Client {
                     self.resumption.iter_mut().for_each(|resumption| resumption.handled += 1);
                     self.events.push_back(ClientEvent::Received(stanza));
                 }
-                Item::Element(element) => match Notice::read(&element).expect("the manager follows XEP-0198") {
+                Item::Element(element) => match ServerElement::read(&element).expect("the manager follows XEP-0198") {
                     Some(notice) => self.handle_notice(notice),
                     None => tracing::debug!(account = %self.account, ?element, "the stream ends"),
                 },
@@ -247,15 +247,15 @@ impl Client {
         }
     }
 
-    fn handle_notice(&mut self, notice: Notice) {
+    fn handle_notice(&mut self, notice: ServerElement) {
         match notice {
-            Notice::Enabled { id: Some(previous), .. } => {
+            ServerElement::Enabled { id: Some(previous), .. } => {
                 (self.resumption, self.acked_count) = (Some(Resumption { previous, handled: 0 }), 0);
                 self.events.push_back(ClientEvent::SessionStarted(self.unacked.drain(..).collect()));
             }
-            Notice::Answer { handled } if self.is_ready() => self.ack_up_to(handled),
+            ServerElement::Answer { handled } if self.is_ready() => self.ack_up_to(handled),
             // The client acks only when the test tells it to. A closing stream reports its count, even before `<enabled/>`.
-            Notice::Request | Notice::Answer { .. } => {}
+            ServerElement::Request | ServerElement::Answer { .. } => {}
             notice => panic!("{} received an unexpected notice: {notice:?}", self.account),
         }
     }
@@ -275,7 +275,7 @@ impl Client {
 
 impl std::fmt::Debug for Client {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (manager, is_ready, first) = (self.manager(), self.is_ready(), self.unacked.front());
+        let (manager, is_ready, first) = (self.manager_index(), self.is_ready(), self.unacked.front());
         write!(formatter, "{} at {manager:?}, ready: {is_ready}, first unacked stanza: {first:?}", self.account)
     }
 }

@@ -12,42 +12,42 @@ use tokio::time::{Instant, sleep};
 use vesta_xmpp::PresenceType;
 use vesta_xmpp::payload::roster::Subscription;
 
-use super::bugs::Bug;
+use super::bugs::InjectedBug;
 use super::client::RESOURCE;
 use super::harness::{Harness, account, start_routers};
 use super::nemesis;
 use super::rng::Rng;
 use super::roster_user::RosterUser;
-use super::runs::{Outcome, RuleViolation};
+use super::runs::{RuleViolation, RunOutcome};
 
-const USERS: u32 = 8;
-const PING: &str = "<ping xmlns='urn:xmpp:ping'/>";
+const USER_COUNT: u32 = 8;
+const PING_PAYLOAD: &str = "<ping xmlns='urn:xmpp:ping'/>";
 
 /// The expected subscriptions, as (subscriber, contact), once all pending changes complete.
 #[derive(Default)]
-struct Subscriptions(BTreeSet<(u32, u32)>);
+struct ExpectedSubscriptions(BTreeSet<(u32, u32)>);
 
 /// Runs the simulation for one seed.
-pub(super) async fn run(seed: u64, bug: Option<Bug>) -> Outcome {
+pub(super) async fn run(seed: u64, bug: Option<InjectedBug>) -> RunOutcome {
     let start = Instant::now();
     let mut harness = Harness::<RosterUser>::new(start_routers(seed, Vec::new()).await, seed, bug);
     // Delay the store, so that some leaderships end between a write and its notifications.
     let rng = Mutex::new(Rng::new(seed, 5));
-    harness.world.store.set_latency(move || sleep(rng.lock().duration_from_ms(0..150)));
-    harness.add_users(USERS).await;
-    let mut subscriptions = Subscriptions::default();
-    nemesis::run_with_faults(nemesis::SINGLE_FAULTS, seed, &mut harness, 0..80, |harness| {
+    harness.cluster.store.set_latency(move || sleep(rng.lock().duration_from_ms(0..150)));
+    harness.add_users(USER_COUNT).await;
+    let mut subscriptions = ExpectedSubscriptions::default();
+    nemesis::run_with_faults(nemesis::SINGLE_NODE_FAULTS, seed, &mut harness, 0..80, |harness| {
         subscriptions.random_user_action(harness)
     })
     .await;
-    harness.settle().await;
+    harness.wait_until_quiescent().await;
     let mut violations = harness.cluster_violations();
-    violations.extend((0..USERS).flat_map(|one| subscriptions.violations_for(one, &harness.users)));
+    violations.extend((0..USER_COUNT).flat_map(|one| subscriptions.violations_for(one, &harness.users)));
     let acked = harness.users.iter().map(|user| user.acked_count).sum();
-    Outcome::new(seed, start, violations, acked, &harness.users)
+    RunOutcome::new(seed, start, violations, acked, &harness.users)
 }
 
-impl Subscriptions {
+impl ExpectedSubscriptions {
     fn subscription(&self, owner: u32, contact: u32) -> Subscription {
         match (self.0.contains(&(owner, contact)), self.0.contains(&(contact, owner))) {
             (false, false) => Subscription::None,
@@ -64,7 +64,7 @@ impl Subscriptions {
     }
 
     fn random_user_action(&mut self, harness: &mut Harness<RosterUser>) {
-        let [one, other] = [(); 2].map(|()| harness.rng.below(USERS as usize) as u32);
+        let [one, other] = [(); 2].map(|()| harness.rng.next_below(USER_COUNT as usize) as u32);
         if !harness.ensure_connected(one as usize) || one == other {
             return;
         }
@@ -72,20 +72,20 @@ impl Subscriptions {
         let are_settled =
             self.is_up_to_date(&harness.users, one, other) && self.is_up_to_date(&harness.users, other, one);
         let has_no_violations = || self.violations_for(one, &harness.users).is_empty();
-        let choice = harness.rng.below(30);
+        let choice = harness.rng.next_below(30);
         let may_leave = choice == 0 && harness.users[one as usize].is_idle() && has_no_violations();
         let is_presence_current_everywhere =
-            (0..USERS).all(|viewer| self.sees_current_presence(&harness.users, viewer, one));
+            (0..USER_COUNT).all(|viewer| self.sees_current_presence(&harness.users, viewer, one));
         let user = &mut harness.users[one as usize];
         match choice {
             0 if may_leave && is_presence_current_everywhere => user.client.log_out(),
             1..5 if is_presence_current_everywhere => user.send_presence(),
-            5..7 => user.send_iq(&format!("type='get' to='{}/{RESOURCE}'", account(other)), PING),
-            7 => user.send_iq(&format!("type='get' to='{}'", account(other)), PING),
+            5..7 => user.send_iq(&format!("type='get' to='{}/{RESOURCE}'", account(other)), PING_PAYLOAD),
+            7 => user.send_iq(&format!("type='get' to='{}'", account(other)), PING_PAYLOAD),
             8..26 if are_settled => self.change_subscription(user, (one, other), &mut harness.rng),
             _ => return user.client.send_ack(),
         }
-        harness.sent.fetch_add(1, Ordering::Relaxed);
+        harness.sent_stanza_count.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Makes `one` subscribe to `other`, or cancels subscriptions between them if it already has.
@@ -93,7 +93,7 @@ impl Subscriptions {
         if self.0.insert((one, other)) {
             return user.send_subscription(other, PresenceType::Subscribe);
         }
-        match rng.below(3) {
+        match rng.next_below(3) {
             0 if self.0.remove(&(other, one)) => user.send_subscription(other, PresenceType::Unsubscribed),
             1 => {
                 self.0.retain(|pair| ![(one, other), (other, one)].contains(pair));
@@ -119,7 +119,7 @@ impl Subscriptions {
         violations.extend(
             user.unanswered_iq_ids.iter().map(|id| RuleViolation::new("AllAnswered", format!("{id} has no answer"))),
         );
-        for other in 0..USERS {
+        for other in 0..USER_COUNT {
             let (known, expected) = (user.subscription(other), self.subscription(one, other));
             if known != expected {
                 violations.push(RuleViolation::new(

@@ -45,7 +45,7 @@ impl EpochRewriter {
     fn record_epoch(&self, frame: &ToManager) {
         let bound: &BoundSession = match frame {
             ToManager::Bound { result: Ok(bound), .. } => bound,
-            ToManager::Resumed { result: Ok(resumed), .. } => &resumed.bound,
+            ToManager::Resumed { result: Ok(resumed), .. } => &resumed.bound_session,
             _ => return,
         };
         let mut epochs = self.0.lock();

@@ -12,17 +12,17 @@ use vesta_engine::module::Module;
 use vesta_tests::ledger::history::ArchivedMessage;
 use vesta_xmpp::{BareJid, Envelope};
 
-use super::bugs::Bug;
+use super::bugs::InjectedBug;
 use super::chat_user;
 use super::client::{self, Client, ClientEvent};
 use super::leaders::LeaderChecker;
-use super::managers::Managers;
+use super::managers::SimulatedManagers;
 use super::rng::Rng;
 use super::runs::RuleViolation;
-use crate::tests::world::{EXTRA_ROUTERS, HOST, ROUTER_NAMES, TEST_FENCE, World, shard};
+use crate::tests::test_cluster::{EXTRA_ROUTERS, HOST_DOMAIN, ROUTER_NAMES, TEST_FENCE, TestCluster, shard_of_account};
 
 /// The number of connection managers that a scenario keeps running.
-pub(super) const MANAGERS: usize = 2;
+pub(super) const MANAGER_COUNT: usize = 2;
 /// Timeout for all stanzas to be acked after the faults have healed.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(300);
 /// How often waiting users poll their clients.
@@ -30,7 +30,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The JID of the simulated account with this number.
 pub(super) fn account(number: u32) -> BareJid {
-    BareJid::parse(&format!("talker-{number}@{HOST}")).expect("a JID")
+    BareJid::parse(&format!("talker-{number}@{HOST_DOMAIN}")).expect("a JID")
 }
 
 /// Extracts the account number from a JID or a nickname.
@@ -39,9 +39,9 @@ pub(super) fn account_number_of(name: &str) -> Option<u32> {
 }
 
 /// Starts three routers, or five for every third seed. With five, each router holds only some shards and must be told who leads the others.
-pub(super) async fn start_routers(seed: u64, modules: Vec<Arc<dyn Module>>) -> World {
+pub(super) async fn start_routers(seed: u64, modules: Vec<Arc<dyn Module>>) -> TestCluster {
     let extra_routers = if seed % 3 == 1 { &EXTRA_ROUTERS[..] } else { &[] };
-    World::with_disks(&[&ROUTER_NAMES, extra_routers].concat(), modules).await
+    TestCluster::with_disks(&[&ROUTER_NAMES, extra_routers].concat(), modules).await
 }
 
 /// A simulated user.
@@ -56,42 +56,54 @@ pub(super) trait SimulatedUser {
 
 /// The cluster, connection managers and users of one run.
 pub(super) struct Harness<P> {
-    pub(super) world: Arc<World>,
-    pub(super) managers: Managers,
+    pub(super) cluster: Arc<TestCluster>,
+    pub(super) managers: SimulatedManagers,
     /// Indexed by account number.
     pub(super) users: Vec<P>,
     /// How many stanzas the users have sent.
-    pub(super) sent: Arc<AtomicUsize>,
+    pub(super) sent_stanza_count: Arc<AtomicUsize>,
     pub(super) rng: Rng,
     leader_checker: LeaderChecker,
 }
 
 impl<P: SimulatedUser> Harness<P> {
     /// Creates a harness without users. Enables random frame delays and plants `bug`, if given.
-    pub(super) fn new(world: World, seed: u64, bug: Option<Bug>) -> Self {
-        Self::with_resume_timeout(world, seed, bug, Duration::from_secs(300))
+    pub(super) fn new(cluster: TestCluster, seed: u64, bug: Option<InjectedBug>) -> Self {
+        Self::with_resume_timeout(cluster, seed, bug, Duration::from_secs(300))
     }
 
     /// Like [`Harness::new`], with the given `clients.resume_timeout`.
-    pub(super) fn with_resume_timeout(world: World, seed: u64, bug: Option<Bug>, resume_timeout: Duration) -> Self {
+    pub(super) fn with_resume_timeout(
+        cluster: TestCluster,
+        seed: u64,
+        bug: Option<InjectedBug>,
+        resume_timeout: Duration,
+    ) -> Self {
         let delay_rng = Mutex::new(Rng::new(seed, 4));
         let frame_delay = move || delay_rng.lock().frame_delay();
-        assert!(world.network.frame_delay.set(Box::new(frame_delay)).is_ok(), "the frame delay is set only once");
+        assert!(cluster.network.frame_delay.set(Box::new(frame_delay)).is_ok(), "the frame delay is set only once");
         if let Some(bug) = bug {
-            bug.plant(&world);
+            bug.inject(&cluster);
         }
-        let mut managers = Managers::new(world.network.clone(), resume_timeout);
-        (0..MANAGERS).for_each(|_| managers.start());
-        let (world, rng) = (Arc::new(world), Rng::new(seed, 0));
-        Self { world, managers, users: Vec::new(), sent: Arc::default(), rng, leader_checker: LeaderChecker::default() }
+        let mut managers = SimulatedManagers::new(cluster.network.clone(), resume_timeout);
+        (0..MANAGER_COUNT).for_each(|_| managers.start());
+        let (cluster, rng) = (Arc::new(cluster), Rng::new(seed, 0));
+        Self {
+            cluster,
+            managers,
+            users: Vec::new(),
+            sent_stanza_count: Arc::default(),
+            rng,
+            leader_checker: LeaderChecker::default(),
+        }
     }
 
     /// Creates and logs in `count` more users.
     pub(super) async fn add_users(&mut self, count: u32) {
         for number in (self.users.len() as u32..).take(count as usize) {
             let account = account(number);
-            self.world.create_account(&account).await;
-            self.world
+            self.cluster.create_account(&account).await;
+            self.cluster
                 .store
                 .set_credentials(TEST_FENCE, &account, &client::credentials())
                 .await
@@ -104,13 +116,13 @@ impl<P: SimulatedUser> Harness<P> {
     /// Advances time, then lets every user process its client's events.
     pub(super) async fn advance(&mut self, time: Duration) {
         sleep(time).await;
-        self.leader_checker.sample(&self.world);
+        self.leader_checker.sample(&self.cluster);
         for user in &mut self.users {
             while let Some(event) = user.client().poll_event() {
                 user.handle_event(event);
             }
-            if self.rng.one_in(5) {
-                user.client().close_abandoned();
+            if self.rng.chance_one_in(5) {
+                user.client().close_abandoned_connection();
             }
         }
     }
@@ -118,9 +130,9 @@ impl<P: SimulatedUser> Harness<P> {
     /// Connects a disconnected user to a random manager. Returns whether the user can send.
     pub(super) fn ensure_connected(&mut self, index: usize) -> bool {
         let client = self.users[index].client();
-        if client.manager().is_none() {
-            let running = self.managers.running_numbers();
-            let manager = running[self.rng.below(running.len())];
+        if client.manager_index().is_none() {
+            let running = self.managers.running_indexes();
+            let manager = running[self.rng.next_below(running.len())];
             client.connect(manager, self.managers.connect(manager));
         }
         client.is_ready()
@@ -139,11 +151,11 @@ impl<P: SimulatedUser> Harness<P> {
     }
 
     /// Waits until all stanzas are acked, stanzas in flight have had time to arrive, and the routers have settled.
-    pub(super) async fn settle(&mut self) {
+    pub(super) async fn wait_until_quiescent(&mut self) {
         self.wait_until_acked().await;
         self.advance(Duration::from_secs(10)).await;
         let end = Instant::now() + WAIT_TIMEOUT;
-        while !self.world.is_settled() {
+        while !self.cluster.has_converged() {
             assert!(Instant::now() < end, "the routers never settle");
             self.advance(POLL_INTERVAL).await;
         }
@@ -156,14 +168,14 @@ impl<P: SimulatedUser> Harness<P> {
             let stanza = Envelope::read_standalone(&entry.stanza).expect("a stanza was stored");
             ArchivedMessage { id: entry.id.to_string(), test_message: chat_user::parse_test_message(&stanza) }
         };
-        self.world.store.stored_messages(of).into_iter().filter(|entry| entry.archived).map(row).collect()
+        self.cluster.store.stored_messages(of).into_iter().filter(|entry| entry.archived).map(row).collect()
     }
 
     /// Returns the cluster's own rule violations. Call it after the cluster has settled.
     pub(super) fn cluster_violations(&self) -> Vec<RuleViolation> {
         let mut violations = self.leader_checker.violations.clone();
         violations
-            .extend(self.world.raft_failures.lock().iter().map(|details| RuleViolation::new("SoundLog", details)));
+            .extend(self.cluster.raft_failures.lock().iter().map(|details| RuleViolation::new("SoundLog", details)));
         let detached = (0..self.users.len() as u32).map(account).filter(|account| self.has_detached_session(account));
         violations.extend(
             detached
@@ -174,10 +186,13 @@ impl<P: SimulatedUser> Harness<P> {
 
     /// Whether an account has a detached session, which would eventually expire (P5).
     fn has_detached_session(&self, account: &BareJid) -> bool {
-        let shard = shard(account);
-        let shard_leader = self.world.leader(shard).and_then(|name| self.world.router(name).active_shard_leader(shard));
+        let shard = shard_of_account(account);
+        let shard_leader =
+            self.cluster.leader(shard).and_then(|name| self.cluster.router(name).active_shard_leader(shard));
         shard_leader.is_some_and(|shard_leader| {
-            shard_leader.state.read(|state| state.records(account).any(|it| it.detached().is_some()))
+            shard_leader
+                .state
+                .read(|state| state.records_of_account(account).any(|it| it.resumption_if_detached().is_some()))
         })
     }
 }

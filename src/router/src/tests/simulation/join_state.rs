@@ -43,7 +43,7 @@ impl JoinState {
 }
 
 /// Whether `user` is in the room, according to its last join or leave in `changes`.
-pub(super) fn is_present(changes: &[OccupancyChange], room: u32, user: u32) -> bool {
+pub(super) fn is_in_room(changes: &[OccupancyChange], room: u32, user: u32) -> bool {
     changes.iter().rfind(|it| (it.room, it.user) == (room, user)).is_some_and(|it| it.is_join)
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use vesta_wire::{ShardId, Term};
 
 use super::runs::RuleViolation;
-use crate::tests::world::{SHARDS, World};
+use crate::tests::test_cluster::{SHARD_COUNT, TestCluster};
 
 /// The observed leader of each shard in each term.
 #[derive(Default)]
@@ -16,9 +16,9 @@ pub(super) struct LeaderChecker {
 
 impl LeaderChecker {
     /// Samples every shard's leaders and records violations.
-    pub(super) fn sample(&mut self, world: &World) {
-        for shard in (0..SHARDS).map(ShardId) {
-            let active = world.active_leaders(shard);
+    pub(super) fn sample(&mut self, cluster: &TestCluster) {
+        for shard in (0..SHARD_COUNT).map(ShardId) {
+            let active = cluster.active_leaders(shard);
             if active.len() > 1 {
                 self.violations
                     .push(RuleViolation::new("OneLeader", format!("{shard} is led at the same time by {active:?}")));

@@ -11,28 +11,28 @@ use vesta_connection_manager::{Config, ConnectionManager, DrainTiming, Handle, M
 use vesta_wire::attach::RouterInfo;
 use vesta_wire::link::{AttachDialer, LinkError, ManagerLink};
 
-use crate::tests::world::{HOST, Network, ROUTER_NAMES};
+use crate::tests::test_cluster::{HOST_DOMAIN, Network, ROUTER_NAMES};
 
 /// An interval that is longer than any run.
 const LONGER_THAN_ANY_RUN: Duration = Duration::from_secs(86_400);
 
 /// The simulation's connection managers. Their numbers are never reused.
-pub(super) struct Managers {
+pub(super) struct SimulatedManagers {
     network: Arc<Network>,
     /// Indexed by number. `None` once a manager no longer accepts connections.
     handles: Vec<Option<Handle>>,
     /// The tasks of managers that are shutting down.
     shutdown_tasks: JoinSet<()>,
-    certificates: TempDir,
+    certificate_directory: TempDir,
     /// How long a detached session stays resumable.
     resume_timeout: Duration,
 }
 
-impl Managers {
+impl SimulatedManagers {
     /// Creates an empty set of managers.
     pub(super) fn new(network: Arc<Network>, resume_timeout: Duration) -> Self {
-        let certificates = TempDir::new().expect("a directory");
-        Self { network, handles: Vec::new(), shutdown_tasks: JoinSet::new(), certificates, resume_timeout }
+        let certificate_directory = TempDir::new().expect("a directory");
+        Self { network, handles: Vec::new(), shutdown_tasks: JoinSet::new(), certificate_directory, resume_timeout }
     }
 
     /// Starts another manager.
@@ -40,14 +40,14 @@ impl Managers {
         let name = manager_name(self.handles.len());
         let mut config = Config {
             name: name.as_str().into(),
-            starttls: Vec::new(),
-            direct_tls: Vec::new(),
-            routers: ROUTER_NAMES.map(Into::into).into(),
+            starttls_addresses: Vec::new(),
+            direct_tls_addresses: Vec::new(),
+            router_addresses: ROUTER_NAMES.map(Into::into).into(),
             require_tls: false,
-            ..Config::new(vec![HOST.to_owned()], self.certificates.path().join("tls"))
+            ..Config::new(vec![HOST_DOMAIN.to_owned()], self.certificate_directory.path().join("tls"))
         };
         // A reload would read the files on another thread, whose timing the seed does not control.
-        config.tls.reload_every = LONGER_THAN_ANY_RUN;
+        config.tls.reload_interval = LONGER_THAN_ANY_RUN;
         config.resumption.timeout = self.resume_timeout;
         let dialer = Arc::new(Dialer { name, network: self.network.clone() });
         self.handles.push(Some(
@@ -56,13 +56,13 @@ impl Managers {
     }
 
     /// The numbers of the managers that accept connections.
-    pub(super) fn running_numbers(&self) -> Vec<usize> {
+    pub(super) fn running_indexes(&self) -> Vec<usize> {
         (0..self.handles.len()).filter(|number| self.handles[*number].is_some()).collect()
     }
 
     /// Opens a connection to a manager, and returns the client's end.
     pub(super) fn connect(&self, number: usize) -> DuplexStream {
-        self.handles[number].as_ref().expect("the manager is running").connect()
+        self.handles[number].as_ref().expect("the manager is running").connect_in_memory()
     }
 
     /// Kills a manager and cuts it off from all routers. Its clients must stop reading.
@@ -73,7 +73,7 @@ impl Managers {
 
     /// Drains and stops a manager, as an operator would.
     pub(super) fn drain(&mut self, number: usize, timeout: Duration) {
-        let timing = DrainTiming { timeout, delay: Duration::ZERO };
+        let timing = DrainTiming { timeout, accept_grace_period: Duration::ZERO };
         let (manager, network) = (self.handles[number].take().expect("the manager is running"), self.network.clone());
         self.shutdown_tasks.spawn(async move {
             manager.drain(timing).await;
@@ -94,6 +94,6 @@ struct Dialer {
 #[async_trait]
 impl AttachDialer for Dialer {
     async fn attach(&self, router: &RouterInfo) -> Result<ManagerLink, LinkError> {
-        self.network.attach(&self.name, &router.address)
+        self.network.open_manager_link(&self.name, &router.address)
     }
 }

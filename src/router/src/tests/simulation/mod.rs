@@ -54,11 +54,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
-use vesta_tests::ledger::check::Archives;
+use vesta_tests::ledger::check::ArchiveMode;
 
-use bugs::Bug;
+use bugs::InjectedBug;
 use rng::Rng;
-use runs::{Outcome, run};
+use runs::{RunOutcome, run_in_subprocess};
 
 /// The names of the tests that run one seed when started in their own process.
 const ACCOUNTS_TEST: &str = "tests::simulation::one_seed";
@@ -82,9 +82,9 @@ fn format_hours(time: Duration) -> String {
 }
 
 /// Formats log timestamps as simulated seconds since the start of the run.
-struct SimulatedTime;
+struct SimulatedTimeFormatter;
 
-impl FormatTime for SimulatedTime {
+impl FormatTime for SimulatedTimeFormatter {
     fn format_time(&self, out: &mut Writer<'_>) -> std::fmt::Result {
         static START: OnceLock<Instant> = OnceLock::new();
         write!(out, "{:.3}", START.get_or_init(Instant::now).elapsed().as_secs_f64())
@@ -92,16 +92,16 @@ impl FormatTime for SimulatedTime {
 }
 
 /// Runs the scenario with the seed given to this process.
-fn run_scenario<P: Future<Output = Outcome> + 'static>(scenario: impl FnOnce(u64) -> P + Send + 'static) {
+fn run_scenario<P: Future<Output = RunOutcome> + 'static>(scenario: impl FnOnce(u64) -> P + Send + 'static) {
     if let Ok(filter) = std::env::var("VESTA_SIMULATION_LOG") {
-        tracing_subscriber::fmt().with_env_filter(filter).with_timer(SimulatedTime).with_ansi(false).init();
+        tracing_subscriber::fmt().with_env_filter(filter).with_timer(SimulatedTimeFormatter).with_ansi(false).init();
     }
     let seed = runs::seed_from_env();
     // Use a new thread, which has not drawn any randomness yet.
     let run = std::thread::spawn(move || {
         os_random::seed_thread(Rng::new(seed, 3));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
-        runtime.expect("a runtime").block_on(scenario(seed)).report();
+        runtime.expect("a runtime").block_on(scenario(seed)).print_report();
     });
     run.join().expect("the run does not panic");
 }
@@ -109,13 +109,13 @@ fn run_scenario<P: Future<Output = Outcome> + 'static>(scenario: impl FnOnce(u64
 #[test]
 #[ignore = "the other tests start it, in a process for each seed"]
 fn one_seed() {
-    run_scenario(|seed| accounts::run(seed, runs::bug_from_env(), Archives::Enabled));
+    run_scenario(|seed| accounts::run(seed, runs::bug_from_env(), ArchiveMode::Enabled));
 }
 
 #[test]
 #[ignore = "the other tests start it, in a process for each seed"]
 fn accounts_scenario_without_archives_runs_one_seed() {
-    run_scenario(|seed| accounts::run(seed, runs::bug_from_env(), Archives::None));
+    run_scenario(|seed| accounts::run(seed, runs::bug_from_env(), ArchiveMode::None));
 }
 
 #[test]
@@ -140,7 +140,7 @@ fn one_seed_with_phones() {
 fn assert_invariants(scenario: &str) {
     let (seeds, mut elapsed) = (seeds(), Duration::ZERO);
     for seed in seeds.clone() {
-        let run = run(scenario, seed, runs::bug_from_env());
+        let run = run_in_subprocess(scenario, seed, runs::bug_from_env());
         print!("{}", run.output);
         println!("seed {seed}: {}", format_hours(run.elapsed));
         elapsed += run.elapsed;
@@ -151,7 +151,7 @@ fn assert_invariants(scenario: &str) {
             format_hours(elapsed),
             run.output
         );
-        assert!(run.acked >= ACKED_STANZAS_MIN, "seed {seed} has too few acked stanzas");
+        assert!(run.acked_stanza_count >= ACKED_STANZAS_MIN, "seed {seed} has too few acked stanzas");
     }
     println!("{} seeds, {}", seeds.count(), format_hours(elapsed));
 }
@@ -185,7 +185,7 @@ fn phones_keep_their_sessions_across_seeds() {
 /// `tests::regressions` reproduces those deterministically.
 fn assert_invariants_for(scenario: &str, regression_seeds: &[u64]) {
     for seed in regression_seeds {
-        let run = run(scenario, *seed, None);
+        let run = run_in_subprocess(scenario, *seed, None);
         assert!(run.violated_rules.is_empty(), "{}", run.output);
     }
 }
@@ -208,15 +208,16 @@ fn room_invariants_hold_for_regression_seeds() {
 fn planted_bugs_are_found() {
     const SEARCH_SEEDS: Range<u64> = 0..80;
     for (bug, rule, last_finding_seed) in [
-        (Bug::NoDeduplication, "NoDuplicates", 0),
-        (Bug::IdReused, "NothingForgotten", 1),
-        (Bug::HastyAcknowledgement, "NothingLost", 4),
-        (Bug::NoFence, "NoDuplicates", 11),
-        (Bug::EpochNotChecked, "SessionKept", 4),
-        (Bug::VoteNotSynced, "OneLeader", 5),
+        (InjectedBug::NoDeduplication, "NoDuplicates", 0),
+        (InjectedBug::IdReused, "NothingForgotten", 1),
+        (InjectedBug::HastyAcknowledgement, "NothingLost", 4),
+        (InjectedBug::NoFence, "NoDuplicates", 11),
+        (InjectedBug::EpochNotChecked, "SessionKept", 4),
+        (InjectedBug::VoteNotSynced, "OneLeader", 5),
     ] {
-        let finds =
-            |seed: &u64| run(ACCOUNTS_TEST, *seed, Some(bug)).violated_rules.iter().any(|violated| violated == rule);
+        let finds = |seed: &u64| {
+            run_in_subprocess(ACCOUNTS_TEST, *seed, Some(bug)).violated_rules.iter().any(|violated| violated == rule)
+        };
         let found = std::iter::once(last_finding_seed).chain(SEARCH_SEEDS).find(finds);
         println!("{bug:?} is found by seed {found:?}");
         assert!(found.is_some(), "{bug:?} is not found");
@@ -227,7 +228,7 @@ fn planted_bugs_are_found() {
 #[test]
 fn a_seed_gives_the_same_run_each_time() {
     for scenario in [ACCOUNTS_TEST, ROOMS_TEST] {
-        let [one, other] = [run(scenario, 0, None), run(scenario, 0, None)];
+        let [one, other] = [run_in_subprocess(scenario, 0, None), run_in_subprocess(scenario, 0, None)];
         assert_eq!(one.history_hash, other.history_hash, "one run: {}\nanother run: {}", one.output, other.output);
     }
 }

@@ -14,7 +14,9 @@ use super::ACKED_STANZAS_MIN;
 use super::harness::{Harness, SimulatedUser};
 use super::rng::Rng;
 use crate::clock;
-use crate::tests::world::{SHARDS, TEMPORARY_ROUTER, World, decommission, eventually};
+use crate::tests::test_cluster::{
+    SHARD_COUNT, TEMPORARY_ROUTER, TestCluster, await_with_timeout, decommission_command,
+};
 
 /// A fault to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,7 +80,7 @@ pub(super) const ROOM_FAULTS: FaultSets = [
 
 /// Faults that hit one node at a time, under which presence and IQs must be delivered too. Those stanzas are not stored, so they survive
 /// the loss of one node, but not of two.
-pub(super) const SINGLE_FAULTS: FaultSets = [
+pub(super) const SINGLE_NODE_FAULTS: FaultSets = [
     &[
         Fault::Crash,
         Fault::Crash,
@@ -113,8 +115,8 @@ pub(super) async fn run_with_faults<P: SimulatedUser>(
     pause_range_ms: Range<u64>,
     mut user_action: impl FnMut(&mut Harness<P>),
 ) {
-    let (start, world, sent) = (Instant::now(), &harness.world, &harness.sent);
-    let sequence = |faults, part| inject_faults(world.clone(), faults, sent.clone(), Rng::new(seed, part));
+    let (start, cluster, sent) = (Instant::now(), &harness.cluster, &harness.sent_stanza_count);
+    let sequence = |faults, part| inject_faults(cluster.clone(), faults, sent.clone(), Rng::new(seed, part));
     let (routers, environment) = (sequence(fault_sets[0], 1), sequence(fault_sets[1], 2));
     let mut both = JoinSet::new();
     both.spawn(async move { tokio::join!(routers, environment) });
@@ -131,95 +133,96 @@ pub(super) async fn run_with_faults<P: SimulatedUser>(
 
 /// Injects one fault after another until `sent` has counted enough stanzas. Returns the injected faults.
 async fn inject_faults(
-    world: Arc<World>,
+    cluster: Arc<TestCluster>,
     faults: &'static [Fault],
     sent: Arc<AtomicUsize>,
     mut rng: Rng,
 ) -> Vec<String> {
-    let (start, routers, mut injected) = (Instant::now(), world.permanent_routers(), Vec::new());
+    let (start, routers, mut injected) = (Instant::now(), cluster.permanent_routers(), Vec::new());
     let is_enough = || {
         let enough = if start.elapsed() > SOFT_TIME_LIMIT { ACKED_STANZAS_MIN } else { SENT_STANZAS_TARGET };
         sent.load(Ordering::Relaxed) >= enough || start.elapsed() > HARD_TIME_LIMIT
     };
     while injected.len() < FAULTS_MIN || !is_enough() {
         sleep(rng.duration_from_ms(0..8_000)).await;
-        let fault = faults[rng.below(faults.len())];
-        let router = routers[rng.below(routers.len())];
+        let fault = faults[rng.next_below(faults.len())];
+        let router = routers[rng.next_below(routers.len())];
         injected.push(format!("{fault:?} {router}"));
         tracing::info!(?fault, router, "injecting a fault");
-        inject(&world, fault, router, &mut rng).await;
+        inject(&cluster, fault, router, &mut rng).await;
     }
     injected
 }
 
-async fn inject(world: &World, fault: Fault, router: &'static str, rng: &mut Rng) {
+async fn inject(cluster: &TestCluster, fault: Fault, router: &'static str, rng: &mut Rng) {
     match fault {
         Fault::Crash => {
-            world.crash(router);
+            cluster.crash(router);
             sleep(rng.duration_from_ms(1..10_000)).await;
-            world.start(router).await.expect("the router rejoins");
+            cluster.start(router).await.expect("the router rejoins");
         }
         Fault::Restart => {
-            world.stop(router).await;
+            cluster.stop(router).await;
             sleep(rng.duration_from_ms(1..2_000)).await;
-            world.start(router).await.expect("the router rejoins");
+            cluster.start(router).await.expect("the router rejoins");
         }
-        Fault::DoubleFailover => double_failover(world, router, rng).await,
+        Fault::DoubleFailover => double_failover(cluster, router, rng).await,
         Fault::ReplaceDisk => {
-            world.crash(router);
-            world.disk(router).replace();
+            cluster.crash(router);
+            cluster.disk(router).wipe();
             sleep(rng.duration_from_ms(1..10_000)).await;
-            world.start(router).await.expect("the router replaces its old node");
+            cluster.start(router).await.expect("the router replaces its old node");
             // Wait before the next fault, because data that a majority has lost cannot be recovered.
-            eventually("the new disk has caught up", world.wait_until_settled()).await;
+            await_with_timeout("the new disk has caught up", cluster.wait_until_converged()).await;
         }
         Fault::TemporaryRouter => {
-            world.disk(TEMPORARY_ROUTER).replace();
-            world.start(TEMPORARY_ROUTER).await.expect("the temporary router is admitted");
+            cluster.disk(TEMPORARY_ROUTER).wipe();
+            cluster.start(TEMPORARY_ROUTER).await.expect("the temporary router is admitted");
             sleep(rng.duration_from_ms(1..10_000)).await;
-            while world.run_cluster_command(decommission(TEMPORARY_ROUTER)).await.is_err() {
+            while cluster.run_cluster_command(decommission_command(TEMPORARY_ROUTER)).await.is_err() {
                 sleep(Duration::from_millis(100)).await;
             }
-            eventually("the temporary router is removed", world.router(TEMPORARY_ROUTER).cancel.cancelled()).await;
-            world.kill(TEMPORARY_ROUTER);
+            await_with_timeout("the temporary router is removed", cluster.router(TEMPORARY_ROUTER).cancel.cancelled())
+                .await;
+            cluster.kill(TEMPORARY_ROUTER);
         }
         Fault::Isolate => {
-            world.network.partition(router);
+            cluster.network.partition(router);
             sleep(rng.duration_from_ms(10..20_000)).await;
-            world.network.heal(router);
+            cluster.network.heal(router);
         }
         Fault::OneWayPartition => {
-            world.network.drop_outgoing(router);
+            cluster.network.drop_outgoing(router);
             sleep(rng.duration_from_ms(10..20_000)).await;
-            world.network.restore_outgoing(router);
+            cluster.network.restore_outgoing(router);
         }
-        Fault::BreakLinks => world.network.break_links(router),
-        Fault::ClockJump => clock::jump(rng.below(7_200) as i64 - 3_600),
+        Fault::BreakLinks => cluster.network.break_links(router),
+        Fault::ClockJump => clock::shift_wall_clock(rng.next_below(7_200) as i64 - 3_600),
         Fault::StallStore => {
-            world.store.hold();
+            cluster.store.pause_writes();
             sleep(rng.duration_from_ms(1..5_000)).await;
-            world.store.release();
+            cluster.store.resume_writes();
         }
         Fault::DelayStoreReplies => {
-            world.store.hold();
-            for _ in 0..rng.below(200) {
+            cluster.store.pause_writes();
+            for _ in 0..rng.next_below(200) {
                 sleep(Duration::from_millis(1)).await;
-                match rng.one_in(2) {
-                    true => drop(world.store.commit_next()),
-                    false => drop(world.store.complete_next()),
+                match rng.chance_one_in(2) {
+                    true => drop(cluster.store.commit_next()),
+                    false => drop(cluster.store.complete_next_write()),
                 }
             }
-            world.store.release();
+            cluster.store.resume_writes();
         }
     }
 }
 
-async fn double_failover(world: &World, first: &'static str, rng: &mut Rng) {
-    let led_shard = (0..SHARDS).map(ShardId).find(|shard| world.leader(*shard) == Some(first));
-    world.crash(first);
+async fn double_failover(cluster: &TestCluster, first: &'static str, rng: &mut Rng) {
+    let led_shard = (0..SHARD_COUNT).map(ShardId).find(|shard| cluster.leader(*shard) == Some(first));
+    cluster.crash(first);
     let successor = async |shard| loop {
         sleep(Duration::from_millis(10)).await;
-        if let [(name, _)] = world.active_leaders(shard)[..] {
+        if let [(name, _)] = cluster.active_leaders(shard)[..] {
             return name;
         }
     };
@@ -228,19 +231,19 @@ async fn double_failover(world: &World, first: &'static str, rng: &mut Rng) {
         Some(shard) => timeout(ELECTION_TIMEOUT, successor(shard)).await.ok(),
         None => None,
     };
-    let Some(second) = second else { return world.start(first).await.expect("the router rejoins") };
+    let Some(second) = second else { return cluster.start(first).await.expect("the router rejoins") };
     // Give all nodes time to see the new leader.
     sleep(Duration::from_millis(100)).await;
-    let third = world
+    let third = cluster
         .permanent_routers()
         .into_iter()
         .find(|name| ![first, second].contains(name))
         .expect("the cluster has a third router");
-    world.network.partition(second);
-    world.crash(third);
+    cluster.network.partition(second);
+    cluster.crash(third);
     sleep(rng.duration_from_ms(1..1_000)).await;
-    let (one, other) = tokio::join!(world.start(first), world.start(third));
+    let (one, other) = tokio::join!(cluster.start(first), cluster.start(third));
     one.and(other).expect("both routers rejoin");
     sleep(rng.duration_from_ms(1..10_000)).await;
-    world.network.heal(second);
+    cluster.network.heal(second);
 }

@@ -17,7 +17,7 @@ thread_local! {
 /// Makes this thread draw all randomness from `rng`. Call it on a new thread, because generators that are already seeded keep their seed.
 pub(super) fn seed_thread(rng: Rng) {
     SEEDED_RNG.set(Some(rng));
-    vesta_connection_manager::set_random_source(|| crate::clock::random::<1>()[0]);
+    vesta_connection_manager::set_random_source(|| crate::clock::random_bytes::<1>()[0]);
 }
 
 #[unsafe(no_mangle)]
@@ -29,7 +29,7 @@ extern "C" fn getrandom(buffer: *mut u8, length: usize, _flags: c_uint) -> isize
     let bytes = unsafe { std::slice::from_raw_parts_mut(buffer, length) };
     let is_filled = match SEEDED_RNG.take() {
         Some(mut rng) => {
-            bytes.fill_with(|| rng.below(256) as u8);
+            bytes.fill_with(|| rng.next_below(256) as u8);
             SEEDED_RNG.set(Some(rng));
             true
         }

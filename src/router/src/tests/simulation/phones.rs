@@ -8,42 +8,43 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use vesta_engine::module::Module;
 use vesta_modules::{xep0160_offline, xep0313_archive, xep0357_push};
-use vesta_tests::ledger::check::{Archives, check_with};
-use vesta_tests::ledger::history::{Account, Event, History};
+use vesta_tests::ledger::check::{ArchiveMode, find_violations_with};
+use vesta_tests::ledger::history::{AccountHistory, Event, History};
 
 use super::chat_user::ChatUser;
 use super::harness::{Harness, account, start_routers};
-use super::runs::{Outcome, RuleViolation};
-use crate::tests::world::eventually;
+use super::runs::{RuleViolation, RunOutcome};
+use crate::tests::test_cluster::await_with_timeout;
 
-const PHONES: u32 = 8;
+const PHONE_COUNT: u32 = 8;
 const FAULTS_PER_RUN: usize = 6;
 const RESUME_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time between two faults, in which the leaders notice a lost manager and replicate its sessions.
 const FAULT_INTERVAL: Duration = Duration::from_secs(15);
 
-struct Phones {
+struct PhoneScenario {
     harness: Harness<ChatUser>,
     /// The time until which each phone stays disconnected.
     asleep_until: Vec<Instant>,
 }
 
 /// Runs the scenario with one seed. Accounts have archives if the seed is even.
-pub(super) async fn run(seed: u64) -> Outcome {
-    let (start, archives) = (Instant::now(), if seed.is_multiple_of(2) { Archives::Enabled } else { Archives::None });
+pub(super) async fn run(seed: u64) -> RunOutcome {
+    let (start, archives) =
+        (Instant::now(), if seed.is_multiple_of(2) { ArchiveMode::Enabled } else { ArchiveMode::None });
     let mut modules: Vec<Arc<dyn Module>> = vec![
         Arc::new(xep0160_offline::OfflineMessages::new(&Default::default())),
         Arc::new(xep0357_push::Push(Default::default())),
     ];
-    if archives == Archives::Enabled {
+    if archives == ArchiveMode::Enabled {
         modules.insert(0, Arc::new(xep0313_archive::Archive::new(&Default::default())));
     }
-    let world = start_routers(seed, modules).await;
-    for number in (0..PHONES).step_by(2) {
-        world.subscribe_mutually(&account(number), &account(number + 1)).await;
+    let cluster = start_routers(seed, modules).await;
+    for number in (0..PHONE_COUNT).step_by(2) {
+        cluster.subscribe_mutually(&account(number), &account(number + 1)).await;
     }
-    let mut harness: Harness<ChatUser> = Harness::with_resume_timeout(world, seed, None, RESUME_TIMEOUT);
-    harness.add_users(PHONES).await;
+    let mut harness: Harness<ChatUser> = Harness::with_resume_timeout(cluster, seed, None, RESUME_TIMEOUT);
+    harness.add_users(PHONE_COUNT).await;
     for phone in &mut harness.users {
         phone
             .client
@@ -51,54 +52,55 @@ pub(super) async fn run(seed: u64) -> Outcome {
     }
     harness.wait_until_acked().await;
 
-    let mut phones = Phones { harness, asleep_until: vec![start; PHONES as usize] };
+    let mut phones = PhoneScenario { harness, asleep_until: vec![start; PHONE_COUNT as usize] };
     for _ in 0..FAULTS_PER_RUN {
         phones.inject_fault().await;
         phones.send_messages_for(FAULT_INTERVAL).await;
     }
-    let Phones { mut harness, .. } = phones;
-    harness.settle().await;
+    let PhoneScenario { mut harness, .. } = phones;
+    harness.wait_until_quiescent().await;
 
     let mut violations = harness.cluster_violations();
     let with_new_session =
         harness.users.iter().filter(|it| it.events.iter().any(|event| matches!(event, Event::NewSession)));
     violations.extend(
-        with_new_session
-            .map(|it| RuleViolation::new("SessionKept", format!("{} has lost its session", account(it.number)))),
+        with_new_session.map(|it| {
+            RuleViolation::new("SessionKept", format!("{} has lost its session", account(it.account_number)))
+        }),
     );
     let seen = harness.users.iter().map(|it| {
         (
-            it.number,
-            Account {
+            it.account_number,
+            AccountHistory {
                 events: it.events.clone(),
-                archive: harness.archived_messages(&account(it.number)),
-                reverse_ids: None,
+                archive: harness.archived_messages(&account(it.account_number)),
+                archive_ids_newest_first: None,
             },
         )
     });
     let history = History(seen.collect());
-    violations.extend(check_with(archives, &history).into_iter().map(RuleViolation::from));
-    Outcome::from_history(seed, start, violations, &history)
+    violations.extend(find_violations_with(archives, &history).into_iter().map(RuleViolation::from));
+    RunOutcome::from_history(seed, start, violations, &history)
 }
 
-impl Phones {
+impl PhoneScenario {
     async fn inject_fault(&mut self) {
-        let world = self.harness.world.clone();
-        eventually("the routers settle", world.wait_until_settled()).await;
-        let routers = world.permanent_routers();
-        let router = routers[self.harness.rng.below(routers.len())];
-        let (is_crash, mut fault) = (self.harness.rng.one_in(4), JoinSet::new());
+        let cluster = self.harness.cluster.clone();
+        await_with_timeout("the routers settle", cluster.wait_until_converged()).await;
+        let routers = cluster.permanent_routers();
+        let router = routers[self.harness.rng.next_below(routers.len())];
+        let (is_crash, mut fault) = (self.harness.rng.chance_one_in(4), JoinSet::new());
         tracing::info!(router, is_crash, "injecting a fault");
         fault.spawn(async move {
             // A manager may die just before the hand-over, too.
             sleep(Duration::from_millis(20)).await;
             if is_crash {
-                world.crash(router)
+                cluster.crash(router)
             } else {
-                world.stop(router).await
+                cluster.stop(router).await
             }
             sleep(FAULT_INTERVAL).await;
-            world.start(router).await.expect("the router rejoins");
+            cluster.start(router).await.expect("the router rejoins");
         });
         if !is_crash {
             let end = Instant::now() + self.harness.rng.duration_from_ms(0..60);
@@ -115,10 +117,10 @@ impl Phones {
 
     fn kill_manager(&mut self) {
         let Harness { managers, users, rng, .. } = &mut self.harness;
-        let running = managers.running_numbers();
-        let manager = running[rng.below(running.len())];
+        let running = managers.running_indexes();
+        let manager = running[rng.next_below(running.len())];
         managers.kill(manager);
-        let connected = users.iter_mut().filter(|phone| phone.client.manager() == Some(manager));
+        let connected = users.iter_mut().filter(|phone| phone.client.manager_index() == Some(manager));
         connected.for_each(|phone| phone.client.drop_connection());
         managers.start();
     }
@@ -133,19 +135,19 @@ impl Phones {
     }
 
     fn random_user_action(&mut self) {
-        let index = self.harness.rng.below(PHONES as usize);
+        let index = self.harness.rng.next_below(PHONE_COUNT as usize);
         if Instant::now() < self.asleep_until[index] || !self.harness.ensure_connected(index) {
             return;
         }
         let phone = &mut self.harness.users[index];
-        match self.harness.rng.below(20) {
+        match self.harness.rng.next_below(20) {
             0 => {
                 phone.client.drop_connection();
                 self.asleep_until[index] = Instant::now() + self.harness.rng.duration_from_ms(0..40_000);
             }
             1..5 => phone.client.send_ack(),
-            5..8 => phone.send_message((phone.number + 2) % PHONES),
-            _ => phone.send_message(phone.number ^ 1),
+            5..8 => phone.send_message((phone.account_number + 2) % PHONE_COUNT),
+            _ => phone.send_message(phone.account_number ^ 1),
         }
     }
 }

@@ -23,13 +23,13 @@ impl Rng {
     }
 
     /// A random number in `0..bound`.
-    pub(super) fn below(&mut self, bound: usize) -> usize {
+    pub(super) fn next_below(&mut self, bound: usize) -> usize {
         (self.next_u64() % bound as u64) as usize
     }
 
     /// Returns true with probability 1/`times`.
-    pub(super) fn one_in(&mut self, times: usize) -> bool {
-        self.below(times) == 0
+    pub(super) fn chance_one_in(&mut self, times: usize) -> bool {
+        self.next_below(times) == 0
     }
 
     /// A random duration within a range of milliseconds.
@@ -38,6 +38,6 @@ impl Rng {
     }
     /// A random frame delay: usually zero, but occasionally long.
     pub(super) fn frame_delay(&mut self) -> Duration {
-        if self.one_in(60) { self.duration_from_ms(1..1_000) } else { Duration::ZERO }
+        if self.chance_one_in(60) { self.duration_from_ms(1..1_000) } else { Duration::ZERO }
     }
 }

@@ -13,10 +13,10 @@ use super::runs::RuleViolation;
 /// A simulated client with its view of roster and presence. Contacts are identified by number.
 #[derive(Debug)]
 pub(super) struct RosterUser {
-    number: u32,
+    account_number: u32,
     pub(super) client: Client,
     /// The number of stanza ids generated.
-    id_count: usize,
+    generated_id_count: usize,
     /// The number of this client's stanzas that the server has acked.
     pub(super) acked_count: usize,
     /// The id of this client's last presence.
@@ -27,22 +27,22 @@ pub(super) struct RosterUser {
     /// The ids of this client's unanswered requests.
     pub(super) unanswered_iq_ids: BTreeSet<String>,
     /// The ids of the requests that this session has received.
-    received_requests: BTreeSet<String>,
+    received_request_ids: BTreeSet<String>,
     pub(super) violations: Vec<RuleViolation>,
 }
 
 impl SimulatedUser for RosterUser {
-    fn new(number: u32) -> Self {
+    fn new(account_number: u32) -> Self {
         Self {
-            number,
-            client: Client::new(account(number)),
-            id_count: 0,
+            account_number,
+            client: Client::new(account(account_number)),
+            generated_id_count: 0,
             acked_count: 0,
             presence_id: String::new(),
             contact_presence: BTreeMap::new(),
             roster: BTreeMap::new(),
             unanswered_iq_ids: BTreeSet::new(),
-            received_requests: BTreeSet::new(),
+            received_request_ids: BTreeSet::new(),
             violations: Vec::new(),
         }
     }
@@ -53,7 +53,7 @@ impl SimulatedUser for RosterUser {
 
     fn handle_event(&mut self, event: ClientEvent) {
         match event {
-            ClientEvent::Bound => (self.contact_presence, self.roster, self.received_requests) = Default::default(),
+            ClientEvent::Bound => (self.contact_presence, self.roster, self.received_request_ids) = Default::default(),
             ClientEvent::SessionStarted(unacked) => {
                 self.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>");
                 self.send_presence();
@@ -96,20 +96,23 @@ impl RosterUser {
     }
 
     fn send_xml(&mut self, xml: &str) {
-        tracing::debug!(talker = self.number, "sent {xml}");
+        tracing::debug!(talker = self.account_number, "sent {xml}");
         self.client.send_xml(xml);
     }
 
     fn next_id(&mut self) -> String {
-        self.id_count += 1;
-        format!("{}-{}", self.number, self.id_count)
+        self.generated_id_count += 1;
+        format!("{}-{}", self.account_number, self.generated_id_count)
     }
 
     fn handle_stanza(&mut self, stanza: &Envelope) {
-        let from =
-            stanza.from.as_ref().and_then(|from| account_number_of(from.as_str())).filter(|it| *it != self.number);
+        let from = stanza
+            .from
+            .as_ref()
+            .and_then(|from| account_number_of(from.as_str()))
+            .filter(|it| *it != self.account_number);
         let id = stanza.id.as_deref().unwrap_or_default().to_owned();
-        tracing::debug!(talker = self.number, from, id, "received {:?} {:?}", stanza.kind, stanza.content);
+        tracing::debug!(talker = self.account_number, from, id, "received {:?} {:?}", stanza.kind, stanza.content);
         match (stanza.kind, from) {
             (StanzaType::Presence(PresenceType::Available), Some(from)) => drop(self.contact_presence.insert(from, id)),
             (StanzaType::Presence(PresenceType::Unavailable), Some(from)) => drop(self.contact_presence.remove(&from)),
@@ -118,10 +121,10 @@ impl RosterUser {
             }
             (StanzaType::Iq(IqType::Set), None) => self.update_roster(stanza),
             (StanzaType::Iq(IqType::Get), _) => {
-                if let Some(id) = self.received_requests.replace(id) {
+                if let Some(id) = self.received_request_ids.replace(id) {
                     self.violations.push(RuleViolation::new(
                         "NoDuplicates",
-                        format!("{} received request {id} twice", self.number),
+                        format!("{} received request {id} twice", self.account_number),
                     ));
                 }
                 self.client.send(Envelope { from: None, ..stanza.result(None) });

@@ -8,10 +8,10 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use vesta_tests::ledger::check::{Violation, summary};
+use vesta_tests::ledger::check::{Violation, summarize};
 use vesta_tests::ledger::history::History;
 
-use super::bugs::Bug;
+use super::bugs::InjectedBug;
 
 const SEED_VARIABLE: &str = "VESTA_SIMULATION_SEED";
 const BUG_VARIABLE: &str = "VESTA_SIMULATION_BUG";
@@ -41,11 +41,11 @@ impl From<Violation> for RuleViolation {
 
 /// The result of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Outcome {
+pub(super) struct RunOutcome {
     /// The simulated duration.
     pub(super) elapsed: Duration,
     /// How many stanzas were acked.
-    pub(super) acked: usize,
+    pub(super) acked_stanza_count: usize,
     /// A hash of everything that the clients observed.
     pub(super) history_hash: u64,
     /// The names of the violated rules, without duplicates.
@@ -54,13 +54,13 @@ pub(super) struct Outcome {
     pub(super) output: String,
 }
 
-impl Outcome {
+impl RunOutcome {
     /// Builds the outcome of a run that began at `start` and whose clients saw `observed`. Prints the violations.
     pub(super) fn new(
         seed: u64,
         start: Instant,
         violations: Vec<RuleViolation>,
-        acked: usize,
+        acked_stanza_count: usize,
         observed: &impl Debug,
     ) -> Self {
         violations.iter().for_each(|RuleViolation { rule, details }| println!("seed {seed} breaks {rule}: {details}"));
@@ -69,19 +69,25 @@ impl Outcome {
         let mut violated_rules: Vec<_> = violations.into_iter().map(|violation| violation.rule).collect();
         violated_rules.sort();
         violated_rules.dedup();
-        Self { elapsed: start.elapsed(), acked, history_hash: hasher.finish(), violated_rules, output: String::new() }
+        Self {
+            elapsed: start.elapsed(),
+            acked_stanza_count,
+            history_hash: hasher.finish(),
+            violated_rules,
+            output: String::new(),
+        }
     }
 
     /// Builds the outcome of a run from its message history.
     pub(super) fn from_history(seed: u64, start: Instant, violations: Vec<RuleViolation>, history: &History) -> Self {
-        let observed = summary(history);
+        let observed = summarize(history);
         println!("seed {seed}: {observed:?}");
-        Self::new(seed, start, violations, observed.acked, history)
+        Self::new(seed, start, violations, observed.acked_count, history)
     }
 
     /// Prints the report line for the parent process.
-    pub(super) fn report(&self) {
-        let Self { elapsed, acked, history_hash, violated_rules, output: _ } = self;
+    pub(super) fn print_report(&self) {
+        let Self { elapsed, acked_stanza_count: acked, history_hash, violated_rules, output: _ } = self;
         println!("{REPORT_PREFIX} {} {acked} {history_hash} {}", elapsed.as_millis(), violated_rules.join(","));
     }
 
@@ -98,13 +104,19 @@ impl Outcome {
             (parse_next_number(&mut fields), parse_next_number(&mut fields), parse_next_number(&mut fields));
         let violated_rules = fields.next().unwrap_or_default().split(',').filter(|rule| !rule.is_empty());
         let violated_rules = violated_rules.map(str::to_owned).collect();
-        Self { elapsed: Duration::from_millis(elapsed), acked, history_hash, violated_rules, output }
+        Self {
+            elapsed: Duration::from_millis(elapsed),
+            acked_stanza_count: acked,
+            history_hash,
+            violated_rules,
+            output,
+        }
     }
 }
 
 /// The bug to plant, if the environment names one.
-pub(super) fn bug_from_env() -> Option<Bug> {
-    std::env::var(BUG_VARIABLE).ok().map(|name| Bug::from_name(&name))
+pub(super) fn bug_from_env() -> Option<InjectedBug> {
+    std::env::var(BUG_VARIABLE).ok().map(|name| InjectedBug::from_name(&name))
 }
 
 /// The seed for this process's run.
@@ -117,7 +129,7 @@ pub(super) fn seed_from_env() -> u64 {
 const CPU_SECONDS_MAX: u32 = 180;
 
 /// Runs the test `test_name` with `seed` in a child process.
-pub(super) fn run(test_name: &str, seed: u64, bug: Option<Bug>) -> Outcome {
+pub(super) fn run_in_subprocess(test_name: &str, seed: u64, bug: Option<InjectedBug>) -> RunOutcome {
     let mut command = Command::new("sh");
     command.args(["-c", &format!("ulimit -t {CPU_SECONDS_MAX} && exec \"$0\" \"$@\"")]);
     command.arg(std::env::current_exe().expect("the test binary has a path"));
@@ -126,5 +138,5 @@ pub(super) fn run(test_name: &str, seed: u64, bug: Option<Bug>) -> Outcome {
         command.env(BUG_VARIABLE, format!("{bug:?}"));
     }
     let output = command.output().expect("the test binary starts as a child process");
-    Outcome::parse([output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).concat())
+    RunOutcome::parse([output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).concat())
 }

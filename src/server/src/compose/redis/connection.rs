@@ -15,7 +15,7 @@ use redis::{
     RedisFuture, RedisResult, TlsMode, Value,
 };
 
-use super::url::Target;
+use super::url::RedisTarget;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Shorter than the connection manager's own timeout, so that a hung server causes an error here, and with it a reconnect.
@@ -35,21 +35,21 @@ pub(super) enum Connection {
 type ConnectAttempt = Shared<BoxFuture<'static, RedisResult<Connection>>>;
 
 /// Connects to Redis on demand and caches the connection.
-pub(super) struct Connector(Mutex<(Target, Option<ConnectAttempt>)>);
+pub(super) struct Connector(Mutex<(RedisTarget, Option<ConnectAttempt>)>);
 
 impl Connector {
-    pub(super) fn new(target: Target) -> Self {
+    pub(super) fn new(target: RedisTarget) -> Self {
         Self(Mutex::new((target, None)))
     }
 
     /// Connects to `target` from the next call on.
-    pub(super) fn set_target(&self, target: Target) {
+    pub(super) fn set_target(&self, target: RedisTarget) {
         *self.0.lock() = (target, None);
     }
 
     /// Runs `call`. After an error, including READONLY from a demoted primary, the next call looks for the primary again. A cluster
     /// connection stays, because it follows failovers itself and knows more nodes than the URL lists.
-    pub(super) async fn run<T, F>(&self, call: impl FnOnce(Connection) -> F) -> RedisResult<T>
+    pub(super) async fn with_connection<T, F>(&self, call: impl FnOnce(Connection) -> F) -> RedisResult<T>
     where
         F: Future<Output = RedisResult<T>>,
     {
@@ -74,7 +74,7 @@ fn tcp_settings() -> TcpSettings {
 }
 
 /// Tries all servers listed in the URL concurrently, so that a dead one causes no delay.
-async fn connect(target: Target) -> RedisResult<Connection> {
+async fn connect(target: RedisTarget) -> RedisResult<Connection> {
     let mut attempts = Vec::new();
     for seed in &target.seeds {
         match &target.sentinel_master {
@@ -92,13 +92,13 @@ async fn connect(target: Target) -> RedisResult<Connection> {
     Ok(select_ok(attempts).await?.0)
 }
 
-async fn open(client: Client) -> RedisResult<MultiplexedConnection> {
+async fn open_connection(client: Client) -> RedisResult<MultiplexedConnection> {
     let config = AsyncConnectionConfig::new().set_connection_timeout(Some(CONNECT_TIMEOUT));
     client.get_multiplexed_async_connection_with_config(&config.set_response_timeout(Some(RESPONSE_TIMEOUT))).await
 }
 
 async fn connect_directly(seed: &ConnectionInfo, all: &[ConnectionInfo]) -> RedisResult<Connection> {
-    let mut connection = open(Client::open(seed.clone().set_tcp_settings(tcp_settings()))?).await?;
+    let mut connection = open_connection(Client::open(seed.clone().set_tcp_settings(tcp_settings()))?).await?;
     let info: String = match redis::cmd("INFO").query_async(&mut connection).await {
         Ok(info) => info,
         // An ACL or a proxy may forbid INFO. In that case, treat the server as a primary.
@@ -135,7 +135,7 @@ async fn connect_through_sentinel(
         node = node.set_tls_mode(if *insecure { TlsMode::Insecure } else { TlsMode::Secure });
     }
     let mut sentinel = Sentinel::build(vec![seed.clone().set_redis_settings(login)])?;
-    open(sentinel.async_master_for(master, Some(&node)).await?).await.map(Connection::Primary)
+    open_connection(sentinel.async_master_for(master, Some(&node)).await?).await.map(Connection::Primary)
 }
 
 impl Connection {

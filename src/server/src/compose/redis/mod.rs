@@ -22,7 +22,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use aws_lc_rs::digest::{SHA256, digest};
 use redis::{AsyncCommands, RedisError};
-use vesta_connection_manager::reputation::{ClusterReport, Failures, ReputationStore, Unavailable};
+use vesta_connection_manager::reputation::{ClusterReport, LoginFailureCounts, ReputationStore, StoreUnavailable};
 use vesta_xmpp::BareJid;
 
 use self::connection::{Connection, Connector};
@@ -34,7 +34,7 @@ const BANS_KEY: &str = "bans";
 const REPORT_TTL: Duration = Duration::from_secs(10);
 
 /// A script that stores one connection manager's report and returns the other managers' reports, the bans and the current time.
-const EXCHANGE_SCRIPT: &str = "
+const EXCHANGE_REPORTS_SCRIPT: &str = "
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 local others = {}
@@ -101,7 +101,7 @@ impl RedisReputation {
 }
 
 /// Builds an EVAL command. It carries the whole script, because SCRIPT LOAD in a Redis Cluster needs every node to be up.
-fn eval(script: &str, keys: &[String]) -> redis::Cmd {
+fn eval_command(script: &str, keys: &[String]) -> redis::Cmd {
     let mut command = redis::cmd("EVAL");
     command.arg(script).arg(keys.len()).arg(keys);
     command
@@ -119,70 +119,72 @@ fn failure_keys(redis: &Connection, address: IpAddr, account: &BareJid) -> [Stri
     [account_key, address_key]
 }
 
-fn unavailable(error: RedisError) -> Unavailable {
-    Unavailable(error.to_string())
+fn unavailable_error(error: RedisError) -> StoreUnavailable {
+    StoreUnavailable(error.to_string())
 }
 
-fn milliseconds(duration: Duration) -> i64 {
+fn to_milliseconds(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }
 
 #[async_trait]
 impl ReputationStore for RedisReputation {
-    async fn failures(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
-        let call = self.connector.run(|mut redis| async move {
+    async fn failures(&self, address: IpAddr, account: &BareJid) -> Result<LoginFailureCounts, StoreUnavailable> {
+        let call = self.connector.with_connection(|mut redis| async move {
             let keys = failure_keys(&redis, address, account);
             redis.mget(&keys[..]).await
         });
-        let counts: (Option<u32>, Option<u32>) = call.await.map_err(unavailable)?;
-        Ok(Failures { per_account: counts.0.unwrap_or(0), per_address: counts.1.unwrap_or(0) })
+        let counts: (Option<u32>, Option<u32>) = call.await.map_err(unavailable_error)?;
+        Ok(LoginFailureCounts { per_account: counts.0.unwrap_or(0), per_address: counts.1.unwrap_or(0) })
     }
 
-    async fn record_failure(&self, address: IpAddr, account: &BareJid) -> Result<Failures, Unavailable> {
-        let call = self.connector.run(|mut redis| async move {
-            let mut count = eval(COUNT_FAILURE_SCRIPT, &failure_keys(&redis, address, account));
-            count.arg(milliseconds(self.failure_ttl)).query_async(&mut redis).await
+    async fn record_failure(&self, address: IpAddr, account: &BareJid) -> Result<LoginFailureCounts, StoreUnavailable> {
+        let call = self.connector.with_connection(|mut redis| async move {
+            let mut count = eval_command(COUNT_FAILURE_SCRIPT, &failure_keys(&redis, address, account));
+            count.arg(to_milliseconds(self.failure_ttl)).query_async(&mut redis).await
         });
-        let (per_account, per_address) = call.await.map_err(unavailable)?;
-        Ok(Failures { per_account, per_address })
+        let (per_account, per_address) = call.await.map_err(unavailable_error)?;
+        Ok(LoginFailureCounts { per_account, per_address })
     }
 
-    async fn record_success(&self, address: IpAddr, account: &BareJid) -> Result<(), Unavailable> {
-        let call = self.connector.run(|mut redis| async move {
+    async fn record_success(&self, address: IpAddr, account: &BareJid) -> Result<(), StoreUnavailable> {
+        let call = self.connector.with_connection(|mut redis| async move {
             let [account_key, _] = failure_keys(&redis, address, account);
             redis.del(account_key).await
         });
-        call.await.map_err(unavailable)
+        call.await.map_err(unavailable_error)
     }
 
-    async fn exchange(&self, local_counts: &[(IpAddr, u32)]) -> Result<ClusterReport, Unavailable> {
+    async fn sync_connection_counts(&self, local_counts: &[(IpAddr, u32)]) -> Result<ClusterReport, StoreUnavailable> {
         let report: String =
             local_counts.iter().map(|(address, connections)| format!(" {address} {connections}")).collect();
-        let call = self.connector.run(|mut redis| async move {
-            let mut exchange = eval(EXCHANGE_SCRIPT, &[redis.key(CONNECTIONS_KEY), redis.key(BANS_KEY)]);
-            exchange.arg(&self.name).arg(milliseconds(REPORT_TTL)).arg(report).query_async(&mut redis).await
+        let call = self.connector.with_connection(|mut redis| async move {
+            let mut exchange =
+                eval_command(EXCHANGE_REPORTS_SCRIPT, &[redis.key(CONNECTIONS_KEY), redis.key(BANS_KEY)]);
+            exchange.arg(&self.name).arg(to_milliseconds(REPORT_TTL)).arg(report).query_async(&mut redis).await
         });
-        let (now, others, bans): (i64, Vec<String>, Vec<(String, f64)>) = call.await.map_err(unavailable)?;
+        let (now, others, bans): (i64, Vec<String>, Vec<(String, f64)>) = call.await.map_err(unavailable_error)?;
         let remaining = |until: f64| Duration::from_millis((until as i64).saturating_sub(now).max(0) as u64);
         let bans = bans.into_iter().filter_map(|(address, until)| Some((address.parse().ok()?, remaining(until))));
-        Ok(ClusterReport { connections: sum_connections(&others), bans: bans.collect() })
+        Ok(ClusterReport { connection_counts: sum_connections(&others), bans: bans.collect() })
     }
 
-    async fn ban(&self, address: IpAddr, duration: Duration) -> Result<(), Unavailable> {
-        let call = self.connector.run(|mut redis| async move {
-            eval(BAN_SCRIPT, &[redis.key(BANS_KEY)])
+    async fn ban(&self, address: IpAddr, duration: Duration) -> Result<(), StoreUnavailable> {
+        let call = self.connector.with_connection(|mut redis| async move {
+            eval_command(BAN_SCRIPT, &[redis.key(BANS_KEY)])
                 .arg(address.to_string())
-                .arg(milliseconds(duration))
+                .arg(to_milliseconds(duration))
                 .query_async(&mut redis)
                 .await
         });
-        call.await.map_err(unavailable)
+        call.await.map_err(unavailable_error)
     }
 
-    async fn lift_ban(&self, address: IpAddr) -> Result<(), Unavailable> {
-        let call =
-            self.connector.run(|mut redis| async move { redis.zrem(redis.key(BANS_KEY), address.to_string()).await });
-        call.await.map_err(unavailable)
+    async fn lift_ban(&self, address: IpAddr) -> Result<(), StoreUnavailable> {
+        let call = self
+            .connector
+            .with_connection(|mut redis| async move { redis.zrem(redis.key(BANS_KEY), address.to_string()).await });
+        call.await.map_err(unavailable_error)
     }
 }
 

@@ -8,7 +8,7 @@ const SENTINEL_PORT: u16 = 26379;
 
 /// The Redis servers to connect to.
 #[derive(Clone)]
-pub(super) struct Target {
+pub(super) struct RedisTarget {
     /// The listed servers. Each carries the user, password and database number of the data nodes.
     pub seeds: Vec<ConnectionInfo>,
     /// The master's name, if the seeds are sentinels.
@@ -16,10 +16,10 @@ pub(super) struct Target {
 }
 
 /// Parses the Redis URL. The error never contains the URL, which may hold a password.
-pub(super) fn parse(credentials: &Credentials) -> Result<Target, String> {
+pub(super) fn parse(credentials: &Credentials) -> Result<RedisTarget, String> {
     let Some((scheme, rest)) = credentials.url.split_once("://") else {
         return parse_server(&credentials.url, credentials)
-            .map(|seed| Target { seeds: vec![seed], sentinel_master: None });
+            .map(|seed| RedisTarget { seeds: vec![seed], sentinel_master: None });
     };
     let (scheme, is_sentinel) = match scheme.split_once(['+', '-']) {
         Some((scheme, "sentinel")) => (scheme, true),
@@ -43,7 +43,7 @@ pub(super) fn parse(credentials: &Credentials) -> Result<Target, String> {
         let port = if is_sentinel && !has_port { format!(":{SENTINEL_PORT}") } else { String::new() };
         parse_server(&format!("{scheme}://{user}{}{port}{path}", host.trim()), credentials)
     };
-    Ok(Target { seeds: hosts.split(',').map(seed).collect::<Result<_, _>>()?, sentinel_master })
+    Ok(RedisTarget { seeds: hosts.split(',').map(seed).collect::<Result<_, _>>()?, sentinel_master })
 }
 
 fn parse_server(url: &str, credentials: &Credentials) -> Result<ConnectionInfo, String> {
@@ -58,7 +58,7 @@ fn parse_server(url: &str, credentials: &Credentials) -> Result<ConnectionInfo, 
 mod tests {
     use super::*;
 
-    fn describe(url: &str, password: Option<&str>) -> Result<String, String> {
+    fn describe_target(url: &str, password: Option<&str>) -> Result<String, String> {
         let target = parse(&Credentials { url: url.into(), password: password.map(str::to_owned) })?;
         let hosts: Vec<_> = target.seeds.iter().map(|seed| seed.addr().to_string()).collect();
         let settings = target.seeds[0].redis_settings();
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn urls_name_one_server_several_or_sentinels() {
+    fn url_parses_as_single_server_server_list_or_sentinels() {
         for (url, expected) in [
             ("redis://a", "a:6379 master= db=0 password="),
             ("rediss://:p%40ss@a:1,b:2/3", "a:1,b:2 master= db=3 password=p@ss"),
@@ -76,15 +76,15 @@ mod tests {
             ("redis-sentinel://a/main", "a:26379 master=main db=0 password="),
             ("redis+unix:///run/redis.sock", "/run/redis.sock master= db=0 password="),
         ] {
-            assert_eq!(describe(url, None).as_deref(), Ok(expected));
+            assert_eq!(describe_target(url, None).as_deref(), Ok(expected));
         }
-        assert_eq!(describe("redis://:old@a", Some("new")).as_deref(), Ok("a:6379 master= db=0 password=new"));
+        assert_eq!(describe_target("redis://:old@a", Some("new")).as_deref(), Ok("a:6379 master= db=0 password=new"));
     }
 
     #[test]
     fn invalid_url_is_refused_without_its_password() {
         for url in ["redis+sentinel://:s3cret@a", "http://:s3cret@a", "redis://:s3cret@a:x", "s3cret"] {
-            let error = describe(url, None).unwrap_err();
+            let error = describe_target(url, None).unwrap_err();
             assert!(error.contains("redis") && !error.contains("s3cret"), "{error}");
         }
     }

@@ -15,16 +15,16 @@ use vesta_xmpp::{BareJid, Element, FullJid, Secret, ns};
 use super::routers::{TestRouter, dialer};
 use crate::administration::{
     AccountAction, AccountCommand, Administration, AdministrationAddress, AdministrationClient, AdministrationError,
-    ClusterCommand, ClusterStatus, DatabaseStatus, GroupStatus, ManagerStatus, Outcome, RouterStatus, SessionRecord,
-    UserRecord,
+    ClusterCommand, ClusterStatus, CommandOutcome, DatabaseStatus, GroupStatus, ManagerStatus, RouterStatus,
+    SessionRecord, UserRecord,
 };
 use crate::attach::{Leader, RouterInfo};
-use crate::cluster::{Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, ClusterId, Identity, ShardChange};
+use crate::cluster::{Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, ClusterId, RouterIdentity, ShardChange};
 use crate::grpc::{GrpcDialer, Services, bind_socket, serve_socket};
 use crate::link::LinkError;
 use crate::raft::{
-    AppendReply, AppendRequest, Entry, GroupId, LogId, Membership, Payload, RaftAcceptor, RaftCallError, RaftDialer,
-    RaftRefusal, Receiver, SnapshotRequest, TransferRequest, Vote, VoteReply, VoteRequest,
+    AppendReply, AppendRequest, Entry, GroupId, LeadershipTransferRequest, LogId, Membership, Payload, RaftAcceptor,
+    RaftCallError, RaftDialer, RaftRefusal, SnapshotRequest, TargetReplica, Vote, VoteReply, VoteRequest,
 };
 use crate::tls::Security;
 use crate::{NodeId, ShardId, Term};
@@ -40,11 +40,11 @@ fn log_id(index: u64) -> LogId {
     LogId { term: 3, index }
 }
 
-pub(super) fn receiver(group: u32) -> Receiver {
-    Receiver { group: GroupId(group), node: NodeId(1) }
+pub(super) fn receiver(group: u32) -> TargetReplica {
+    TargetReplica { group: GroupId(group), node: NodeId(1) }
 }
 
-fn check_receiver(receiver: Receiver) -> Result<(), RaftRefusal> {
+fn check_receiver(receiver: TargetReplica) -> Result<(), RaftRefusal> {
     if receiver.node != NodeId(1) {
         return Err(RaftRefusal::OtherNode("this is node 1".to_owned()));
     }
@@ -67,20 +67,20 @@ impl RaftAcceptor for EchoService {
 
     async fn vote(&self, request: VoteRequest) -> Result<VoteReply, RaftRefusal> {
         check_receiver(request.receiver)?;
-        Ok(VoteReply { vote: request.vote, granted: request.pre_vote, last: request.last })
+        Ok(VoteReply { vote: request.vote, granted: request.pre_vote, last_log_id: request.last_log_id })
     }
 
-    async fn snapshot(&self, request: SnapshotRequest) -> Result<Vote, RaftRefusal> {
+    async fn install_snapshot(&self, request: SnapshotRequest) -> Result<Vote, RaftRefusal> {
         check_receiver(request.receiver)?;
         assert_eq!(request, snapshot(request.receiver, request.state.len()));
         Ok(request.vote)
     }
 
-    async fn transfer(&self, request: TransferRequest) -> Result<(), RaftRefusal> {
+    async fn transfer_leadership(&self, request: LeadershipTransferRequest) -> Result<(), RaftRefusal> {
         check_receiver(request.receiver)
     }
 
-    async fn link_lost(&self, _: NodeId) {}
+    async fn on_leader_link_lost(&self, _: NodeId) {}
 }
 
 /// Reports lost links on a channel, and otherwise behaves like [`EchoService`].
@@ -96,25 +96,25 @@ impl RaftAcceptor for LinkLossReporter {
         RaftAcceptor::vote(&EchoService, request).await
     }
 
-    async fn snapshot(&self, request: SnapshotRequest) -> Result<Vote, RaftRefusal> {
-        EchoService.snapshot(request).await
+    async fn install_snapshot(&self, request: SnapshotRequest) -> Result<Vote, RaftRefusal> {
+        EchoService.install_snapshot(request).await
     }
 
-    async fn transfer(&self, request: TransferRequest) -> Result<(), RaftRefusal> {
-        EchoService.transfer(request).await
+    async fn transfer_leadership(&self, request: LeadershipTransferRequest) -> Result<(), RaftRefusal> {
+        EchoService.transfer_leadership(request).await
     }
 
-    async fn link_lost(&self, leader: NodeId) {
+    async fn on_leader_link_lost(&self, leader: NodeId) {
         self.0.send(leader).expect("the receiver is open");
     }
 }
 
 #[async_trait]
 impl ClusterAcceptor for EchoService {
-    async fn identify(&self) -> Identity {
-        Identity {
+    async fn identify(&self) -> RouterIdentity {
+        RouterIdentity {
             name: "sr-1".to_owned(),
-            member: Some((ClusterId(u64::MAX), NodeId(7))),
+            membership: Some((ClusterId(u64::MAX), NodeId(7))),
             is_stopping: true,
             problem: Some("starting".into()),
         }
@@ -126,7 +126,7 @@ impl ClusterAcceptor for EchoService {
             1 => Admission::Refused(request.zone),
             2 => Admission::Removed,
             3 => Admission::RetryLater(request.address),
-            disk if request.member != Some((ClusterId(8), NodeId(3))) || !request.token.matches(b"token") => {
+            disk if request.membership != Some((ClusterId(8), NodeId(3))) || !request.token.matches(b"token") => {
                 Admission::Refused(format!("not disk {disk}"))
             }
             disk => Admission::Admitted { cluster: ClusterId(disk), node: NodeId(9) },
@@ -137,16 +137,16 @@ impl ClusterAcceptor for EchoService {
         leaders.into_iter().rev().collect()
     }
 
-    async fn change_shard(&self, change: ShardChange) -> Result<Outcome, AdministrationError> {
-        if change == shard_change() { Ok(Outcome::Done) } else { Err(AdministrationError::NoLeader) }
+    async fn change_shard(&self, change: ShardChange) -> Result<CommandOutcome, AdministrationError> {
+        if change == shard_change() { Ok(CommandOutcome::Done) } else { Err(AdministrationError::NoLeader) }
     }
 
-    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome, AdministrationError> {
         Administration::run_cluster_command(self, command).await
     }
 
-    async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError> {
-        Administration::administer(self, command).await
+    async fn run_account_command(&self, command: AccountCommand) -> Result<CommandOutcome, AdministrationError> {
+        Administration::run_account_command(self, command).await
     }
 
     async fn sessions(&self, _: Option<&str>, _: u32) -> Vec<SessionRecord> {
@@ -156,17 +156,19 @@ impl ClusterAcceptor for EchoService {
 
 #[async_trait]
 impl Administration for EchoService {
-    async fn administer(&self, command: AccountCommand) -> Result<Outcome, AdministrationError> {
+    async fn run_account_command(&self, command: AccountCommand) -> Result<CommandOutcome, AdministrationError> {
         match command.action {
             AccountAction::Create { .. } => Err(AdministrationError::Exists),
-            AccountAction::SetPassword { password } if password.matches("secret ü".as_bytes()) => Ok(Outcome::Done),
+            AccountAction::SetPassword { password } if password.matches("secret ü".as_bytes()) => {
+                Ok(CommandOutcome::Done)
+            }
             AccountAction::SetPassword { .. } => Err(AdministrationError::Invalid("unusable".to_owned())),
             AccountAction::Remove | AccountAction::Trace { .. } => {
                 Err(AdministrationError::NotFound(command.account.to_string()))
             }
             AccountAction::CloseSessions { resource: None } => Err(AdministrationError::NoLeader),
             AccountAction::CloseSessions { .. } => Err(AdministrationError::Unavailable("no database".to_owned())),
-            AccountAction::SendIq { payload, .. } => Ok(Outcome::Answered(payload)),
+            AccountAction::SendIq { payload, .. } => Ok(CommandOutcome::Answered(payload)),
         }
     }
 
@@ -189,11 +191,11 @@ impl Administration for EchoService {
         Ok(status())
     }
 
-    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
+    async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome, AdministrationError> {
         match command {
             ClusterCommand::Decommission { router } => Err(AdministrationError::NotFound(router)),
             ClusterCommand::Resize { size: None } => Err(AdministrationError::Invalid("no size".to_owned())),
-            ClusterCommand::Resize { .. } => Ok(Outcome::Done),
+            ClusterCommand::Resize { .. } => Ok(CommandOutcome::Done),
         }
     }
 }
@@ -232,30 +234,30 @@ fn status() -> ClusterStatus {
             zone: "a".into(),
             problem: Some("starting".into()),
         }],
-        managers: vec![ManagerStatus { name: "cm-1".to_owned(), sessions: 3 }],
+        managers: vec![ManagerStatus { name: "cm-1".to_owned(), session_count: 3 }],
         groups: vec![
-            GroupStatus { shard: None, leader, term: Term(4), voters, sessions: None, next_voters: vec![] },
+            GroupStatus { shard: None, leader, term: Term(4), voters, session_count: None, next_voters: vec![] },
             GroupStatus {
                 shard: Some(ShardId(0)),
                 leader: None,
                 term: Term(0),
                 voters: vec![],
-                sessions: Some(0),
+                session_count: Some(0),
                 next_voters: vec![NodeId(2)],
             },
         ],
         database: DatabaseStatus { reachable: true, description: "SQLite".to_owned() },
-        unsettled_shards: 2,
+        rebalancing_shards: 2,
         max_routers: Some(3),
         feature_level: 1,
     }
 }
 
-fn snapshot(receiver: Receiver, bytes: usize) -> SnapshotRequest {
+fn snapshot(receiver: TargetReplica, bytes: usize) -> SnapshotRequest {
     SnapshotRequest {
         receiver,
         vote: vote(),
-        last: Some(log_id(10)),
+        last_log_id: Some(log_id(10)),
         membership_id: Some(log_id(4)),
         membership: Membership { voters: vec![vec![NodeId(1), NodeId(2)]], members: vec![] },
         id: "3-2-10".to_owned(),
@@ -269,36 +271,47 @@ async fn start_echo_router() -> TestRouter {
     TestRouter::start("sr-1", Security::PlainText, services).await
 }
 
-fn append(group: u32, entries: Vec<Entry>) -> AppendRequest {
-    AppendRequest { receiver: receiver(group), vote: vote(), previous: None, entries, committed: Some(log_id(1)) }
+fn append_request(group: u32, entries: Vec<Entry>) -> AppendRequest {
+    AppendRequest {
+        receiver: receiver(group),
+        vote: vote(),
+        prev_log_id: None,
+        entries,
+        leader_commit: Some(log_id(1)),
+    }
 }
 
 #[tokio::test]
 async fn raft_calls_round_trip() {
     let (router, dialer) = (start_echo_router().await, dialer(Security::PlainText));
     let entry = Entry { id: log_id(2), payload: Payload::Command(Bytes::from_static(b"command")) };
-    let reply = dialer.append(&router.info, append(1, vec![entry])).await.expect("a reply");
+    let reply = dialer.append(&router.info, append_request(1, vec![entry])).await.expect("a reply");
     assert_eq!(reply, AppendReply::PartialSuccess(Some(log_id(2))));
-    let reply = dialer.append(&router.info, append(1, vec![])).await.expect("a reply");
+    let reply = dialer.append(&router.info, append_request(1, vec![])).await.expect("a reply");
     assert_eq!(reply, AppendReply::HigherVote(vote()));
     let request = VoteRequest {
         receiver: receiver(1),
         vote: vote(),
-        last: Some(log_id(8)),
+        last_log_id: Some(log_id(8)),
         pre_vote: true,
         leader_transfer: false,
     };
     let reply = dialer.vote(&router.info, request).await.expect("a reply");
-    assert_eq!(reply, VoteReply { vote: vote(), granted: true, last: Some(log_id(8)) });
-    let request = TransferRequest { receiver: receiver(1), from: vote(), to: NodeId(1), last: None };
-    dialer.transfer(&router.info, request).await.expect("a reply");
+    assert_eq!(reply, VoteReply { vote: vote(), granted: true, last_log_id: Some(log_id(8)) });
+    let request = LeadershipTransferRequest {
+        receiver: receiver(1),
+        leader_vote: vote(),
+        new_leader: NodeId(1),
+        last_log_id: None,
+    };
+    dialer.transfer_leadership(&router.info, request).await.expect("a reply");
 }
 
 #[tokio::test]
 async fn snapshots_of_any_length_are_transferred_intact() {
     let (router, dialer) = (start_echo_router().await, dialer(Security::PlainText));
     for bytes in [0, 1, 1024 * 1024, 3 * 1024 * 1024 + 17] {
-        let reply = dialer.snapshot(&router.info, snapshot(receiver(1), bytes)).await.expect("a reply");
+        let reply = dialer.install_snapshot(&router.info, snapshot(receiver(1), bytes)).await.expect("a reply");
         assert_eq!(reply, vote());
     }
 }
@@ -308,19 +321,20 @@ async fn raft_refusals_are_distinguished_from_broken_links() {
     let (router, dialer) = (start_echo_router().await, dialer(Security::PlainText));
     let stopped = RaftRefusal::Stopped("the disk is full".to_owned());
     for (group, refusal) in [(2, stopped), (3, RaftRefusal::NoReplica(GroupId(3)))] {
-        match dialer.append(&router.info, append(group, vec![])).await {
+        match dialer.append(&router.info, append_request(group, vec![])).await {
             Err(RaftCallError::Refused(reason)) => assert_eq!(reason, refusal),
             other => panic!("expected a refusal, got {other:?}"),
         }
     }
-    let misaddressed = AppendRequest { receiver: Receiver { group: GroupId(1), node: NodeId(2) }, ..append(1, vec![]) };
+    let misaddressed =
+        AppendRequest { receiver: TargetReplica { group: GroupId(1), node: NodeId(2) }, ..append_request(1, vec![]) };
     match dialer.append(&router.info, misaddressed).await {
         Err(RaftCallError::Refused(RaftRefusal::OtherNode(reason))) => assert_eq!(reason, "this is node 1"),
         other => panic!("expected a refusal, got {other:?}"),
     }
     router.stop.cancel();
     router.tasks.wait().await;
-    match dialer.append(&router.info, append(1, vec![])).await {
+    match dialer.append(&router.info, append_request(1, vec![])).await {
         Err(RaftCallError::Link(LinkError::Unreachable { .. })) => {}
         other => panic!("expected a broken link, got {other:?}"),
     }
@@ -330,8 +344,9 @@ async fn raft_refusals_are_distinguished_from_broken_links() {
 #[tokio::test]
 async fn appends_of_groups_sharing_a_link_each_get_their_own_reply() {
     let (router, dialer) = (start_echo_router().await, dialer(Security::PlainText));
-    let misaddressed = AppendRequest { receiver: Receiver { group: GroupId(1), node: NodeId(2) }, ..append(1, vec![]) };
-    let heartbeats = [append(1, vec![]), append(2, vec![]), append(3, vec![]), misaddressed];
+    let misaddressed =
+        AppendRequest { receiver: TargetReplica { group: GroupId(1), node: NodeId(2) }, ..append_request(1, vec![]) };
+    let heartbeats = [append_request(1, vec![]), append_request(2, vec![]), append_request(3, vec![]), misaddressed];
     let mut outcomes = join_all(heartbeats.map(|heartbeat| dialer.append(&router.info, heartbeat))).await.into_iter();
     let mut next = || outcomes.next().expect("each append has an outcome");
     assert!(matches!(next(), Ok(AppendReply::HigherVote(reply)) if reply == vote()));
@@ -341,7 +356,7 @@ async fn appends_of_groups_sharing_a_link_each_get_their_own_reply() {
 
     router.stop.cancel();
     router.tasks.wait().await;
-    for outcome in join_all([1, 2].map(|group| dialer.append(&router.info, append(group, vec![])))).await {
+    for outcome in join_all([1, 2].map(|group| dialer.append(&router.info, append_request(group, vec![])))).await {
         assert!(matches!(outcome, Err(RaftCallError::Link(LinkError::Unreachable { .. }))), "{outcome:?}");
     }
 }
@@ -354,7 +369,7 @@ async fn followers_learn_of_a_lost_leader_link_and_whether_its_process_exited() 
     let router = TestRouter::start("sr-1", Security::PlainText, services).await;
     let stop = CancellationToken::new();
     let leader = GrpcDialer::new(Security::PlainText, TaskTracker::new(), stop.clone());
-    leader.append(&router.info, append(1, vec![])).await.expect("a reply");
+    leader.append(&router.info, append_request(1, vec![])).await.expect("a reply");
     stop.cancel();
     assert_eq!(reports.recv().await, Some(vote().node));
 
@@ -377,7 +392,7 @@ async fn cluster_calls_round_trip() {
             disk_id,
             token: Secret::from("token"),
             zone: "a".to_owned(),
-            member: Some((ClusterId(8), NodeId(3))),
+            membership: Some((ClusterId(8), NodeId(3))),
             version: 1,
         };
         let expected = EchoService.admit(request.clone()).await;
@@ -388,12 +403,15 @@ async fn cluster_calls_round_trip() {
         dialer.exchange_leaders(address, vec![leader(1), leader(2)]).await.expect("a reply"),
         [leader(2), leader(1)]
     );
-    assert_eq!(dialer.change_shard(address, shard_change()).await.expect("a reply"), Ok(Outcome::Done));
+    assert_eq!(dialer.change_shard(address, shard_change()).await.expect("a reply"), Ok(CommandOutcome::Done));
     let size = ClusterCommand::Resize { size: Some(3) };
-    assert_eq!(ClusterDialer::run_cluster_command(&dialer, address, size).await.expect("a reply"), Ok(Outcome::Done));
+    assert_eq!(
+        ClusterDialer::run_cluster_command(&dialer, address, size).await.expect("a reply"),
+        Ok(CommandOutcome::Done)
+    );
     assert_eq!(dialer.resolve(address).await.expect("an address"), [address.to_string()]);
     let command = AccountCommand { account: account(), action: AccountAction::Remove };
-    let reply = ClusterDialer::administer(&dialer, address, command).await.expect("a reply");
+    let reply = ClusterDialer::run_account_command(&dialer, address, command).await.expect("a reply");
     assert_eq!(reply, Err(AdministrationError::NotFound(account().to_string())));
     assert_eq!(dialer.sessions(address, Some("example.com"), 5).await.expect("a reply"), vec![session_record()]);
 }
@@ -410,15 +428,18 @@ async fn admin_api_is_served_over_the_unix_socket() {
     let address = AdministrationAddress::Socket(path);
     let client = AdministrationClient::connect(&address, &Security::PlainText).await.expect("a connection");
 
-    let administer = async |action| client.administer(AccountCommand { account: account(), action }).await;
+    let administer = async |action| client.run_account_command(AccountCommand { account: account(), action }).await;
     assert_eq!(
         administer(AccountAction::Create { password: Secret::from("a") }).await,
         Err(AdministrationError::Exists)
     );
-    assert_eq!(administer(AccountAction::SetPassword { password: Secret::from("secret ü") }).await, Ok(Outcome::Done));
+    assert_eq!(
+        administer(AccountAction::SetPassword { password: Secret::from("secret ü") }).await,
+        Ok(CommandOutcome::Done)
+    );
     let payload = Element::new(ns::MUC_OWNER, "query");
     let ask = AccountAction::SendIq { is_set: false, payload: payload.clone() };
-    assert_eq!(administer(ask).await, Ok(Outcome::Answered(payload)));
+    assert_eq!(administer(ask).await, Ok(CommandOutcome::Answered(payload)));
     let unusable = administer(AccountAction::SetPassword { password: Secret::from("") }).await;
     assert_eq!(unusable, Err(AdministrationError::Invalid("unusable".to_owned())));
     let unavailable = administer(AccountAction::CloseSessions { resource: Some("balcony".to_owned()) }).await;

@@ -9,12 +9,12 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio_util::task::TaskTracker;
 use vesta_xmpp::{Envelope, MessageType, StanzaType};
 
-use super::routers::{Cluster, TestRouter, dialer};
-use crate::attach::{Inbound, RequestId, RouterInfo, ToManager, ToRouter};
+use super::routers::{TestCa, TestRouter, dialer};
+use crate::attach::{InboundEvent, RequestId, RouterInfo, ToManager, ToRouter};
 use crate::forward::{FromOwner, ToOwner};
 use crate::grpc::Services;
 use crate::grpc::batch::BATCH_FRAMES_MAX;
-use crate::link::{AttachDialer, FRAMES_MAX, ForwardDialer, ManagerLink, RouterLink};
+use crate::link::{AttachDialer, ForwardDialer, ManagerLink, QUEUED_FRAMES_MAX, RouterLink};
 use crate::tls::{Role, Security};
 use crate::{Epoch, NodeId, Sequence, SessionId, ShardId};
 
@@ -25,7 +25,7 @@ fn inbound_frame(sequence: u64, bytes: usize) -> ToRouter {
         session: SessionId { shard: ShardId(0), number: 1 },
         epoch: Epoch(1),
         sequence: Sequence(sequence),
-        event: Inbound::Stanza(Arc::new(stanza), Trace::NONE),
+        event: InboundEvent::Stanza(Arc::new(stanza), Trace::NONE),
     }
 }
 
@@ -45,7 +45,7 @@ async fn open_link(security: Security) -> (TestRouter, ManagerLink, RouterLink) 
 
 #[tokio::test]
 async fn frames_flow_both_ways_over_mutual_tls_and_the_peer_is_identified() {
-    let cluster = Cluster::new();
+    let cluster = TestCa::new();
     let security = cluster.node_security(Role::SessionRouter, "sr-1");
     let mut router = TestRouter::start("sr-1", security, Services::default()).await;
     let managers = dialer(cluster.node_security(Role::ConnectionManager, "cm-7"));
@@ -62,7 +62,7 @@ async fn frames_flow_both_ways_over_mutual_tls_and_the_peer_is_identified() {
 
 #[tokio::test]
 async fn routers_forward_over_mutual_tls() {
-    let cluster = Cluster::new();
+    let cluster = TestCa::new();
     let security = cluster.node_security(Role::SessionRouter, "sr-1");
     let mut router = TestRouter::start("sr-1", security, Services::default()).await;
     let routers = dialer(cluster.node_security(Role::SessionRouter, "sr-2"));
@@ -71,8 +71,10 @@ async fn routers_forward_over_mutual_tls() {
     assert_eq!(peer.as_deref(), Some("sr-2"));
     link.sender.send(ToOwner::Hello { node: NodeId(2), version: 1 }).await.expect("the link is up");
     assert!(matches!(owner.receiver.recv().await, Some(ToOwner::Hello { node: NodeId(2), version: 1 })));
-    owner.sender.send(FromOwner::Done { numbers: 5..=6 }).await.expect("the link is up");
-    assert!(matches!(link.receiver.recv().await, Some(FromOwner::Done { numbers }) if numbers == (5..=6)));
+    owner.sender.send(FromOwner::Done { request_numbers: 5..=6 }).await.expect("the link is up");
+    assert!(
+        matches!(link.receiver.recv().await, Some(FromOwner::Done { request_numbers: numbers }) if numbers == (5..=6))
+    );
 }
 
 #[tokio::test]
@@ -93,9 +95,9 @@ async fn large_frames_arrive_in_order() {
 #[tokio::test]
 async fn receiver_that_stops_reading_applies_backpressure_to_the_sender() {
     let (_router, manager, mut accepted) = open_link(Security::PlainText).await;
-    let total = 5 * FRAMES_MAX;
+    let total = 5 * QUEUED_FRAMES_MAX;
     // Both channels full, plus the frames buffered in the two pumps and the stream between them.
-    let bound = 2 * FRAMES_MAX + 4 * BATCH_FRAMES_MAX;
+    let bound = 2 * QUEUED_FRAMES_MAX + 4 * BATCH_FRAMES_MAX;
     let sent = Arc::new(AtomicUsize::new(0));
     let (tasks, counter) = (TaskTracker::new(), sent.clone());
     let sending = tasks.spawn(async move {
@@ -105,7 +107,7 @@ async fn receiver_that_stops_reading_applies_backpressure_to_the_sender() {
         }
         manager
     });
-    while accepted.receiver.len() < FRAMES_MAX || sent.load(Ordering::SeqCst) < 2 * FRAMES_MAX {
+    while accepted.receiver.len() < QUEUED_FRAMES_MAX || sent.load(Ordering::SeqCst) < 2 * QUEUED_FRAMES_MAX {
         tokio::task::yield_now().await;
     }
     for number in 0..total {

@@ -13,15 +13,18 @@ use crate::NodeId;
 use crate::attach::RouterInfo;
 use crate::grpc::{GrpcDialer, Services, serve};
 use crate::link::{AttachAcceptor, ForwardAcceptor, OwnerLink, RouterLink};
-use crate::tls::{NodeIdentity, NodeTls, NodeTlsFiles, Pem, Role, Security, create_ca, issue, test_validity};
+use crate::tls::{
+    NodeIdentity, NodeTls, NodeTlsFiles, PemCertificateAndKey, Role, Security, create_ca, issue_certificate,
+    test_validity,
+};
 
 /// The CA of one cluster, and a directory for its nodes' files.
-pub(super) struct Cluster {
+pub(super) struct TestCa {
     pub(super) directory: TempDir,
-    pub(super) ca: Pem,
+    pub(super) ca: PemCertificateAndKey,
 }
 
-impl Cluster {
+impl TestCa {
     pub(super) fn new() -> Self {
         Self { directory: TempDir::new().expect("a directory"), ca: create_ca(test_validity()).expect("a CA") }
     }
@@ -34,12 +37,12 @@ impl Cluster {
 
     /// Writes a node's CA, certificate and key files.
     pub(super) fn write_files(&self, role: Role, name: &str) -> NodeTlsFiles {
-        let pem = issue(&self.ca, &NodeIdentity { role, name: Some(name.to_owned()) }, test_validity())
+        let pem = issue_certificate(&self.ca, &NodeIdentity { role, name: Some(name.to_owned()) }, test_validity())
             .expect("a certificate");
         let files = self.paths(name);
-        write(&files.ca, &self.ca.certificate);
-        write(&files.certificate, &pem.certificate);
-        write(&files.key, &pem.key);
+        write_file(&files.ca, &self.ca.certificate);
+        write_file(&files.certificate, &pem.certificate);
+        write_file(&files.key, &pem.key);
         files
     }
 
@@ -49,7 +52,7 @@ impl Cluster {
     }
 }
 
-pub(super) fn write(path: &Path, text: &str) {
+pub(super) fn write_file(path: &Path, text: &str) {
     std::fs::write(path, text).expect("a file that can be written");
 }
 

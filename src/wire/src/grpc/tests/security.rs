@@ -6,7 +6,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::calls::{EchoService, receiver, vote};
-use super::routers::{Cluster, TestRouter, dialer, write};
+use super::routers::{TestCa, TestRouter, dialer, write_file};
 use crate::NodeId;
 use crate::administration::{Administration, AdministrationAddress, AdministrationClient};
 use crate::attach::RouterInfo;
@@ -14,7 +14,7 @@ use crate::cluster::ClusterDialer;
 use crate::grpc::Services;
 use crate::link::{AttachDialer, ForwardDialer, LinkError};
 use crate::raft::{RaftDialer, VoteRequest};
-use crate::tls::{NodeIdentity, NodeTls, Role, Security, issue, test_validity};
+use crate::tls::{NodeIdentity, NodeTls, Role, Security, issue_certificate, test_validity};
 
 fn all_services() -> Services {
     Services {
@@ -28,7 +28,8 @@ fn all_services() -> Services {
 /// Returns whether a node may call each service, in this order: attach, forward, Raft, cluster, administration.
 async fn allowed_services(router: &RouterInfo, security: Security) -> [bool; 5] {
     let dialer = dialer(security.clone());
-    let vote = VoteRequest { receiver: receiver(1), vote: vote(), last: None, pre_vote: false, leader_transfer: false };
+    let vote =
+        VoteRequest { receiver: receiver(1), vote: vote(), last_log_id: None, pre_vote: false, leader_transfer: false };
     let network = AdministrationAddress::Network(router.address.to_string());
     let administration = match AdministrationClient::connect(&network, &security).await {
         Ok(client) => client.cluster_status().await.is_ok(),
@@ -45,7 +46,7 @@ async fn allowed_services(router: &RouterInfo, security: Security) -> [bool; 5] 
 
 #[tokio::test]
 async fn each_role_may_call_its_services_and_no_other() {
-    let cluster = Cluster::new();
+    let cluster = TestCa::new();
     let router = TestRouter::start("sr-1", cluster.node_security(Role::SessionRouter, "sr-1"), all_services()).await;
     for (role, expected) in [
         (Role::ConnectionManager, [true, false, false, false, false]),
@@ -58,7 +59,7 @@ async fn each_role_may_call_its_services_and_no_other() {
 
 #[tokio::test]
 async fn unauthorized_role_gets_a_refusal_with_a_reason() {
-    let cluster = Cluster::new();
+    let cluster = TestCa::new();
     let router = TestRouter::start("sr-1", cluster.node_security(Role::SessionRouter, "sr-1"), all_services()).await;
     let error = dialer(cluster.node_security(Role::ConnectionManager, "cm-1"))
         .forward(&router.info)
@@ -69,7 +70,7 @@ async fn unauthorized_role_gets_a_refusal_with_a_reason() {
 
 #[tokio::test]
 async fn dialer_rejects_certificate_with_wrong_role_or_name() {
-    let cluster = Cluster::new();
+    let cluster = TestCa::new();
     let managers = dialer(cluster.node_security(Role::ConnectionManager, "cm-1"));
     for (role, name) in
         [(Role::SessionRouter, "sr-2"), (Role::ConnectionManager, "sr-1"), (Role::Administrator, "sr-1")]
@@ -83,7 +84,7 @@ async fn dialer_rejects_certificate_with_wrong_role_or_name() {
 
 #[tokio::test]
 async fn certificates_from_another_ca_are_rejected_by_both_sides() {
-    let (ours, theirs) = (Cluster::new(), Cluster::new());
+    let (ours, theirs) = (TestCa::new(), TestCa::new());
     let mut router =
         TestRouter::start("sr-1", ours.node_security(Role::SessionRouter, "sr-1"), Services::default()).await;
     let error = dialer(theirs.node_security(Role::ConnectionManager, "cm-1"))
@@ -93,7 +94,7 @@ async fn certificates_from_another_ca_are_rejected_by_both_sides() {
     assert!(matches!(error, LinkError::Refused { .. }), "{error}");
     // A node that trusts the router, but that the router does not trust.
     let files = theirs.write_files(Role::ConnectionManager, "cm-1");
-    write(&files.ca, &ours.ca.certificate);
+    write_file(&files.ca, &ours.ca.certificate);
     let untrusted_node = Security::MutualTls(NodeTls::load(files).expect("usable files"));
     dialer(untrusted_node).attach(&router.info).await.expect_err("untrusted");
     assert!(router.manager_links.try_recv().is_err());
@@ -101,7 +102,7 @@ async fn certificates_from_another_ca_are_rejected_by_both_sides() {
 
 #[tokio::test]
 async fn plaintext_is_refused_when_tls_is_enabled() {
-    let cluster = Cluster::new();
+    let cluster = TestCa::new();
     let mut router =
         TestRouter::start("sr-1", cluster.node_security(Role::SessionRouter, "sr-1"), Services::default()).await;
     dialer(Security::PlainText).attach(&router.info).await.expect_err("refused");
@@ -124,24 +125,24 @@ async fn unreachable_address_is_not_reported_as_a_refusal() {
 
 #[test]
 fn a_changed_certificate_is_used_for_new_connections_and_a_broken_one_is_not() {
-    let cluster = Cluster::new();
+    let cluster = TestCa::new();
     let files = cluster.write_files(Role::SessionRouter, "sr-1");
     let tls = NodeTls::load(files.clone()).expect("usable files");
     let renewed = NodeIdentity { role: Role::SessionRouter, name: Some("a-longer-name".to_owned()) };
-    let pem = issue(&cluster.ca, &renewed, test_validity()).expect("a certificate");
-    write(&files.certificate, &pem.certificate);
+    let pem = issue_certificate(&cluster.ca, &renewed, test_validity()).expect("a certificate");
+    write_file(&files.certificate, &pem.certificate);
     assert_eq!(tls.keys().identity.name.as_deref(), Some("sr-1"), "the certificate does not match the key yet");
-    write(&files.key, &format!("{}\n", pem.key));
+    write_file(&files.key, &format!("{}\n", pem.key));
     assert_eq!(tls.keys().identity, renewed);
-    write(&files.certificate, "nonsense");
+    write_file(&files.certificate, "nonsense");
     assert_eq!(tls.keys().identity, renewed);
 }
 
 #[test]
 fn tls_load_error_names_the_invalid_file() {
-    let cluster = Cluster::new();
+    let cluster = TestCa::new();
     let mut files = cluster.write_files(Role::SessionRouter, "sr-1");
-    write(&files.key, "nonsense");
+    write_file(&files.key, "nonsense");
     let error = NodeTls::load(files.clone()).expect_err("no key").to_string();
     assert!(error.contains("sr-1.key.pem"), "{error}");
     files.certificate = files.ca.clone();

@@ -1,11 +1,11 @@
 //! The client's authentication, in the SASL of RFC 6120 §6 and in SASL2 (XEP-0388) with Bind 2, FAST and upgrade tasks.
 
-use super::{Action, Failure, Initiating, Phase, Resumption, State, Step, send_action};
-use crate::management::{Command, Failed, Notice};
+use super::{Action, Failure, Initiating, Phase, Resumption, State, StepResult, send_action};
+use crate::management::{Command, Failed, ServerElement};
 use crate::negotiation::header::{random_token, sasl_element, sasl2_element};
-use crate::sasl::client::{ClientError, Credentials, Exchange, SelectionInput, choose};
+use crate::sasl::client::{ClientError, Credentials, Exchange, SelectionInput, select_mechanism};
 use crate::sasl::fast::{self, HashedToken, Token};
-use crate::sasl::login::{UserAgent, upgrade_name};
+use crate::sasl::login::{UserAgent, upgrade_task_name};
 use crate::sasl::{
     Hash, Mechanism, SaslCondition, SaslFailure, bearer, client, decode_base64, encode_base64, prepare_password, scram,
 };
@@ -42,15 +42,15 @@ pub struct SavedToken {
 /// An authentication in progress.
 #[derive(Debug)]
 pub(super) struct Login {
-    kind: Kind,
+    kind: LoginKind,
     is_sasl2: bool,
     token_request: Option<HashedToken>,
     /// The hash function of the current upgrade task.
-    upgrade: Option<Hash>,
+    upgrade_hash: Option<Hash>,
 }
 
 #[derive(Debug)]
-enum Kind {
+enum LoginKind {
     Password(Exchange),
     /// A FAST login, with the proof that the server must send.
     Token(Secret),
@@ -70,14 +70,14 @@ fn mechanism_names(list: Option<&Element>) -> Vec<String> {
 
 impl Initiating {
     /// Builds `<authenticate/>` with the saved FAST token, if this connection supports the token's channel binding.
-    pub(super) fn authenticate_with_token(&self) -> Option<(Box<Login>, Element)> {
+    pub(super) fn build_token_login(&self) -> Option<(Box<Login>, Element)> {
         let saved = self.options.token.as_ref().filter(|_| self.options.agent.is_some())?;
-        let binding = saved.mechanism.binding(self.tls.as_ref()?)?;
+        let binding = saved.mechanism.binding(self.channel_bindings.as_ref()?)?;
         let proof = fast::client_proof(&saved.token.secret, binding);
         let response = [self.config.account.local()?.as_bytes(), b"\0", proof.expose()].concat();
         let element = self.sasl2_request(saved.mechanism.name(), &response);
-        let kind = Kind::Token(fast::server_proof(&saved.token.secret, binding));
-        let login = Login { kind, is_sasl2: true, token_request: Some(saved.mechanism), upgrade: None };
+        let kind = LoginKind::Token(fast::server_proof(&saved.token.secret, binding));
+        let login = Login { kind, is_sasl2: true, token_request: Some(saved.mechanism), upgrade_hash: None };
         Some((
             Box::new(login),
             element.with_child(Element::new(ns::FAST, "fast").with("count", saved.count.to_string())),
@@ -98,30 +98,32 @@ impl Initiating {
             .with_child(Element::new(ns::BIND2, "bind").with_children(tag))
     }
 
-    pub(super) fn authenticate(&mut self, features: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
-        let sasl2 =
-            features.child(ns::SASL2, "authentication").filter(|_| self.options.agent.is_some() && self.tls.is_some());
+    pub(super) fn authenticate(&mut self, features: &Element, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
+        let sasl2 = features
+            .child(ns::SASL2, "authentication")
+            .filter(|_| self.options.agent.is_some() && self.channel_bindings.is_some());
         let (kind, mechanism, response) =
             self.start_mechanism(features, &mechanism_names(sasl2.or(features.child(ns::SASL, "mechanisms"))), random)?;
         self.mechanism = mechanism;
-        let mut login = Box::new(Login { kind, is_sasl2: sasl2.is_some(), token_request: None, upgrade: None });
+        let mut login = Box::new(Login { kind, is_sasl2: sasl2.is_some(), token_request: None, upgrade_hash: None });
         let Some(sasl2) = sasl2 else {
             let auth = Element::new(ns::SASL, "auth").with("mechanism", mechanism).with_text(encode_base64(&response));
-            return Ok((State::Exchange(login), vec![send_action(auth)]));
+            return Ok((State::Authenticating(login), vec![send_action(auth)]));
         };
         let offered =
             mechanism_names(sasl2.child(ns::SASL2, "inline").and_then(|inline| inline.child(ns::FAST, "fast")));
         let is_usable = |it: &HashedToken| {
-            self.tls.iter().any(|tls| it.binding(tls).is_some()) && offered.iter().any(|name| name == it.name())
+            self.channel_bindings.iter().any(|tls| it.binding(tls).is_some())
+                && offered.iter().any(|name| name == it.name())
         };
         login.token_request = HashedToken::ALL.into_iter().find(is_usable);
         let request =
             login.token_request.map(|it| Element::new(ns::FAST, "request-token").with("mechanism", it.name()));
         let upgrades =
             sasl2.children().filter(|it| it.is(ns::SASL_UPGRADE, "upgrade") && upgrade_hash(&it.text()).is_some());
-        let upgrades = upgrades.filter(|_| matches!(login.kind, Kind::Password(_))).cloned();
+        let upgrades = upgrades.filter(|_| matches!(login.kind, LoginKind::Password(_))).cloned();
         let element = self.sasl2_request(mechanism, &response).with_children(request).with_children(upgrades);
-        Ok((State::Exchange(login), vec![send_action(element)]))
+        Ok((State::Authenticating(login), vec![send_action(element)]))
     }
 
     /// Chooses a mechanism. Returns its state, its name and its initial response.
@@ -130,15 +132,15 @@ impl Initiating {
         features: &Element,
         offered: &[String],
         random: &mut dyn FnMut(&mut [u8]),
-    ) -> Result<(Kind, &'static str, Vec<u8>), Failure> {
+    ) -> Result<(LoginKind, &'static str, Vec<u8>), Failure> {
         let (offers, no_mechanism) =
             (|name| offered.iter().any(|it| it == name), || Failure::NoMechanism(offered.join(" ")));
         if self.options.certificate && offers("EXTERNAL") {
-            return Ok((Kind::NoServerProof, "EXTERNAL", self.config.account.as_str().into()));
+            return Ok((LoginKind::NoServerProof, "EXTERNAL", self.config.account.as_str().into()));
         }
         if self.options.anonymous {
             return offers("ANONYMOUS")
-                .then(|| (Kind::NoServerProof, "ANONYMOUS", Vec::new()))
+                .then(|| (LoginKind::NoServerProof, "ANONYMOUS", Vec::new()))
                 .ok_or_else(no_mechanism);
         }
         if let Some(token) = self.options.bearer.clone() {
@@ -146,28 +148,33 @@ impl Initiating {
                 authzid: self.config.account.local().map(|_| self.config.account.to_string()),
                 token,
             };
-            return (offers(bearer::NAME) && self.tls.is_some())
-                .then(|| (Kind::Bearer, bearer::NAME, request.to_bytes()))
+            return (offers(bearer::NAME) && self.channel_bindings.is_some())
+                .then(|| (LoginKind::Bearer, bearer::NAME, request.to_bytes()))
                 .ok_or_else(no_mechanism);
         }
         let binding_types: Option<Vec<String>> = features
             .child(ns::SASL_CHANNEL_BINDING, "sasl-channel-binding")
             .map(|list| list.children().filter_map(|it| it.attribute("type")).map(str::to_owned).collect());
-        let (bindings, mut allowed) = (self.tls.clone().unwrap_or_default(), self.config.mechanisms.clone());
-        allowed.retain(|mechanism| self.tls.is_some() || *mechanism != Mechanism::Plain);
+        let (bindings, mut allowed) =
+            (self.channel_bindings.clone().unwrap_or_default(), self.config.mechanisms.clone());
+        allowed.retain(|mechanism| self.channel_bindings.is_some() || *mechanism != Mechanism::Plain);
         let selection = SelectionInput {
             mechanisms: offered,
             binding_types: binding_types.as_deref(),
             bindings: &bindings,
             allowed: &allowed,
         };
-        let choice = choose(&selection).ok_or_else(no_mechanism)?;
+        let choice = select_mechanism(&selection).ok_or_else(no_mechanism)?;
         let credentials = Credentials {
             username: self.config.account.local().unwrap_or_default().to_owned(),
             password: self.password()?,
         };
         let (exchange, response) = Exchange::start(&choice, &credentials, &bindings, random_token(random));
-        Ok((Kind::Password(exchange.with_cached_password(self.salted.take())), choice.mechanism.name(), response))
+        Ok((
+            LoginKind::Password(exchange.with_cached_password(self.salted_password.take())),
+            choice.mechanism.name(),
+            response,
+        ))
     }
 
     fn password(&self) -> Result<Secret, Failure> {
@@ -180,15 +187,15 @@ impl Initiating {
         mut login: Box<Login>,
         element: &Element,
         random: &mut dyn FnMut(&mut [u8]),
-    ) -> Step {
+    ) -> StepResult {
         let reply = match (element.name(), login.is_sasl2) {
             _ if element.namespace() != if login.is_sasl2 { ns::SASL2 } else { ns::SASL } => {
                 return Err(Failure::Protocol("an element out of order"));
             }
             ("challenge", is_sasl2) => {
                 let response = match &mut login.kind {
-                    Kind::Password(exchange) => exchange.challenge(&decode_sasl_data(Some(element))?)?,
-                    Kind::Bearer => bearer::ERROR_RESPONSE.to_vec(),
+                    LoginKind::Password(exchange) => exchange.handle_challenge(&decode_sasl_data(Some(element))?)?,
+                    LoginKind::Bearer => bearer::ERROR_RESPONSE.to_vec(),
                     _ => return Err(ClientError::Malformed("a challenge out of order").into()),
                 };
                 if is_sasl2 {
@@ -209,17 +216,17 @@ impl Initiating {
             ("failure", _) => return self.on_failure(&login, element, random),
             _ => return Err(Failure::Protocol("an unknown SASL element")),
         };
-        Ok((State::Exchange(login), vec![reply]))
+        Ok((State::Authenticating(login), vec![reply]))
     }
 
     /// Checks the server's proof, for mechanisms that have one.
     fn verify_server_proof(&mut self, login: &mut Login, data: &[u8]) -> Result<(), Failure> {
-        match std::mem::replace(&mut login.kind, Kind::NoServerProof) {
-            Kind::Password(mut exchange) => {
-                exchange.success(data)?;
-                self.salted = exchange.salted().cloned();
+        match std::mem::replace(&mut login.kind, LoginKind::NoServerProof) {
+            LoginKind::Password(mut exchange) => {
+                exchange.verify_success(data)?;
+                self.salted_password = exchange.salted_password().cloned();
             }
-            Kind::Token(expected) if !expected.matches(data) => return Err(Failure::ServerNotAuthentic),
+            LoginKind::Token(expected) if !expected.matches(data) => return Err(Failure::ServerNotAuthentic),
             _ => {}
         }
         Ok(())
@@ -227,20 +234,20 @@ impl Initiating {
 
     fn begin_upgrade(&mut self, login: &mut Login, element: &Element) -> Result<Action, Failure> {
         // Only a server that has proved its knowledge of the password gets a key derived from it.
-        let may_upgrade = matches!(login.kind, Kind::Password(_)) || login.upgrade.is_some();
+        let may_upgrade = matches!(login.kind, LoginKind::Password(_)) || login.upgrade_hash.is_some();
         self.verify_server_proof(login, &decode_sasl_data(element.child(ns::SASL2, "additional-data"))?)?;
         let mut tasks = element.child(ns::SASL2, "tasks").into_iter().flat_map(Element::children);
         let hash = tasks.find_map(|task| upgrade_hash(&task.text())).filter(|_| may_upgrade);
         let hash = hash.ok_or(Failure::Protocol("the server asks for a SASL2 task that is not supported"))?;
-        login.upgrade = Some(hash);
-        Ok(send_action(Element::new(ns::SASL2, "next").with("task", upgrade_name(hash))))
+        login.upgrade_hash = Some(hash);
+        Ok(send_action(Element::new(ns::SASL2, "next").with("task", upgrade_task_name(hash))))
     }
 
     fn answer_upgrade_task(&self, login: &Login, element: &Element) -> Result<Action, Failure> {
         let salt = element.child(ns::SCRAM_UPGRADE, "salt");
         let iterations = salt.and_then(|salt| salt.attribute("iterations")?.parse().ok());
         let (hash, iterations) =
-            login.upgrade.zip(iterations).ok_or(ClientError::Malformed("the data of an upgrade task"))?;
+            login.upgrade_hash.zip(iterations).ok_or(ClientError::Malformed("the data of an upgrade task"))?;
         if !(client::ITERATIONS_MIN..=client::ITERATIONS_MAX).contains(&iterations) {
             return Err(ClientError::Iterations(iterations).into());
         }
@@ -250,10 +257,10 @@ impl Initiating {
     }
 
     /// Handles `<failure/>`. If the server refused a FAST token, drops the token and tries the other credentials.
-    fn on_failure(&mut self, login: &Login, element: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
+    fn on_failure(&mut self, login: &Login, element: &Element, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
         let mut failure = SaslFailure::from_element(element);
         failure.text = failure.text.or_else(|| element.child(ns::SASL2, "text").map(Element::text));
-        if !matches!(login.kind, Kind::Token(_)) || failure.condition == SaslCondition::TemporaryAuthFailure {
+        if !matches!(login.kind, LoginKind::Token(_)) || failure.condition == SaslCondition::TemporaryAuthFailure {
             return Err(failure.into());
         }
         self.options.token = None;
@@ -261,30 +268,30 @@ impl Initiating {
         self.authenticate(&features, random).map_err(|_| failure.into())
     }
 
-    fn on_sasl2_success(&mut self, mut login: Login, success: &Element) -> Step {
+    fn on_sasl2_success(&mut self, mut login: Login, success: &Element) -> StepResult {
         self.verify_server_proof(&mut login, &decode_sasl_data(success.child(ns::SASL2, "additional-data"))?)?;
         if let Some((token, mechanism)) =
             success.child(ns::FAST, "token").and_then(Token::parse).zip(login.token_request)
         {
             self.options.token = Some(SavedToken { mechanism, token, count: 1 });
         }
-        let notice = success.children().find_map(|child| Notice::read(child).ok().flatten());
+        let notice = success.children().find_map(|child| ServerElement::read(child).ok().flatten());
         let is_bound = success.child(ns::BIND2, "bound").is_some();
         let refusal = match notice {
-            Some(Notice::Resumed { handled }) => {
+            Some(ServerElement::Resumed { handled }) => {
                 return Ok((
                     State::Finished,
                     vec![Action::Resumed { handled, features: Element::new(ns::STREAM, "features") }],
                 ));
             }
-            Some(Notice::Failed(failed)) => Some(failed),
+            Some(ServerElement::Failed(failed)) => Some(failed),
             // If the server ignored the inline `<resume/>` and bound nothing, resumption can still be tried after its features arrive.
             _ => is_bound.then_some(Failed { condition: None, handled: None }),
         };
         let actions =
             refusal.filter(|_| self.resumption.take().is_some()).map(Action::NotResumed).into_iter().collect();
         if !is_bound {
-            return Ok((State::Features(Phase::Authenticated), actions));
+            return Ok((State::AwaitingFeatures(Phase::Authenticated), actions));
         }
         let jid = success.child(ns::SASL2, "authorization-identifier").and_then(|it| FullJid::parse(&it.text()).ok());
         Ok((State::Bound(jid.ok_or(Failure::Protocol("the bound address is malformed"))?), actions))
@@ -292,5 +299,5 @@ impl Initiating {
 }
 
 fn upgrade_hash(task: &str) -> Option<Hash> {
-    [Hash::Sha512, Hash::Sha256].into_iter().find(|hash| upgrade_name(*hash) == task)
+    [Hash::Sha512, Hash::Sha256].into_iter().find(|hash| upgrade_task_name(*hash) == task)
 }

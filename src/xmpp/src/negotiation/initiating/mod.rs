@@ -14,10 +14,10 @@ use self::authentication::Login;
 pub use self::authentication::{Options, SavedToken};
 use super::header::{Header, random_token, version_is_supported};
 use crate::jid::prepare_domain;
-use crate::management::{Command, Failed, Notice};
+use crate::management::{Command, Failed, ServerElement};
 use crate::payload::bind;
 use crate::sasl::client::ClientError;
-use crate::sasl::scram::Salted;
+use crate::sasl::scram::SaltedPassword;
 use crate::sasl::{ChannelBindings, Mechanism, SaslFailure};
 use crate::scan::{Item, StreamHeader};
 use crate::{BareJid, Element, Envelope, FullJid, IqType, Secret, StanzaError, StanzaType, StreamError, ns};
@@ -41,7 +41,7 @@ pub struct Config {
 impl Config {
     /// Creates the usual configuration: TLS required, any mechanism except PLAIN, and a resource chosen by the server.
     pub fn new(account: BareJid, password: Secret) -> Self {
-        let mechanisms = Mechanism::WITHOUT_PASSWORD.to_vec();
+        let mechanisms = Mechanism::ALL_SCRAM.to_vec();
         Self { account, password, resource: None, require_tls: true, mechanisms }
     }
 }
@@ -151,9 +151,9 @@ pub struct Initiating {
     /// The stream to resume instead of binding a new session. Cleared once resumption has been attempted.
     resumption: Option<Resumption>,
     /// The salted password, derived during this login or an earlier one.
-    salted: Option<Salted>,
+    salted_password: Option<SaltedPassword>,
     /// The channel bindings. `None` on a plaintext connection.
-    tls: Option<ChannelBindings>,
+    channel_bindings: Option<ChannelBindings>,
     options: Options,
     mechanism: &'static str,
     /// A FAST login that was pipelined with the stream header, before the server's features arrived.
@@ -168,15 +168,15 @@ enum State {
     /// Waits for the connection.
     Start,
     /// Waits for the server's header.
-    Header(Phase),
+    AwaitingHeader(Phase),
     /// Waits for the stream's features.
-    Features(Phase),
+    AwaitingFeatures(Phase),
     /// Waits for `<proceed/>` to start TLS.
-    Proceed,
+    AwaitingProceed,
     /// Waits for the end of the TLS handshake.
-    Handshake,
+    TlsHandshake,
     /// Waits for the server's next SASL message.
-    Exchange(Box<Login>),
+    Authenticating(Box<Login>),
     /// Waits for the features that follow Bind 2.
     Bound(FullJid),
     /// Waits for the response to `<resume/>`.
@@ -196,13 +196,20 @@ enum Phase {
 impl Initiating {
     /// Creates a state machine that waits for [`Event::Connected`] or [`Event::TlsEstablished`].
     pub fn new(config: Config) -> Self {
-        let (resumption, salted, tls, options, mechanism, pipelined_login, unauthenticated_features) =
-            Default::default();
+        let (
+            resumption,
+            salted_password,
+            channel_bindings,
+            options,
+            mechanism,
+            pipelined_login,
+            unauthenticated_features,
+        ) = Default::default();
         Self {
             config,
             resumption,
-            salted,
-            tls,
+            salted_password,
+            channel_bindings,
             options,
             mechanism,
             pipelined_login,
@@ -229,21 +236,21 @@ impl Initiating {
 
     /// Tries to resume an earlier stream before binding a resource.
     #[must_use]
-    pub fn resuming(mut self, resumption: Option<Resumption>) -> Self {
+    pub fn with_resumption(mut self, resumption: Option<Resumption>) -> Self {
         self.resumption = resumption;
         self
     }
 
-    /// Reuses the salted password from an earlier login with the same password ([`Initiating::salted`]).
+    /// Reuses the salted password from an earlier login with the same password ([`Initiating::salted_password`]).
     #[must_use]
-    pub fn with_salted_password(mut self, salted: Option<Salted>) -> Self {
-        self.salted = salted;
+    pub fn with_salted_password(mut self, salted: Option<SaltedPassword>) -> Self {
+        self.salted_password = salted;
         self
     }
 
     /// The salted password, for reuse in later logins. Available after successful authentication.
-    pub fn salted(&self) -> Option<&Salted> {
-        self.salted.as_ref()
+    pub fn salted_password(&self) -> Option<&SaltedPassword> {
+        self.salted_password.as_ref()
     }
 
     /// Handles one event. `random` fills a slice with unpredictable bytes. The first SCRAM login spends milliseconds of CPU time on PBKDF2.
@@ -261,13 +268,13 @@ impl Initiating {
         }
     }
 
-    fn step(&mut self, state: State, event: Event, random: &mut dyn FnMut(&mut [u8])) -> Step {
+    fn step(&mut self, state: State, event: Event, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
         match (state, event) {
             (State::Start, Event::Connected) => self.send_header(Phase::Unauthenticated),
-            (State::Start | State::Handshake, Event::TlsEstablished(bindings)) => {
-                self.tls = Some(bindings);
+            (State::Start | State::TlsHandshake, Event::TlsEstablished(bindings)) => {
+                self.channel_bindings = Some(bindings);
                 let (state, mut actions) = self.send_header(Phase::Unauthenticated)?;
-                if let Some((login, element)) = self.authenticate_with_token() {
+                if let Some((login, element)) = self.build_token_login() {
                     self.mechanism = self.options.token.as_ref().map_or("", |saved| saved.mechanism.name());
                     self.pipelined_login = Some(login);
                     actions.push(send_action(element));
@@ -279,25 +286,29 @@ impl Initiating {
         }
     }
 
-    fn on_item(&mut self, state: State, item: Item, random: &mut dyn FnMut(&mut [u8])) -> Step {
+    fn on_item(&mut self, state: State, item: Item, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
         match (state, item) {
             (_, Item::Close) => Err(Failure::Closed),
             (_, Item::Element(element)) if element.is(ns::STREAM, "error") => {
                 Err(StreamError::from_element(&element).into())
             }
-            (State::Header(phase), Item::Open(header)) => {
+            (State::AwaitingHeader(phase), Item::Open(header)) => {
                 self.check_header(&header)?;
-                Ok((State::Features(phase), Vec::new()))
+                Ok((State::AwaitingFeatures(phase), Vec::new()))
             }
-            (State::Features(phase), Item::Element(features)) if features.is(ns::STREAM, "features") => match phase {
-                Phase::Unauthenticated => self.start_tls_or_authenticate(&features, random),
-                Phase::Authenticated => self.resume_or_bind(features, random),
-            },
-            (State::Proceed, Item::Element(element)) if element.is(ns::TLS, "proceed") => {
-                Ok((State::Handshake, vec![Action::StartTls]))
+            (State::AwaitingFeatures(phase), Item::Element(features)) if features.is(ns::STREAM, "features") => {
+                match phase {
+                    Phase::Unauthenticated => self.start_tls_or_authenticate(&features, random),
+                    Phase::Authenticated => self.resume_or_bind(features, random),
+                }
             }
-            (State::Proceed, Item::Element(element)) if element.is(ns::TLS, "failure") => Err(Failure::TlsRefused),
-            (State::Exchange(login), Item::Element(element)) => self.continue_login(login, &element, random),
+            (State::AwaitingProceed, Item::Element(element)) if element.is(ns::TLS, "proceed") => {
+                Ok((State::TlsHandshake, vec![Action::StartTls]))
+            }
+            (State::AwaitingProceed, Item::Element(element)) if element.is(ns::TLS, "failure") => {
+                Err(Failure::TlsRefused)
+            }
+            (State::Authenticating(login), Item::Element(element)) => self.continue_login(login, &element, random),
             (State::Bound(jid), Item::Element(features)) if features.is(ns::STREAM, "features") => {
                 Ok((State::Finished, vec![Action::Established { jid, features }]))
             }
@@ -312,12 +323,13 @@ impl Initiating {
     }
 
     /// Sends a stream header. It names the account only over TLS (RFC 6120 §4.7.1).
-    fn send_header(&self, phase: Phase) -> Step {
-        let from = (self.tls.is_some() && self.config.account.local().is_some() && !self.options.anonymous)
-            .then(|| self.config.account.as_str());
+    fn send_header(&self, phase: Phase) -> StepResult {
+        let from =
+            (self.channel_bindings.is_some() && self.config.account.local().is_some() && !self.options.anonymous)
+                .then(|| self.config.account.as_str());
         let mut out = Vec::with_capacity(256);
         Header { from, to: Some(self.config.account.domain()), id: None }.write(&mut out);
-        Ok((State::Header(phase), vec![Action::Send(out.into())]))
+        Ok((State::AwaitingHeader(phase), vec![Action::Send(out.into())]))
     }
 
     fn check_header(&self, header: &StreamHeader) -> Result<(), Failure> {
@@ -337,7 +349,7 @@ impl Initiating {
     }
 
     /// Starts TLS whenever it is offered. Continues without TLS only if the configuration allows that (T7).
-    fn start_tls_or_authenticate(&mut self, features: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
+    fn start_tls_or_authenticate(&mut self, features: &Element, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
         if let Some(login) = self.pipelined_login.take() {
             if features.child(ns::SASL2, "authentication").is_none() {
                 // The server no longer offers SASL2, so it will end this stream. Drop the token, so that the next stream logs in without
@@ -346,13 +358,13 @@ impl Initiating {
                 return Err(Failure::Closed);
             }
             self.unauthenticated_features = Some(features.clone());
-            return Ok((State::Exchange(login), Vec::new()));
+            return Ok((State::Authenticating(login), Vec::new()));
         }
-        if self.tls.is_some() {
+        if self.channel_bindings.is_some() {
             return self.authenticate(features, random);
         }
         if features.child(ns::TLS, "starttls").is_some() {
-            return Ok((State::Proceed, vec![send_action(Element::new(ns::TLS, "starttls"))]));
+            return Ok((State::AwaitingProceed, vec![send_action(Element::new(ns::TLS, "starttls"))]));
         }
         if self.config.require_tls {
             return Err(Failure::TlsNotOffered);
@@ -360,7 +372,7 @@ impl Initiating {
         self.authenticate(features, random)
     }
 
-    fn resume_or_bind(&mut self, features: Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
+    fn resume_or_bind(&mut self, features: Element, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
         let offered = features.child(ns::STREAM_MANAGEMENT, "sm").is_some();
         match self.resumption.take() {
             Some(Resumption { previous, handled }) if offered => {
@@ -377,10 +389,17 @@ impl Initiating {
     }
 
     /// Handles the response to `<resume/>`. After a refusal, a resource can be bound on the same stream (XEP-0198 §5).
-    fn on_resume_response(&self, features: Element, element: &Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
-        match Notice::read(element) {
-            Ok(Some(Notice::Resumed { handled })) => Ok((State::Finished, vec![Action::Resumed { handled, features }])),
-            Ok(Some(Notice::Failed(failed))) => {
+    fn on_resume_response(
+        &self,
+        features: Element,
+        element: &Element,
+        random: &mut dyn FnMut(&mut [u8]),
+    ) -> StepResult {
+        match ServerElement::read(element) {
+            Ok(Some(ServerElement::Resumed { handled })) => {
+                Ok((State::Finished, vec![Action::Resumed { handled, features }]))
+            }
+            Ok(Some(ServerElement::Failed(failed))) => {
                 let (state, mut actions) = self.bind(features, random)?;
                 actions.insert(0, Action::NotResumed(failed));
                 Ok((state, actions))
@@ -389,7 +408,7 @@ impl Initiating {
         }
     }
 
-    fn bind(&self, features: Element, random: &mut dyn FnMut(&mut [u8])) -> Step {
+    fn bind(&self, features: Element, random: &mut dyn FnMut(&mut [u8])) -> StepResult {
         if features.child(ns::BIND, "bind").is_none() {
             return Err(Failure::Protocol("the server does not offer to bind a resource"));
         }
@@ -401,15 +420,15 @@ impl Initiating {
     }
 }
 
-type Step = Result<(State, Vec<Action>), Failure>;
+type StepResult = Result<(State, Vec<Action>), Failure>;
 
-fn on_bind_response(answer: &Envelope, features: Element) -> Step {
+fn on_bind_response(answer: &Envelope, features: Element) -> StepResult {
     let malformed = |_| Failure::Protocol("the resource binding response is malformed");
     let iq = answer.to_element().map_err(|_| Failure::Protocol("the resource binding response is not valid XML"))?;
     match answer.kind {
         StanzaType::Iq(IqType::Result) => {
             let bind = iq.child(ns::BIND, "bind").ok_or(Failure::Protocol("no resource was bound"))?;
-            let jid = bind::Bound::parse(bind).map_err(malformed)?.jid;
+            let jid = bind::BindResult::parse(bind).map_err(malformed)?.jid;
             Ok((State::Finished, vec![Action::Established { jid, features }]))
         }
         StanzaType::Iq(IqType::Error) => {

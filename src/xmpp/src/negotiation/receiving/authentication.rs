@@ -2,13 +2,13 @@
 //! the client is authenticated. SASL2's later steps are in `inline`.
 
 use super::inline::{InlineRequests, PendingSuccess};
-use super::policy::Method;
+use super::policy::AuthMethod;
 use super::{Action, Output, Receiving, State, not_authorized, send};
 use crate::negotiation::header::{random_token, sasl_element, sasl2_element};
 use crate::sasl::fast::HashedToken;
 use crate::sasl::login::{Attempt, Credential, Grant, TokenProof, Verdict, hex};
 use crate::sasl::server::{Context, Exchange, Step, account_jid};
-use crate::sasl::{Answer, Question, SaslCondition, SaslFailure, bearer, decode_base64};
+use crate::sasl::{CredentialAnswer, CredentialQuery, SaslCondition, SaslFailure, bearer, decode_base64};
 use crate::scan::Item;
 use crate::stream_error::StreamCondition;
 use crate::{BareJid, Element, Secret, StreamError, ns};
@@ -17,15 +17,15 @@ use crate::{BareJid, Element, Secret, StreamError, ns};
 #[derive(Debug)]
 pub(super) struct Login {
     host: BareJid,
-    kind: Kind,
+    kind: LoginKind,
     /// The inline requests of a SASL2 login. `None` for the SASL of RFC 6120.
-    requests: Option<InlineRequests>,
+    inline_requests: Option<InlineRequests>,
     /// The account that is being verified.
     pub(super) account: Option<BareJid>,
 }
 
 #[derive(Debug)]
-enum Kind {
+enum LoginKind {
     Password(Box<Exchange>),
     Bearer,
     /// The client has been sent an error challenge, and its response ends the exchange (RFC 7628 §3.2.3).
@@ -44,66 +44,71 @@ pub(super) fn sasl_data(element: &Element) -> Result<Option<Vec<u8>>, SaslCondit
 
 impl Receiving {
     /// The mechanisms offered on this connection, except those of FAST.
-    pub(super) fn methods(&self) -> Vec<Method> {
-        if self.tls.is_none() && (self.offer.require_tls || self.policy().restricts_tls()) {
+    pub(super) fn offered_methods(&self) -> Vec<AuthMethod> {
+        if self.channel_bindings.is_none() && (self.offer.require_tls || self.policy().restricts_tls()) {
             return Vec::new();
         }
-        let mut methods = self.policy().methods(self.tls.as_ref(), self.certificate_accounts().next().is_some());
+        let mut methods =
+            self.policy().offered_methods(self.channel_bindings.as_ref(), self.certificate_accounts().next().is_some());
         methods.retain(|method| match method {
-            Method::Password(crate::sasl::Mechanism::Scram { hash, .. }) => !self.unusable_hashes.contains(hash),
+            AuthMethod::Password(crate::sasl::Mechanism::Scram { hash, .. }) => !self.unusable_hashes.contains(hash),
             _ => true,
         });
         methods
     }
 
     pub(super) fn offers_sasl2(&self) -> bool {
-        self.policy().sasl2 && self.allows_sasl2 && self.tls.is_some()
+        self.policy().sasl2 && self.allows_sasl2 && self.channel_bindings.is_some()
     }
 
     pub(super) fn token_mechanisms(&self) -> Vec<HashedToken> {
-        self.tls.iter().flat_map(|bindings| self.policy().token_mechanisms(bindings)).collect()
+        self.channel_bindings.iter().flat_map(|bindings| self.policy().token_mechanisms(bindings)).collect()
     }
 
     /// The accounts of this host that the client's certificate names.
     fn certificate_accounts(&self) -> impl Iterator<Item = &BareJid> {
         let host = self.host.as_ref().map(|host| host.as_str());
-        self.channel.certified.iter().filter(move |account| Some(account.domain()) == host && account.local().is_some())
+        self.tls_properties
+            .certified
+            .iter()
+            .filter(move |account| Some(account.domain()) == host && account.local().is_some())
     }
 
     /// Handles `<auth/>` or `<authenticate/>`.
     pub(super) fn authenticate(&mut self, element: &Element, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
         let is_sasl2 = element.namespace() == ns::SASL2;
         let Some(host) = self.host.clone() else { return not_authorized() };
-        let (offered, tokens) = (self.methods(), if is_sasl2 { self.token_mechanisms() } else { Vec::new() });
-        let requested_method = element.attribute("mechanism").and_then(Method::from_name);
-        self.mechanism = requested_method.map_or("unknown", Method::name);
-        let is_offered =
-            |method: &Method| offered.contains(method) || matches!(method, Method::Token(it) if tokens.contains(it));
+        let (offered, tokens) = (self.offered_methods(), if is_sasl2 { self.token_mechanisms() } else { Vec::new() });
+        let requested_method = element.attribute("mechanism").and_then(AuthMethod::from_name);
+        self.mechanism = requested_method.map_or("unknown", AuthMethod::name);
+        let is_offered = |method: &AuthMethod| {
+            offered.contains(method) || matches!(method, AuthMethod::Token(it) if tokens.contains(it))
+        };
         let kind = match requested_method.filter(is_offered) {
-            Some(Method::Password(mechanism)) => {
-                Kind::Password(Box::new(self.new_exchange(mechanism, &host, &offered, random)))
+            Some(AuthMethod::Password(mechanism)) => {
+                LoginKind::Password(Box::new(self.new_exchange(mechanism, &host, &offered, random)))
             }
-            Some(Method::Bearer) => Kind::Bearer,
-            Some(Method::External) => Kind::External,
-            Some(Method::Token(mechanism)) => Kind::Token(mechanism),
-            Some(Method::Anonymous) => {
+            Some(AuthMethod::Bearer) => LoginKind::Bearer,
+            Some(AuthMethod::External) => LoginKind::External,
+            Some(AuthMethod::Token(mechanism)) => LoginKind::Token(mechanism),
+            Some(AuthMethod::Anonymous) => {
                 let mut name = [0; 16];
                 random(&mut name);
                 let Ok(account) = account_jid(&hex(&name), host.domain()) else { return not_authorized() };
-                Kind::Anonymous(account)
+                LoginKind::Anonymous(account)
             }
-            None if requested_method.is_some() && self.tls.is_none() => {
+            None if requested_method.is_some() && self.channel_bindings.is_none() => {
                 return self.fail_authentication(is_sasl2, SaslCondition::EncryptionRequired.into());
             }
             None => return self.fail_authentication(is_sasl2, SaslCondition::InvalidMechanism.into()),
         };
         let response = if is_sasl2 { element.child(ns::SASL2, "initial-response") } else { Some(element) };
-        let requests = is_sasl2.then(|| InlineRequests::parse(element, &tokens));
+        let inline_requests = is_sasl2.then(|| InlineRequests::parse(element, &tokens));
         match response.map_or(Ok(None), sasl_data) {
             Ok(message) => {
                 // In SASL2, an empty element is an empty message.
                 let message = message.or_else(|| response.filter(|_| is_sasl2).map(|_| Vec::new()));
-                self.on_sasl_message(Box::new(Login { host, kind, requests, account: None }), message.as_deref())
+                self.on_sasl_message(Box::new(Login { host, kind, inline_requests, account: None }), message.as_deref())
             }
             Err(condition) => self.fail_authentication(is_sasl2, condition.into()),
         }
@@ -113,19 +118,19 @@ impl Receiving {
         &self,
         mechanism: crate::sasl::Mechanism,
         host: &BareJid,
-        methods: &[Method],
+        methods: &[AuthMethod],
         random: &mut dyn FnMut(&mut [u8]),
     ) -> Exchange {
         let (mut offered, mut others) = (Vec::new(), Vec::new());
         for method in methods {
             match method {
-                Method::Password(mechanism) => offered.push(*mechanism),
+                AuthMethod::Password(mechanism) => offered.push(*mechanism),
                 other => others.push(other.name()),
             }
         }
         let context = Context {
             host: host.clone(),
-            bindings: self.tls.clone().unwrap_or_default(),
+            bindings: self.channel_bindings.clone().unwrap_or_default(),
             offered,
             nonce: random_token(random),
         };
@@ -134,7 +139,7 @@ impl Receiving {
 
     /// Handles the client's element after a challenge.
     pub(super) fn on_sasl_response(&mut self, login: Box<Login>, item: &Item) -> Vec<Output> {
-        let is_sasl2 = login.requests.is_some();
+        let is_sasl2 = login.inline_requests.is_some();
         let namespace = if is_sasl2 { ns::SASL2 } else { ns::SASL };
         match item {
             Item::Element(element) if element.is(namespace, "response") => match sasl_data(element) {
@@ -150,25 +155,25 @@ impl Receiving {
 
     fn on_sasl_message(&mut self, mut login: Box<Login>, message: Option<&[u8]>) -> Vec<Output> {
         let attempt = match (&mut login.kind, message) {
-            (Kind::Password(exchange), message) => {
+            (LoginKind::Password(exchange), message) => {
                 let step = exchange.respond(message);
                 return self.apply_exchange_step(login, step, None);
             }
-            (Kind::Anonymous(account), _) => Ok(Attempt::new(account.clone(), Credential::Anonymous)),
+            (LoginKind::Anonymous(account), _) => Ok(Attempt::new(account.clone(), Credential::Anonymous)),
             (_, None) => return self.send_challenge(login, &[]),
-            (Kind::BearerRefused(condition), _) => Err(*condition),
-            (Kind::Bearer, Some(message)) => match bearer::Request::parse(message) {
+            (LoginKind::BearerRefused(condition), _) => Err(*condition),
+            (LoginKind::Bearer, Some(message)) => match bearer::Request::parse(message) {
                 Ok(request) if request.token.expose().is_empty() => {
                     return self.refuse_bearer(login, SaslCondition::NotAuthorized);
                 }
                 request => request.and_then(|request| bearer_attempt(&login.host, request)),
             },
-            (Kind::External, Some(authzid)) => self.certificate_attempt(&login.host, authzid),
-            (&mut Kind::Token(mechanism), Some(message)) => self.token_attempt(&login, mechanism, message),
+            (LoginKind::External, Some(authzid)) => self.certificate_attempt(&login.host, authzid),
+            (&mut LoginKind::Token(mechanism), Some(message)) => self.token_attempt(&login, mechanism, message),
         };
         match attempt {
             Ok(attempt) => self.request_verification(login, attempt),
-            Err(condition) => self.fail_authentication(login.requests.is_some(), condition.into()),
+            Err(condition) => self.fail_authentication(login.inline_requests.is_some(), condition.into()),
         }
     }
 
@@ -186,21 +191,23 @@ impl Receiving {
 
     fn token_attempt(&self, login: &Login, mechanism: HashedToken, message: &[u8]) -> Result<Attempt, SaslCondition> {
         let malformed = SaslCondition::MalformedRequest;
-        let requests = login.requests.as_ref().filter(|requests| requests.agent.is_some()).ok_or(malformed)?;
+        let requests =
+            login.inline_requests.as_ref().filter(|requests| requests.user_agent.is_some()).ok_or(malformed)?;
         let (name, proof) = message.split_at(message.iter().position(|byte| *byte == 0).ok_or(malformed)?);
         let account = parse_account_name(&login.host, std::str::from_utf8(name).map_err(|_| malformed)?);
-        let binding = self.tls.as_ref().and_then(|bindings| mechanism.binding(bindings)).ok_or(malformed)?.to_vec();
+        let binding =
+            self.channel_bindings.as_ref().and_then(|bindings| mechanism.binding(bindings)).ok_or(malformed)?.to_vec();
         let (count, invalidate) = (requests.token_count, requests.invalidates_token);
         let proof = TokenProof { mechanism, binding, proof: Secret::new(&proof[1..]), count, invalidate };
         Ok(Attempt::new(account.map_err(|_| SaslCondition::NotAuthorized)?, Credential::Token(proof)))
     }
 
     fn request_verification(&mut self, mut login: Box<Login>, mut attempt: Attempt) -> Vec<Output> {
-        let is_last_step = !matches!(attempt.credential, Credential::Question(Question::Salt { .. }));
-        if let Some(requests) = login.requests.as_ref().filter(|_| is_last_step) {
-            (attempt.agent, attempt.token_request) = (requests.agent.clone(), requests.token_request);
-            if matches!(login.kind, Kind::Password(_)) {
-                attempt.upgrades = requests.upgrades.clone();
+        let is_last_step = !matches!(attempt.credential, Credential::Question(CredentialQuery::Salt { .. }));
+        if let Some(requests) = login.inline_requests.as_ref().filter(|_| is_last_step) {
+            (attempt.agent, attempt.token_request) = (requests.user_agent.clone(), requests.token_request);
+            if matches!(login.kind, LoginKind::Password(_)) {
+                attempt.upgrades = requests.upgrade_hashes.clone();
             }
         }
         login.account = Some(attempt.account.clone());
@@ -209,21 +216,22 @@ impl Receiving {
     }
 
     pub(super) fn on_verdict(&mut self, mut login: Box<Login>, verdict: Verdict) -> Vec<Output> {
-        let is_sasl2 = login.requests.is_some();
+        let is_sasl2 = login.inline_requests.is_some();
         match (&mut login.kind, verdict) {
-            (Kind::Password(exchange), Verdict::Salt { salt, iterations }) => {
-                let step = exchange.answer(Answer::Salt { salt, iterations });
+            (LoginKind::Password(exchange), Verdict::Salt { salt, iterations }) => {
+                let step = exchange.handle_answer(CredentialAnswer::Salt { salt, iterations });
                 self.apply_exchange_step(login, step, None)
             }
-            (Kind::Password(exchange), Verdict::Granted(grant)) => {
-                let step = exchange.answer(Answer::Accepted { server_signature: grant.signature.clone() });
+            (LoginKind::Password(exchange), Verdict::Granted(grant)) => {
+                let step =
+                    exchange.handle_answer(CredentialAnswer::Accepted { server_signature: grant.signature.clone() });
                 self.apply_exchange_step(login, step, Some(grant))
             }
             (_, Verdict::Granted(grant)) => {
                 let data = grant.signature.clone();
                 self.complete_authentication(*login, grant, data)
             }
-            (Kind::Bearer, Verdict::Denied(condition)) if condition != SaslCondition::TemporaryAuthFailure => {
+            (LoginKind::Bearer, Verdict::Denied(condition)) if condition != SaslCondition::TemporaryAuthFailure => {
                 self.refuse_bearer(login, condition)
             }
             (_, Verdict::Denied(condition)) => self.fail_authentication(is_sasl2, condition.into()),
@@ -242,32 +250,32 @@ impl Receiving {
             Step::Success { account, data } => {
                 self.complete_authentication(*login, grant.unwrap_or_else(|| Grant::new(account, Vec::new())), data)
             }
-            Step::Failure(failure) => self.fail_authentication(login.requests.is_some(), failure),
+            Step::Failure(failure) => self.fail_authentication(login.inline_requests.is_some(), failure),
         }
     }
 
     fn send_challenge(&mut self, login: Box<Login>, data: &[u8]) -> Vec<Output> {
-        let challenge = match login.requests {
+        let challenge = match login.inline_requests {
             Some(_) => sasl2_element("challenge", data).to_bytes(ns::CLIENT),
             None => sasl_element("challenge", data),
         };
-        self.state = State::Responding(login);
+        self.state = State::AwaitingSaslResponse(login);
         vec![send(challenge)]
     }
 
     fn refuse_bearer(&mut self, mut login: Box<Login>, condition: SaslCondition) -> Vec<Output> {
-        login.kind = Kind::BearerRefused(condition);
+        login.kind = LoginKind::BearerRefused(condition);
         let error = self.policy().bearer.clone().unwrap_or_default();
         self.send_challenge(login, error.as_bytes())
     }
 
     fn complete_authentication(&mut self, login: Login, grant: Grant, data: Vec<u8>) -> Vec<Output> {
-        let Some(requests) = login.requests else {
-            self.state = State::Header { account: Some(grant.account) };
+        let Some(requests) = login.inline_requests else {
+            self.state = State::AwaitingHeader { account: Some(grant.account) };
             return vec![send(sasl_element("success", &data)), Action::Restart.into()];
         };
-        self.device = requests.agent.as_ref().map(|agent| agent.public_id(&grant.account));
-        self.next_task(Box::new(PendingSuccess::new(requests, grant, data)))
+        self.device = requests.user_agent.as_ref().map(|agent| agent.public_id(&grant.account));
+        self.start_next_task(Box::new(PendingSuccess::new(requests, grant, data)))
     }
 
     /// Reports a failed authentication. After too many, the stream ends (RFC 6120 §6.4.5).
@@ -282,7 +290,7 @@ impl Receiving {
         }
         (self.auth_failures, self.device) = (self.auth_failures + 1, None);
         if self.auth_failures >= self.offer.attempts_max {
-            let error = StreamError::new(StreamCondition::PolicyViolation).with_text("too many failed authentications");
+            let error = StreamError::new(StreamCondition::PolicyViolation).with_text("Too many failed login attempts.");
             return vec![send(out), Action::Fail(error).into()];
         }
         self.state = State::Unauthenticated;

@@ -10,25 +10,25 @@
 
 use super::Receiving;
 use super::inline::UPGRADE_HASHES;
-use super::policy::Method;
+use super::policy::AuthMethod;
 use crate::sasl::ChannelBindings;
-use crate::sasl::login::upgrade_name;
+use crate::sasl::login::upgrade_task_name;
 use crate::{Element, client_state, management, ns};
 
 impl Receiving {
     /// Whether an unauthenticated stream may register an account.
     pub(super) fn offers_registration(&self) -> bool {
-        self.offer.registration && (self.tls.is_some() || !self.offer.require_tls)
+        self.offer.registration && (self.channel_bindings.is_some() || !self.offer.require_tls)
     }
 
     /// Appends the features of a stream before authentication.
     pub(super) fn write_unauthenticated_features(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(b"<stream:features>");
-        if self.tls.is_none() && self.offer.starttls {
+        if self.channel_bindings.is_none() && self.offer.starttls {
             let required = self.offer.require_tls.then(|| Element::new(ns::TLS, "required"));
             Element::new(ns::TLS, "starttls").with_children(required).write(out, ns::CLIENT);
         }
-        let methods = self.methods();
+        let methods = self.offered_methods();
         if !methods.is_empty() {
             Element::new(ns::SASL, "mechanisms")
                 .with_children(mechanism_elements(ns::SASL, &methods))
@@ -37,7 +37,7 @@ impl Receiving {
         if self.offers_sasl2() {
             self.sasl2_feature(&methods).write(out, ns::CLIENT);
         }
-        if let Some(bindings) = self.tls.as_ref().filter(|bindings| !bindings.is_empty()) {
+        if let Some(bindings) = self.channel_bindings.as_ref().filter(|bindings| !bindings.is_empty()) {
             channel_binding_feature(bindings).write(out, ns::CLIENT);
         }
         if self.offers_registration() {
@@ -50,7 +50,7 @@ impl Receiving {
         out.extend_from_slice(b"</stream:features>");
     }
 
-    fn sasl2_feature(&self, methods: &[Method]) -> Element {
+    fn sasl2_feature(&self, methods: &[AuthMethod]) -> Element {
         let policy = self.policy();
         let features = [ns::STREAM_MANAGEMENT, ns::CLIENT_STATE]
             .into_iter()
@@ -58,13 +58,15 @@ impl Receiving {
         let features = features.map(|name| Element::new(ns::BIND2, "feature").with("var", name));
         let bind =
             Element::new(ns::BIND2, "bind").with_child(Element::new(ns::BIND2, "inline").with_children(features));
-        let tokens: Vec<_> = self.token_mechanisms().into_iter().map(Method::Token).collect();
+        let tokens: Vec<_> = self.token_mechanisms().into_iter().map(AuthMethod::Token).collect();
         let fast = (!tokens.is_empty())
             .then(|| Element::new(ns::FAST, "fast").with_children(mechanism_elements(ns::FAST, &tokens)));
         let upgrades = UPGRADE_HASHES.into_iter().filter(|_| policy.scram);
         Element::new(ns::SASL2, "authentication")
             .with_children(mechanism_elements(ns::SASL2, methods))
-            .with_children(upgrades.map(|hash| Element::new(ns::SASL_UPGRADE, "upgrade").with_text(upgrade_name(hash))))
+            .with_children(
+                upgrades.map(|hash| Element::new(ns::SASL_UPGRADE, "upgrade").with_text(upgrade_task_name(hash))),
+            )
             .with_child(
                 Element::new(ns::SASL2, "inline")
                     .with_child(management::feature())
@@ -93,7 +95,7 @@ impl Receiving {
     }
 }
 
-fn mechanism_elements(namespace: &str, methods: &[Method]) -> impl Iterator<Item = Element> {
+fn mechanism_elements(namespace: &str, methods: &[AuthMethod]) -> impl Iterator<Item = Element> {
     methods.iter().map(move |method| Element::new(namespace, "mechanism").with_text(method.name()))
 }
 

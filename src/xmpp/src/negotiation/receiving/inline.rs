@@ -7,7 +7,7 @@ use crate::jid::prepare_resource;
 use crate::management::{self, Command, Refusal};
 use crate::negotiation::header::{random_token, sasl2_element};
 use crate::sasl::fast::HashedToken;
-use crate::sasl::login::{Attempt, Credential, Grant, UserAgent, Verdict, upgrade_name};
+use crate::sasl::login::{Attempt, Credential, Grant, UserAgent, Verdict, upgrade_task_name};
 use crate::sasl::{Hash, SaslCondition, encode_base64};
 use crate::scan::Item;
 use crate::stanza_error::Condition;
@@ -21,31 +21,31 @@ const BIND_TAG_CHARS_MAX: usize = 64;
 /// The requests that `<authenticate/>` carries in addition to the credentials.
 #[derive(Debug)]
 pub(super) struct InlineRequests {
-    pub(super) agent: Option<UserAgent>,
+    pub(super) user_agent: Option<UserAgent>,
     pub(super) token_request: Option<HashedToken>,
     pub(super) token_count: Option<u64>,
     pub(super) invalidates_token: bool,
-    pub(super) upgrades: Vec<Hash>,
-    resume: Option<Element>,
-    bind: Option<Element>,
+    pub(super) upgrade_hashes: Vec<Hash>,
+    resume_request: Option<Element>,
+    bind_request: Option<Element>,
 }
 
 impl InlineRequests {
     pub(super) fn parse(element: &Element, token_mechanisms: &[HashedToken]) -> Self {
         let attribute = |child, name| element.child(ns::FAST, child)?.attribute(name);
         let is_requested = |hash: &Hash| {
-            element.children().any(|it| it.is(ns::SASL_UPGRADE, "upgrade") && it.text() == upgrade_name(*hash))
+            element.children().any(|it| it.is(ns::SASL_UPGRADE, "upgrade") && it.text() == upgrade_task_name(*hash))
         };
         Self {
-            agent: element.child(ns::SASL2, "user-agent").and_then(UserAgent::parse),
+            user_agent: element.child(ns::SASL2, "user-agent").and_then(UserAgent::parse),
             token_request: attribute("request-token", "mechanism")
                 .and_then(HashedToken::from_name)
                 .filter(|it| token_mechanisms.contains(it)),
             token_count: attribute("fast", "count").and_then(|count| count.parse().ok()),
             invalidates_token: matches!(attribute("fast", "invalidate"), Some("true" | "1")),
-            upgrades: UPGRADE_HASHES.into_iter().filter(is_requested).collect(),
-            resume: element.child(ns::STREAM_MANAGEMENT, "resume").cloned(),
-            bind: element.child(ns::BIND2, "bind").cloned(),
+            upgrade_hashes: UPGRADE_HASHES.into_iter().filter(is_requested).collect(),
+            resume_request: element.child(ns::STREAM_MANAGEMENT, "resume").cloned(),
+            bind_request: element.child(ns::BIND2, "bind").cloned(),
         }
     }
 }
@@ -56,9 +56,9 @@ pub(super) struct PendingSuccess {
     requests: InlineRequests,
     grant: Grant,
     /// The mechanism's additional data, until it has been sent.
-    data: Vec<u8>,
+    additional_data: Vec<u8>,
     /// The children of `<success/>` so far.
-    results: Vec<Element>,
+    inline_results: Vec<Element>,
     stage: Stage,
 }
 
@@ -68,17 +68,18 @@ enum Stage {
     TaskSelection,
     TaskData,
     Upgrade,
-    Resumption { previous: String },
+    Resumption { previous_id: String },
     Binding,
 }
 
 impl PendingSuccess {
-    pub(super) fn new(requests: InlineRequests, grant: Grant, data: Vec<u8>) -> Self {
-        Self { requests, grant, data, results: Vec::new(), stage: Stage::TaskSelection }
+    pub(super) fn new(requests: InlineRequests, grant: Grant, additional_data: Vec<u8>) -> Self {
+        Self { requests, grant, additional_data, inline_results: Vec::new(), stage: Stage::TaskSelection }
     }
 
     fn take_additional_data(&mut self) -> Option<Element> {
-        (!self.data.is_empty()).then(|| sasl2_element("additional-data", &std::mem::take(&mut self.data)))
+        (!self.additional_data.is_empty())
+            .then(|| sasl2_element("additional-data", &std::mem::take(&mut self.additional_data)))
     }
 
     fn into_success_xml(mut self, identifier: &str) -> Vec<u8> {
@@ -86,7 +87,7 @@ impl PendingSuccess {
         Element::new(ns::SASL2, "success")
             .with_children(self.take_additional_data())
             .with_child(Element::new(ns::SASL2, "authorization-identifier").with_text(identifier))
-            .with_children(self.results)
+            .with_children(self.inline_results)
             .with_children(self.grant.token.map(|token| token.to_element()))
             .write(&mut out, ns::CLIENT);
         out
@@ -96,13 +97,13 @@ impl PendingSuccess {
 impl Receiving {
     fn enter_stage(&mut self, mut inline: Box<PendingSuccess>, stage: Stage, output: Output) -> Vec<Output> {
         inline.stage = stage;
-        self.state = State::Inline(inline);
+        self.state = State::ProcessingInlineRequests(inline);
         vec![output]
     }
 
-    pub(super) fn next_task(&mut self, mut inline: Box<PendingSuccess>) -> Vec<Output> {
+    pub(super) fn start_next_task(&mut self, mut inline: Box<PendingSuccess>) -> Vec<Output> {
         let Some(task) = inline.grant.upgrades.first() else { return self.resume_inline(inline) };
-        let task = Element::new(ns::SASL2, "task").with_text(upgrade_name(task.hash));
+        let task = Element::new(ns::SASL2, "task").with_text(upgrade_task_name(task.hash));
         let element = Element::new(ns::SASL2, "continue").with_children(inline.take_additional_data());
         let element = element.with_child(Element::new(ns::SASL2, "tasks").with_child(task));
         self.enter_stage(inline, Stage::TaskSelection, send(element.to_bytes(ns::CLIENT)))
@@ -116,7 +117,7 @@ impl Receiving {
         match (&inline.stage, element.name()) {
             _ if element.namespace() != ns::SASL2 => not_authorized(),
             (_, "abort") => self.fail_authentication(true, SaslCondition::Aborted.into()),
-            (Stage::TaskSelection, "next") if element.attribute("task") == Some(&upgrade_name(task.hash)) => {
+            (Stage::TaskSelection, "next") if element.attribute("task") == Some(&upgrade_task_name(task.hash)) => {
                 let salt = Element::new(ns::SCRAM_UPGRADE, "salt").with("iterations", task.iterations.to_string());
                 let data = Element::new(ns::SASL2, "task-data").with_child(salt.with_text(encode_base64(&task.salt)));
                 self.enter_stage(inline, Stage::TaskData, send(data.to_bytes(ns::CLIENT)))
@@ -137,20 +138,20 @@ impl Receiving {
         match (verdict, &inline.stage) {
             (Verdict::Granted(_), Stage::Upgrade) => {
                 inline.grant.upgrades.remove(0);
-                self.next_task(inline)
+                self.start_next_task(inline)
             }
             _ => self.fail_authentication(true, SaslCondition::TemporaryAuthFailure.into()),
         }
     }
 
     fn resume_inline(&mut self, mut inline: Box<PendingSuccess>) -> Vec<Output> {
-        match inline.requests.resume.take().map(|resume| Command::read(&resume)) {
+        match inline.requests.resume_request.take().map(|resume| Command::read(&resume)) {
             Some(Ok(Some(Command::Resume { previous, handled }))) => {
                 let resume =
                     Action::Resume { account: inline.grant.account.clone(), previous: previous.clone(), handled };
-                return self.enter_stage(inline, Stage::Resumption { previous }, resume.into());
+                return self.enter_stage(inline, Stage::Resumption { previous_id: previous }, resume.into());
             }
-            Some(_) => inline.results.push(management::failed(Condition::BadRequest, None)),
+            Some(_) => inline.inline_results.push(management::failed_element(Condition::BadRequest, None)),
             None => {}
         }
         self.bind_inline(inline)
@@ -161,15 +162,15 @@ impl Receiving {
         mut inline: Box<PendingSuccess>,
         outcome: Result<Resumed, Refusal>,
     ) -> Vec<Output> {
-        let Stage::Resumption { previous } = &inline.stage else { return not_authorized() };
+        let Stage::Resumption { previous_id } = &inline.stage else { return not_authorized() };
         match outcome {
             // A resumed stream gets no features (XEP-0198 §9.2).
             Ok(Resumed { jid, handled }) => {
-                inline.results.push(management::resumed(previous, handled));
+                inline.inline_results.push(management::resumed_element(previous_id, handled));
                 vec![send(inline.into_success_xml(jid.as_str())), Action::Established(jid).into()]
             }
             Err(Refusal::Failed { condition, handled }) => {
-                inline.results.push(management::failed(condition, handled));
+                inline.inline_results.push(management::failed_element(condition, handled));
                 self.bind_inline(inline)
             }
             Err(Refusal::TooMany(error)) => vec![Action::Fail(error.into()).into()],
@@ -177,7 +178,7 @@ impl Receiving {
     }
 
     fn bind_inline(&mut self, mut inline: Box<PendingSuccess>) -> Vec<Output> {
-        let Some(bind) = inline.requests.bind.take() else { return self.succeed_unbound(*inline) };
+        let Some(bind) = inline.requests.bind_request.take() else { return self.succeed_without_binding(*inline) };
         // A device always gets the same resource, so its new session replaces its old one.
         let suffix = self.device.clone().unwrap_or_else(|| self.resource_suffix.clone());
         let tag: String = bind
@@ -203,7 +204,7 @@ impl Receiving {
         match outcome {
             Ok((jid, responses)) => {
                 let is_managed = responses.iter().any(|it| it.is(ns::STREAM_MANAGEMENT, "enabled"));
-                inline.results.push(Element::new(ns::BIND2, "bound").with_children(responses));
+                inline.inline_results.push(Element::new(ns::BIND2, "bound").with_children(responses));
                 let mut out = inline.into_success_xml(jid.as_str());
                 self.write_authenticated_features(&mut out, true, is_managed);
                 vec![send(out), Action::Established(jid).into()]
@@ -211,14 +212,14 @@ impl Receiving {
             Err(error) => {
                 let condition = Element::new(ns::STANZA_ERRORS, error.condition.name());
                 let error = Element::new(ns::CLIENT, "error").with("type", error.kind.name()).with_child(condition);
-                inline.results.push(Element::new(ns::BIND2, "failed").with_child(error));
-                self.succeed_unbound(*inline)
+                inline.inline_results.push(Element::new(ns::BIND2, "failed").with_child(error));
+                self.succeed_without_binding(*inline)
             }
         }
     }
 
     /// Sends `<success/>` without binding a resource. The client can then bind or resume as in RFC 6120.
-    fn succeed_unbound(&mut self, inline: PendingSuccess) -> Vec<Output> {
+    fn succeed_without_binding(&mut self, inline: PendingSuccess) -> Vec<Output> {
         let account = inline.grant.account.clone();
         let mut out = inline.into_success_xml(account.as_str());
         self.write_authenticated_features(&mut out, false, false);

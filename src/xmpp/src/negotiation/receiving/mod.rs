@@ -20,13 +20,15 @@ use bytes::Bytes;
 
 use self::authentication::Login;
 use self::inline::PendingSuccess;
-pub use self::policy::{Channel, LoginPolicy};
+#[allow(deprecated)]
+pub use self::policy::Channel;
+pub use self::policy::{LoginPolicy, TlsProperties};
 use super::header::{Header, random_token, version_is_supported};
 use crate::jid::{prepare_domain, prepare_resource};
 use crate::management::{self, Command, Refusal};
 use crate::payload::bind;
 use crate::sasl::login::{Attempt, Credential, Verdict};
-use crate::sasl::{Answer, ChannelBindings, Question};
+use crate::sasl::{ChannelBindings, CredentialAnswer, CredentialQuery};
 use crate::scan::{Item, StreamHeader};
 use crate::stanza_error::Condition;
 use crate::stream_error::StreamCondition;
@@ -40,7 +42,7 @@ pub enum Event {
     /// The TLS handshake requested by [`Action::StartTls`] has completed, or the connection uses direct TLS.
     TlsEstablished(ChannelBindings),
     /// The answer to [`Action::Ask`].
-    Answered(Answer),
+    Answered(CredentialAnswer),
     /// The outcome of [`Action::Bind`].
     Bound(Result<FullJid, StanzaError>),
     /// The outcome of [`Action::Resume`].
@@ -72,9 +74,9 @@ pub enum Action {
     StartTls,
     /// Create a new scanner for the restarted stream. Keep the input that follows the current item.
     Restart,
-    /// Look up the salt or check the credentials that the [`Question`] names, then report
+    /// Look up the salt or check the credentials that the [`CredentialQuery`] names, then report
     /// [`Event::Answered`]. Do not pass in items meanwhile.
-    Ask(Question),
+    Ask(CredentialQuery),
     /// Bind a resource, then report [`Event::Bound`]. Do not pass in items meanwhile.
     Bind {
         /// The authenticated account.
@@ -178,8 +180,8 @@ pub struct Receiving {
     /// The virtual host of the first header. Every later header must name the same host (T22).
     host: Option<BareJid>,
     /// The channel bindings. `None` on a plaintext connection.
-    tls: Option<ChannelBindings>,
-    channel: Channel,
+    channel_bindings: Option<ChannelBindings>,
+    tls_properties: TlsProperties,
     allows_sasl2: bool,
     /// The hash functions whose SCRAM mechanisms are left out of the offer.
     unusable_hashes: Vec<crate::sasl::Hash>,
@@ -194,17 +196,17 @@ pub struct Receiving {
 #[derive(Debug)]
 enum State {
     /// Waits for the peer's header; no header of ours has been sent on this stream.
-    Header { account: Option<BareJid> },
+    AwaitingHeader { account: Option<BareJid> },
     /// Waits for STARTTLS, SASL or registration.
     Unauthenticated,
     /// Waits for the end of the TLS handshake.
-    Handshake,
+    TlsHandshake,
     /// Waits for the client's next SASL message.
-    Responding(Box<Login>),
+    AwaitingSaslResponse(Box<Login>),
     /// Waits for the driver to verify the credentials.
     Verifying(Box<Login>),
     /// Waits for a step between SASL2's authentication and its `<success/>`.
-    Inline(Box<PendingSuccess>),
+    ProcessingInlineRequests(Box<PendingSuccess>),
     /// Waits for the driver to answer a registration request.
     Registering,
     /// Waits for the request to bind a resource.
@@ -212,7 +214,7 @@ enum State {
     /// Waits for a resource to be bound for this IQ.
     Binding { account: BareJid, request: Envelope },
     /// Waits for an earlier stream to be resumed.
-    Resuming { account: BareJid, previous: String },
+    Resuming { account: BareJid, previous_id: String },
     /// The stream is established, has failed or is closed.
     Finished,
 }
@@ -220,20 +222,21 @@ enum State {
 impl Receiving {
     /// Creates the state machine for a new plaintext connection. With direct TLS, pass [`Event::TlsEstablished`] first.
     pub fn new(offer: Arc<Offer>) -> Self {
-        let (host_offers, host, tls, channel, mechanism, device, resource_suffix) = Default::default();
+        let (host_offers, host, channel_bindings, tls_properties, mechanism, device, resource_suffix) =
+            Default::default();
         Self {
             offer,
             host_offers,
             host,
-            tls,
-            channel,
+            channel_bindings,
+            tls_properties,
             allows_sasl2: true,
             unusable_hashes: Vec::new(),
             mechanism,
             device,
             resource_suffix,
             auth_failures: 0,
-            state: State::Header { account: None },
+            state: State::AwaitingHeader { account: None },
         }
     }
 
@@ -263,15 +266,18 @@ impl Receiving {
 
     /// The account that a stream header names in `from`, if the mechanisms offered on that stream depend on the account's verifiers.
     pub fn claimed_account(&self, header: &crate::scan::StreamHeader) -> Option<BareJid> {
-        let offers_sasl = matches!(self.state, State::Header { account: None });
-        let from = header.from.as_ref().filter(|_| offers_sasl && (self.tls.is_some() || !self.offer.require_tls))?;
+        let offers_sasl = matches!(self.state, State::AwaitingHeader { account: None });
+        let from = header
+            .from
+            .as_ref()
+            .filter(|_| offers_sasl && (self.channel_bindings.is_some() || !self.offer.require_tls))?;
         let account = crate::Jid::parse(from).ok().filter(|jid| jid.local().is_some())?.to_bare();
         let policy = &self.host_offers.as_ref()?.get(account.domain())?.login;
         (policy.scram && policy.partial_verifiers).then_some(account)
     }
 
     /// Leaves the SCRAM mechanisms of these hash functions out of the offer. Call it before the stream header is handled.
-    pub fn limit_scram(&mut self, unusable: Vec<crate::sasl::Hash>) {
+    pub fn exclude_scram_hashes(&mut self, unusable: Vec<crate::sasl::Hash>) {
         self.unusable_hashes = unusable;
     }
 
@@ -281,8 +287,8 @@ impl Receiving {
     }
 
     /// Describes the TLS connection. Call it before [`Event::TlsEstablished`].
-    pub fn set_channel(&mut self, channel: Channel) {
-        self.channel = channel;
+    pub fn set_tls_properties(&mut self, channel: TlsProperties) {
+        self.tls_properties = channel;
     }
 
     /// The last mechanism that the client has tried. Empty before the first attempt.
@@ -315,29 +321,35 @@ impl Receiving {
         match (std::mem::replace(&mut self.state, State::Finished), input) {
             (state, Input::Event(event)) => self.on_event(state, event, random),
             (State::Verifying(login), Input::Verdict(verdict)) => self.on_verdict(login, verdict),
-            (State::Inline(inline), Input::Verdict(verdict)) => self.on_upgrade_verdict(inline, &verdict),
-            (State::Inline(inline), Input::Bound(outcome)) => self.on_inline_bind_result(inline, outcome),
-            _ => fail(StreamCondition::InternalServerError),
+            (State::ProcessingInlineRequests(inline), Input::Verdict(verdict)) => {
+                self.on_upgrade_verdict(inline, &verdict)
+            }
+            (State::ProcessingInlineRequests(inline), Input::Bound(outcome)) => {
+                self.on_inline_bind_result(inline, outcome)
+            }
+            _ => fail_stream(StreamCondition::InternalServerError),
         }
     }
 
     fn on_event(&mut self, state: State, event: Event, random: &mut dyn FnMut(&mut [u8])) -> Vec<Output> {
         match (state, event) {
-            (State::Finished | State::Handshake, Event::Failed(_)) | (State::Finished, _) => Vec::new(),
-            (State::Header { .. }, Event::Failed(error)) => self.fail_before_header(error, random),
-            (_, Event::Failed(error)) => fail(error),
+            (State::Finished | State::TlsHandshake, Event::Failed(_)) | (State::Finished, _) => Vec::new(),
+            (State::AwaitingHeader { .. }, Event::Failed(error)) => self.fail_before_header(error, random),
+            (_, Event::Failed(error)) => fail_stream(error),
             (_, Event::Item(Item::Close)) => vec![Action::Close.into()],
             // RFC 6120 §4.9.1.1: a stream error is not answered with another one.
             (_, Event::Item(Item::Element(error))) if error.is(ns::STREAM, "error") => vec![Action::Close.into()],
-            (State::Header { account }, Event::Item(Item::Open(header))) => {
+            (State::AwaitingHeader { account }, Event::Item(Item::Open(header))) => {
                 self.on_stream_header(&header, account, random)
             }
             (State::Unauthenticated, Event::Item(item)) => self.on_unauthenticated_item(item, random),
-            (State::Responding(login), Event::Item(item)) => self.on_sasl_response(login, &item),
-            (State::Inline(inline), Event::Item(item)) => self.continue_task(inline, &item),
-            (State::Authenticated { account }, Event::Item(item)) => self.bind(account, item),
-            (State::Handshake, Event::TlsEstablished(bindings)) => self.on_tls_established(bindings),
-            (State::Header { account: None }, Event::TlsEstablished(bindings)) => self.on_tls_established(bindings),
+            (State::AwaitingSaslResponse(login), Event::Item(item)) => self.on_sasl_response(login, &item),
+            (State::ProcessingInlineRequests(inline), Event::Item(item)) => self.continue_task(inline, &item),
+            (State::Authenticated { account }, Event::Item(item)) => self.on_bind_or_resume(account, item),
+            (State::TlsHandshake, Event::TlsEstablished(bindings)) => self.on_tls_established(bindings),
+            (State::AwaitingHeader { account: None }, Event::TlsEstablished(bindings)) => {
+                self.on_tls_established(bindings)
+            }
             (State::Verifying(login), Event::Answered(answer)) if let Some(account) = login.account.clone() => {
                 self.on_verdict(login, Verdict::from_answer(&account, answer))
             }
@@ -348,19 +360,21 @@ impl Receiving {
             (State::Binding { account, request }, Event::Bound(outcome)) => {
                 self.on_bind_result(account, &request, outcome)
             }
-            (State::Resuming { account, previous }, Event::Resumed(outcome)) => {
-                self.on_resume_result(account, &previous, outcome)
+            (State::Resuming { account, previous_id }, Event::Resumed(outcome)) => {
+                self.on_resume_result(account, &previous_id, outcome)
             }
-            (State::Inline(inline), Event::Resumed(outcome)) => self.on_inline_resume_result(inline, outcome),
+            (State::ProcessingInlineRequests(inline), Event::Resumed(outcome)) => {
+                self.on_inline_resume_result(inline, outcome)
+            }
             // The driver reported an event that this state does not expect.
-            _ => fail(StreamCondition::InternalServerError),
+            _ => fail_stream(StreamCondition::InternalServerError),
         }
     }
 
     /// Starts a new stream over TLS. Only the host is kept from the plaintext stream (T6, T22).
     fn on_tls_established(&mut self, bindings: ChannelBindings) -> Vec<Output> {
-        self.tls = Some(bindings);
-        self.state = State::Header { account: None };
+        self.channel_bindings = Some(bindings);
+        self.state = State::AwaitingHeader { account: None };
         Vec::new()
     }
 
@@ -380,8 +394,10 @@ impl Receiving {
         Header { from: Some(host.as_str()), to: peer.as_ref().map(Jid::as_str), id: Some(&random_token(random)) }
             .write(&mut out);
         self.host = Some(host);
-        if let Some(reason) =
-            self.tls.as_ref().and_then(|bindings| self.policy().refusal_reason(&self.channel, bindings))
+        if let Some(reason) = self
+            .channel_bindings
+            .as_ref()
+            .and_then(|bindings| self.policy().refusal_reason(&self.tls_properties, bindings))
         {
             return vec![
                 send(out),
@@ -412,7 +428,7 @@ impl Receiving {
         }
         if self.host.as_ref().is_some_and(|first| *first != host) {
             return Err(StreamError::new(StreamCondition::PolicyViolation)
-                .with_text("a restarted stream must address the same domain"));
+                .with_text("A restarted stream must address the same domain."));
         }
         // Before authentication, `from` is only a hint (RFC 6120 §4.7.1).
         if let (Some(account), Some(from)) = (account, header.from.as_deref())
@@ -420,7 +436,7 @@ impl Receiving {
         {
             return Err(StreamCondition::InvalidFrom.into());
         }
-        if self.tls.is_none() && !self.offer.starttls && self.offer.require_tls {
+        if self.channel_bindings.is_none() && !self.offer.starttls && self.offer.require_tls {
             return Err(StreamError::new(StreamCondition::PolicyViolation).with_text("TLS is required"));
         }
         Ok(host)
@@ -451,7 +467,7 @@ impl Receiving {
             // XEP-0198 §3: a premature request gets `<failed/>`, not a stream error.
             Item::Element(element) if element.namespace() == ns::STREAM_MANAGEMENT => {
                 self.state = State::Unauthenticated;
-                vec![management_failed(Condition::UnexpectedRequest, None)]
+                vec![stream_management_failure(Condition::UnexpectedRequest, None)]
             }
             Item::Stanza(stanza) if self.is_registration(&stanza) => {
                 self.state = State::Registering;
@@ -462,11 +478,11 @@ impl Receiving {
     }
 
     fn start_tls(&mut self) -> Vec<Output> {
-        if self.tls.is_some() || !self.offer.starttls {
+        if self.channel_bindings.is_some() || !self.offer.starttls {
             // RFC 6120 §5.4.2.2
             return vec![send(Element::new(ns::TLS, "failure").to_bytes(ns::CLIENT)), Action::Close.into()];
         }
-        self.state = State::Handshake;
+        self.state = State::TlsHandshake;
         vec![send(Element::new(ns::TLS, "proceed").to_bytes(ns::CLIENT)), Action::StartTls.into()]
     }
 
@@ -482,7 +498,7 @@ impl Receiving {
     }
 
     /// Accepts only a request to bind (RFC 6120 §7) or to resume a stream (XEP-0198 §5).
-    fn bind(&mut self, account: BareJid, item: Item) -> Vec<Output> {
+    fn on_bind_or_resume(&mut self, account: BareJid, item: Item) -> Vec<Output> {
         let mut request = match item {
             Item::Stanza(request) => request,
             Item::Element(element) if element.namespace() == ns::STREAM_MANAGEMENT => {
@@ -508,12 +524,12 @@ impl Receiving {
     fn on_stream_management(&mut self, account: BareJid, element: &Element) -> Vec<Output> {
         match Command::read(element) {
             Ok(Some(Command::Resume { previous, handled })) => {
-                self.state = State::Resuming { account: account.clone(), previous: previous.clone() };
+                self.state = State::Resuming { account: account.clone(), previous_id: previous.clone() };
                 vec![Action::Resume { account, previous, handled }.into()]
             }
-            Ok(_) => self.resume_failed(account, Condition::UnexpectedRequest, None),
+            Ok(_) => self.fail_resumption(account, Condition::UnexpectedRequest, None),
             // Without a valid stream id and count, the stream cannot be resumed.
-            Err(_) => self.resume_failed(account, Condition::BadRequest, None),
+            Err(_) => self.fail_resumption(account, Condition::BadRequest, None),
         }
     }
 
@@ -524,15 +540,15 @@ impl Receiving {
                 management::write_resumed(&mut out, previous, handled);
                 vec![send(out), Action::Established(jid).into()]
             }
-            Err(Refusal::Failed { condition, handled }) => self.resume_failed(account, condition, handled),
-            Err(Refusal::TooMany(error)) => fail(error),
+            Err(Refusal::Failed { condition, handled }) => self.fail_resumption(account, condition, handled),
+            Err(Refusal::TooMany(error)) => fail_stream(error),
         }
     }
 
     /// Refuses the resumption. The client may then bind a resource (XEP-0198 §5).
-    fn resume_failed(&mut self, account: BareJid, condition: Condition, handled: Option<u32>) -> Vec<Output> {
+    fn fail_resumption(&mut self, account: BareJid, condition: Condition, handled: Option<u32>) -> Vec<Output> {
         self.state = State::Authenticated { account };
-        vec![management_failed(condition, handled)]
+        vec![stream_management_failure(condition, handled)]
     }
 
     /// Answers the bind request. After an error, the client may retry (RFC 6120 §7.7.2).
@@ -544,7 +560,7 @@ impl Receiving {
     ) -> Vec<Output> {
         match outcome {
             Ok(jid) => {
-                let answer = request.result(Some(&bind::Bound { jid: jid.clone() }.to_element()));
+                let answer = request.result(Some(&bind::BindResult { jid: jid.clone() }.to_element()));
                 vec![send_stanza(&answer), Action::Established(jid).into()]
             }
             Err(error) => {
@@ -565,14 +581,14 @@ fn requested_resource(request: &Envelope) -> Result<Option<String>, StanzaError>
 }
 
 fn not_authorized() -> Vec<Output> {
-    fail(StreamCondition::NotAuthorized)
+    fail_stream(StreamCondition::NotAuthorized)
 }
 
-fn fail(error: impl Into<StreamError>) -> Vec<Output> {
+fn fail_stream(error: impl Into<StreamError>) -> Vec<Output> {
     vec![Action::Fail(error.into()).into()]
 }
 
-fn management_failed(condition: Condition, handled: Option<u32>) -> Output {
+fn stream_management_failure(condition: Condition, handled: Option<u32>) -> Output {
     let mut out = Vec::new();
     management::write_failed(&mut out, condition, handled);
     send(out)

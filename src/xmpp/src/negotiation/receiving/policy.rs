@@ -30,7 +30,7 @@ pub struct LoginPolicy {
     pub require_tls13: bool,
     /// Refuses connections without a post-quantum key exchange.
     pub require_post_quantum: bool,
-    /// Some accounts lack verifiers for some hash functions. See [`Receiving::limit_scram`](super::Receiving::limit_scram).
+    /// Some accounts lack verifiers for some hash functions. See [`Receiving::exclude_scram_hashes`](super::Receiving::exclude_scram_hashes).
     pub partial_verifiers: bool,
 }
 
@@ -45,7 +45,7 @@ impl Default for LoginPolicy {
 /// The properties of a TLS connection, other than its channel bindings.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
-pub struct Channel {
+pub struct TlsProperties {
     /// Whether the connection uses TLS 1.3.
     pub is_tls13: bool,
     /// Whether the key exchange is post-quantum.
@@ -56,7 +56,7 @@ pub struct Channel {
 
 /// A SASL mechanism of any kind: password, bearer token, certificate, anonymous or FAST.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Method {
+pub(super) enum AuthMethod {
     Password(Mechanism),
     Bearer,
     External,
@@ -64,22 +64,24 @@ pub(super) enum Method {
     Token(HashedToken),
 }
 
-impl Method {
+impl AuthMethod {
     pub(super) fn name(self) -> &'static str {
         match self {
-            Method::Password(mechanism) => mechanism.name(),
-            Method::Bearer => bearer::NAME,
-            Method::External => "EXTERNAL",
-            Method::Anonymous => "ANONYMOUS",
-            Method::Token(mechanism) => mechanism.name(),
+            AuthMethod::Password(mechanism) => mechanism.name(),
+            AuthMethod::Bearer => bearer::NAME,
+            AuthMethod::External => "EXTERNAL",
+            AuthMethod::Anonymous => "ANONYMOUS",
+            AuthMethod::Token(mechanism) => mechanism.name(),
         }
     }
 
     pub(super) fn from_name(name: &str) -> Option<Self> {
-        let other = || [Method::Bearer, Method::External, Method::Anonymous].into_iter().find(|it| it.name() == name);
+        let other = || {
+            [AuthMethod::Bearer, AuthMethod::External, AuthMethod::Anonymous].into_iter().find(|it| it.name() == name)
+        };
         Mechanism::from_name(name)
-            .map(Method::Password)
-            .or_else(|| HashedToken::from_name(name).map(Method::Token))
+            .map(AuthMethod::Password)
+            .or_else(|| HashedToken::from_name(name).map(AuthMethod::Token))
             .or_else(other)
     }
 }
@@ -106,7 +108,7 @@ impl LoginPolicy {
     }
 
     /// The reason why the policy rejects a TLS connection, or `None` if it is accepted.
-    pub(super) fn refusal_reason(&self, channel: &Channel, bindings: &ChannelBindings) -> Option<&'static str> {
+    pub(super) fn refusal_reason(&self, channel: &TlsProperties, bindings: &ChannelBindings) -> Option<&'static str> {
         let rules = [
             (self.require_tls13 && !channel.is_tls13, "this domain requires TLS 1.3"),
             (
@@ -122,17 +124,17 @@ impl LoginPolicy {
     }
 
     /// The SASL mechanisms to offer on a connection, strongest first, excluding those of FAST. `tls` is `None` for plaintext.
-    pub(super) fn methods(&self, tls: Option<&ChannelBindings>, has_certificate: bool) -> Vec<Method> {
+    pub(super) fn offered_methods(&self, tls: Option<&ChannelBindings>, has_certificate: bool) -> Vec<AuthMethod> {
         let allows_unbound = !self.require_channel_binding;
         let is_offered = |mechanism: &&Mechanism| match mechanism {
             Mechanism::Plain => self.plain && tls.is_some() && allows_unbound,
             Mechanism::Scram { plus: true, .. } => self.scram && tls.is_some_and(|bindings| !bindings.is_empty()),
             Mechanism::Scram { plus: false, .. } => self.scram && allows_unbound,
         };
-        let mut methods = Vec::from_iter((self.certificate && has_certificate).then_some(Method::External));
-        methods.extend(Mechanism::ALL.iter().filter(is_offered).copied().map(Method::Password));
-        methods.extend((self.bearer.is_some() && tls.is_some() && allows_unbound).then_some(Method::Bearer));
-        methods.extend((self.anonymous && allows_unbound).then_some(Method::Anonymous));
+        let mut methods = Vec::from_iter((self.certificate && has_certificate).then_some(AuthMethod::External));
+        methods.extend(Mechanism::ALL.iter().filter(is_offered).copied().map(AuthMethod::Password));
+        methods.extend((self.bearer.is_some() && tls.is_some() && allows_unbound).then_some(AuthMethod::Bearer));
+        methods.extend((self.anonymous && allows_unbound).then_some(AuthMethod::Anonymous));
         methods
     }
 
@@ -143,3 +145,7 @@ impl LoginPolicy {
         HashedToken::ALL.into_iter().filter(move |mechanism| self.fast && is_usable(mechanism))
     }
 }
+
+/// The former name of [`TlsProperties`].
+#[deprecated(note = "renamed to `TlsProperties`")]
+pub type Channel = TlsProperties;

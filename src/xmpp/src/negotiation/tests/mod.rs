@@ -26,11 +26,11 @@ fn fake_random(bytes: &mut [u8]) {
     bytes.fill(b'A');
 }
 
-fn bindings() -> ChannelBindings {
+fn test_channel_bindings() -> ChannelBindings {
     ChannelBindings { tls_exporter: Some(vec![7; 32]), tls_server_end_point: Some(vec![9; 32]) }
 }
 
-fn offer() -> Offer {
+fn test_offer() -> Offer {
     Offer {
         hosts: vec!["im.example.com".into(), "example.org".into()],
         starttls: true,
@@ -45,7 +45,7 @@ fn offer() -> Offer {
 
 /// A test driver for the receiving entity. Its output is the XML that it sends, with its requests to the driver in square brackets.
 struct Server {
-    machine: Receiving,
+    negotiation: Receiving,
     scanner: Scanner,
     /// If set, the error that answers the next bind request.
     bind_error: Option<StanzaError>,
@@ -54,8 +54,8 @@ struct Server {
 
 impl Server {
     fn new(offer: Offer) -> Self {
-        let machine = Receiving::new(Arc::new(offer));
-        Self { machine, scanner: scanner(), bind_error: None, bound_jid: None }
+        let negotiation = Receiving::new(Arc::new(offer));
+        Self { negotiation, scanner: scanner(), bind_error: None, bound_jid: None }
     }
 
     /// Creates a server whose connection uses direct TLS.
@@ -80,13 +80,13 @@ impl Server {
     }
 
     fn handle_event(&mut self, event: Event) -> String {
-        let actions = self.machine.handle(event, &mut fake_random);
-        actions.into_iter().map(|action| self.perform(action)).collect()
+        let actions = self.negotiation.handle(event, &mut fake_random);
+        actions.into_iter().map(|action| self.perform_action(action)).collect()
     }
 
-    fn perform(&mut self, action: Action) -> String {
+    fn perform_action(&mut self, action: Action) -> String {
         match action {
-            Action::Send(bytes) => text(&bytes),
+            Action::Send(bytes) => bytes_to_string(&bytes),
             Action::StartTls => {
                 self.scanner = scanner();
                 "[tls]".into()
@@ -124,7 +124,7 @@ impl Server {
             Action::Fail(error) => {
                 let mut out = Vec::new();
                 error.write(&mut out);
-                text(&out) + "</stream:stream>[close]"
+                bytes_to_string(&out) + "</stream:stream>[close]"
             }
             Action::Close => "</stream:stream>[close]".into(),
         }
@@ -135,6 +135,6 @@ fn scanner() -> Scanner {
     Scanner::new(Limits::BEFORE_AUTHENTICATION)
 }
 
-fn text(bytes: &[u8]) -> String {
+fn bytes_to_string(bytes: &[u8]) -> String {
     String::from_utf8(bytes.to_vec()).expect("UTF-8")
 }

@@ -1,6 +1,6 @@
 //! Tests the client's and the server's negotiation against each other.
 
-use super::{Server, bindings, fake_random, offer, scanner, text};
+use super::{Server, bytes_to_string, fake_random, scanner, test_channel_bindings, test_offer};
 use crate::Secret;
 use crate::management::Failed;
 use crate::negotiation::initiating::{Action, Config, Event, Failure, Initiating, Resumption};
@@ -17,7 +17,7 @@ pub(super) fn config() -> Config {
 
 /// A test driver for the initiating entity.
 pub(super) struct Client {
-    machine: Initiating,
+    negotiation: Initiating,
     scanner: Scanner,
     pub(super) outcome: Option<Result<String, Failure>>,
     pub(super) wants_tls: bool,
@@ -31,8 +31,8 @@ impl Client {
     }
 
     pub(super) fn resuming(config: Config, resumption: Option<Resumption>) -> Self {
-        let machine = Initiating::new(config).resuming(resumption);
-        Self { machine, scanner: scanner(), outcome: None, wants_tls: false, resume_failure: None }
+        let negotiation = Initiating::new(config).with_resumption(resumption);
+        Self { negotiation, scanner: scanner(), outcome: None, wants_tls: false, resume_failure: None }
     }
 
     /// Feeds the server's XML to the client, and returns the client's output.
@@ -47,9 +47,9 @@ impl Client {
 
     pub(super) fn handle_event(&mut self, event: Event) -> String {
         let mut out = String::new();
-        for action in self.machine.handle(event, &mut fake_random) {
+        for action in self.negotiation.handle(event, &mut fake_random) {
             match action {
-                Action::Send(bytes) => out += &text(&bytes),
+                Action::Send(bytes) => out += &bytes_to_string(&bytes),
                 Action::StartTls => {
                     self.scanner = scanner();
                     self.wants_tls = true;
@@ -66,7 +66,7 @@ impl Client {
 }
 
 /// A client, a server and the connection between them.
-struct Pair {
+struct ClientServerPair {
     server: Server,
     client: Client,
     /// Each side's channel binding data.
@@ -78,12 +78,12 @@ struct Pair {
     transcript: String,
 }
 
-impl Pair {
+impl ClientServerPair {
     fn new(offer: Offer, config: Config) -> Self {
         Self {
             server: Server::new(offer),
             client: Client::new(config),
-            bindings: (bindings(), bindings()),
+            bindings: (test_channel_bindings(), test_channel_bindings()),
             tamper: Box::new(|text| text),
             direct_tls: false,
             transcript: String::new(),
@@ -124,7 +124,7 @@ const BOUND_JID: &str = "juliet@im.example.com/balcony";
 #[test]
 fn negotiation_succeeds_over_starttls_and_direct_tls() {
     for direct_tls in [false, true] {
-        let mut pair = Pair::new(offer(), config());
+        let mut pair = ClientServerPair::new(test_offer(), config());
         pair.direct_tls = direct_tls;
         assert_eq!(pair.run(), Ok(BOUND_JID.into()));
         assert_eq!(pair.server.bound_jid.as_deref(), Some(BOUND_JID));
@@ -135,7 +135,7 @@ fn negotiation_succeeds_over_starttls_and_direct_tls() {
 fn negotiation_succeeds_with_every_sasl_mechanism() {
     for mechanism in Mechanism::ALL {
         for direct_tls in [false, true] {
-            let mut pair = Pair::new(offer(), Config { mechanisms: vec![*mechanism], ..config() });
+            let mut pair = ClientServerPair::new(test_offer(), Config { mechanisms: vec![*mechanism], ..config() });
             if !mechanism.is_plus() {
                 pair.bindings = Default::default();
             }
@@ -148,15 +148,18 @@ fn negotiation_succeeds_with_every_sasl_mechanism() {
 
 #[test]
 fn plaintext_requires_both_sides_to_allow_it() {
-    let plaintext = || Offer { starttls: false, require_tls: false, ..offer() };
-    assert_eq!(Pair::new(plaintext(), Config { require_tls: false, ..config() }).run(), Ok(BOUND_JID.into()));
-    assert_eq!(Pair::new(plaintext(), config()).run(), Err(Failure::TlsNotOffered));
+    let plaintext = || Offer { starttls: false, require_tls: false, ..test_offer() };
+    assert_eq!(
+        ClientServerPair::new(plaintext(), Config { require_tls: false, ..config() }).run(),
+        Ok(BOUND_JID.into())
+    );
+    assert_eq!(ClientServerPair::new(plaintext(), config()).run(), Err(Failure::TlsNotOffered));
 }
 
 #[test]
 fn client_aborts_when_starttls_is_stripped() {
     // T7: a man in the middle strips the STARTTLS feature.
-    let mut pair = Pair::new(offer(), config());
+    let mut pair = ClientServerPair::new(test_offer(), config());
     pair.tamper = Box::new(|text| {
         text.replace("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'><required/></starttls>", "").replace(
             "<stream:features>",
@@ -166,29 +169,29 @@ fn client_aborts_when_starttls_is_stripped() {
     });
     assert_eq!(pair.run(), Err(Failure::TlsNotOffered));
     // Even a client that does not require TLS never sends a password in plaintext.
-    let mut pair = Pair {
+    let mut pair = ClientServerPair {
         client: Client::new(Config { require_tls: false, mechanisms: Mechanism::ALL.to_vec(), ..config() }),
         ..pair
     };
-    pair.server = Server::new(offer());
+    pair.server = Server::new(test_offer());
     assert_eq!(pair.run(), Err(Failure::NoMechanism("PLAIN".into())));
 }
 
 #[test]
 fn sasl_mechanism_and_channel_binding_downgrades_are_detected() {
     // T13: a man in the middle hides the channel-binding mechanisms.
-    let mut pair = Pair::new(offer(), config());
+    let mut pair = ClientServerPair::new(test_offer(), config());
     pair.tamper = Box::new(|text| text.replace("-PLUS", "-OTHER"));
     let Err(Failure::Authentication(failure)) = pair.run() else { panic!("it must fail") };
     assert_eq!(failure.condition.name(), "not-authorized");
 
     // XEP-0474: the list is edited to leave only weaker mechanisms.
-    let mut pair = Pair::new(offer(), config());
+    let mut pair = ClientServerPair::new(test_offer(), config());
     pair.tamper = Box::new(|text| text.replace("SCRAM-SHA-512-PLUS", "X-OTHER"));
     assert_eq!(pair.run(), Err(Failure::Challenge(ClientError::Downgrade)));
 
     // A man in the middle relays between two TLS connections.
-    let mut pair = Pair::new(offer(), config());
+    let mut pair = ClientServerPair::new(test_offer(), config());
     pair.bindings.1.tls_exporter = Some(vec![8; 32]);
     let Err(Failure::Authentication(failure)) = pair.run() else { panic!("it must fail") };
     assert_eq!(failure.condition.name(), "not-authorized");
@@ -196,30 +199,33 @@ fn sasl_mechanism_and_channel_binding_downgrades_are_detected() {
 
 #[test]
 fn a_wrong_password_fails() {
-    let pair = Pair::new(offer(), Config { password: Secret::from("wrong"), ..config() }).run();
+    let pair = ClientServerPair::new(test_offer(), Config { password: Secret::from("wrong"), ..config() }).run();
     assert!(matches!(pair, Err(Failure::Authentication(_))));
-    let pair = Pair::new(offer(), Config { password: Secret::from("\t"), ..config() }).run();
+    let pair = ClientServerPair::new(test_offer(), Config { password: Secret::from("\t"), ..config() }).run();
     assert_eq!(pair, Err(Failure::Password));
 }
 
 #[test]
 fn a_domain_that_is_not_served_fails() {
     let account = BareJid::parse("juliet@im.example.net").expect("a bare JID");
-    let outcome =
-        Pair::new(Offer { hosts: vec!["im.example.com".into()], ..offer() }, Config { account, ..config() }).run();
+    let outcome = ClientServerPair::new(
+        Offer { hosts: vec!["im.example.com".into()], ..test_offer() },
+        Config { account, ..config() },
+    )
+    .run();
     assert_eq!(outcome, Err(Failure::Protocol("the stream is from a different domain")));
 }
 
 #[test]
 fn refused_resource_binding_fails_negotiation() {
-    let mut pair = Pair::new(offer(), config());
+    let mut pair = ClientServerPair::new(test_offer(), config());
     pair.server.bind_error = Some(crate::stanza_error::Condition::ResourceConstraint.into());
     assert!(matches!(pair.run(), Err(Failure::Bind(_))));
 }
 
 #[test]
 fn a_stream_error_reaches_the_client() {
-    let mut pair = Pair::new(offer(), config());
+    let mut pair = ClientServerPair::new(test_offer(), config());
     pair.tamper = Box::new(|text| {
         text.replace(
             "<stream:features>",

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::{FAKE_RANDOM_TOKEN, Server, bindings, offer};
+use super::{FAKE_RANDOM_TOKEN, Server, test_channel_bindings, test_offer};
 use crate::negotiation::receiving::{Event, Offer};
 use crate::sasl::{ChannelBindings, encode_base64};
 use crate::stanza_error::Condition;
@@ -14,7 +14,7 @@ const STARTTLS: &str = "<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>";
 const SASL_XMLNS: &str = "xmlns='urn:ietf:params:xml:ns:xmpp-sasl'";
 const STREAM_ERRORS_NS: &str = "urn:ietf:params:xml:ns:xmpp-streams";
 
-fn header(from: &str) -> String {
+fn response_header(from: &str) -> String {
     format!(
         "<?xml version='1.0'?><stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' \
          from='{from}' id='{FAKE_RANDOM_TOKEN}' version='1.0' xml:lang='en'>"
@@ -25,7 +25,7 @@ fn stream_error(condition: &str) -> String {
     format!("<stream:error><{condition} xmlns='{STREAM_ERRORS_NS}'/></stream:error></stream:stream>[close]")
 }
 
-fn management_failed(attributes: &str, condition: &str) -> String {
+fn stream_management_failed_xml(attributes: &str, condition: &str) -> String {
     format!(
         "<failed xmlns='urn:xmpp:sm:3'{attributes}><{condition} xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>"
     )
@@ -59,27 +59,27 @@ fn stream_header_with(attributes: &str) -> String {
 #[test]
 fn client_stream_error_is_answered_by_closing() {
     let error = format!("<stream:error><not-well-formed xmlns='{STREAM_ERRORS_NS}'/></stream:error>");
-    let mut fresh = Server::new(offer());
+    let mut fresh = Server::new(test_offer());
     fresh.feed_xml(STREAM_HEADER);
-    for mut server in [fresh, authenticated_server(offer())] {
+    for mut server in [fresh, authenticated_server(test_offer())] {
         assert_eq!(server.feed_xml(&error), "</stream:stream>[close]");
     }
 }
 
 #[test]
 fn login_matches_rfc_6120_section_9_1() {
-    let mut server = Server::new(offer());
+    let mut server = Server::new(test_offer());
     assert_eq!(
         server.feed_xml(STREAM_HEADER),
-        header("im.example.com")
+        response_header("im.example.com")
             + "<stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'><required/></starttls>\
                <limits xmlns='urn:xmpp:stream-limits:0'><max-bytes>10000</max-bytes></limits></stream:features>"
     );
     assert_eq!(server.feed_xml(STARTTLS), "<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>[tls]");
-    assert_eq!(server.handle_event(Event::TlsEstablished(bindings())), "");
+    assert_eq!(server.handle_event(Event::TlsEstablished(test_channel_bindings())), "");
     assert_eq!(
         server.feed_xml(STREAM_HEADER),
-        header("im.example.com")
+        response_header("im.example.com")
             + "<stream:features><mechanisms xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>\
                <mechanism>SCRAM-SHA-512-PLUS</mechanism><mechanism>SCRAM-SHA-256-PLUS</mechanism>\
                <mechanism>SCRAM-SHA-1-PLUS</mechanism><mechanism>SCRAM-SHA-512</mechanism>\
@@ -95,7 +95,7 @@ fn login_matches_rfc_6120_section_9_1() {
     );
     assert_eq!(
         server.feed_xml(STREAM_HEADER),
-        header("im.example.com")
+        response_header("im.example.com")
             + "<stream:features><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/>\
                <session xmlns='urn:ietf:params:xml:ns:xmpp-session'><optional/></session>\
                <limits xmlns='urn:xmpp:stream-limits:0'><max-bytes>262144</max-bytes>\
@@ -124,10 +124,10 @@ fn invalid_stream_header_gets_a_response_header_and_stream_error() {
         ("to='im.example.com' version='0.9'", "unsupported-version"),
         ("to='im.example.com' version='x'", "unsupported-version"),
     ] {
-        let mut server = Server::new(offer());
+        let mut server = Server::new(test_offer());
         assert_eq!(
             server.feed_xml(&stream_header_with(attributes)),
-            header("im.example.com") + &stream_error(condition),
+            response_header("im.example.com") + &stream_error(condition),
             "{attributes}"
         );
         assert_eq!(server.feed_xml(STARTTLS), "");
@@ -135,43 +135,46 @@ fn invalid_stream_header_gets_a_response_header_and_stream_error() {
     let between_servers =
         stream_header_with("to='im.example.com' version='1.0'").replace("jabber:client", "jabber:server");
     assert_eq!(
-        Server::new(offer()).feed_xml(&between_servers),
-        header("im.example.com") + &stream_error("invalid-namespace")
+        Server::new(test_offer()).feed_xml(&between_servers),
+        response_header("im.example.com") + &stream_error("invalid-namespace")
     );
 }
 
 #[test]
 fn higher_version_and_unnormalized_domain_are_accepted() {
     for attributes in ["to='IM.Example.com.' version='1.0'", "to='im.example.com' version='2.7'"] {
-        assert!(Server::new(offer()).feed_xml(&stream_header_with(attributes)).contains("<starttls"), "{attributes}");
+        assert!(
+            Server::new(test_offer()).feed_xml(&stream_header_with(attributes)).contains("<starttls"),
+            "{attributes}"
+        );
     }
 }
 
 #[test]
 fn response_header_is_addressed_to_the_clients_from() {
-    let answer = Server::new(offer())
+    let answer = Server::new(test_offer())
         .feed_xml(&stream_header_with("from='juliet@im.example.com' to='im.example.com' version='1.0'"));
     assert!(answer.contains(" from='im.example.com' to='juliet@im.example.com' "), "{answer}");
 }
 
 #[test]
 fn non_xmpp_input_gets_a_response_header_and_stream_error() {
-    let answer = Server::new(offer()).feed_xml("GET / HTTP/1.1\r\n");
-    assert!(answer.starts_with(&header("im.example.com")), "{answer}");
+    let answer = Server::new(test_offer()).feed_xml("GET / HTTP/1.1\r\n");
+    assert!(answer.starts_with(&response_header("im.example.com")), "{answer}");
     assert!(answer.contains("<stream:error>") && answer.ends_with("</stream:stream>[close]"), "{answer}");
 }
 
 #[test]
 fn a_restarted_stream_must_address_the_same_domain() {
     // T22: the client switches to another virtual host after STARTTLS, or after SASL.
-    let mut server = Server::new(offer());
+    let mut server = Server::new(test_offer());
     server.feed_xml(STREAM_HEADER);
     server.feed_xml(STARTTLS);
-    server.handle_event(Event::TlsEstablished(bindings()));
+    server.handle_event(Event::TlsEstablished(test_channel_bindings()));
     let answer = server.feed_xml(&stream_header_with("to='example.org' version='1.0'"));
     assert!(answer.contains("<policy-violation "), "{answer}");
 
-    let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+    let mut server = Server::with_direct_tls(test_offer(), ChannelBindings::default());
     server.feed_xml(STREAM_HEADER);
     server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30"));
     let answer = server.feed_xml(&stream_header_with("to='example.org' version='1.0'"));
@@ -187,7 +190,7 @@ fn after_authentication_from_must_be_the_account() {
         ("romeo@im.example.com", false),
         ("@", false),
     ] {
-        let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+        let mut server = Server::with_direct_tls(test_offer(), ChannelBindings::default());
         server.feed_xml(&stream_header_with("from='romeo@example.net' to='im.example.com' version='1.0'"));
         server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30"));
         let answer = server.feed_xml(&stream_header_with(&format!("from='{from}' to='im.example.com' version='1.0'")));
@@ -199,7 +202,7 @@ fn after_authentication_from_must_be_the_account() {
 #[test]
 fn plaintext_authentication_is_refused_when_tls_is_required() {
     // T7: no mechanism is offered or accepted before TLS.
-    let mut server = Server::new(offer());
+    let mut server = Server::new(test_offer());
     assert!(!server.feed_xml(STREAM_HEADER).contains("mechanism"));
     assert_eq!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")), sasl_failure("encryption-required"));
     let scram = format!("<auth {SASL_XMLNS} mechanism='SCRAM-SHA-1'>biwsbj1qdWxpZXQscj1hYmM=</auth>");
@@ -208,7 +211,7 @@ fn plaintext_authentication_is_refused_when_tls_is_required() {
 
 #[test]
 fn plaintext_stream_offers_scram_but_not_plain_when_tls_is_optional() {
-    let mut server = Server::new(Offer { require_tls: false, ..offer() });
+    let mut server = Server::new(Offer { require_tls: false, ..test_offer() });
     let features = server.feed_xml(STREAM_HEADER);
     assert!(features.contains("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>"), "{features}");
     assert!(features.contains("<mechanism>SCRAM-SHA-1</mechanism>"), "{features}");
@@ -218,13 +221,13 @@ fn plaintext_stream_offers_scram_but_not_plain_when_tls_is_optional() {
 
 #[test]
 fn scram_plus_is_not_offered_without_channel_bindings() {
-    let features = Server::with_direct_tls(offer(), ChannelBindings::default()).feed_xml(STREAM_HEADER);
+    let features = Server::with_direct_tls(test_offer(), ChannelBindings::default()).feed_xml(STREAM_HEADER);
     assert!(features.contains("PLAIN") && !features.contains("PLUS") && !features.contains("sasl-cb"), "{features}");
 }
 
 #[test]
 fn stream_is_refused_when_tls_is_required_but_starttls_is_off() {
-    let answer = Server::new(Offer { starttls: false, ..offer() }).feed_xml(STREAM_HEADER);
+    let answer = Server::new(Offer { starttls: false, ..test_offer() }).feed_xml(STREAM_HEADER);
     assert!(answer.contains("<policy-violation "), "{answer}");
 }
 
@@ -232,18 +235,18 @@ fn stream_is_refused_when_tls_is_required_but_starttls_is_off() {
 fn starttls_where_it_is_not_offered_fails() {
     // RFC 6120 §5.4.2.2
     let refused = "<failure xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:stream>[close]";
-    let mut server = Server::with_direct_tls(offer(), bindings());
+    let mut server = Server::with_direct_tls(test_offer(), test_channel_bindings());
     server.feed_xml(STREAM_HEADER);
     assert_eq!(server.feed_xml(STARTTLS), refused);
 
-    let mut server = Server::new(Offer { starttls: false, require_tls: false, ..offer() });
+    let mut server = Server::new(Offer { starttls: false, require_tls: false, ..test_offer() });
     server.feed_xml(STREAM_HEADER);
     assert_eq!(server.feed_xml(STARTTLS), refused);
 }
 
 #[test]
 fn no_stream_error_is_sent_between_proceed_and_tls_handshake() {
-    let mut server = Server::new(offer());
+    let mut server = Server::new(test_offer());
     server.feed_xml(STREAM_HEADER);
     server.feed_xml(STARTTLS);
     assert_eq!(server.handle_event(Event::Failed(StreamCondition::PolicyViolation.into())), "");
@@ -263,7 +266,7 @@ fn unexpected_element_before_authentication_closes_the_stream() {
         "<abort xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>",
         "<compress xmlns='http://jabber.org/protocol/compress'><method>zlib</method></compress>",
     ] {
-        let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+        let mut server = Server::with_direct_tls(test_offer(), ChannelBindings::default());
         server.feed_xml(STREAM_HEADER);
         assert_eq!(server.feed_xml(xml), stream_error("not-authorized"), "{xml}");
         assert_eq!(server.feed_xml("<presence/>"), "");
@@ -273,10 +276,10 @@ fn unexpected_element_before_authentication_closes_the_stream() {
 /// XEP-0198 §3: a premature request gets `<failed/>`, and the stream stays open.
 #[test]
 fn stream_management_is_refused_before_authentication() {
-    let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+    let mut server = Server::with_direct_tls(test_offer(), ChannelBindings::default());
     server.feed_xml(STREAM_HEADER);
     for xml in ["<enable xmlns='urn:xmpp:sm:3'/>", "<resume xmlns='urn:xmpp:sm:3' previd='known' h='0'/>"] {
-        assert_eq!(server.feed_xml(xml), management_failed("", "unexpected-request"), "{xml}");
+        assert_eq!(server.feed_xml(xml), stream_management_failed_xml("", "unexpected-request"), "{xml}");
     }
     assert_eq!(
         server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")),
@@ -294,7 +297,7 @@ fn only_a_bind_request_is_accepted_before_binding() {
         "<iq type='set' id='1'><session xmlns='urn:ietf:params:xml:ns:xmpp-session'/></iq>",
         "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'/>",
     ] {
-        assert_eq!(authenticated_server(offer()).feed_xml(xml), stream_error("not-authorized"), "{xml}");
+        assert_eq!(authenticated_server(test_offer()).feed_xml(xml), stream_error("not-authorized"), "{xml}");
     }
 }
 
@@ -304,38 +307,41 @@ fn resume_replaces_binding_and_failed_resume_still_allows_binding() {
     let resume =
         |previous: &str, handled: u32| format!("<resume xmlns='urn:xmpp:sm:3' previd='{previous}' h='{handled}'/>");
     assert_eq!(
-        authenticated_server(offer()).feed_xml(&resume("known", 3)),
+        authenticated_server(test_offer()).feed_xml(&resume("known", 3)),
         "<resumed xmlns='urn:xmpp:sm:3' previd='known' h='7'/>[established juliet@im.example.com/balcony]"
     );
-    let mut server = authenticated_server(offer());
-    assert_eq!(server.feed_xml("<enable xmlns='urn:xmpp:sm:3'/>"), management_failed("", "unexpected-request"));
-    assert_eq!(server.feed_xml(&resume("never heard of", 0)), management_failed("", "item-not-found"));
-    assert_eq!(server.feed_xml(&resume("over", 0)), management_failed(" h='5'", "item-not-found"));
+    let mut server = authenticated_server(test_offer());
+    assert_eq!(
+        server.feed_xml("<enable xmlns='urn:xmpp:sm:3'/>"),
+        stream_management_failed_xml("", "unexpected-request")
+    );
+    assert_eq!(server.feed_xml(&resume("never heard of", 0)), stream_management_failed_xml("", "item-not-found"));
+    assert_eq!(server.feed_xml(&resume("over", 0)), stream_management_failed_xml(" h='5'", "item-not-found"));
     for incomplete in ["previd='known'", "h='0'"] {
         let resume = format!("<resume xmlns='urn:xmpp:sm:3' {incomplete}/>");
-        assert_eq!(server.feed_xml(&resume), management_failed("", "bad-request"));
+        assert_eq!(server.feed_xml(&resume), stream_management_failed_xml("", "bad-request"));
     }
     assert!(
         server
             .feed_xml("<iq type='set' id='1'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>")
             .contains("[established")
     );
-    let ended = authenticated_server(offer()).feed_xml(&resume("known", 4));
+    let ended = authenticated_server(test_offer()).feed_xml(&resume("known", 4));
     assert!(ended.contains("<handled-count-too-high xmlns='urn:xmpp:sm:3' h='4' send-count='3'/>"), "{ended}");
 }
 
 #[test]
 fn server_closes_the_stream_after_the_clients_end_tag() {
-    let mut server = Server::new(offer());
+    let mut server = Server::new(test_offer());
     server.feed_xml(STREAM_HEADER);
     assert_eq!(server.feed_xml("</stream:stream>"), "</stream:stream>[close]");
-    assert_eq!(authenticated_server(offer()).feed_xml("</stream:stream>"), "</stream:stream>[close]");
+    assert_eq!(authenticated_server(test_offer()).feed_xml("</stream:stream>"), "</stream:stream>[close]");
 }
 
 #[test]
 fn failed_authentications_are_answered_and_counted() {
     // RFC 6120 §6.4.5: the third failure closes the stream.
-    let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+    let mut server = Server::with_direct_tls(test_offer(), ChannelBindings::default());
     server.feed_xml(STREAM_HEADER);
     assert_eq!(server.feed_xml(&plain_auth("\0juliet\0wrong")), sasl_failure("not-authorized"));
     assert_eq!(server.feed_xml(&plain_auth("\0nobody\0wrong")), sasl_failure("not-authorized"));
@@ -346,7 +352,7 @@ fn failed_authentications_are_answered_and_counted() {
 
 #[test]
 fn client_may_retry_after_failed_authentication() {
-    let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+    let mut server = Server::with_direct_tls(test_offer(), ChannelBindings::default());
     server.feed_xml(STREAM_HEADER);
     server.feed_xml(&plain_auth("\0juliet\0wrong"));
     assert!(server.feed_xml(&plain_auth("\0juliet\0r0m30myr0m30")).ends_with("[restart]"));
@@ -361,11 +367,11 @@ fn sasl_failure_conditions_match_rfc_6120_section_6_5() {
         (format!("<auth {SASL_XMLNS} mechanism='PLAIN'>A B</auth>"), "incorrect-encoding"),
         (plain_auth("romeo\0juliet\0r0m30myr0m30"), "invalid-authzid"),
     ] {
-        let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+        let mut server = Server::with_direct_tls(test_offer(), ChannelBindings::default());
         server.feed_xml(STREAM_HEADER);
         assert_eq!(server.feed_xml(&xml), sasl_failure(condition), "{xml}");
     }
-    let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+    let mut server = Server::with_direct_tls(test_offer(), ChannelBindings::default());
     server.feed_xml(STREAM_HEADER);
     assert!(
         server.feed_xml(&format!("<auth {SASL_XMLNS} mechanism='PLAIN'>=</auth>")).contains("<malformed-request/>")
@@ -375,7 +381,7 @@ fn sasl_failure_conditions_match_rfc_6120_section_6_5() {
 #[test]
 fn sasl_exchange_may_omit_initial_response_and_may_be_aborted() {
     // RFC 6120 §6.4.2, §6.4.4
-    let mut server = Server::with_direct_tls(offer(), ChannelBindings::default());
+    let mut server = Server::with_direct_tls(test_offer(), ChannelBindings::default());
     server.feed_xml(STREAM_HEADER);
     assert_eq!(
         server.feed_xml(&format!("<auth {SASL_XMLNS} mechanism='PLAIN'/>")),
@@ -393,7 +399,7 @@ fn server_generates_a_resource_if_none_is_requested() {
         "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/>",
         "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource/></bind>",
     ] {
-        let mut server = authenticated_server(offer());
+        let mut server = authenticated_server(test_offer());
         server.feed_xml(&format!("<iq type='set' id='1'>{bind}</iq>"));
         assert_eq!(server.bound_jid.as_deref(), Some("juliet@im.example.com/made-here"));
     }
@@ -406,7 +412,7 @@ fn bind_normalizes_the_resource_and_allows_retry_after_an_invalid_one() {
             "<iq type='set' id='1'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>{resource}</resource></bind></iq>"
         )
     };
-    let mut server = authenticated_server(offer());
+    let mut server = authenticated_server(test_offer());
     let answer = server.feed_xml(&bind("tab&#9;bed"));
     assert!(answer.starts_with("<iq type='error' id='1'>"), "{answer}");
     assert!(answer.contains("<error type='modify'><bad-request "), "{answer}");
@@ -420,7 +426,7 @@ fn bind_normalizes_the_resource_and_allows_retry_after_an_invalid_one() {
 
 #[test]
 fn registration_is_served_where_it_is_offered() {
-    let registering = || Offer { registration: true, ..offer() };
+    let registering = || Offer { registration: true, ..test_offer() };
     let query = "<iq type='get' id='r1'><query xmlns='jabber:iq:register'/></iq>";
 
     let mut server = Server::with_direct_tls(registering(), ChannelBindings::default());
@@ -439,23 +445,23 @@ fn registration_is_served_where_it_is_offered() {
 }
 
 #[test]
-fn the_driver_ends_a_stream_with_an_error_in_any_phase() {
+fn caller_can_end_the_stream_with_an_error_in_any_phase() {
     let shutdown = || Event::Failed(StreamCondition::SystemShutdown.into());
     assert_eq!(
-        Server::new(offer()).handle_event(shutdown()),
-        header("im.example.com") + &stream_error("system-shutdown")
+        Server::new(test_offer()).handle_event(shutdown()),
+        response_header("im.example.com") + &stream_error("system-shutdown")
     );
-    assert_eq!(authenticated_server(offer()).handle_event(shutdown()), stream_error("system-shutdown"));
+    assert_eq!(authenticated_server(test_offer()).handle_event(shutdown()), stream_error("system-shutdown"));
 }
 
 proptest! {
     #[test]
     fn arbitrary_element_order_never_panics_or_bypasses_authentication(
-        client_fragments in prop::collection::vec(prop::sample::select(fragments()), 0..12),
+        client_fragments in prop::collection::vec(prop::sample::select(negotiation_fragments()), 0..12),
         is_tls in any::<bool>(),
     ) {
-        let offer = Offer { registration: true, require_tls: is_tls, ..offer() };
-        let mut server = if is_tls { Server::with_direct_tls(offer, bindings()) } else { Server::new(offer) };
+        let offer = Offer { registration: true, require_tls: is_tls, ..test_offer() };
+        let mut server = if is_tls { Server::with_direct_tls(offer, test_channel_bindings()) } else { Server::new(offer) };
         let sent: String = client_fragments.iter().map(|xml| server.feed_xml(xml)).collect();
         prop_assert_eq!(&server.bound_jid, &None);
         prop_assert!(sent.matches("[close]").count() <= 1, "{}", sent);
@@ -463,7 +469,7 @@ proptest! {
 }
 
 /// Fragments of a negotiation. None contains a correct password.
-fn fragments() -> Vec<String> {
+fn negotiation_fragments() -> Vec<String> {
     let bind = "<iq type='set' id='1'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>";
     let register = "<iq type='get' id='1'><query xmlns='jabber:iq:register'/></iq>";
     let scram = encode_base64(b"n,,n=juliet,r=abc");

@@ -2,7 +2,7 @@
 
 use super::super::date_time::DateTime;
 use super::super::{PayloadError, child_text, expect_element};
-use super::{Versions, push_text};
+use super::{AffiliationVersions, push_text};
 use crate::{Element, ns};
 
 /// The parameters of a join, apart from the nickname.
@@ -13,7 +13,7 @@ pub struct Join {
     /// The requested discussion history.
     pub history: HistoryRequest,
     /// The version of the affiliation list that the client has. An empty value requests the full list (XEP-0463).
-    pub versions: Option<Versions>,
+    pub versions: Option<AffiliationVersions>,
 }
 
 /// §7.2.14: limits on the discussion history. All limits apply together. Without any, the room decides.
@@ -50,7 +50,7 @@ impl Join {
         Ok(Self {
             password: child_text(element, "password"),
             history: history.unwrap_or_default(),
-            versions: Versions::from_parent(element),
+            versions: AffiliationVersions::from_parent(element),
         })
     }
 
@@ -66,6 +66,6 @@ impl Join {
             join.push(history);
         }
         push_text(&mut join, "password", self.password.as_deref());
-        join.with_children(self.versions.iter().map(Versions::to_element))
+        join.with_children(self.versions.iter().map(AffiliationVersions::to_element))
     }
 }

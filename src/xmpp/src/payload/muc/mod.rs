@@ -120,14 +120,14 @@ pub struct Actor {
 
 /// `<mav/>` (XEP-0463): the versions of the affiliation list before and after an update.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Versions {
+pub struct AffiliationVersions {
     /// The version before the update.
     pub since: Option<String>,
     /// The version after the update.
     pub until: Option<String>,
 }
 
-impl Versions {
+impl AffiliationVersions {
     /// Reads the `<mav/>` child of `parent`.
     fn from_parent(parent: &Element) -> Option<Self> {
         let versions = parent.child(ns::AFFILIATION_VERSIONS, "mav")?;
@@ -194,3 +194,7 @@ fn push_text(element: &mut Element, name: &str, text: Option<&str>) {
         element.push(child);
     }
 }
+
+/// The former name of [`AffiliationVersions`].
+#[deprecated(note = "renamed to `AffiliationVersions`")]
+pub type Versions = AffiliationVersions;

@@ -5,7 +5,7 @@ use super::join::{HistoryRequest, Join};
 use super::owner::{self, Destroy};
 use super::status::Status;
 use super::user::{Invitation, User};
-use super::{Actor, Affiliation, Item, Role, Versions};
+use super::{Actor, Affiliation, AffiliationVersions, Item, Role};
 use crate::payload::PayloadError;
 use crate::payload::data_form::{Form, FormKind};
 use crate::payload::date_time::DateTime;
@@ -34,7 +34,7 @@ fn muc_user_payload_round_trips_through_xml() {
         invitations: vec![invitation.clone()],
         decline: Some(invitation),
         password: Some("cauldronburn".into()),
-        versions: Some(Versions { since: Some("9pacabr2q1".into()), until: Some("ruz41312vw".into()) }),
+        versions: Some(AffiliationVersions { since: Some("9pacabr2q1".into()), until: Some("ruz41312vw".into()) }),
     };
     assert_eq!(User::parse(&user.to_element()), Ok(user));
 }
@@ -43,7 +43,7 @@ fn muc_user_payload_round_trips_through_xml() {
 fn join_with_history_request_round_trips() {
     let since = DateTime::parse("1970-01-01T00:00:00Z");
     let history = HistoryRequest { max_characters: Some(65_000), max_stanzas: Some(20), seconds: Some(180), since };
-    let join = Join { password: Some("cauldronburn".into()), history, versions: Some(Versions::default()) };
+    let join = Join { password: Some("cauldronburn".into()), history, versions: Some(AffiliationVersions::default()) };
     assert_eq!(Join::parse(&join.to_element()), Ok(join));
     assert_eq!(Join::parse(&Join::default().to_element()), Ok(Join::default()));
     let malformed = Element::new(ns::MUC, "history").with("maxstanzas", "-1").with("since", "yesterday");

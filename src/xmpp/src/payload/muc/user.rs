@@ -3,7 +3,7 @@
 use super::super::{PayloadError, child_text, expect_element};
 use super::owner::Destroy;
 use super::status::Status;
-use super::{Item, Versions, push_text};
+use super::{AffiliationVersions, Item, push_text};
 use crate::{Element, Jid, ns};
 
 /// The `muc#user` payload of a presence or a message.
@@ -22,7 +22,7 @@ pub struct User {
     /// The room's password, sent with an invitation.
     pub password: Option<String>,
     /// The versions of the affiliation list, if the list has changed or the client asked for them (XEP-0463).
-    pub versions: Option<Versions>,
+    pub versions: Option<AffiliationVersions>,
 }
 
 /// `<invite/>` or `<decline/>` (§7.8.2). It names the recipient when sent to the room, and the sender when the room forwards it.
@@ -53,7 +53,7 @@ impl User {
             invitations: named("invite").map(Invitation::parse).collect::<Result<_, _>>()?,
             decline: named("decline").next().map(Invitation::parse).transpose()?,
             password: child_text(element, "password"),
-            versions: Versions::from_parent(element),
+            versions: AffiliationVersions::from_parent(element),
         })
     }
 
@@ -61,7 +61,7 @@ impl User {
     pub fn to_element(&self) -> Element {
         let status = |status: &Status| Element::new(ns::MUC_USER, "status").with("code", status.code().to_string());
         let mut user = Element::new(ns::MUC_USER, "x")
-            .with_children(self.versions.iter().map(Versions::to_element))
+            .with_children(self.versions.iter().map(AffiliationVersions::to_element))
             .with_children(self.invitations.iter().map(|it| it.to_element("invite")))
             .with_children(self.decline.iter().map(|it| it.to_element("decline")))
             .with_children(self.items.iter().map(|item| item.to_element(ns::MUC_USER)))
@@ -72,7 +72,7 @@ impl User {
     }
 
     /// Reads a stanza's `<x/>` child. Returns `None` if it is missing or malformed.
-    pub fn of(stanza: &Element) -> Option<Self> {
+    pub fn from_stanza(stanza: &Element) -> Option<Self> {
         Self::parse(stanza.child(ns::MUC_USER, "x")?).ok()
     }
 }

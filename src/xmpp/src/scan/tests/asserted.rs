@@ -55,6 +55,6 @@ fn scanner_flags_stanzas_that_may_need_stripping() {
     ] {
         let found = scan_items(&format!("<presence xmlns:s='{}'>{content}</presence>", ns::STANZA_ID));
         let [Item::Stanza(envelope)] = found.as_slice() else { panic!("{found:?}") };
-        assert_eq!(envelope.flags.has(Flags::ASSERTED), expected, "{content}");
+        assert_eq!(envelope.flags.has(Flags::SERVER_ASSERTED), expected, "{content}");
     }
 }

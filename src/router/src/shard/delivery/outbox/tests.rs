@@ -10,7 +10,7 @@ fn message(id: &str) -> Arc<Envelope> {
     Arc::new(envelope)
 }
 
-fn envelopes(stanzas: Vec<Unconfirmed>) -> Vec<Arc<Envelope>> {
+fn envelopes(stanzas: Vec<UnconfirmedStanza>) -> Vec<Arc<Envelope>> {
     stanzas.into_iter().map(|it| it.stanza).collect()
 }
 
@@ -22,19 +22,19 @@ fn send_all(outbox: &mut Outbox) -> Vec<(u64, String)> {
 
 #[test]
 fn stanzas_are_numbered_from_one_and_forgotten_when_confirmed() {
-    let mut outbox = Outbox::fresh();
+    let mut outbox = Outbox::for_new_session();
     for id in ["a", "b", "c"] {
         outbox.push(message(id), 0).expect("the outbox has capacity");
     }
     assert_eq!(send_all(&mut outbox), [(1, "a".into()), (2, "b".into()), (3, "c".into())]);
-    outbox.confirm(Sequence(2));
-    outbox.confirm(Sequence(1));
+    outbox.confirm_up_to(Sequence(2));
+    outbox.confirm_up_to(Sequence(1));
     assert_eq!(envelopes(outbox.into_unconfirmed()), [message("c")]);
 }
 
 #[test]
 fn unreceived_stanzas_are_retransmitted_with_their_sequence_numbers() {
-    let mut outbox = Outbox::fresh();
+    let mut outbox = Outbox::for_new_session();
     for id in ["a", "b", "c"] {
         outbox.push(message(id), 0).expect("the outbox has capacity");
     }
@@ -45,7 +45,7 @@ fn unreceived_stanzas_are_retransmitted_with_their_sequence_numbers() {
 
 #[test]
 fn stanzas_acked_only_by_the_manager_are_kept_but_not_retransmitted() {
-    let mut outbox = Outbox::fresh();
+    let mut outbox = Outbox::for_new_session();
     for id in ["a", "b", "c"] {
         outbox.push(message(id), 0).expect("the outbox has capacity");
     }
@@ -57,7 +57,7 @@ fn stanzas_acked_only_by_the_manager_are_kept_but_not_retransmitted() {
 
 #[test]
 fn new_leader_continues_from_the_managers_last_sequence_number() {
-    let mut outbox = Outbox::inherited();
+    let mut outbox = Outbox::for_inherited_session();
     outbox.push(message("a"), 0).expect("the outbox has capacity");
     assert!(!outbox.has_unsent());
     outbox.resynchronise(Sequence(41), Sequence(40));
@@ -66,19 +66,19 @@ fn new_leader_continues_from_the_managers_last_sequence_number() {
 
 #[test]
 fn managers_unacked_queue_is_restored_in_chunks_newest_first() {
-    let mut outbox = Outbox::inherited();
+    let mut outbox = Outbox::for_inherited_session();
     outbox.push(message("e"), 0).expect("the outbox has capacity");
     outbox.resynchronise(Sequence(14), Sequence(10));
     assert!(outbox.is_incomplete());
-    assert_eq!(outbox.progress(), None, "progress is unknown while unacked stanzas are missing");
+    assert_eq!(outbox.last_sent_and_confirmed(), None, "progress is unknown while unacked stanzas are missing");
     outbox.restore(Sequence(14), vec![message("c"), message("d")]);
     assert!(outbox.is_incomplete());
     outbox.restore(Sequence(13), vec![message("not joined")]);
     outbox.restore(Sequence(12), vec![message("a"), message("b")]);
     assert!(!outbox.is_incomplete());
-    assert_eq!(outbox.progress(), Some((Sequence(14), Sequence(10))));
+    assert_eq!(outbox.last_sent_and_confirmed(), Some((Sequence(14), Sequence(10))));
     assert_eq!(send_all(&mut outbox), [(15, "e".into())]);
-    outbox.confirm(Sequence(12));
+    outbox.confirm_up_to(Sequence(12));
     outbox.resynchronise(Sequence(12), Sequence(12));
     assert_eq!(send_all(&mut outbox), [(13, "c".into()), (14, "d".into()), (15, "e".into())]);
 }
@@ -86,15 +86,15 @@ fn managers_unacked_queue_is_restored_in_chunks_newest_first() {
 /// P1 takes priority over P2: it is unknown which other sessions received a restored stanza.
 #[test]
 fn restored_stanza_is_assumed_to_have_no_other_recipients() {
-    let mut outbox = Outbox::inherited();
+    let mut outbox = Outbox::for_inherited_session();
     outbox.resynchronise(Sequence(1), Sequence(0));
     outbox.restore(Sequence(1), vec![message("a")]);
-    assert_eq!(outbox.into_unconfirmed().iter().map(|it| it.other_holders).collect::<Vec<_>>(), [0]);
+    assert_eq!(outbox.into_unconfirmed().iter().map(|it| it.other_recipient_count).collect::<Vec<_>>(), [0]);
 }
 
 #[test]
 fn stanza_refused_by_a_full_link_keeps_its_sequence_number() {
-    let mut outbox = Outbox::fresh();
+    let mut outbox = Outbox::for_new_session();
     outbox.push(message("a"), 0).expect("the outbox has capacity");
     assert!(outbox.next_unsent().is_some());
     outbox.undo_send();
@@ -103,16 +103,16 @@ fn stanza_refused_by_a_full_link_keeps_its_sequence_number() {
 
 #[test]
 fn ack_for_an_unsent_stanza_is_ignored() {
-    let mut outbox = Outbox::fresh();
+    let mut outbox = Outbox::for_new_session();
     outbox.push(message("a"), 0).expect("the outbox has capacity");
-    outbox.confirm(Sequence(9));
+    outbox.confirm_up_to(Sequence(9));
     assert_eq!(send_all(&mut outbox), [(1, "a".into())]);
 }
 
 /// The position that a client reports on resumption is newer than its last ack.
 #[test]
 fn stored_messages_count_as_received_up_to_the_clients_position() {
-    let mut outbox = Outbox::fresh();
+    let mut outbox = Outbox::for_new_session();
     for stored_id in [10, 20, 30] {
         outbox
             .push(Arc::new(Envelope { logged: stored_id, ..Envelope::clone(&message("a")) }), 0)
@@ -120,22 +120,22 @@ fn stored_messages_count_as_received_up_to_the_clients_position() {
     }
     send_all(&mut outbox);
     assert_eq!(outbox.delivered_messages(Sequence(2)), ReceivedMessages::new(0, [10, 20]));
-    outbox.confirm(Sequence(1));
+    outbox.confirm_up_to(Sequence(1));
     assert_eq!(outbox.delivered_messages(Sequence(1)), ReceivedMessages::new(0, [10]));
 }
 
 #[test]
 fn full_outbox_returns_an_error_and_keeps_its_stanzas() {
-    let mut outbox = Outbox::fresh();
-    for _ in 0..STANZAS_MAX {
+    let mut outbox = Outbox::for_new_session();
+    for _ in 0..OUTBOX_STANZAS_MAX {
         outbox.push(message("a"), 0).expect("the outbox has capacity");
     }
     assert_eq!(outbox.push(message("b"), 0), Err(OutboxFull));
-    for _ in 0..STANZAS_WITH_BULK_MAX {
+    for _ in 0..STANZAS_INCLUDING_BULK_MAX {
         outbox.push_over_limit(message("c"), 0).expect("the hard limit is not reached yet");
     }
     assert_eq!(outbox.push_over_limit(message("d"), 0), Err(OutboxFull));
-    assert_eq!(outbox.into_unconfirmed().len(), STANZAS_MAX + STANZAS_WITH_BULK_MAX);
+    assert_eq!(outbox.into_unconfirmed().len(), OUTBOX_STANZAS_MAX + STANZAS_INCLUDING_BULK_MAX);
 }
 
 /// A session is not closed again for an offline backlog that exceeds the outbox, or for rejoining many rooms with hundreds of occupants.
@@ -147,25 +147,25 @@ fn offline_backlog_and_occupant_presence_leave_capacity_for_other_stanzas() {
     occupant.flags.set(Flags::MUC_USER);
     occupant.content = vec![b'x'; 400].into();
     for bulk in [Arc::new(offline), Arc::new(occupant)] {
-        let mut outbox = Outbox::fresh();
-        for _ in 0..STANZAS_WITH_BULK_MAX - STANZAS_MAX {
+        let mut outbox = Outbox::for_new_session();
+        for _ in 0..STANZAS_INCLUDING_BULK_MAX - OUTBOX_STANZAS_MAX {
             outbox.push(bulk.clone(), 0).expect("the outbox has capacity");
         }
-        for _ in 0..STANZAS_MAX {
+        for _ in 0..OUTBOX_STANZAS_MAX {
             outbox.push(message("b"), 0).expect("the outbox has capacity");
         }
         assert_eq!(outbox.push(bulk, 0), Err(OutboxFull));
         assert_eq!(outbox.push(message("b"), 0), Err(OutboxFull));
         // Acked stanzas free their space.
         send_all(&mut outbox);
-        outbox.confirm(Sequence((STANZAS_WITH_BULK_MAX - 1) as u64));
+        outbox.confirm_up_to(Sequence((STANZAS_INCLUDING_BULK_MAX - 1) as u64));
         outbox.push(message("b"), 0).expect("the outbox has capacity");
     }
 }
 
 #[test]
 fn into_unreceived_returns_only_unsent_stanzas() {
-    let mut outbox = Outbox::fresh();
+    let mut outbox = Outbox::for_new_session();
     outbox.push(message("a"), 0).expect("the outbox has capacity");
     outbox.push(message("b"), 0).expect("the outbox has capacity");
     outbox.next_unsent();

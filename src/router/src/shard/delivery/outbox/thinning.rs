@@ -10,7 +10,7 @@ use std::sync::{Arc, LazyLock};
 
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
-use super::{BYTES_MAX, Outbox, STANZAS_MAX, Unconfirmed, is_rerouted_on_session_end};
+use super::{OUTBOX_BYTES_MAX, OUTBOX_STANZAS_MAX, Outbox, UnconfirmedStanza, is_rerouted_on_session_end};
 
 /// The most archived room messages that an outbox keeps. The busiest rooms lose theirs first.
 const ROOM_MESSAGES_MAX: usize = 1_000;
@@ -18,7 +18,7 @@ const ROOM_MESSAGES_MAX: usize = 1_000;
 const ROOM_BYTES_MAX: usize = 1024 * 1024;
 
 /// An empty headline that replaces a dropped stanza. A router of an older release delivers it, and clients ignore it.
-static PLACEHOLDER: LazyLock<Arc<Envelope>> =
+static PLACEHOLDER_STANZA: LazyLock<Arc<Envelope>> =
     LazyLock::new(|| Arc::new(Envelope::new(StanzaType::Message(MessageType::Headline))));
 
 pub(super) fn is_placeholder(stanza: &Envelope) -> bool {
@@ -26,7 +26,7 @@ pub(super) fn is_placeholder(stanza: &Envelope) -> bool {
 }
 
 #[derive(Clone, Copy)]
-enum Importance {
+enum StanzaImportance {
     Needed,
     Superseded,
     /// A room message. `newer_count` is the number of newer messages from the same room with the same `is_archived`.
@@ -49,53 +49,53 @@ fn is_archived(stanza: &Envelope) -> bool {
 
 /// Classifies stanzas by importance. They must be passed in newest first.
 #[derive(Default)]
-struct Classifier<'a> {
-    presences: BTreeSet<&'a str>,
-    chat_states: BTreeSet<&'a str>,
-    subjects: BTreeSet<&'a str>,
-    rooms: BTreeMap<(&'a str, bool), usize>,
+struct ImportanceClassifier<'a> {
+    seen_presence_senders: BTreeSet<&'a str>,
+    seen_chat_state_senders: BTreeSet<&'a str>,
+    seen_subject_rooms: BTreeSet<&'a str>,
+    message_counts_by_room: BTreeMap<(&'a str, bool), usize>,
 }
 
-impl<'a> Classifier<'a> {
-    fn classify(&mut self, Unconfirmed { stanza, guard, .. }: &'a Unconfirmed) -> Importance {
-        let Some(from) = stanza.from.as_ref().filter(|_| !guard.is_awaited()) else { return Importance::Needed };
+impl<'a> ImportanceClassifier<'a> {
+    fn classify(&mut self, UnconfirmedStanza { stanza, guard, .. }: &'a UnconfirmedStanza) -> StanzaImportance {
+        let Some(from) = stanza.from.as_ref().filter(|_| !guard.is_awaited()) else { return StanzaImportance::Needed };
         let is_subject = stanza.flags.has(Flags::SUBJECT) && !stanza.flags.has(Flags::BODY);
         let is_newest = match stanza.kind {
-            StanzaType::Presence(_) if stanza.is_ephemeral() => self.presences.insert(from.as_str()),
-            _ if is_groupchat(stanza) && is_subject => self.subjects.insert(from.bare_str()),
+            StanzaType::Presence(_) if stanza.is_ephemeral() => self.seen_presence_senders.insert(from.as_str()),
+            _ if is_groupchat(stanza) && is_subject => self.seen_subject_rooms.insert(from.bare_str()),
             _ if is_groupchat(stanza) && stanza.is_ephemeral() => false,
             _ if is_groupchat(stanza) => {
                 let is_archived = is_archived(stanza);
-                let count = self.rooms.entry((from.bare_str(), is_archived)).or_default();
+                let count = self.message_counts_by_room.entry((from.bare_str(), is_archived)).or_default();
                 *count += 1;
-                return Importance::RoomMessage { newer_count: *count - 1, is_archived };
+                return StanzaImportance::RoomMessage { newer_count: *count - 1, is_archived };
             }
-            _ if stanza.is_ephemeral() => self.chat_states.insert(from.as_str()),
+            _ if stanza.is_ephemeral() => self.seen_chat_state_senders.insert(from.as_str()),
             _ => true,
         };
-        if is_newest { Importance::Needed } else { Importance::Superseded }
+        if is_newest { StanzaImportance::Needed } else { StanzaImportance::Superseded }
     }
 }
 
 impl Outbox {
     /// Drops superseded stanzas and old room messages. Returns how many were dropped.
     pub fn drop_nonessential(&mut self) -> usize {
-        let mut classifier = Classifier::default();
+        let mut classifier = ImportanceClassifier::default();
         let mut importances: Vec<_> = self.stanzas.iter().rev().map(|it| classifier.classify(it)).collect();
         importances.reverse();
-        let [unarchived, archived] = self.messages_per_room(&importances);
+        let [unarchived, archived] = self.message_limits_per_room(&importances);
         let mut dropped = 0;
         for (it, importance) in self.stanzas.iter_mut().zip(importances) {
             let is_dropped = match importance {
-                Importance::Needed => false,
-                Importance::Superseded => true,
-                Importance::RoomMessage { newer_count, is_archived } => {
+                StanzaImportance::Needed => false,
+                StanzaImportance::Superseded => true,
+                StanzaImportance::RoomMessage { newer_count, is_archived } => {
                     newer_count >= if is_archived { archived } else { unarchived }
                 }
             };
             if is_dropped {
                 self.usage.remove(&it.stanza);
-                it.stanza = PLACEHOLDER.clone();
+                it.stanza = PLACEHOLDER_STANZA.clone();
                 self.usage.add(&it.stanza);
                 dropped += 1;
             }
@@ -105,34 +105,34 @@ impl Outbox {
     }
 
     /// How many unarchived and archived messages each room can keep, so that an eighth of the outbox stays free.
-    fn messages_per_room(&self, importances: &[Importance]) -> [usize; 2] {
-        let (mut stanzas_free, mut bytes_free) = (STANZAS_MAX * 7 / 8, BYTES_MAX * 7 / 8);
+    fn message_limits_per_room(&self, importances: &[StanzaImportance]) -> [usize; 2] {
+        let (mut stanzas_free, mut bytes_free) = (OUTBOX_STANZAS_MAX * 7 / 8, OUTBOX_BYTES_MAX * 7 / 8);
         let mut ranks: [Vec<(usize, usize)>; 2] = Default::default();
-        for (Unconfirmed { stanza, .. }, importance) in self.stanzas.iter().zip(importances) {
+        for (UnconfirmedStanza { stanza, .. }, importance) in self.stanzas.iter().zip(importances) {
             match *importance {
-                Importance::Needed if !is_placeholder(stanza) && !super::is_bulk(stanza) => {
+                StanzaImportance::Needed if !is_placeholder(stanza) && !super::is_bulk(stanza) => {
                     stanzas_free = stanzas_free.saturating_sub(1);
-                    bytes_free = bytes_free.saturating_sub(stanza.weight());
+                    bytes_free = bytes_free.saturating_sub(stanza.estimated_size());
                 }
-                Importance::RoomMessage { newer_count: rank, is_archived } => {
+                StanzaImportance::RoomMessage { newer_count: rank, is_archived } => {
                     let ranks = &mut ranks[usize::from(is_archived)];
                     ranks.resize(ranks.len().max(rank + 1), (0, 0));
-                    ranks[rank] = (ranks[rank].0 + 1, ranks[rank].1 + stanza.weight());
+                    ranks[rank] = (ranks[rank].0 + 1, ranks[rank].1 + stanza.estimated_size());
                 }
-                Importance::Needed | Importance::Superseded => {}
+                StanzaImportance::Needed | StanzaImportance::Superseded => {}
             }
         }
         let mut free = (stanzas_free, bytes_free);
-        let unarchived = count_fitting(&ranks[0], &mut free);
-        [unarchived, count_fitting(&ranks[1], &mut (free.0.min(ROOM_MESSAGES_MAX), free.1.min(ROOM_BYTES_MAX)))]
+        let unarchived = count_fitting_prefix(&ranks[0], &mut free);
+        [unarchived, count_fitting_prefix(&ranks[1], &mut (free.0.min(ROOM_MESSAGES_MAX), free.1.min(ROOM_BYTES_MAX)))]
     }
 
     pub(super) fn remove_unsent_placeholders(&mut self) {
-        if self.usage.placeholders > 0 {
+        if self.usage.placeholder_count > 0 {
             let (before, mut indices) = (self.stanzas.len(), 0..);
             self.stanzas
                 .retain(|it| indices.next().is_some_and(|at| at < self.sent_count) || !is_placeholder(&it.stanza));
-            self.usage.placeholders -= before - self.stanzas.len();
+            self.usage.placeholder_count -= before - self.stanzas.len();
         }
     }
 
@@ -141,18 +141,25 @@ impl Outbox {
     pub fn essential_sent_stanzas(&self, bytes_max: usize) -> Option<Vec<Arc<Envelope>>> {
         let levels: [fn(&Envelope) -> bool; 2] = [
             |stanza| !stanza.is_ephemeral() && !is_groupchat(stanza),
-            |stanza| !stanza.is_ephemeral() && is_rerouted_on_session_end(stanza) && !stanza.flags.has(Flags::COPY),
+            |stanza| {
+                !stanza.is_ephemeral() && is_rerouted_on_session_end(stanza) && !stanza.flags.has(Flags::SESSION_COPY)
+            },
         ];
         let bytes = |is_kept: fn(&Envelope) -> bool| -> usize {
-            self.sent().filter(|it| is_kept(it) && !is_placeholder(it)).map(|it| it.weight()).sum()
+            self.sent_stanzas().filter(|it| is_kept(it) && !is_placeholder(it)).map(|it| it.estimated_size()).sum()
         };
         let is_kept = levels.into_iter().find(|level| bytes(*level) <= bytes_max)?;
-        Some(self.sent().map(|stanza| if is_kept(stanza) { stanza } else { &*PLACEHOLDER }).cloned().collect())
+        Some(
+            self.sent_stanzas()
+                .map(|stanza| if is_kept(stanza) { stanza } else { &*PLACEHOLDER_STANZA })
+                .cloned()
+                .collect(),
+        )
     }
 }
 
 /// Counts the leading (stanzas, bytes) pairs of `ranks` that fit into `free`, and subtracts them from `free`.
-fn count_fitting(ranks: &[(usize, usize)], free: &mut (usize, usize)) -> usize {
+fn count_fitting_prefix(ranks: &[(usize, usize)], free: &mut (usize, usize)) -> usize {
     let take = |(stanzas, bytes): &(usize, usize)| {
         *free = (free.0.checked_sub(*stanzas)?, free.1.checked_sub(*bytes)?);
         Some(())

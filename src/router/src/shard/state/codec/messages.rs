@@ -6,36 +6,36 @@ use bytes::Bytes;
 use prost::Message;
 use vesta_engine::message_store::StoredId;
 use vesta_engine::service::RecordChange;
-use vesta_engine::session::{Available, Slot, Slots};
+use vesta_engine::session::{AvailablePresence, Slot, Slots};
 use vesta_engine::{Session, SessionKey, Timestamp};
-use vesta_wire::attach::Digest;
+use vesta_wire::attach::ResumptionDigest;
 use vesta_wire::{ManagerName, StreamId};
 use vesta_xmpp::{BareJid, Envelope, FullJid, Jid};
 
-use super::super::{Departed, Record, Resumption, WindowStart};
-use super::{CodecError, LEGACY_FLAG_SLOT, missing};
+use super::super::{DedupWindowStart, DepartedSession, ReplicatedSession, Resumption};
+use super::{CodecError, LEGACY_FLAG_SLOT, missing_field_error};
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct KeyMessage {
+pub(super) struct SessionKeyMessage {
     #[prost(uint64, tag = "1")]
-    pub(super) number: u64,
+    pub(super) session_number: u64,
     #[prost(uint32, tag = "2")]
     pub(super) epoch: u32,
 }
 
-/// Extends [`KeyMessage`], so that either can be read as the other.
+/// Extends [`SessionKeyMessage`], so that either can be read as the other.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct ReadsArchiveMessage {
+pub(super) struct ArchiveReadPositionMessage {
     #[prost(uint64, tag = "1")]
-    pub(super) number: u64,
+    pub(super) session_number: u64,
     #[prost(uint32, tag = "2")]
     pub(super) epoch: u32,
     #[prost(fixed64, tag = "3")]
-    pub(super) newest: u64,
+    pub(super) newest_read_id: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct ManagerMessage {
+pub(super) struct ManagerNameMessage {
     #[prost(string, tag = "1")]
     pub(super) name: String,
     #[prost(fixed64, tag = "2")]
@@ -43,7 +43,7 @@ pub(super) struct ManagerMessage {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct AvailableMessage {
+pub(super) struct AvailablePresenceMessage {
     #[prost(sint32, tag = "1")]
     pub(super) priority: i32,
     /// The stanza as self-contained XML.
@@ -64,19 +64,19 @@ pub(super) enum CommandKind {
     #[prost(message, tag = "1")]
     Bind(BindMessage),
     #[prost(message, tag = "2")]
-    End(KeyMessage),
+    End(SessionKeyMessage),
     #[prost(message, tag = "3")]
-    Available(ChangeMessage),
+    Available(SessionChangeMessage),
     #[prost(message, tag = "4")]
-    Unavailable(KeyMessage),
+    Unavailable(SessionKeyMessage),
     #[prost(message, tag = "5")]
-    Interested(KeyMessage),
+    Interested(SessionKeyMessage),
     #[prost(message, tag = "6")]
-    AddDirected(ChangeMessage),
+    AddDirected(SessionChangeMessage),
     #[prost(message, tag = "7")]
-    RemoveDirected(ChangeMessage),
+    RemoveDirected(SessionChangeMessage),
     #[prost(message, tag = "8")]
-    ForgetDeparted(KeysMessage),
+    ForgetDeparted(SessionKeysMessage),
     #[prost(message, tag = "9")]
     MakeResumable(MakeResumableMessage),
     #[prost(message, tag = "10")]
@@ -84,11 +84,11 @@ pub(super) enum CommandKind {
     #[prost(message, tag = "11")]
     Resume(ResumeMessage),
     #[prost(message, tag = "12")]
-    Flag(FlagMessage),
+    Flag(LegacyFlagMessage),
     #[prost(message, tag = "13")]
-    ChangeRecords(EntityMessage),
+    ChangeRecords(EntityChangesMessage),
     #[prost(message, tag = "14")]
-    ReadsArchive(ReadsArchiveMessage),
+    ReadsArchive(ArchiveReadPositionMessage),
     #[prost(message, tag = "15")]
     TrackRedeliveries(RedeliveriesMessage),
     #[prost(message, tag = "16")]
@@ -101,14 +101,14 @@ pub(super) enum CommandKind {
     #[prost(message, tag = "19")]
     Unacked(UnackedListMessage),
     #[prost(message, tag = "20")]
-    DropUnacked(KeysMessage),
+    DropUnacked(SessionKeysMessage),
     #[prost(message, tag = "21")]
-    Slot(SlotMessage),
+    Slot(SessionSlotMessage),
 }
 
 /// An entity and some or all of its records.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct EntityMessage {
+pub(super) struct EntityChangesMessage {
     #[prost(string, tag = "1")]
     pub(super) entity: String,
     #[prost(message, repeated, tag = "2")]
@@ -127,7 +127,7 @@ pub(super) struct RecordChangeMessage {
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct MakeResumableMessage {
     #[prost(message, optional, tag = "1")]
-    pub(super) key: Option<KeyMessage>,
+    pub(super) key: Option<SessionKeyMessage>,
     #[prost(message, optional, tag = "2")]
     pub(super) resumption: Option<ResumptionMessage>,
 }
@@ -135,62 +135,62 @@ pub(super) struct MakeResumableMessage {
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct DetachMessage {
     #[prost(message, optional, tag = "1")]
-    pub(super) key: Option<KeyMessage>,
+    pub(super) key: Option<SessionKeyMessage>,
     #[prost(uint64, tag = "2")]
-    pub(super) at_ms: u64,
+    pub(super) detached_at_ms: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct ResumeMessage {
     #[prost(message, optional, tag = "1")]
-    pub(super) key: Option<KeyMessage>,
+    pub(super) key: Option<SessionKeyMessage>,
     #[prost(message, optional, tag = "2")]
-    pub(super) manager: Option<ManagerMessage>,
+    pub(super) manager: Option<ManagerNameMessage>,
     #[prost(uint64, tag = "3")]
     pub(super) stream: u64,
     /// Tag 4 is reserved.
     #[prost(fixed64, repeated, tag = "5")]
-    pub(super) pending_entries: Vec<u64>,
+    pub(super) pending_redelivery_ids: Vec<u64>,
     #[prost(bytes = "bytes", tag = "6")]
     pub(super) checkpoint: Bytes,
     #[prost(bytes = "bytes", tag = "7")]
-    pub(super) login: Bytes,
+    pub(super) login_data: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct ResumptionMessage {
     /// The 32-byte digest of the resumption secret.
     #[prost(bytes = "bytes", tag = "1")]
-    pub(super) digest: Bytes,
+    pub(super) secret_digest: Bytes,
     #[prost(uint32, tag = "2")]
-    pub(super) seconds: u32,
+    pub(super) timeout_seconds: u32,
     #[prost(uint64, tag = "3")]
-    pub(super) received_before: u64,
+    pub(super) inbound_sequence_base: u64,
     #[prost(uint64, tag = "4")]
-    pub(super) sent_before: u64,
+    pub(super) outbound_sequence_base: u64,
     #[prost(uint64, optional, tag = "5")]
     pub(super) detached_at_ms: Option<u64>,
     /// Tag 6 is reserved.
     #[prost(fixed64, repeated, tag = "7")]
-    pub(super) pending_entries: Vec<u64>,
+    pub(super) pending_redelivery_ids: Vec<u64>,
     #[prost(bytes = "bytes", repeated, tag = "8")]
     pub(super) checkpoint: Vec<Bytes>,
     #[prost(bytes = "bytes", repeated, tag = "9")]
-    pub(super) unacked: Vec<Bytes>,
+    pub(super) unacked_messages: Vec<Bytes>,
     #[prost(bytes = "bytes", tag = "10")]
-    pub(super) resumed_from: Bytes,
+    pub(super) last_resume_checkpoint: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct UnackedListMessage {
     #[prost(message, repeated, tag = "1")]
-    pub(super) sessions: Vec<UnackedMessage>,
+    pub(super) sessions: Vec<SessionUnackedMessage>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct UnackedMessage {
+pub(super) struct SessionUnackedMessage {
     #[prost(message, optional, tag = "1")]
-    pub(super) key: Option<KeyMessage>,
+    pub(super) key: Option<SessionKeyMessage>,
     #[prost(bytes = "bytes", repeated, tag = "2")]
     pub(super) messages: Vec<Bytes>,
 }
@@ -210,7 +210,7 @@ pub(super) struct CheckpointsMessage {
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct CheckpointMessage {
     #[prost(message, optional, tag = "1")]
-    pub(super) key: Option<KeyMessage>,
+    pub(super) key: Option<SessionKeyMessage>,
     /// The checkpoint, encoded as `to_router` frames.
     #[prost(bytes = "bytes", repeated, tag = "2")]
     pub(super) frames: Vec<Bytes>,
@@ -219,7 +219,7 @@ pub(super) struct CheckpointMessage {
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct RedeliveryMessage {
     #[prost(message, optional, tag = "1")]
-    pub(super) key: Option<KeyMessage>,
+    pub(super) key: Option<SessionKeyMessage>,
     /// Tag 2 is retired. It held the first id of this list.
     #[prost(fixed64, repeated, tag = "3")]
     pub(super) to_add: Vec<u64>,
@@ -228,9 +228,9 @@ pub(super) struct RedeliveryMessage {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct SlotMessage {
+pub(super) struct SessionSlotMessage {
     #[prost(message, optional, tag = "1")]
-    pub(super) key: Option<KeyMessage>,
+    pub(super) key: Option<SessionKeyMessage>,
     #[prost(uint32, tag = "2")]
     pub(super) slot: u32,
     #[prost(bytes = "bytes", optional, tag = "3")]
@@ -238,17 +238,17 @@ pub(super) struct SlotMessage {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct FlagMessage {
+pub(super) struct LegacyFlagMessage {
     #[prost(message, optional, tag = "1")]
-    pub(super) key: Option<KeyMessage>,
+    pub(super) key: Option<SessionKeyMessage>,
     #[prost(bool, tag = "2")]
-    pub(super) flag: bool,
+    pub(super) is_set: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct KeysMessage {
+pub(super) struct SessionKeysMessage {
     #[prost(message, repeated, tag = "1")]
-    pub(super) keys: Vec<KeyMessage>,
+    pub(super) keys: Vec<SessionKeyMessage>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -256,55 +256,55 @@ pub(super) struct BindMessage {
     #[prost(string, tag = "1")]
     pub(super) jid: String,
     #[prost(message, optional, tag = "2")]
-    pub(super) manager: Option<ManagerMessage>,
+    pub(super) manager: Option<ManagerNameMessage>,
     #[prost(uint64, tag = "3")]
     pub(super) stream: u64,
     #[prost(uint64, tag = "4")]
-    pub(super) at_ms: u64,
+    pub(super) bound_at_ms: u64,
     #[prost(uint64, tag = "5")]
-    pub(super) min_session: u64,
+    pub(super) session_number_floor: u64,
     #[prost(bytes = "bytes", tag = "6")]
-    pub(super) login: Bytes,
+    pub(super) login_data: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct ChangeMessage {
+pub(super) struct SessionChangeMessage {
     #[prost(message, optional, tag = "1")]
-    pub(super) key: Option<KeyMessage>,
+    pub(super) key: Option<SessionKeyMessage>,
     #[prost(message, optional, tag = "2")]
-    pub(super) available: Option<AvailableMessage>,
+    pub(super) available: Option<AvailablePresenceMessage>,
     #[prost(string, tag = "3")]
     pub(super) jid: String,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct RecordMessage {
+pub(super) struct SessionRecordMessage {
     #[prost(message, optional, tag = "1")]
-    pub(super) key: Option<KeyMessage>,
+    pub(super) key: Option<SessionKeyMessage>,
     #[prost(string, tag = "2")]
     pub(super) jid: String,
     #[prost(uint64, tag = "3")]
     pub(super) bound_at_ms: u64,
     #[prost(message, optional, tag = "4")]
-    pub(super) available: Option<AvailableMessage>,
+    pub(super) available: Option<AvailablePresenceMessage>,
     #[prost(bool, tag = "5")]
-    pub(super) interested: bool,
+    pub(super) is_roster_interested: bool,
     #[prost(string, repeated, tag = "6")]
-    pub(super) directed: Vec<String>,
+    pub(super) directed_presence_recipients: Vec<String>,
     #[prost(message, optional, tag = "7")]
-    pub(super) manager: Option<ManagerMessage>,
+    pub(super) manager: Option<ManagerNameMessage>,
     #[prost(uint64, tag = "8")]
     pub(super) stream: u64,
     #[prost(message, optional, tag = "9")]
     pub(super) resumption: Option<ResumptionMessage>,
     #[prost(bool, tag = "10")]
-    pub(super) flag: bool,
+    pub(super) legacy_flag: bool,
     #[prost(bool, tag = "11")]
     pub(super) reads_archive: bool,
     #[prost(fixed64, tag = "12")]
-    pub(super) newest_read: u64,
+    pub(super) newest_read_id: u64,
     #[prost(message, repeated, tag = "13")]
-    pub(super) slots: Vec<SlotMessage>,
+    pub(super) slots: Vec<SessionSlotMessage>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -326,42 +326,42 @@ pub(super) enum OutcomeKind {
     #[prost(bool, tag = "5")]
     Unknown(bool),
     #[prost(message, tag = "6")]
-    Resumed(KeyMessage),
+    Resumed(SessionKeyMessage),
 }
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct BoundMessage {
     #[prost(message, optional, tag = "1")]
-    pub(super) session: Option<KeyMessage>,
+    pub(super) session: Option<SessionKeyMessage>,
     #[prost(message, optional, tag = "2")]
-    pub(super) replaced: Option<KeyMessage>,
+    pub(super) replaced_session: Option<SessionKeyMessage>,
 }
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct SnapshotMessage {
     #[prost(uint64, tag = "1")]
-    pub(super) last_session: u64,
+    pub(super) last_session_number: u64,
     #[prost(message, repeated, tag = "2")]
-    pub(super) records: Vec<RecordMessage>,
+    pub(super) records: Vec<SessionRecordMessage>,
     #[prost(message, repeated, tag = "3")]
-    pub(super) departed: Vec<DepartedMessage>,
+    pub(super) departed_sessions: Vec<DepartedSessionMessage>,
     #[prost(message, repeated, tag = "4")]
-    pub(super) entities: Vec<EntityMessage>,
+    pub(super) entities: Vec<EntityChangesMessage>,
     #[prost(uint64, tag = "5")]
-    pub(super) window_older_ms: u64,
+    pub(super) dedup_window_previous_ms: u64,
     #[prost(uint64, tag = "6")]
-    pub(super) window_newest_ms: u64,
+    pub(super) dedup_window_latest_ms: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct DepartedMessage {
+pub(super) struct DepartedSessionMessage {
     #[prost(message, optional, tag = "1")]
-    pub(super) record: Option<RecordMessage>,
+    pub(super) record: Option<SessionRecordMessage>,
     #[prost(bool, tag = "2")]
-    pub(super) replaced: bool,
+    pub(super) was_replaced: bool,
 }
 
-impl EntityMessage {
+impl EntityChangesMessage {
     pub(super) fn new(entity: &BareJid, changes: Vec<RecordChange>) -> Self {
         let change = |RecordChange { name, value }| RecordChangeMessage { name, value };
         Self { entity: entity.to_string(), changes: changes.into_iter().map(change).collect() }
@@ -375,42 +375,45 @@ impl EntityMessage {
 }
 
 impl SnapshotMessage {
-    pub(super) fn window_start(&self) -> WindowStart {
-        WindowStart { older: Timestamp(self.window_older_ms), newest: Timestamp(self.window_newest_ms) }
+    pub(super) fn dedup_window_start(&self) -> DedupWindowStart {
+        DedupWindowStart {
+            previous_advance_at: Timestamp(self.dedup_window_previous_ms),
+            latest_advance_at: Timestamp(self.dedup_window_latest_ms),
+        }
     }
 }
 
-impl DepartedMessage {
-    pub(super) fn decode(self) -> Result<Departed, CodecError> {
-        let record = self.record.ok_or_else(|| missing("the departed session"))?.decode()?;
-        Ok(Departed { record, replaced: self.replaced })
+impl DepartedSessionMessage {
+    pub(super) fn decode(self) -> Result<DepartedSession, CodecError> {
+        let record = self.record.ok_or_else(|| missing_field_error("the departed session"))?.decode()?;
+        Ok(DepartedSession { record, was_replaced: self.was_replaced })
     }
 }
 
-impl From<&Departed> for DepartedMessage {
-    fn from(departed: &Departed) -> Self {
-        Self { record: Some((&departed.record).into()), replaced: departed.replaced }
+impl From<&DepartedSession> for DepartedSessionMessage {
+    fn from(departed: &DepartedSession) -> Self {
+        Self { record: Some((&departed.record).into()), was_replaced: departed.was_replaced }
     }
 }
 
-impl RecordMessage {
-    pub(super) fn decode(self) -> Result<Record, CodecError> {
+impl SessionRecordMessage {
+    pub(super) fn decode(self) -> Result<ReplicatedSession, CodecError> {
         let mut slots = Slots::default();
-        slots.set(LEGACY_FLAG_SLOT, self.flag.then(Bytes::new));
+        slots.set(LEGACY_FLAG_SLOT, self.legacy_flag.then(Bytes::new));
         self.slots.into_iter().for_each(|it| slots.set(Slot(it.slot as u16), it.value));
         let session = Session {
-            key: key(self.key)?,
-            jid: full_jid(&self.jid)?,
+            key: decode_session_key(self.key)?,
+            jid: parse_full_jid(&self.jid)?,
             bound_at: Timestamp(self.bound_at_ms),
-            available: self.available.map(AvailableMessage::decode).transpose()?,
-            interested: self.interested,
+            available: self.available.map(AvailablePresenceMessage::decode).transpose()?,
+            interested: self.is_roster_interested,
             slots,
-            reads_archive: self.reads_archive.then_some(StoredId(self.newest_read)),
-            directed: self.directed.iter().map(|text| jid(text)).collect::<Result<_, _>>()?,
+            reads_archive: self.reads_archive.then_some(StoredId(self.newest_read_id)),
+            directed: self.directed_presence_recipients.iter().map(|text| jid(text)).collect::<Result<_, _>>()?,
         };
-        Ok(Record {
+        Ok(ReplicatedSession {
             session: Arc::new(session),
-            manager: self.manager.ok_or_else(|| missing("the manager"))?.into(),
+            manager: self.manager.ok_or_else(|| missing_field_error("the manager"))?.into(),
             stream: StreamId(self.stream),
             resumption: self.resumption.map(ResumptionMessage::decode).transpose()?.map(Box::new),
         })
@@ -420,15 +423,17 @@ impl RecordMessage {
 impl ResumptionMessage {
     pub(super) fn decode(self) -> Result<Resumption, CodecError> {
         Ok(Resumption {
-            digest: Digest(self.digest.as_ref().try_into().map_err(|_| missing("a digest of 32 bytes"))?),
-            seconds: self.seconds,
-            received_before: self.received_before,
-            sent_before: self.sent_before,
+            secret_digest: ResumptionDigest(
+                self.secret_digest.as_ref().try_into().map_err(|_| missing_field_error("a digest of 32 bytes"))?,
+            ),
+            timeout_seconds: self.timeout_seconds,
+            inbound_sequence_base: self.inbound_sequence_base,
+            outbound_sequence_base: self.outbound_sequence_base,
             detached_at: self.detached_at_ms.map(Timestamp),
-            pending_entries: numbers_to_ids(self.pending_entries),
-            unacked: self.unacked,
+            pending_redelivery_ids: numbers_to_ids(self.pending_redelivery_ids),
+            unacked_messages: self.unacked_messages,
             checkpoint: self.checkpoint,
-            resumed_from: self.resumed_from,
+            last_resume_checkpoint: self.last_resume_checkpoint,
         })
     }
 }
@@ -436,54 +441,54 @@ impl ResumptionMessage {
 impl From<&Resumption> for ResumptionMessage {
     fn from(resumption: &Resumption) -> Self {
         Self {
-            digest: Bytes::copy_from_slice(&resumption.digest.0),
-            seconds: resumption.seconds,
-            received_before: resumption.received_before,
-            sent_before: resumption.sent_before,
+            secret_digest: Bytes::copy_from_slice(&resumption.secret_digest.0),
+            timeout_seconds: resumption.timeout_seconds,
+            inbound_sequence_base: resumption.inbound_sequence_base,
+            outbound_sequence_base: resumption.outbound_sequence_base,
             detached_at_ms: resumption.detached_at.map(|at| at.0),
-            pending_entries: ids_to_numbers(&resumption.pending_entries),
-            unacked: resumption.unacked.clone(),
+            pending_redelivery_ids: ids_to_numbers(&resumption.pending_redelivery_ids),
+            unacked_messages: resumption.unacked_messages.clone(),
             checkpoint: resumption.checkpoint.clone(),
-            resumed_from: resumption.resumed_from.clone(),
+            last_resume_checkpoint: resumption.last_resume_checkpoint.clone(),
         }
     }
 }
 
-impl AvailableMessage {
-    pub(super) fn decode(self) -> Result<Available, CodecError> {
-        Ok(Available {
-            priority: i8::try_from(self.priority).map_err(|_| missing("a priority in its range"))?,
+impl AvailablePresenceMessage {
+    pub(super) fn decode(self) -> Result<AvailablePresence, CodecError> {
+        Ok(AvailablePresence {
+            priority: i8::try_from(self.priority).map_err(|_| missing_field_error("a priority in its range"))?,
             stanza: Arc::new(Envelope::read_standalone(&self.stanza).map_err(|error| CodecError(error.to_string()))?),
             since: Timestamp(self.since_ms),
         })
     }
 }
 
-impl From<&Available> for AvailableMessage {
-    fn from(available: &Available) -> Self {
+impl From<&AvailablePresence> for AvailablePresenceMessage {
+    fn from(available: &AvailablePresence) -> Self {
         let mut stanza = Vec::with_capacity(available.stanza.content.len() + 128);
         available.stanza.write_standalone(&mut stanza);
         Self { priority: available.priority.into(), stanza: stanza.into(), since_ms: available.since.0 }
     }
 }
 
-impl From<&Record> for RecordMessage {
-    fn from(record: &Record) -> Self {
+impl From<&ReplicatedSession> for SessionRecordMessage {
+    fn from(record: &ReplicatedSession) -> Self {
         let session = &record.session;
         let slots = session.slots.iter().filter(|(slot, _)| *slot != LEGACY_FLAG_SLOT);
         Self {
             key: Some(session.key.into()),
             jid: session.jid.to_string(),
             bound_at_ms: session.bound_at.0,
-            available: session.available.as_ref().map(AvailableMessage::from),
-            interested: session.interested,
-            flag: session.slots.get(LEGACY_FLAG_SLOT).is_some(),
+            available: session.available.as_ref().map(AvailablePresenceMessage::from),
+            is_roster_interested: session.interested,
+            legacy_flag: session.slots.get(LEGACY_FLAG_SLOT).is_some(),
             slots: slots
-                .map(|(slot, value)| SlotMessage { key: None, slot: slot.0.into(), value: Some(value.clone()) })
+                .map(|(slot, value)| SessionSlotMessage { key: None, slot: slot.0.into(), value: Some(value.clone()) })
                 .collect(),
             reads_archive: session.reads_archive.is_some(),
-            newest_read: session.reads_archive.unwrap_or_default().0,
-            directed: session.directed.iter().map(Jid::to_string).collect(),
+            newest_read_id: session.reads_archive.unwrap_or_default().0,
+            directed_presence_recipients: session.directed.iter().map(Jid::to_string).collect(),
             manager: Some((&record.manager).into()),
             stream: record.stream.0,
             resumption: record.resumption.as_deref().map(ResumptionMessage::from),
@@ -491,39 +496,39 @@ impl From<&Record> for RecordMessage {
     }
 }
 
-impl From<SessionKey> for KeyMessage {
+impl From<SessionKey> for SessionKeyMessage {
     fn from(key: SessionKey) -> Self {
-        Self { number: key.number, epoch: key.epoch }
+        Self { session_number: key.number, epoch: key.epoch }
     }
 }
 
-impl From<KeyMessage> for SessionKey {
-    fn from(message: KeyMessage) -> Self {
-        Self { number: message.number, epoch: message.epoch }
+impl From<SessionKeyMessage> for SessionKey {
+    fn from(message: SessionKeyMessage) -> Self {
+        Self { number: message.session_number, epoch: message.epoch }
     }
 }
 
-impl From<&ManagerName> for ManagerMessage {
+impl From<&ManagerName> for ManagerNameMessage {
     fn from(manager: &ManagerName) -> Self {
         Self { name: manager.name.to_string(), incarnation: manager.incarnation }
     }
 }
 
-impl From<ManagerMessage> for ManagerName {
-    fn from(message: ManagerMessage) -> Self {
+impl From<ManagerNameMessage> for ManagerName {
+    fn from(message: ManagerNameMessage) -> Self {
         Self { name: message.name.into(), incarnation: message.incarnation }
     }
 }
 
-pub(super) fn key(message: Option<KeyMessage>) -> Result<SessionKey, CodecError> {
-    message.map(SessionKey::from).ok_or_else(|| missing("the session"))
+pub(super) fn decode_session_key(message: Option<SessionKeyMessage>) -> Result<SessionKey, CodecError> {
+    message.map(SessionKey::from).ok_or_else(|| missing_field_error("the session"))
 }
 
 pub(super) fn jid(text: &str) -> Result<Jid, CodecError> {
     Jid::parse(text).map_err(|error| CodecError(error.to_string()))
 }
 
-pub(super) fn full_jid(text: &str) -> Result<FullJid, CodecError> {
+pub(super) fn parse_full_jid(text: &str) -> Result<FullJid, CodecError> {
     FullJid::parse(text).map_err(|error| CodecError(error.to_string()))
 }
 

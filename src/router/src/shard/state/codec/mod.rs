@@ -11,21 +11,25 @@ use vesta_wire::StreamId;
 use vesta_xmpp::Jid;
 
 use messages::{
-    BindMessage, BoundMessage, ChangeMessage, CheckpointMessage, CheckpointsMessage, CommandKind, CommandMessage,
-    DepartedMessage, DetachMessage, EntityMessage, FlagMessage, KeyMessage, KeysMessage, MakeResumableMessage,
-    OutcomeKind, OutcomeMessage, ReadsArchiveMessage, RecordMessage, RedeliveriesMessage, RedeliveryMessage,
-    ResumeMessage, SlotMessage, SnapshotMessage, UnackedListMessage, UnackedMessage, full_jid, ids_to_numbers, jid,
-    key, numbers_to_ids,
+    ArchiveReadPositionMessage, BindMessage, BoundMessage, CheckpointMessage, CheckpointsMessage, CommandKind,
+    CommandMessage, DepartedSessionMessage, DetachMessage, EntityChangesMessage, LegacyFlagMessage,
+    MakeResumableMessage, OutcomeKind, OutcomeMessage, RedeliveriesMessage, RedeliveryMessage, ResumeMessage,
+    SessionChangeMessage, SessionKeyMessage, SessionKeysMessage, SessionRecordMessage, SessionSlotMessage,
+    SessionUnackedMessage, SnapshotMessage, UnackedListMessage, decode_session_key, ids_to_numbers, jid,
+    numbers_to_ids, parse_full_jid,
 };
 
-use super::{Checkpoint, Command, Entities, LEGACY_FLAG_SLOT, Outcome, Redelivery, ShardState, Unacked, WindowStart};
+use super::{
+    Checkpoint, Command, DedupWindowStart, EntityRecords, LEGACY_FLAG_SLOT, Outcome, Redelivery, ShardState,
+    UnackedMessages,
+};
 
 /// The error for bytes that cannot be decoded, because of a bug or because this node is too old.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a shard's Raft log has an entry that this version cannot read: {0}")]
 pub struct CodecError(String);
 
-fn missing(field: &str) -> CodecError {
+fn missing_field_error(field: &str) -> CodecError {
     CodecError(format!("{field} is missing"))
 }
 
@@ -38,19 +42,23 @@ impl From<prost::DecodeError> for CodecError {
 impl Command {
     pub fn encode(&self) -> Bytes {
         let kind = match self {
-            Command::Bind { jid, manager, stream, at, min_session, login } => CommandKind::Bind(BindMessage {
-                jid: jid.to_string(),
-                manager: Some(manager.into()),
-                stream: stream.0,
-                at_ms: at.0,
-                min_session: *min_session,
-                login: login.clone(),
-            }),
+            Command::Bind { jid, manager, stream, bound_at: at, session_number_floor, login_data } => {
+                CommandKind::Bind(BindMessage {
+                    jid: jid.to_string(),
+                    manager: Some(manager.into()),
+                    stream: stream.0,
+                    bound_at_ms: at.0,
+                    session_number_floor: *session_number_floor,
+                    login_data: login_data.clone(),
+                })
+            }
             Command::MakeResumable { key, resumption } => CommandKind::MakeResumable(MakeResumableMessage {
                 key: Some((*key).into()),
                 resumption: Some(resumption.into()),
             }),
-            Command::Detach { key, at } => CommandKind::Detach(DetachMessage { key: Some((*key).into()), at_ms: at.0 }),
+            Command::Detach { key, detached_at: at } => {
+                CommandKind::Detach(DetachMessage { key: Some((*key).into()), detached_at_ms: at.0 })
+            }
             Command::TrackRedeliveries { redeliveries } => {
                 let message = |redelivery: &Redelivery| RedeliveryMessage {
                     key: Some(redelivery.key.into()),
@@ -61,29 +69,32 @@ impl Command {
                     redeliveries: redeliveries.iter().map(message).collect(),
                 })
             }
-            Command::Resume { key, manager, stream, pending_entries, checkpoint, login } => {
+            Command::Resume { key, manager, stream, pending_redelivery_ids, checkpoint, login_data } => {
                 CommandKind::Resume(ResumeMessage {
                     key: Some((*key).into()),
                     manager: Some(manager.into()),
                     stream: stream.0,
-                    pending_entries: ids_to_numbers(pending_entries),
+                    pending_redelivery_ids: ids_to_numbers(pending_redelivery_ids),
                     checkpoint: checkpoint.clone(),
-                    login: login.clone(),
+                    login_data: login_data.clone(),
                 })
             }
             Command::End { key } => CommandKind::End((*key).into()),
-            Command::DropUnacked { keys } => {
-                CommandKind::DropUnacked(KeysMessage { keys: keys.iter().copied().map(KeyMessage::from).collect() })
-            }
-            Command::ForgetDeparted { keys } => {
-                CommandKind::ForgetDeparted(KeysMessage { keys: keys.iter().copied().map(KeyMessage::from).collect() })
-            }
+            Command::DropUnacked { keys } => CommandKind::DropUnacked(SessionKeysMessage {
+                keys: keys.iter().copied().map(SessionKeyMessage::from).collect(),
+            }),
+            Command::ForgetDeparted { keys } => CommandKind::ForgetDeparted(SessionKeysMessage {
+                keys: keys.iter().copied().map(SessionKeyMessage::from).collect(),
+            }),
             Command::Change { key, change } => encode_change(*key, change),
             Command::ChangeRecords { entity, changes } => {
-                CommandKind::ChangeRecords(EntityMessage::new(entity, changes.clone()))
+                CommandKind::ChangeRecords(EntityChangesMessage::new(entity, changes.clone()))
             }
             Command::SetUnacked { sessions } => {
-                let message = |it: &Unacked| UnackedMessage { key: Some(it.key.into()), messages: it.messages.clone() };
+                let message = |it: &UnackedMessages| SessionUnackedMessage {
+                    key: Some(it.key.into()),
+                    messages: it.messages.clone(),
+                };
                 CommandKind::Unacked(UnackedListMessage { sessions: sessions.iter().map(message).collect() })
             }
             Command::SaveCheckpoints { checkpoints } => {
@@ -92,13 +103,13 @@ impl Command {
                 CommandKind::Checkpoints(CheckpointsMessage { checkpoints: checkpoints.iter().map(message).collect() })
             }
             Command::AdvanceWindow { at } => CommandKind::AdvanceWindow(at.0),
-            Command::Inherit { last_session, window_start, records, departed } => {
+            Command::Inherit { last_session_number, window_start, records, departed_sessions } => {
                 CommandKind::Inherit(SnapshotMessage {
-                    last_session: *last_session,
-                    window_older_ms: window_start.older.0,
-                    window_newest_ms: window_start.newest.0,
-                    records: records.iter().map(RecordMessage::from).collect(),
-                    departed: departed.iter().map(DepartedMessage::from).collect(),
+                    last_session_number: *last_session_number,
+                    dedup_window_previous_ms: window_start.previous_advance_at.0,
+                    dedup_window_latest_ms: window_start.latest_advance_at.0,
+                    records: records.iter().map(SessionRecordMessage::from).collect(),
+                    departed_sessions: departed_sessions.iter().map(DepartedSessionMessage::from).collect(),
                     entities: Vec::new(),
                 })
             }
@@ -107,28 +118,30 @@ impl Command {
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
-        let kind = CommandMessage::decode(bytes)?.kind.ok_or_else(|| missing("a command this version knows"))?;
+        let kind =
+            CommandMessage::decode(bytes)?.kind.ok_or_else(|| missing_field_error("a command this version knows"))?;
         let change = |key: SessionKey, change| Ok(Command::Change { key, change });
         match kind {
             CommandKind::Bind(bind) => Ok(Command::Bind {
-                jid: full_jid(&bind.jid)?,
-                manager: bind.manager.ok_or_else(|| missing("the manager"))?.into(),
+                jid: parse_full_jid(&bind.jid)?,
+                manager: bind.manager.ok_or_else(|| missing_field_error("the manager"))?.into(),
                 stream: StreamId(bind.stream),
-                at: Timestamp(bind.at_ms),
-                min_session: bind.min_session,
-                login: bind.login,
+                bound_at: Timestamp(bind.bound_at_ms),
+                session_number_floor: bind.session_number_floor,
+                login_data: bind.login_data,
             }),
             CommandKind::MakeResumable(message) => Ok(Command::MakeResumable {
-                key: key(message.key)?,
-                resumption: message.resumption.ok_or_else(|| missing("the resumption"))?.decode()?,
+                key: decode_session_key(message.key)?,
+                resumption: message.resumption.ok_or_else(|| missing_field_error("the resumption"))?.decode()?,
             }),
-            CommandKind::Detach(message) => {
-                Ok(Command::Detach { key: key(message.key)?, at: Timestamp(message.at_ms) })
-            }
+            CommandKind::Detach(message) => Ok(Command::Detach {
+                key: decode_session_key(message.key)?,
+                detached_at: Timestamp(message.detached_at_ms),
+            }),
             CommandKind::TrackRedeliveries(message) => {
                 let redelivery = |it: RedeliveryMessage| {
                     Ok(Redelivery {
-                        key: key(it.key)?,
+                        key: decode_session_key(it.key)?,
                         to_add: numbers_to_ids(it.to_add),
                         to_remove: numbers_to_ids(it.to_remove),
                     })
@@ -142,12 +155,12 @@ impl Command {
                 })
             }
             CommandKind::Resume(message) => Ok(Command::Resume {
-                key: key(message.key)?,
-                manager: message.manager.ok_or_else(|| missing("the manager"))?.into(),
+                key: decode_session_key(message.key)?,
+                manager: message.manager.ok_or_else(|| missing_field_error("the manager"))?.into(),
                 stream: StreamId(message.stream),
-                pending_entries: numbers_to_ids(message.pending_entries),
+                pending_redelivery_ids: numbers_to_ids(message.pending_redelivery_ids),
                 checkpoint: message.checkpoint,
-                login: message.login,
+                login_data: message.login_data,
             }),
             CommandKind::End(key) => Ok(Command::End { key: key.into() }),
             CommandKind::DropUnacked(message) => {
@@ -161,40 +174,49 @@ impl Command {
                 Ok(Command::ChangeRecords { entity, changes })
             }
             CommandKind::Unacked(message) => {
-                let unacked = |it: UnackedMessage| Ok(Unacked { key: key(it.key)?, messages: it.messages });
+                let unacked = |it: SessionUnackedMessage| {
+                    Ok(UnackedMessages { key: decode_session_key(it.key)?, messages: it.messages })
+                };
                 let sessions = message.sessions.into_iter().map(unacked).collect::<Result<_, CodecError>>()?;
                 Ok(Command::SetUnacked { sessions })
             }
             CommandKind::Checkpoints(message) => {
-                let checkpoint = |it: CheckpointMessage| Ok(Checkpoint { key: key(it.key)?, frames: it.frames });
+                let checkpoint =
+                    |it: CheckpointMessage| Ok(Checkpoint { key: decode_session_key(it.key)?, frames: it.frames });
                 let checkpoints = message.checkpoints.into_iter().map(checkpoint).collect::<Result<_, CodecError>>()?;
                 Ok(Command::SaveCheckpoints { checkpoints })
             }
             CommandKind::AdvanceWindow(at) => Ok(Command::AdvanceWindow { at: Timestamp(at) }),
             CommandKind::Inherit(snapshot) => Ok(Command::Inherit {
-                last_session: snapshot.last_session,
-                window_start: snapshot.window_start(),
-                records: snapshot.records.into_iter().map(RecordMessage::decode).collect::<Result<_, _>>()?,
-                departed: snapshot.departed.into_iter().map(DepartedMessage::decode).collect::<Result<_, _>>()?,
+                last_session_number: snapshot.last_session_number,
+                window_start: snapshot.dedup_window_start(),
+                records: snapshot.records.into_iter().map(SessionRecordMessage::decode).collect::<Result<_, _>>()?,
+                departed_sessions: snapshot
+                    .departed_sessions
+                    .into_iter()
+                    .map(DepartedSessionMessage::decode)
+                    .collect::<Result<_, _>>()?,
             }),
             CommandKind::Unavailable(key) => change(key.into(), SessionChange::Presence(None)),
             CommandKind::Interested(key) => change(key.into(), SessionChange::Interested),
-            CommandKind::ReadsArchive(ReadsArchiveMessage { number, epoch, newest }) => {
-                change(SessionKey { number, epoch }, SessionChange::ReadsArchive(StoredId(newest)))
+            CommandKind::ReadsArchive(ArchiveReadPositionMessage { session_number: number, epoch, newest_read_id }) => {
+                change(SessionKey { number, epoch }, SessionChange::ReadsArchive(StoredId(newest_read_id)))
             }
             CommandKind::Flag(it) => {
-                change(key(it.key)?, SessionChange::Slot(LEGACY_FLAG_SLOT, it.flag.then(Bytes::new)))
+                change(decode_session_key(it.key)?, SessionChange::Slot(LEGACY_FLAG_SLOT, it.is_set.then(Bytes::new)))
             }
-            CommandKind::Slot(it) => change(key(it.key)?, SessionChange::Slot(Slot(it.slot as u16), it.value)),
+            CommandKind::Slot(it) => {
+                change(decode_session_key(it.key)?, SessionChange::Slot(Slot(it.slot as u16), it.value))
+            }
             CommandKind::Available(message) => {
-                let available = message.available.ok_or_else(|| missing("the presence"))?;
-                change(key(message.key)?, SessionChange::Presence(Some(available.decode()?)))
+                let available = message.available.ok_or_else(|| missing_field_error("the presence"))?;
+                change(decode_session_key(message.key)?, SessionChange::Presence(Some(available.decode()?)))
             }
             CommandKind::AddDirected(message) => {
-                change(key(message.key)?, SessionChange::AddDirected(jid(&message.jid)?))
+                change(decode_session_key(message.key)?, SessionChange::AddDirected(jid(&message.jid)?))
             }
             CommandKind::RemoveDirected(message) => {
-                change(key(message.key)?, SessionChange::RemoveDirected(jid(&message.jid)?))
+                change(decode_session_key(message.key)?, SessionChange::RemoveDirected(jid(&message.jid)?))
             }
         }
     }
@@ -202,23 +224,25 @@ impl Command {
 
 fn encode_change(session: SessionKey, change: &SessionChange) -> CommandKind {
     let key = || Some(session.into());
-    let directed = |to: &Jid| ChangeMessage { key: key(), available: None, jid: to.to_string() };
+    let directed = |to: &Jid| SessionChangeMessage { key: key(), available: None, jid: to.to_string() };
     match change {
         SessionChange::Presence(None) => CommandKind::Unavailable(session.into()),
-        SessionChange::Presence(Some(available)) => {
-            CommandKind::Available(ChangeMessage { key: key(), available: Some(available.into()), jid: String::new() })
-        }
+        SessionChange::Presence(Some(available)) => CommandKind::Available(SessionChangeMessage {
+            key: key(),
+            available: Some(available.into()),
+            jid: String::new(),
+        }),
         SessionChange::Interested => CommandKind::Interested(session.into()),
-        SessionChange::ReadsArchive(newest) => CommandKind::ReadsArchive(ReadsArchiveMessage {
-            number: session.number,
+        SessionChange::ReadsArchive(newest) => CommandKind::ReadsArchive(ArchiveReadPositionMessage {
+            session_number: session.number,
             epoch: session.epoch,
-            newest: newest.0,
+            newest_read_id: newest.0,
         }),
         SessionChange::Slot(LEGACY_FLAG_SLOT, value) => {
-            CommandKind::Flag(FlagMessage { key: key(), flag: value.is_some() })
+            CommandKind::Flag(LegacyFlagMessage { key: key(), is_set: value.is_some() })
         }
         SessionChange::Slot(slot, value) => {
-            CommandKind::Slot(SlotMessage { key: key(), slot: slot.0.into(), value: value.clone() })
+            CommandKind::Slot(SessionSlotMessage { key: key(), slot: slot.0.into(), value: value.clone() })
         }
         SessionChange::AddDirected(to) => CommandKind::AddDirected(directed(to)),
         SessionChange::RemoveDirected(to) => CommandKind::RemoveDirected(directed(to)),
@@ -228,9 +252,9 @@ fn encode_change(session: SessionKey, change: &SessionChange) -> CommandKind {
 impl Outcome {
     pub fn encode(&self) -> Bytes {
         let kind = match self {
-            Outcome::Bound { session, replaced } => OutcomeKind::Bound(BoundMessage {
+            Outcome::Bound { session, replaced_session } => OutcomeKind::Bound(BoundMessage {
                 session: Some((*session).into()),
-                replaced: replaced.map(KeyMessage::from),
+                replaced_session: replaced_session.map(SessionKeyMessage::from),
             }),
             Outcome::Resumed { session } => OutcomeKind::Resumed((*session).into()),
             Outcome::TooManySessions => OutcomeKind::TooMany(true),
@@ -242,10 +266,11 @@ impl Outcome {
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
-        match OutcomeMessage::decode(bytes)?.kind.ok_or_else(|| missing("an outcome this version knows"))? {
-            OutcomeKind::Bound(bound) => {
-                Ok(Outcome::Bound { session: key(bound.session)?, replaced: bound.replaced.map(SessionKey::from) })
-            }
+        match OutcomeMessage::decode(bytes)?.kind.ok_or_else(|| missing_field_error("an outcome this version knows"))? {
+            OutcomeKind::Bound(bound) => Ok(Outcome::Bound {
+                session: decode_session_key(bound.session)?,
+                replaced_session: bound.replaced_session.map(SessionKey::from),
+            }),
             OutcomeKind::Resumed(session) => Ok(Outcome::Resumed { session: session.into() }),
             OutcomeKind::TooMany(_) => Ok(Outcome::TooManySessions),
             OutcomeKind::Ended(_) => Ok(Outcome::Ended),
@@ -257,17 +282,21 @@ impl Outcome {
 
 impl ShardState {
     pub fn encode(&self) -> Bytes {
-        let records = self.all_records().map(RecordMessage::from).collect();
-        let departed = self.all_departed().map(DepartedMessage::from).collect();
-        let entities = self.entities().all().map(|(entity, records)| EntityMessage::new(entity, records)).collect();
-        let WindowStart { older, newest } = self.window_start();
+        let records = self.all_records().map(SessionRecordMessage::from).collect();
+        let departed_sessions = self.all_departed_sessions().map(DepartedSessionMessage::from).collect();
+        let entities = self
+            .entities()
+            .all_as_changes()
+            .map(|(entity, records)| EntityChangesMessage::new(entity, records))
+            .collect();
+        let DedupWindowStart { previous_advance_at, latest_advance_at } = self.dedup_window_start();
         SnapshotMessage {
-            last_session: self.last_session(),
+            last_session_number: self.last_session_number(),
             records,
-            departed,
+            departed_sessions,
             entities,
-            window_older_ms: older.0,
-            window_newest_ms: newest.0,
+            dedup_window_previous_ms: previous_advance_at.0,
+            dedup_window_latest_ms: latest_advance_at.0,
         }
         .encode_to_vec()
         .into()
@@ -275,15 +304,19 @@ impl ShardState {
 
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
         let snapshot = SnapshotMessage::decode(bytes)?;
-        let window_start = snapshot.window_start();
-        let records = snapshot.records.into_iter().map(RecordMessage::decode).collect::<Result<Vec<_>, _>>()?;
-        let departed = snapshot.departed.into_iter().map(DepartedMessage::decode).collect::<Result<Vec<_>, _>>()?;
-        let mut entities = Entities::default();
+        let window_start = snapshot.dedup_window_start();
+        let records = snapshot.records.into_iter().map(SessionRecordMessage::decode).collect::<Result<Vec<_>, _>>()?;
+        let departed = snapshot
+            .departed_sessions
+            .into_iter()
+            .map(DepartedSessionMessage::decode)
+            .collect::<Result<Vec<_>, _>>()?;
+        let mut entities = EntityRecords::default();
         for message in snapshot.entities {
             let (entity, records) = message.decode()?;
             entities.apply(entity, records);
         }
-        Ok(Self::from_parts((snapshot.last_session, window_start), records, departed, entities))
+        Ok(Self::from_parts((snapshot.last_session_number, window_start), records, departed, entities))
     }
 }
 
@@ -292,51 +325,53 @@ mod tests {
     use std::sync::Arc;
 
     use vesta_engine::service::RecordChange;
-    use vesta_engine::session::Available;
+    use vesta_engine::session::AvailablePresence;
     use vesta_wire::ManagerName;
-    use vesta_wire::attach::Digest;
+    use vesta_wire::attach::ResumptionDigest;
     use vesta_xmpp::{BareJid, Envelope, FullJid, PresenceType, StanzaType};
 
     use super::*;
     use crate::shard::state::Resumption;
 
-    fn available() -> Available {
+    fn available_presence() -> AvailablePresence {
         let mut stanza = Envelope::new(StanzaType::Presence(PresenceType::Available));
         stanza.from = Some(Jid::parse("juliet@example.com/balcony").expect("a JID"));
         stanza.content = Bytes::from_static(b"<show>away</show><priority>-1</priority>");
-        Available { priority: -1, stanza: Arc::new(stanza), since: Timestamp(9) }
+        AvailablePresence { priority: -1, stanza: Arc::new(stanza), since: Timestamp(9) }
     }
 
     fn commands() -> Vec<Command> {
-        let window_start = WindowStart { older: Timestamp(5), newest: Timestamp(6) };
+        let window_start = DedupWindowStart { previous_advance_at: Timestamp(5), latest_advance_at: Timestamp(6) };
         let key = SessionKey { number: 3, epoch: 2 };
         let romeo = Jid::parse("romeo@example.net/orchard").expect("a JID");
         let change = |change| Command::Change { key, change };
         vec![
             Command::Bind {
-                login: Bytes::from_static(b"PLAIN"),
+                login_data: Bytes::from_static(b"PLAIN"),
                 jid: FullJid::parse("juliet@example.com/balcony").expect("a full JID"),
                 manager: ManagerName { name: "cm-1".into(), incarnation: u64::MAX },
                 stream: StreamId(5),
-                at: Timestamp(1_700_000_000_000),
-                min_session: 1 << 32,
+                bound_at: Timestamp(1_700_000_000_000),
+                session_number_floor: 1 << 32,
             },
             Command::MakeResumable {
                 key,
                 resumption: Resumption {
-                    digest: Digest([9; 32]),
-                    seconds: 300,
-                    received_before: 4,
-                    sent_before: 2,
+                    secret_digest: ResumptionDigest([9; 32]),
+                    timeout_seconds: 300,
+                    inbound_sequence_base: 4,
+                    outbound_sequence_base: 2,
                     detached_at: Some(Timestamp(7)),
-                    pending_entries: vec![StoredId(6), StoredId(8)],
-                    unacked: vec![Bytes::from_static(b"a message")],
+                    pending_redelivery_ids: vec![StoredId(6), StoredId(8)],
+                    unacked_messages: vec![Bytes::from_static(b"a message")],
                     checkpoint: vec![Bytes::from_static(b"an announcement")],
-                    resumed_from: Bytes::from_static(b"an earlier one"),
+                    last_resume_checkpoint: Bytes::from_static(b"an earlier one"),
                 },
             },
-            Command::Detach { key, at: Timestamp(8) },
-            Command::SetUnacked { sessions: vec![Unacked { key, messages: vec![Bytes::from_static(b"another")] }] },
+            Command::Detach { key, detached_at: Timestamp(8) },
+            Command::SetUnacked {
+                sessions: vec![UnackedMessages { key, messages: vec![Bytes::from_static(b"another")] }],
+            },
             Command::TrackRedeliveries {
                 redeliveries: vec![Redelivery {
                     key,
@@ -345,18 +380,18 @@ mod tests {
                 }],
             },
             Command::Resume {
-                login: Bytes::from_static(b"PLAIN"),
+                login_data: Bytes::from_static(b"PLAIN"),
                 key,
                 manager: ManagerName { name: "cm-2".into(), incarnation: 1 },
                 stream: StreamId(u64::MAX),
-                pending_entries: vec![StoredId(5)],
+                pending_redelivery_ids: vec![StoredId(5)],
                 checkpoint: Bytes::from_static(b"where it stood"),
             },
             Command::DropUnacked { keys: vec![key] },
             Command::End { key },
             Command::ForgetDeparted { keys: vec![key, SessionKey { number: 4, epoch: 1 }] },
             change(SessionChange::Presence(None)),
-            change(SessionChange::Presence(Some(available()))),
+            change(SessionChange::Presence(Some(available_presence()))),
             change(SessionChange::Interested),
             change(SessionChange::Slot(LEGACY_FLAG_SLOT, Some(Bytes::new()))),
             change(SessionChange::Slot(Slot(191), Some("value".into()))),
@@ -370,7 +405,12 @@ mod tests {
                     RecordChange { name: "secondwitch".into(), value: None },
                 ],
             },
-            Command::Inherit { last_session: 1 << 32, window_start, records: Vec::new(), departed: Vec::new() },
+            Command::Inherit {
+                last_session_number: 1 << 32,
+                window_start,
+                records: Vec::new(),
+                departed_sessions: Vec::new(),
+            },
             Command::AdvanceWindow { at: Timestamp(9) },
             Command::SaveCheckpoints {
                 checkpoints: vec![Checkpoint { key, frames: vec![Bytes::from_static(b"another one")] }],
@@ -389,8 +429,17 @@ mod tests {
     fn every_outcome_and_the_shard_state_round_trip_through_the_codec() {
         let mut state = ShardState::default();
         let mut outcomes: Vec<_> = commands().into_iter().map(|command| state.apply(command)).collect();
-        let Command::Bind { jid, manager, at, .. } = commands().remove(0) else { panic!("the first command is Bind") };
-        let rebind = Command::Bind { login: Bytes::new(), jid, manager, stream: StreamId(6), at, min_session: 0 };
+        let Command::Bind { jid, manager, bound_at, .. } = commands().remove(0) else {
+            panic!("the first command is Bind")
+        };
+        let rebind = Command::Bind {
+            login_data: Bytes::new(),
+            jid,
+            manager,
+            stream: StreamId(6),
+            bound_at,
+            session_number_floor: 0,
+        };
         outcomes.push(state.apply(rebind));
         outcomes.push(state.apply(Command::End { key: SessionKey { number: 2, epoch: 1 } }));
         outcomes.push(Outcome::TooManySessions);
@@ -400,7 +449,7 @@ mod tests {
         }
         state.apply(commands().remove(0));
         let key = state.all_records().next().expect("a session").session.key;
-        state.apply(Command::Change { key, change: SessionChange::Presence(Some(available())) });
+        state.apply(Command::Change { key, change: SessionChange::Presence(Some(available_presence())) });
         let Command::MakeResumable { resumption, .. } = commands().remove(1) else {
             panic!("the second command is MakeResumable")
         };
@@ -410,10 +459,13 @@ mod tests {
         state.apply(Command::Change { key, change: SessionChange::ReadsArchive(StoredId(8)) });
         let read = ShardState::decode(&state.encode()).expect("readable");
         assert_eq!(read.all_records().collect::<Vec<_>>(), state.all_records().collect::<Vec<_>>());
-        assert!(state.all_departed().count() > 0);
-        assert_eq!(read.all_departed().collect::<Vec<_>>(), state.all_departed().collect::<Vec<_>>());
-        assert_eq!((read.last_session(), read.window_start()), (state.last_session(), state.window_start()));
-        assert_eq!(read.entities().all().count(), 1);
+        assert!(state.all_departed_sessions().count() > 0);
+        assert_eq!(read.all_departed_sessions().collect::<Vec<_>>(), state.all_departed_sessions().collect::<Vec<_>>());
+        assert_eq!(
+            (read.last_session_number(), read.dedup_window_start()),
+            (state.last_session_number(), state.dedup_window_start())
+        );
+        assert_eq!(read.entities().all_as_changes().count(), 1);
         assert_eq!(read.entities(), state.entities());
     }
 

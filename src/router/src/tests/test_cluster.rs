@@ -16,18 +16,18 @@ use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::{Change, Credentials, Fence, Store};
 use vesta_engine::testing::MemoryStore;
 use vesta_engine::{Engine, Host, Timestamp};
-use vesta_wire::administration::{AccountCommand, AdministrationError, ClusterCommand, Outcome, SessionRecord};
+use vesta_wire::administration::{AccountCommand, AdministrationError, ClusterCommand, CommandOutcome, SessionRecord};
 use vesta_wire::attach::{Leader, RouterInfo};
 use vesta_wire::cluster::{
-    Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, Identity, SessionHandOver, ShardChange,
+    Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, RouterIdentity, SessionHandOver, ShardChange,
 };
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::{
     self, AttachAcceptor, ForwardAcceptor, ForwardDialer, ForwardLink, Link, LinkError, ManagerLink,
 };
 use vesta_wire::raft::{
-    AppendReply, AppendRequest, RaftAcceptor, RaftCallError, RaftDialer, SnapshotRequest, TransferRequest, Vote,
-    VoteReply, VoteRequest,
+    AppendReply, AppendRequest, LeadershipTransferRequest, RaftAcceptor, RaftCallError, RaftDialer, SnapshotRequest,
+    Vote, VoteReply, VoteRequest,
 };
 use vesta_wire::{ShardId, Term};
 use vesta_xmpp::BareJid;
@@ -37,14 +37,14 @@ use super::simulation::epochs::EpochRewriter;
 use super::simulation::log_durability::AckedEntries;
 use crate::cluster::join::{JoinError, join};
 use crate::cluster::placer;
-use crate::cluster::shards::hand_over;
+use crate::cluster::shards::transfer_all_leaderships;
 use crate::meta::plan;
 use crate::raft::simulated::DiskImage;
 use crate::raft::{RaftHost, RaftSettings};
-use crate::{Acceptor, Dialers, LogLocation, Router, RouterConfig, RouterMetrics, RouterParts};
+use crate::{Dialers, LinkAcceptor, LogLocation, Router, RouterConfig, RouterMetrics, RouterParts};
 
 /// The only virtual host.
-pub(super) const HOST: &str = "example.com";
+pub(super) const HOST_DOMAIN: &str = "example.com";
 /// The names of the routers. Each is also its address.
 pub(super) const ROUTER_NAMES: [&str; 3] = ["verona", "padua", "mantua"];
 /// The names of routers that may join later.
@@ -52,15 +52,15 @@ pub(super) const EXTRA_ROUTERS: [&str; 2] = ["ferrara", "venice"];
 /// The name of a router that joins temporarily.
 pub(super) const TEMPORARY_ROUTER: &str = "milan";
 /// The number of shards in a test cluster.
-pub(super) const SHARDS: u32 = 6;
+pub(super) const SHARD_COUNT: u32 = 6;
 /// How long a manager may be unavailable before its sessions end.
-pub(super) const MANAGER_GRACE: Duration = Duration::from_secs(5);
+pub(super) const MANAGER_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 /// Waits for an event that must happen.
 ///
 /// # Panics
 /// The event has not happened after five minutes.
-pub(super) async fn eventually<T>(description: &str, event: impl Future<Output = T>) -> T {
+pub(super) async fn await_with_timeout<T>(description: &str, event: impl Future<Output = T>) -> T {
     match tokio::time::timeout(Duration::from_secs(300), event).await {
         Ok(value) => value,
         Err(_) => panic!("{description}: never happened"),
@@ -73,7 +73,7 @@ pub(super) struct Node {
     pub(super) router: Arc<Router>,
     pub(super) raft: RaftHost,
     /// Cancelled when the router dies. It then reaches no other node, even if a new router takes its name.
-    killed: CancellationToken,
+    kill_token: CancellationToken,
 }
 
 /// Routers by their names, and the links between them and to connection managers.
@@ -86,7 +86,7 @@ pub(super) struct Network {
     /// Per node, the token that ends its links when it is partitioned.
     link_tokens: Mutex<HashMap<String, CancellationToken>>,
     /// Set to plant the bug `EpochNotChecked`: frames from old session epochs then look like current ones.
-    pub(super) epochs: OnceLock<Arc<EpochRewriter>>,
+    pub(super) epoch_rewriter: OnceLock<Arc<EpochRewriter>>,
     /// The Raft entries that routers have acked to each other.
     pub(super) acked_entries: AckedEntries,
     /// Returns the delay for a frame, which also holds up the frames after it. There is no delay if unset.
@@ -155,7 +155,11 @@ impl Network {
     }
 
     /// Creates a link between two nodes that breaks when either is partitioned.
-    fn link<A: Send + 'static, B: Send + 'static>(self: &Arc<Self>, from: &str, to: &str) -> (Link<A, B>, Link<B, A>) {
+    fn new_link_pair<A: Send + 'static, B: Send + 'static>(
+        self: &Arc<Self>,
+        from: &str,
+        to: &str,
+    ) -> (Link<A, B>, Link<B, A>) {
         let (near, relay_near) = link::pair();
         let (relay_far, far) = link::pair();
         let (one, other, network) = (self.link_token(from), self.link_token(to), self.clone());
@@ -200,22 +204,22 @@ impl Network {
     }
 
     /// Opens a link from a connection manager to a router.
-    pub(super) fn attach(self: &Arc<Self>, manager: &str, router: &str) -> Result<ManagerLink, LinkError> {
+    pub(super) fn open_manager_link(self: &Arc<Self>, manager: &str, router: &str) -> Result<ManagerLink, LinkError> {
         let node = self.reachable_node(manager, router)?;
-        let (near, far) = self.link(manager, router);
-        let far = match self.epochs.get() {
+        let (near, far) = self.new_link_pair(manager, router);
+        let far = match self.epoch_rewriter.get() {
             Some(epochs) => epochs.wrap_link(far, &self.tasks),
             None => far,
         };
-        AttachAcceptor::accept(&Acceptor(node.router), far, None);
+        AttachAcceptor::accept(&LinkAcceptor(node.router), far, None);
         Ok(near)
     }
 
     /// Opens a forwarding link for a router that the test simulates.
-    pub(super) fn forward(self: &Arc<Self>, from: &str, to: &str) -> Result<ForwardLink, LinkError> {
+    pub(super) fn open_forward_link(self: &Arc<Self>, from: &str, to: &str) -> Result<ForwardLink, LinkError> {
         let node = self.reachable_node(from, to)?;
-        let (near, far) = self.link(from, to);
-        ForwardAcceptor::accept(&Acceptor(node.router), far, None);
+        let (near, far) = self.new_link_pair(from, to);
+        ForwardAcceptor::accept(&LinkAcceptor(node.router), far, None);
         Ok(near)
     }
 }
@@ -224,12 +228,12 @@ impl Network {
 struct RouterDialer {
     from: String,
     network: Arc<Network>,
-    killed: CancellationToken,
+    kill_token: CancellationToken,
 }
 
 impl RouterDialer {
     fn reachable_node(&self, address: &str) -> Result<Node, LinkError> {
-        if self.killed.is_cancelled() {
+        if self.kill_token.is_cancelled() {
             return Err(LinkError::Unreachable { address: address.to_owned(), reason: "dead".into() });
         }
         self.network.reachable_node(&self.from, address)
@@ -248,8 +252,8 @@ impl RouterDialer {
         }
     }
 
-    fn acceptor(&self, address: &str) -> Result<Acceptor, LinkError> {
-        Ok(Acceptor(self.reachable_node(address)?.router))
+    fn acceptor(&self, address: &str) -> Result<LinkAcceptor, LinkError> {
+        Ok(LinkAcceptor(self.reachable_node(address)?.router))
     }
 }
 
@@ -269,14 +273,18 @@ impl RaftDialer for RouterDialer {
         Ok(reply)
     }
 
-    async fn snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
-        let reply = self.raft_host(to)?.snapshot(request).await?;
+    async fn install_snapshot(&self, to: &RouterInfo, request: SnapshotRequest) -> Result<Vote, RaftCallError> {
+        let reply = self.raft_host(to)?.install_snapshot(request).await?;
         self.check_reply_path(to)?;
         Ok(reply)
     }
 
-    async fn transfer(&self, to: &RouterInfo, request: TransferRequest) -> Result<(), RaftCallError> {
-        Ok(self.raft_host(to)?.transfer(request).await?)
+    async fn transfer_leadership(
+        &self,
+        to: &RouterInfo,
+        request: LeadershipTransferRequest,
+    ) -> Result<(), RaftCallError> {
+        Ok(self.raft_host(to)?.transfer_leadership(request).await?)
     }
 }
 
@@ -284,13 +292,13 @@ impl RaftDialer for RouterDialer {
 impl ForwardDialer for RouterDialer {
     async fn forward(&self, router: &RouterInfo) -> Result<ForwardLink, LinkError> {
         self.reachable_node(&router.address)?;
-        self.network.forward(&self.from, &router.address)
+        self.network.open_forward_link(&self.from, &router.address)
     }
 }
 
 #[async_trait]
 impl ClusterDialer for RouterDialer {
-    async fn identify(&self, address: &str) -> Result<Identity, LinkError> {
+    async fn identify(&self, address: &str) -> Result<RouterIdentity, LinkError> {
         Ok(self.acceptor(address)?.identify().await)
     }
 
@@ -310,32 +318,32 @@ impl ClusterDialer for RouterDialer {
         &self,
         address: &str,
         change: ShardChange,
-    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
         Ok(self.acceptor(address)?.change_shard(change).await)
     }
 
-    async fn hand_over(
+    async fn hand_over_sessions(
         &self,
         address: &str,
         sessions: SessionHandOver,
-    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
-        Ok(self.acceptor(address)?.hand_over(sessions).await)
+    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
+        Ok(self.acceptor(address)?.hand_over_sessions(sessions).await)
     }
 
     async fn run_cluster_command(
         &self,
         address: &str,
         command: ClusterCommand,
-    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
+    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
         Ok(self.acceptor(address)?.run_cluster_command(command).await)
     }
 
-    async fn administer(
+    async fn run_account_command(
         &self,
         address: &str,
         command: AccountCommand,
-    ) -> Result<Result<Outcome, AdministrationError>, LinkError> {
-        Ok(self.acceptor(address)?.administer(command).await)
+    ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError> {
+        Ok(self.acceptor(address)?.run_account_command(command).await)
     }
 
     async fn sessions(&self, address: &str, host: Option<&str>, limit: u32) -> Result<Vec<SessionRecord>, LinkError> {
@@ -344,7 +352,7 @@ impl ClusterDialer for RouterDialer {
 }
 
 /// A test cluster: the routers with their network, store and disks.
-pub(super) struct World {
+pub(super) struct TestCluster {
     pub(super) network: Arc<Network>,
     pub(super) store: Arc<MemoryStore>,
     pub(super) module: Arc<TestModule>,
@@ -360,7 +368,7 @@ pub(super) struct World {
     pub(super) raft_failures: Arc<Mutex<Vec<String>>>,
 }
 
-impl World {
+impl TestCluster {
     /// A cluster of one router.
     pub(super) async fn single_router() -> Self {
         Self::new(&ROUTER_NAMES[..1], None, false).await
@@ -388,7 +396,7 @@ impl World {
 
     async fn new(names: &[&'static str], modules: Option<Vec<Arc<dyn Module>>>, have_disks: bool) -> Self {
         let module: Arc<TestModule> = Arc::default();
-        let world = Self {
+        let cluster = Self {
             network: Arc::default(),
             store: Arc::new(MemoryStore::default()),
             modules: modules.unwrap_or_else(|| vec![module.clone()]),
@@ -405,22 +413,22 @@ impl World {
             }),
             raft_failures: Arc::default(),
         };
-        let joining = names.iter().map(|name| world.start(name));
+        let joining = names.iter().map(|name| cluster.start(name));
         let joined: Result<Vec<()>, _> = futures_util::future::join_all(joining).await.into_iter().collect();
         joined.expect("all routers join");
-        eventually("the cluster has settled", world.wait_until_settled()).await;
-        world
+        await_with_timeout("the cluster has settled", cluster.wait_until_converged()).await;
+        cluster
     }
 
     /// Whether every shard has an active leader, and the live routers have no changes pending.
-    pub(super) fn is_settled(&self) -> bool {
+    pub(super) fn has_converged(&self) -> bool {
         let is_led = |shard| self.leader(ShardId(shard)).is_some();
-        (0..SHARDS).all(is_led) && self.live_routers().iter().all(|router| self.is_settled_for(router))
+        (0..SHARD_COUNT).all(is_led) && self.live_routers().iter().all(|router| self.has_router_converged(router))
     }
 
     /// Waits until the cluster has settled.
-    pub(super) async fn wait_until_settled(&self) {
-        while !self.is_settled() {
+    pub(super) async fn wait_until_converged(&self) {
+        while !self.has_converged() {
             // Time is paused, and advances when all tasks are idle.
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
@@ -434,14 +442,14 @@ impl World {
         live.filter(|router| !router.cancel.is_cancelled()).collect()
     }
 
-    fn is_settled_for(&self, router: &Arc<Router>) -> bool {
-        let live_nodes: Vec<_> = self.live_routers().iter().map(|router| router.node()).collect();
-        let Some(meta) = router.meta() else { return false };
+    fn has_router_converged(&self, router: &Arc<Router>) -> bool {
+        let live_nodes: Vec<_> = self.live_routers().iter().map(|router| router.node_id()).collect();
+        let Some(meta) = router.meta_group() else { return false };
         let state = meta.read(|machine| machine.0.clone());
         let planner_input = placer::planner_input(router, &state, |node| !live_nodes.contains(&node));
         let all_joined = live_nodes.iter().all(|node| state.router(*node).is_some());
-        let none_leaving = state.entries().all(|entry| state.is_staying(entry.info.node));
-        all_joined && none_leaving && plan::count_unsettled_shards(&planner_input) == 0
+        let none_leaving = state.router_entries().all(|entry| state.is_staying(entry.info.node));
+        all_joined && none_leaving && plan::count_unconverged_shards(&planner_input) == 0
     }
 
     /// The names of all routers ever started, in order, except [`TEMPORARY_ROUTER`].
@@ -462,26 +470,29 @@ impl World {
         let node = self.new_node(name);
         self.network.nodes.lock().insert(name.to_owned(), node.clone());
         self.network.heal(name);
-        eventually("joining", join(node.router, node.raft)).await
+        await_with_timeout("joining", join(node.router, node.raft)).await
     }
 
     /// Creates a router that has not joined a cluster yet.
     pub(super) fn new_node(&self, name: &str) -> Node {
-        let killed = CancellationToken::new();
-        let dialer =
-            Arc::new(RouterDialer { from: name.to_owned(), network: self.network.clone(), killed: killed.clone() });
-        let host = || Host { domain: HOST.to_owned() };
+        let kill_token = CancellationToken::new();
+        let dialer = Arc::new(RouterDialer {
+            from: name.to_owned(),
+            network: self.network.clone(),
+            kill_token: kill_token.clone(),
+        });
+        let host = || Host { domain: HOST_DOMAIN.to_owned() };
         let engine = Engine::new(Settings::default(), [(host(), self.modules.clone())]);
         let router = Router::new(RouterParts {
             config: RouterConfig {
                 cache_bytes: 64 << 20,
                 name: name.to_owned(),
                 address: name.to_owned(),
-                join: self.join_addresses.clone(),
+                join_addresses: self.join_addresses.clone(),
                 zone: String::new(),
-                shards: SHARDS,
-                log: LogLocation::Memory,
-                manager_grace: MANAGER_GRACE,
+                shard_count: SHARD_COUNT,
+                raft_log_location: LogLocation::Memory,
+                manager_grace: MANAGER_GRACE_PERIOD,
                 hibernation_timeout: Duration::from_secs(100),
                 quorum_recovery_after: Duration::from_secs(60),
             },
@@ -490,7 +501,7 @@ impl World {
             dialers: Dialers { raft: dialer.clone(), forward: dialer.clone(), cluster: dialer },
             metrics: Arc::new(RouterMetrics::default()),
         });
-        Node { raft: self.new_raft_host(name, &killed), router, killed }
+        Node { raft: self.new_raft_host(name, &kill_token), router, kill_token }
     }
 
     fn new_raft_host(&self, name: &str, killed: &CancellationToken) -> RaftHost {
@@ -510,10 +521,13 @@ impl World {
     }
 
     /// Runs a command on the leader of `meta`, retrying until there is a leader.
-    pub(super) async fn run_cluster_command(&self, command: ClusterCommand) -> Result<Outcome, AdministrationError> {
+    pub(super) async fn run_cluster_command(
+        &self,
+        command: ClusterCommand,
+    ) -> Result<CommandOutcome, AdministrationError> {
         loop {
             for router in self.live_routers() {
-                match Acceptor(router).run_cluster_command(command.clone()).await {
+                match LinkAcceptor(router).run_cluster_command(command.clone()).await {
                     Err(AdministrationError::NoLeader) => {}
                     outcome => return outcome,
                 }
@@ -531,7 +545,7 @@ impl World {
     pub(super) fn kill(&self, name: &str) {
         self.network.partition(name);
         let node = self.node(name);
-        node.killed.cancel();
+        node.kill_token.cancel();
         node.router.cancel.cancel();
         self.network.tasks.spawn(async move { node.raft.stop().await });
     }
@@ -541,17 +555,17 @@ impl World {
         let fences: Vec<_> =
             self.router(name).all_shard_leaders().iter().map(|shard_leader| shard_leader.state.fence).collect();
         self.kill(name);
-        self.store.discard_held_writes(|fence| fences.contains(&fence));
+        self.store.discard_paused_writes(|fence| fences.contains(&fence));
     }
 
     /// Stops a router gracefully, after handing over its leaderships.
     pub(super) async fn stop(&self, name: &str) {
         let node = self.node(name);
-        hand_over(&node.router).await;
+        transfer_all_leaderships(&node.router).await;
         node.router.stop().await;
         node.raft.stop().await;
         self.network.partition(name);
-        node.killed.cancel();
+        node.kill_token.cancel();
     }
 
     fn node(&self, name: &str) -> Node {
@@ -565,7 +579,7 @@ impl World {
             let shard_leader = node
                 .router
                 .active_shard_leader(shard)
-                .filter(|it| !node.killed.is_cancelled() && it.state.group.is_leader_now())?;
+                .filter(|it| !node.kill_token.is_cancelled() && it.state.group.is_leader_now())?;
             Some((*name, shard_leader.state.term()))
         };
         self.router_names.lock().iter().filter_map(leads).collect()
@@ -587,11 +601,11 @@ impl World {
 
     /// Two accounts of different shards that this router leads.
     pub(super) async fn accounts_led_by(&self, router: &str) -> Vec<BareJid> {
-        let jid = |number: u32| BareJid::parse(&format!("user{number}@{HOST}")).expect("a JID");
+        let jid = |number: u32| BareJid::parse(&format!("user{number}@{HOST_DOMAIN}")).expect("a JID");
         let mut shards = HashSet::new();
         let mut found = Vec::new();
         for account in (0..1000).map(jid) {
-            let shard = shard_of(account.as_str(), SHARDS);
+            let shard = shard_of(account.as_str(), SHARD_COUNT);
             if self.leader(shard) == Some(router) && shards.insert(shard) {
                 self.create_account(&account).await;
                 found.push(account);
@@ -610,7 +624,7 @@ impl World {
     /// Adds an old entry to an account's message store, dated `at` milliseconds after the Unix epoch.
     pub(super) async fn store_message(&self, account: &BareJid, at: u64) {
         let entry = MessageEntry {
-            id: StoredId::first_of(Timestamp(at)),
+            id: StoredId::first_at_or_after(Timestamp(at)),
             peer: account.clone().into(),
             ingress: None,
             origin: None,
@@ -634,7 +648,7 @@ impl World {
 }
 
 /// The command that removes a router.
-pub(super) fn decommission(name: &str) -> ClusterCommand {
+pub(super) fn decommission_command(name: &str) -> ClusterCommand {
     ClusterCommand::Decommission { router: name.into() }
 }
 
@@ -642,6 +656,6 @@ pub(super) fn decommission(name: &str) -> ClusterCommand {
 pub(super) const TEST_FENCE: Fence = Fence { shard: u32::MAX, generation: 0, term: 0 };
 
 /// The shard of an account.
-pub(super) fn shard(account: &BareJid) -> ShardId {
-    shard_of(account.as_str(), SHARDS)
+pub(super) fn shard_of_account(account: &BareJid) -> ShardId {
+    shard_of(account.as_str(), SHARD_COUNT)
 }
