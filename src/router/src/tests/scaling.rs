@@ -101,13 +101,13 @@ async fn router_rediscovers_a_leader_without_an_election() {
 #[tokio::test(start_paused = true)]
 async fn router_that_lost_its_disk_rejoins_under_a_new_node_id() {
     let cluster = TestCluster::three_routers().await;
-    let cluster_status = meta_state(&cluster).cluster();
+    let cluster_id = meta_state(&cluster).cluster();
     let before = cluster.router(ROUTER_NAMES[0]).node_id();
     cluster.kill(ROUTER_NAMES[0]);
     cluster.start(ROUTER_NAMES[0]).await.expect("the router joins");
-    await_with_timeout("the cluster_status has settled", cluster.wait_until_converged()).await;
+    await_with_timeout("the cluster has settled", cluster.wait_until_converged()).await;
     let state = meta_state(&cluster);
-    assert_eq!(state.cluster(), cluster_status);
+    assert_eq!(state.cluster(), cluster_id);
     assert!(state.was_removed(before) && cluster.router(ROUTER_NAMES[0]).node_id() > before);
     assert_balanced(&cluster, 3);
 }
@@ -122,7 +122,7 @@ async fn router_with_a_false_membership_claim_is_refused() {
         disk_id,
         token: Secret::new([]),
         zone: String::new(),
-        membership: meta_state(&cluster).cluster().map(|cluster| (cluster_status, node)),
+        membership: meta_state(&cluster).cluster().map(|id| (id, node)),
         version: PROTOCOL_VERSION,
     };
     for router in cluster.live_routers() {
