@@ -90,8 +90,8 @@ fn provider_login_claims_only_the_users_own_account() {
     for (providers, facts, provider, expected) in [
         ("ldap internal", "password",                 "ldap",        "TakeOver"),
         ("ldap internal", "password ldap",            "ldap",        "TakeOver"),
-        ("ldap internal", "",                         "ldap",        "Open"),
-        ("ldap internal", "ldap role",                "ldap",        "Open"),
+        ("ldap internal", "",                         "ldap",        "Allow"),
+        ("ldap internal", "ldap role",                "ldap",        "Allow"),
         ("ldap internal", "password role",            "ldap",        "Refuse"),
         ("ldap internal", "role",                     "ldap",        "Refuse"),
         ("ldap internal", "password internal",        "ldap",        "Refuse"),
@@ -101,15 +101,15 @@ fn provider_login_claims_only_the_users_own_account() {
         ("ldap",          "password internal",        "ldap",        "Refuse"),
         ("ldap",          "password",                 "ldap",        "TakeOver"),
         ("ldap oidc",     "oidc",                     "ldap",        "Refuse"),
-        ("ldap oidc",     "ldap role",                "oidc",        "Open"),
+        ("ldap oidc",     "ldap role",                "oidc",        "Allow"),
         ("oidc internal", "password",                 "oidc",        "TakeOver"),
         ("oidc internal", "password self-registered", "oidc",        "Refuse"),
         ("oidc internal", "password internal",        "oidc",        "Refuse"),
-        ("internal oidc", "password",                 "oidc",        "Share"),
+        ("internal oidc", "password",                 "oidc",        "AllowKeepingPassword"),
         ("internal oidc", "password registration",    "oidc",        "Refuse"),
         ("internal oidc", "password role",            "oidc",        "Refuse"),
-        ("internal oidc", "internal oidc role",       "oidc",        "Open"),
-        ("internal",      "password role",            "certificate", "Open"),
+        ("internal oidc", "internal oidc role",       "oidc",        "Allow"),
+        ("internal",      "password role",            "certificate", "Allow"),
     ] {
         let entry = |name| if name == "internal" { Provider::Internal } else { Provider::External(Arc::new(NamedAuthenticator(name))) };
         let (policy, facts) = (Policy { providers: providers.split(' ').map(entry).collect(), ..Policy::default() }, Vec::from_iter(facts.split_whitespace()));
@@ -118,6 +118,6 @@ fn provider_login_claims_only_the_users_own_account() {
         let access = AccountAccess { has_password: facts.contains(&"password"), has_role: facts.contains(&"role"), provider_links, ..AccountAccess::default() };
         let claim_context = OwnershipContext { policy: &policy, is_privileged: false, offers_registration: facts.contains(&"registration") };
         let decided = format!("{:?}", decide_claim(provider, &access, claim_context));
-        assert!(decided.starts_with(expected), "{providers}, {facts:?}, {provider}: {decided}");
+        assert_eq!(decided.split(['(', ' ']).next(), Some(expected), "{providers}, {facts:?}, {provider}: {decided}");
     }
 }
