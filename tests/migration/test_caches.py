@@ -53,6 +53,19 @@ def test_offline_account_is_cached_until_the_cache_is_cleared(vesta, cause):
         until(lambda: not sees_juliets_mood(romeo))
 
 
+def test_enabling_a_filter_reaches_accounts_that_are_online(vesta):
+    for name in ("romeo", "juliet"):
+        import_user(vesta, name)
+    with vesta:
+        romeo, juliet = (vesta.log_in(name, "a long password") for name in ("romeo", "juliet"))
+        juliet.iq("<block xmlns='urn:xmpp:blocking'><item jid='romeo@localhost'/></block>", kind="set")
+        assert not sees_juliets_mood(romeo)
+        vesta.ctl("setting", "set", "modules.blocking.enabled", "false")
+        until(lambda: sees_juliets_mood(romeo))
+        vesta.ctl("setting", "set", "modules.blocking.enabled", "true")
+        until(lambda: not sees_juliets_mood(romeo))
+
+
 @pytest.mark.parametrize("database", ["sqlite", "postgres"])
 def test_phones_get_all_last_items_with_few_statements(tmp_path, database):
     vesta = Vesta(tmp_path / "vesta", new_database() if database == "postgres" else None)

@@ -27,6 +27,8 @@ pub struct Account {
     pub(crate) message_store: MessageStoreCache,
     /// The filters' rules, once they are loaded.
     pub(crate) filter_rules: Option<RuleSet>,
+    /// The deployment's number of filters when the rules were loaded.
+    pub(crate) filter_count_at_load: u32,
     /// Whether a [watcher](crate::hooks::Watcher) has selected the account. Loaded with the rules.
     pub(crate) has_message_watcher: bool,
     /// The account's shared groups. Cached only while the account has sessions, because only then is it notified of changes.
@@ -57,6 +59,7 @@ impl Account {
             is_roster_stale: false,
             message_store: MessageStoreCache::default(),
             filter_rules: None,
+            filter_count_at_load: 0,
             has_message_watcher: false,
             groups: None,
             stored_keys: StoredKeys::default(),
@@ -101,6 +104,11 @@ impl Account {
             !self.is_known_missing() && (bytes > 0 || self.exists == Some(true) || self.message_store.is_loaded());
         ((has_data || self.retain_caches) && !self.is_being_imported)
             .then(|| size_of::<Self>() + self.jid.as_str().len() + bytes)
+    }
+
+    /// Whether the rules are loaded, and no module with a filter has been enabled or disabled since.
+    pub(crate) fn has_current_rules(&self, filter_count: u32) -> bool {
+        self.filter_rules.is_some() && self.filter_count_at_load == filter_count
     }
 
     /// Whether any of the account's data was read from the store.

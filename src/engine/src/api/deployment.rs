@@ -28,7 +28,8 @@ pub(crate) struct Deployment {
     pub(crate) collisions: Vec<DomainCollision>,
     /// Each privileged account, with the hosts at which it has its privileges.
     pub(crate) privileges: HashMap<BareJid, Vec<(String, Privilege)>>,
-    pub(crate) has_filters: bool,
+    /// The number of filters and watchers of all hosts. Accounts reload their rules when a run-time setting changes it.
+    pub(crate) filter_count: u32,
     /// Caches verifiers between the two steps of a SASL exchange.
     pub(crate) login_cache: LoginCache,
 }
@@ -51,7 +52,8 @@ impl Deployment {
                 privileges.entry(account.clone()).or_default().push((host.clone(), *privilege));
             }
         }
-        let has_filters = hooks_by_host.values().any(|hooks| !hooks.filters.is_empty() || !hooks.watchers.is_empty());
+        let filter_count =
+            hooks_by_host.values().map(|hooks| (hooks.filters.len() + hooks.watchers.len()) as u32).sum();
         let mut routes = RouteTable::new(settings.peers.federation.clone());
         hooks_by_host.keys().for_each(|domain| routes.add(domain, DomainKind::Host));
         settings.peers.components.keys().for_each(|domain| routes.add(domain, DomainKind::Component));
@@ -64,7 +66,7 @@ impl Deployment {
             routes: Arc::new(routes),
             collisions,
             privileges,
-            has_filters,
+            filter_count,
             decoy_secret: OnceLock::new(),
             login_cache: LoginCache::default(),
         }

@@ -229,8 +229,10 @@ impl Engine {
 
     /// Whether the account's cached filters allow a broadcast, so that it can go directly to a session without an account event.
     pub fn admits_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
-        !self.deployment.has_filters
-            || account.is_some_and(|it| it.filter_rules.is_some() && it.rules_allow(Direction::Inbound, stanza))
+        let filter_count = self.deployment.filter_count;
+        filter_count == 0
+            || account
+                .is_some_and(|it| it.has_current_rules(filter_count) && it.rules_allow(Direction::Inbound, stanza))
     }
 
     /// Whether a module watches this broadcast for the account. If so, it must be processed as an account event unless the recipient's

@@ -9,7 +9,9 @@ use crate::data::store::StoreError;
 /// Whether the filters allow a stanza. A blocked stanza is dropped or bounced here, as the matching rule specifies.
 pub(crate) async fn passes_filters(context: &mut Context<'_>, direction: Direction, stanza: &Envelope) -> bool {
     // Boxed, because loading is rare and would otherwise enlarge the future of every event.
-    if context.account.filter_rules.is_none() && !Box::pin(load_if_needed(context, stanza)).await {
+    if !context.account.has_current_rules(context.deployment.filter_count)
+        && !Box::pin(load_if_needed(context, stanza)).await
+    {
         return false;
     }
     let Some(rules) = &context.account.filter_rules else { return true };
@@ -48,7 +50,7 @@ async fn load_if_needed(context: &mut Context<'_>, stanza: &Envelope) -> bool {
 
 /// Loads the rules unless they are cached or the database is unavailable.
 pub(crate) async fn try_load(context: &mut Context<'_>) {
-    if context.account.filter_rules.is_none()
+    if !context.account.has_current_rules(context.deployment.filter_count)
         && !context.ports.store().is_away()
         && let Err(error) = load(context).await
     {
@@ -65,6 +67,7 @@ pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
     for watcher in &context.hooks.watchers {
         is_watched |= watcher.watches(context).await?;
     }
+    context.account.filter_count_at_load = context.deployment.filter_count;
     context.account.has_message_watcher = is_watched;
     context.account.filter_rules = Some(RuleSet(all.into()));
     Ok(())
