@@ -40,6 +40,7 @@ pub(crate) use source::shift_wall_clock;
 /// The operating system's wall clock and random generator.
 #[cfg(not(test))]
 mod source {
+    use std::cell::RefCell;
     use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
     use aws_lc_rs::rand;
@@ -49,9 +50,25 @@ mod source {
         SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
     }
 
+    /// A call to the generator costs as much as several hundred bytes, and a phone's login needs 150 ids.
+    const RANDOM_BLOCK_BYTES: usize = 512;
+
+    thread_local! {
+        static UNUSED_RANDOM_BYTES: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+    }
+
     pub(super) fn fill_random(bytes: &mut [u8]) {
-        // aws-lc's generator seeds itself from the kernel and aborts rather than fail.
-        rand::fill(bytes).expect("the operating system gives random bytes");
+        UNUSED_RANDOM_BYTES.with_borrow_mut(|unused| {
+            if unused.len() < bytes.len() {
+                unused.resize(RANDOM_BLOCK_BYTES.max(bytes.len()), 0);
+                // aws-lc's generator seeds itself from the kernel and aborts rather than fail.
+                rand::fill(unused).expect("the operating system gives random bytes");
+            }
+            // Swapped instead of copied, so that no secret stays in the buffer.
+            let remaining = unused.len() - bytes.len();
+            bytes.swap_with_slice(&mut unused[remaining..]);
+            unused.truncate(remaining);
+        });
     }
 }
 

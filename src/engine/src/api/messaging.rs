@@ -46,7 +46,11 @@ impl Context<'_> {
     /// Sends `stanza`, a state update that has no `to` attribute, to each address in `to`. Uses one frame per shard and per connection
     /// manager. Skips local accounts that have no session, and recipients that the sending account's filters block.
     pub fn fan_out(&self, mut stanza: Envelope, to: &[Jid]) {
-        let allowed = to.iter().filter(|to| self.may_send(&stanza, to) && self.domain_kind(to.domain()).is_some());
+        let is_allowed = |to: &&Jid| self.may_send(&stanza, to) && self.domain_kind(to.domain()).is_some();
+        if matches!(to, [only] if only.is_full() && is_allowed(&only)) {
+            return self.ports.fan_out(Arc::new(stanza), to);
+        }
+        let allowed = to.iter().filter(is_allowed);
         let (full, bare): (Vec<Jid>, Vec<Jid>) = allowed.cloned().partition(Jid::is_full);
         if !full.is_empty() {
             self.ports.fan_out(Arc::new(stanza.clone()), &full);

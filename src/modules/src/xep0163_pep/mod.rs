@@ -14,6 +14,7 @@
 
 pub(crate) mod commands;
 mod conversion;
+mod interests;
 #[cfg(test)]
 mod tests;
 
@@ -32,7 +33,6 @@ use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Element, Jid, MessageType, PresenceType, StanzaError, StanzaType, ns};
 
-use crate::entity::parse_stored_xml;
 use crate::refusal::{Refusal, respond};
 use crate::xep0060_pubsub::{
     FEATURES, Limits, Notification, ServiceProfile, Transaction, authorization_form, presence_subscription_required,
@@ -109,6 +109,7 @@ pub struct Pep {
     imports: Vec<LegacyImport>,
     mirrors: Vec<NodeMirror>,
     caps: Option<Arc<Capabilities>>,
+    interest_decoder: interests::Decoder,
 }
 
 impl Module for Pep {
@@ -157,7 +158,14 @@ impl Pep {
         Conversions { presets, imports, mirrors }: Conversions,
     ) -> Arc<Self> {
         let profile = ServiceProfile { limits: config.limits, is_pep: true, administrators: Vec::new(), presets };
-        Arc::new_cyclic(|this| Self { weak_self: this.clone(), profile, imports, mirrors, caps })
+        Arc::new_cyclic(|this| Self {
+            weak_self: this.clone(),
+            profile,
+            imports,
+            mirrors,
+            caps,
+            interest_decoder: Default::default(),
+        })
     }
 
     /// Commits a transaction and sends its notifications.
@@ -273,12 +281,6 @@ fn log_failure(context: &Context<'_>, outcome: Result<(), Refusal>) -> Flow {
     Flow::Continue
 }
 
-fn interest_payload<'a>(nodes: impl IntoIterator<Item = &'a String>) -> Bytes {
-    Element::new("", "nodes")
-        .with_children(nodes.into_iter().map(|node| Element::new("", "node").with("name", node)))
-        .to_bytes("")
-}
-
 #[async_trait]
 impl IqResponder for Pep {
     async fn respond(&self, context: &mut Context<'_>, request: &IqRequest<'_>) {
@@ -294,10 +296,10 @@ impl Hook<Signal> for Pep {
     async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
         if signal.name == EVENT_SIGNAL {
             self.deliver_event(context, signal.from.clone(), &signal.topic, signal.body.clone()).await;
-        } else if let (Ok(to), Ok(nodes)) = (signal.from.with_resource(&signal.topic), parse_stored_xml(&signal.body)) {
-            let outcome = self
-                .send_last_items(context, &to, nodes.children().filter_map(|node| node.attribute("name")).collect())
-                .await;
+        } else if let (Ok(to), Some(nodes)) =
+            (signal.from.with_resource(&signal.topic), self.interest_decoder.decode(&signal.body))
+        {
+            let outcome = self.send_last_items(context, &to, nodes.iter().map(String::as_str).collect()).await;
             log_failure(context, outcome);
         }
         Flow::Continue
@@ -329,7 +331,7 @@ impl InterestListener for Pep {
         }
         let outcome = async {
             let ((contacts, group_members), body) =
-                (context.contacts().await?.subscriptions(), interest_payload(nodes.iter().copied()));
+                (context.contacts().await?.subscriptions(), interests::encode(nodes.iter().copied()));
             context.fan_out_signal(INTEREST_SIGNAL, session.jid.resource(), body.clone(), &contacts);
             // Only online group members are signalled. Otherwise each login would cost a database read per member.
             context.signal_online(INTEREST_SIGNAL, session.jid.resource(), body, &group_members);
@@ -357,7 +359,7 @@ impl Hook<InboundSubscription> for Pep {
                 context.signal(
                     INTEREST_SIGNAL,
                     session.jid.resource(),
-                    interest_payload(nodes.iter()),
+                    interests::encode(nodes.iter()),
                     &[contact.clone().into()],
                 );
             }

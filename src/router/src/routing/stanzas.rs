@@ -58,21 +58,27 @@ impl RouterCore {
     pub fn broadcast(self: &Arc<Self>, stanza: &Arc<Envelope>, to: &[Jid], term: Term, guard: AckGuard) {
         self.metrics.count_broadcast(stanza);
         self.metrics.observe_fan_out(stanza.kind, to.len());
-        let mut by_shard: HashMap<ShardId, Vec<Jid>> = HashMap::default();
+        let send = |shard, recipients| {
+            self.metrics.count_routed_stanza();
+            let (stanza, guard) = (stanza.clone(), guard.clone());
+            self.send_to_shard(shard, ForwardItem::Broadcast(Broadcast { stanza, recipients, guard, term }));
+        };
+        let (mut by_shard, is_single) = (HashMap::<ShardId, Vec<Jid>>::default(), to.len() == 1);
         for to in to {
             if self.engine().routes().is_local(to.domain()) {
-                by_shard.entry(shard_of(to.bare_str(), self.shard_count())).or_default().push(to.clone());
+                let shard = shard_of(to.bare_str(), self.shard_count());
+                // Last items and occupant lists have one recipient, and need no grouping.
+                match is_single {
+                    true => send(shard, Arc::<[Jid]>::from([to.clone()])),
+                    false => by_shard.entry(shard).or_default().push(to.clone()),
+                }
             } else {
                 // Other servers and components take no broadcasts, so each of their recipients gets a separate stanza.
                 let stanza = Arc::new(Envelope::clone(stanza).with_to(to.clone()));
                 self.route(RoutedStanza { stanza, ingress: None, guard: guard.clone() });
             }
         }
-        for (shard, recipients) in by_shard {
-            self.metrics.count_routed_stanza();
-            let (stanza, recipients, guard) = (stanza.clone(), recipients.into(), guard.clone());
-            self.send_to_shard(shard, ForwardItem::Broadcast(Broadcast { stanza, recipients, guard, term }));
-        }
+        by_shard.into_iter().for_each(|(shard, recipients)| send(shard, recipients.into()));
         guard.mark_done();
     }
 
