@@ -32,12 +32,14 @@ use crate::retry::RetryPolicy;
 /// The maximum number of writes per transaction.
 const WRITES_PER_BATCH_MAX: usize = 1024;
 /// A batch with this many writes that are not deferrable suggests that more writes are coming, so the next batch waits briefly to fill.
-const BUSY_BATCH_WRITES_MIN: usize = 4;
+const BUSY_BATCH_WRITES_MIN: usize = 2;
 /// The minimum interval between transaction starts under load, which amortizes a transaction's fixed cost over more writes. Timers have
 /// millisecond resolution, so the actual wait is 1 ms longer.
 const BUSY_COMMIT_INTERVAL: Duration = Duration::from_millis(2);
-/// How long deferrable writes wait for a commit that is needed anyway. Receipts and read markers are two thirds of a conversation's rows.
+/// How long deferrable writes wait for a commit that is needed anyway. They are five sixths of a conversation's rows.
 const DEFERRAL_MAX: Duration = Duration::from_millis(25);
+/// Without an urgent write for this long, none is expected, and deferrable writes do not wait for one.
+const URGENT_WRITE_INTERVAL_MAX: Duration = Duration::from_millis(100);
 /// This many deferrable writes are worth a commit of their own.
 const DEFERRED_WRITES_MAX: usize = 16;
 
@@ -102,7 +104,7 @@ impl Writer {
 
     /// Commits batches of queued writes until the writer is stopped.
     pub(crate) async fn run(mut self) {
-        let mut batch = Vec::new();
+        let (mut batch, mut defers_until) = (Vec::new(), Instant::now());
         loop {
             batch.reserve(self.queue.len().min(WRITES_PER_BATCH_MAX));
             tokio::select! {
@@ -113,8 +115,13 @@ impl Writer {
                     continue;
                 }
             }
-            wait_while_deferrable(&mut self.queue, &mut batch).await;
+            if Instant::now() < defers_until {
+                wait_while_deferrable(&mut self.queue, &mut batch).await;
+            }
             self.fill_batch(&mut batch).await;
+            if batch.iter().any(|write| !write.is_deferrable) {
+                defers_until = Instant::now() + URGENT_WRITE_INTERVAL_MAX;
+            }
             // The sort is stable, so each shard's writes keep their order. All writers lock shards in the same order, so they cannot
             // deadlock. Sorting cached keys avoids most moves of the writes.
             batch.sort_by_cached_key(|write| write.fence.shard);

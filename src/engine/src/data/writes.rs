@@ -72,10 +72,11 @@ impl WriteContinuation {
         Self { write_number: 0, step: AfterWriteStep::SentQueued { stanza } }
     }
 
-    /// Whether the write stores only a receipt or a read marker, whose delay by some milliseconds nobody notices.
+    /// Whether nobody notices if the write is some milliseconds late: it stores a receipt, a read marker, or the sender's copy of a
+    /// message, for which the delivery does not wait.
     pub fn is_deferrable(&self) -> bool {
-        let (AfterWriteStep::Received { stanza, .. } | AfterWriteStep::Sent { stanza, .. }) = &self.step else {
-            return false;
+        let AfterWriteStep::Received { stanza, .. } = &self.step else {
+            return matches!(self.step, AfterWriteStep::Sent { .. });
         };
         let has_any = |flags: [Flags; 2]| flags.into_iter().any(|flag| stanza.flags.has(flag));
         has_any([Flags::RECEIPT, Flags::MARKER]) && !has_any([Flags::BODY, Flags::VISIBLE_CONTENT])
