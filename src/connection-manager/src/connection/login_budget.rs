@@ -5,8 +5,11 @@
 //! have caused, until the router accepts it, which happens when all its work is done. So the work that is queued ahead of other users'
 //! stanzas is bounded, and slow routers or a slow database admit fewer logins.
 //!
-//! Binds queue behind start requests. They keep their [login slots](super::login_queue) meanwhile, so further clients wait before their
-//! handshake.
+//! Binds and resumptions queue behind start requests. They keep their [login slots](super::login_queue) meanwhile, so further clients wait
+//! before their handshake.
+//!
+//! A manager does not know how many others share the routers. So it also times its binds, which pass the same queues as a message. While
+//! they are slower than on idle routers, requests count more, until the queues are short again.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -24,12 +27,31 @@ const EWMA_WEIGHT: f64 = 0.1;
 /// queue is empty for a moment.
 const CONGESTION_COOLDOWN: Duration = Duration::from_secs(1);
 
+/// The cost of a resumption, in stanzas. It is mostly one Raft commit.
+const RESUMPTION_COST: f64 = 16.0;
+/// A bind that takes this much longer than the fastest has waited in queues. A busy router's commit tick accounts for 20 ms of it.
+const QUEUEING_DELAY_MAX: Duration = Duration::from_millis(30);
+/// The fastest bind counts as this much slower per second of its age, so that the baseline follows a slower network or disk.
+const BASELINE_DRIFT_PER_SECOND: Duration = Duration::from_micros(100);
+/// How a slow and a fast bind change the cost factor. It is stable when about a quarter of the binds are slow.
+const SLOW_BIND_MULTIPLIER: f64 = 1.06;
+const FAST_BIND_MULTIPLIER: f64 = 0.98;
+/// Bounded, so that routers which are slow for other reasons still admit logins.
+const COST_FACTOR_MAX: f64 = 4.0;
+
+/// The step that gives a stream its session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SessionRequest {
+    Bind,
+    Resume,
+}
+
 /// The budget of stanzas that start requests may have in flight.
 #[derive(Debug)]
 pub(crate) struct LoginBudget {
     stanza_permits: Arc<Semaphore>,
     capacity: u32,
-    /// Lets only one bind at a time queue for `stanzas`, so that sessions which are bound already go first.
+    /// Lets only one bind at a time queue for permits, so that sessions which are bound already go first.
     bind_gate: Semaphore,
     wait_max: Duration,
     waiter_count: AtomicUsize,
@@ -40,6 +62,10 @@ pub(crate) struct LoginBudget {
 struct LoadEstimate {
     /// The moving average of the stanzas that a start request causes.
     stanzas_per_request: f64,
+    /// Multiplies all costs while the routers are slow.
+    cost_factor: f64,
+    /// The duration of the fastest recent bind, and when it ended.
+    fastest_bind: Option<(Duration, Instant)>,
     congested_until: Instant,
 }
 
@@ -57,6 +83,8 @@ impl LoginBudget {
             waiter_count: AtomicUsize::new(0),
             load_estimate: Mutex::new(LoadEstimate {
                 stanzas_per_request: INITIAL_STANZAS_PER_REQUEST,
+                cost_factor: 1.0,
+                fastest_bind: None,
                 congested_until: Instant::now(),
             }),
         }
@@ -70,26 +98,51 @@ impl LoginBudget {
     /// Waits until a start request may be sent. After the longest wait it is sent without a permit, because its session is bound already.
     pub(super) async fn admit_request(self: Arc<Self>) -> Option<Permit> {
         let _waiting = WaiterGuard::new(&self);
-        timeout(self.wait_max, self.acquire()).await.ok().flatten()
+        timeout(self.wait_max, self.acquire(self.expected_cost())).await.ok().flatten()
     }
 
-    /// Waits until a new session may be bound. Returns `None` after the longest wait, and `Some(None)` if the bind needs no permit.
-    pub(super) async fn admit_bind(&self) -> Option<Option<Permit>> {
+    /// Waits until a session may be bound or resumed. Returns `None` after the longest wait, and `Some(None)` if no permit is needed.
+    pub(super) async fn admit_session(&self, request: SessionRequest) -> Option<Option<Permit>> {
         if self.waiter_count() == 0 && Instant::now() >= self.load_estimate.lock().congested_until {
             return Some(None);
         }
         let queued = async {
+            if request == SessionRequest::Resume {
+                return self.acquire(self.scaled_cost(RESUMPTION_COST)).await;
+            }
             let _next = self.bind_gate.acquire().await;
-            self.acquire().await
+            self.acquire(self.expected_cost()).await
         };
         timeout(self.wait_max, queued).await.ok()
     }
 
-    /// Records how many stanzas a start request has caused.
-    pub(super) fn record_cost(&self, stanzas: u64) {
+    /// Records how many stanzas a start request has caused. For an incomplete request that is only a lower bound. It must not lower
+    /// the estimate, or an overload that stalls requests would admit more of them.
+    pub(super) fn record_cost(&self, stanzas: u64, is_complete: bool) {
         // Capped, so that one huge roster does not slow many later logins down.
         let (sample, mut load) = (stanzas.min(4 * u64::from(self.capacity)) as f64, self.load_estimate.lock());
-        load.stanzas_per_request += EWMA_WEIGHT * (sample - load.stanzas_per_request);
+        if is_complete || sample > load.stanzas_per_request {
+            load.stanzas_per_request += EWMA_WEIGHT * (sample - load.stanzas_per_request);
+        }
+    }
+
+    /// Records how long a router took for a successful bind.
+    pub(super) fn record_bind_duration(&self, duration: Duration) {
+        let mut load = self.load_estimate.lock();
+        let baseline = load
+            .fastest_bind
+            .map_or(duration, |(fastest, at)| fastest + BASELINE_DRIFT_PER_SECOND.mul_f64(at.elapsed().as_secs_f64()));
+        if duration <= baseline {
+            load.fastest_bind = Some((duration, Instant::now()));
+        }
+        let multiplier =
+            if duration > baseline + QUEUEING_DELAY_MAX { SLOW_BIND_MULTIPLIER } else { FAST_BIND_MULTIPLIER };
+        load.cost_factor = (load.cost_factor * multiplier).clamp(1.0, COST_FACTOR_MAX);
+    }
+
+    /// Whether a session that holds this many permits may ask for another request's. Half of the budget stays for other sessions.
+    pub(super) fn is_within_session_share(&self, held_permits: usize) -> bool {
+        held_permits == 0 || held_permits as u32 + self.expected_cost() <= self.capacity / 2
     }
 
     /// The number of start requests that wait.
@@ -97,14 +150,19 @@ impl LoginBudget {
         self.waiter_count.load(Ordering::Relaxed)
     }
 
-    /// At most half of the budget, so that one stalled request never blocks all others.
     fn expected_cost(&self) -> u32 {
-        (self.load_estimate.lock().stanzas_per_request as u32).min(self.capacity / 2).max(1)
+        let stanzas = self.load_estimate.lock().stanzas_per_request;
+        self.scaled_cost(stanzas)
     }
 
-    async fn acquire(&self) -> Option<Permit> {
+    /// At most half of the budget, so that one stalled request never blocks all others.
+    fn scaled_cost(&self, stanzas: f64) -> u32 {
+        ((stanzas * self.load_estimate.lock().cost_factor) as u32).min(self.capacity / 2).max(1)
+    }
+
+    async fn acquire(&self, cost: u32) -> Option<Permit> {
         // The semaphore is never closed.
-        self.stanza_permits.clone().acquire_many_owned(self.expected_cost()).await.ok()
+        self.stanza_permits.clone().acquire_many_owned(cost).await.ok()
     }
 }
 
@@ -143,17 +201,42 @@ mod tests {
     async fn costlier_logins_get_less_concurrency() {
         let budget = LoginBudget::new(1_000, WAIT_MAX);
         for (stanzas, concurrency) in [(10, 100), (200, 5), (1_000_000, 2)] {
-            (0..100).for_each(|_| budget.record_cost(stanzas));
+            (0..100).for_each(|_| budget.record_cost(stanzas, true));
             assert_eq!(exhaust(&budget).len(), concurrency);
         }
+    }
+
+    #[tokio::test]
+    async fn stalled_requests_do_not_raise_concurrency() {
+        let budget = LoginBudget::new(640, WAIT_MAX);
+        (0..100).for_each(|_| budget.record_cost(0, false));
+        assert_eq!(exhaust(&budget).len(), 10);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn concurrency_falls_while_binds_are_slower_than_usual() {
+        let budget = LoginBudget::new(1_280, WAIT_MAX);
+        // The last case is a slowdown that has lasted long enough to be the new baseline.
+        for (pause_s, bind_ms, concurrency) in [(0, 80, 20), (0, 200, 5), (0, 90, 20), (0, 200, 5), (3_600, 200, 20)] {
+            tokio::time::advance(Duration::from_secs(pause_s)).await;
+            (0..100).for_each(|_| budget.record_bind_duration(Duration::from_millis(bind_ms)));
+            assert_eq!(exhaust(&budget).len(), concurrency, "binds of {bind_ms} ms");
+        }
+    }
+
+    #[tokio::test]
+    async fn session_gets_at_most_half_of_the_budget() {
+        let budget = LoginBudget::new(256, WAIT_MAX);
+        assert_eq!([0, 64, 128].map(|held| budget.is_within_session_share(held)), [true, true, false]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn binds_wait_behind_requests_of_bound_sessions() {
         let budget = Arc::new(LoginBudget::new(128, WAIT_MAX));
         let mut permits = exhaust(&budget);
-        assert!(matches!(budget.admit_bind().await, Some(None)), "nobody waits yet");
-        let (mut start, mut bind) = (pin!(budget.clone().admit_request()), pin!(budget.admit_bind()));
+        assert!(matches!(budget.admit_session(SessionRequest::Bind).await, Some(None)), "nobody waits yet");
+        let (mut start, mut bind) =
+            (pin!(budget.clone().admit_request()), pin!(budget.admit_session(SessionRequest::Bind)));
         assert!(poll!(&mut start).is_pending() && poll!(&mut bind).is_pending());
         permits.pop();
         let started = start.await;

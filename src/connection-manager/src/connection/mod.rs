@@ -48,7 +48,7 @@ use crate::tls::Certificates;
 use crate::uplink::Uplink;
 use crate::uplink::session::ResumptionConfig;
 use limits::{AdmissionControl, AdmittedConnection};
-use login_budget::LoginBudget;
+use login_budget::{LoginBudget, SessionRequest};
 use login_queue::{LoginQueue, LoginStep};
 use negotiate::Negotiation;
 pub(crate) use transport::{Encryption, Transport};
@@ -152,20 +152,28 @@ impl ManagerState {
             .await
     }
 
-    /// Runs a bind once a login slot is free and the login budget allows another session.
-    async fn admit_bind<T>(&self, work: impl Future<Output = T>) -> Result<T, login_queue::Overloaded> {
+    /// Runs a bind or a resumption once a login slot is free and the login budget allows another session.
+    async fn admit_session<T>(
+        &self,
+        request: SessionRequest,
+        work: impl Future<Output = T>,
+    ) -> Result<T, login_queue::Overloaded> {
         let mut work = std::pin::pin!(work);
         let admitted = async {
-            // A bind that waits for a leaderless shard returns its permit early.
+            // A request that waits for a leaderless shard returns its permit early.
             if let Some(_permit) =
-                self.login_budget.admit_bind().await.ok_or_else(|| self.login_queue.record_overload())?
+                self.login_budget.admit_session(request).await.ok_or_else(|| self.login_queue.record_overload())?
                 && let Ok(bound) = tokio::time::timeout(self.login_queue.stall_timeout(), &mut work).await
             {
                 return Ok(bound);
             }
             Ok(work.await)
         };
-        self.login_queue.run(LoginStep::Bind, admitted).await?
+        let step = match request {
+            SessionRequest::Bind => LoginStep::Bind,
+            SessionRequest::Resume => LoginStep::Resume,
+        };
+        self.login_queue.run(step, admitted).await?
     }
 
     pub(crate) fn is_trusted_proxy(&self, address: std::net::IpAddr) -> bool {

@@ -62,10 +62,7 @@ impl LoginThrottle {
             return;
         }
         let requests = self.requests.get_or_insert_with(|| Box::new(ThrottledRequests::new(shared)));
-        match (requests.in_flight.len() < REQUESTS_IN_FLIGHT_MAX)
-            .then(|| shared.login_budget.try_admit_request())
-            .flatten()
-        {
+        match requests.may_send_another(shared).then(|| shared.login_budget.try_admit_request()).flatten() {
             Some(permit) => requests.send(event, Some(permit), session, shared),
             None => requests.awaiting_permit = Some((event, Box::pin(shared.login_budget.clone().admit_request()))),
         }
@@ -90,8 +87,9 @@ impl LoginThrottle {
     pub(super) fn poll(&mut self, cx: &mut Context<'_>, session: &Arc<Session>, shared: &ManagerState) -> Poll<()> {
         let Some(requests) = &mut self.requests else { return Poll::Ready(()) };
         requests.release_finished(cx, session, shared);
+        let may_send = requests.may_send_another(shared);
         if let Some((_, permit)) = &mut requests.awaiting_permit {
-            if requests.in_flight.len() >= REQUESTS_IN_FLIGHT_MAX {
+            if !may_send {
                 return Poll::Pending;
             }
             let permit = ready!(permit.as_mut().poll(cx));
@@ -130,6 +128,11 @@ impl ThrottledRequests {
         }
     }
 
+    fn may_send_another(&self, shared: &ManagerState) -> bool {
+        let held_permits = self.in_flight.iter().flat_map(|(_, permit)| permit).map(Permit::num_permits).sum();
+        self.in_flight.len() < REQUESTS_IN_FLIGHT_MAX && shared.login_budget.is_within_session_share(held_permits)
+    }
+
     fn send(&mut self, event: InboundEvent, permit: Option<Permit>, session: &Arc<Session>, shared: &ManagerState) {
         if self.in_flight.is_empty() {
             (self.cost_counted_up_to, self.stall_check_count) = (session.watch_progress().last_received_sequence, 0);
@@ -151,9 +154,10 @@ impl ThrottledRequests {
             if is_accepted || is_stalled {
                 // Frames are accepted in order, so the requests behind a stalled one end with it.
                 for _ in self.in_flight.drain(..if is_accepted { 1 } else { self.in_flight.len() }) {
-                    shared
-                        .login_budget
-                        .record_cost(progress.last_received_sequence.0.saturating_sub(self.cost_counted_up_to.0));
+                    shared.login_budget.record_cost(
+                        progress.last_received_sequence.0.saturating_sub(self.cost_counted_up_to.0),
+                        is_accepted,
+                    );
                     (self.cost_counted_up_to, self.stall_check_count) = (progress.last_received_sequence, 0);
                 }
             }

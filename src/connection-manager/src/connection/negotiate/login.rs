@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rustls::{NamedGroup, ProtocolVersion};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use vesta_telemetry::{Sampling, Span, Trace};
 use vesta_wire::attach::StreamDetails;
 use vesta_xmpp::client_state::ClientState;
@@ -16,6 +16,7 @@ use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, Element, FullJid, StanzaError, StreamError, ns};
 
 use super::{AbortReason, Negotiation, overload_error};
+use crate::connection::login_budget::SessionRequest;
 use crate::connection::login_queue::{LoginStep, Overloaded};
 use crate::connection::transport::Transport;
 use crate::metrics::ResultLabel;
@@ -133,9 +134,14 @@ impl Negotiation {
         flags: Vec<u16>,
     ) -> Result<Result<FullJid, StanzaError>, AbortReason> {
         self.flush().await?;
-        let bound =
-            self.shared.uplink.bind(account, resource, self.stream_id, self.stream_details(flags), self.login.trace);
-        let bound = self.abort_on_disconnect(self.shared.admit_bind(bound)).await?;
+        let (shared, stream_id, details, trace) =
+            (&self.shared, self.stream_id, self.stream_details(flags), self.login.trace);
+        let bound = async {
+            let started = Instant::now();
+            let bound = shared.uplink.bind(account, resource, stream_id, details, trace).await;
+            bound.inspect(|_| shared.login_budget.record_bind_duration(started.elapsed()))
+        };
+        let bound = self.abort_on_disconnect(shared.admit_session(SessionRequest::Bind, bound)).await?;
         let bound = bound.map_err(|Overloaded| AbortReason::Failed(overload_error()))?;
         match bound {
             Err(error) if error.condition == Condition::NotAuthorized => {
@@ -196,7 +202,7 @@ impl Negotiation {
             self.stream_id,
             self.stream_details(Vec::new()),
         );
-        let resumed = self.abort_on_disconnect(self.shared.login_queue.run(LoginStep::Resume, resumed)).await?;
+        let resumed = self.abort_on_disconnect(self.shared.admit_session(SessionRequest::Resume, resumed)).await?;
         self.login.is_resumed = matches!(resumed, Ok(Ok(_)));
         span.end("resume", (!self.login.is_resumed).then_some("refused"), &[]);
         // Report overload as a stream error, because `<failed/>` would make the client abandon its session.
