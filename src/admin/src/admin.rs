@@ -105,7 +105,7 @@ impl Admin {
         self.router.engine().routes().domains(vesta_engine::DomainKind::Host).map(str::to_owned).collect()
     }
 
-    /// The virtual hosts that have enabled a provider.
+    /// The virtual hosts that have enabled the authentication provider `provider`.
     pub(crate) fn hosts_with_provider(&self, provider: &str) -> Vec<String> {
         let engine = self.router.engine();
         engine
@@ -134,13 +134,15 @@ impl Admin {
         Ok(self.backend.run_account_command(AccountCommand { account: account.clone(), action }).await?)
     }
 
-    /// Revokes all grants to a removed account now, instead of waiting for the next pass over pending removals.
+    /// Revokes everything that was granted to a removed account, such as room affiliations and roster items, now instead of in the next
+    /// pass over pending removals.
     pub(crate) async fn finish_account_removal(&self, account: &BareJid) -> Result<()> {
         self.store.mark_removal_pending(account).await?;
         self.send_iq(account, true, Element::new(admin_requests::NAMESPACE, "finish-removal")).await.map(drop)
     }
 
-    /// Sends an IQ to an account, a service or one of its entities, with all rights. An empty result is an empty element.
+    /// Sends an IQ with all rights to an account, a service, or a service entity such as a room. A result without a payload is returned as
+    /// an empty element.
     pub async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
         match self.run_account_action(to, AccountAction::SendIq { is_set, payload }).await {
             Ok(CommandOutcome::Answered(answer)) => Ok(answer),

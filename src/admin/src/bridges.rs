@@ -27,7 +27,7 @@ const REPORT_TIMEOUT_MS: u64 = 30_000;
 pub struct BridgeReports(OnceLock<Weak<Admin>>);
 
 impl BridgeReports {
-    /// Connects the module to the database.
+    /// Connects the module to the administration layer, through which it reaches the database.
     pub fn connect(&self, admin: &Arc<Admin>) {
         self.0.get_or_init(|| Arc::downgrade(admin));
     }

@@ -1,4 +1,5 @@
-//! Drops this router's caches when an import, an erasure or an administrator has raised the database's cache epoch.
+//! Drops this router's caches when the cache epoch, a counter in the database, has been raised by an import, an account's erasure or an
+//! administrator.
 
 use std::sync::Arc;
 use std::time::Duration;

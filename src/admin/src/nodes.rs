@@ -12,7 +12,7 @@ use crate::types::{Time, now};
 
 /// How often a connection manager reports.
 pub const REPORT_INTERVAL: Duration = Duration::from_secs(2);
-/// A report expires after this time.
+/// A connection manager's status report expires after this time.
 const REPORT_LIFETIME_MS: u64 = 7_000;
 /// The maximum number of load samples that are kept: five minutes at one per report interval.
 const LOAD_SAMPLES_MAX: usize = 150;
@@ -72,7 +72,7 @@ pub enum Order {
     Restart,
 }
 
-/// A router's answer to a report.
+/// A router's answer to a connection manager's status report.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Directive {

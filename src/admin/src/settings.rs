@@ -15,14 +15,16 @@ use crate::access::tokens::digest;
 use crate::error::{ErrorKind, Result, invalid_input};
 use crate::types::now;
 
-/// The key of a row that adds the virtual host in its scope.
+/// The key of a settings row that adds a virtual host. The row's `scope` is the host's domain.
 pub const HOST_KEY: &str = "host";
-/// The key of a row that bans the address in its scope. Its value is the end of the ban, in milliseconds since 1970.
+/// The key of a settings row that bans an IP address. The row's `scope` is the address, and its value is the end of the ban, in
+/// milliseconds since 1970.
 pub const BAN_KEY: &str = "ban";
 
 /// The keys whose values are never shown, logged or sent to connection managers.
 pub const SECRET_KEYS: [&str; 2] = ["authentication.ldap.bind_password", "authentication.oidc.client_secret"];
-/// The keys of the rows that hold one entry of `[plugins]` as JSON, which are also the names of its lists. The scope is `KEY/NAME`.
+/// The names of the lists in `[plugins]`. Each is also the key of the settings rows that hold one list entry as JSON. Such a row's `scope`
+/// is `KEY/NAME`.
 pub const PLUGIN_LIST_KEYS: [&str; 3] = ["grpc", "webhooks", "rules"];
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -51,7 +53,8 @@ impl Entry {
         Ok(store.settings().await?.into_iter().map(entry).collect())
     }
 
-    /// Returns the row as it is sent to connection managers, if at all. They get no secrets, and need only the plug-ins' namespaces.
+    /// Returns the settings row as it is sent to connection managers, or `None` if it is not sent. Managers get no secrets, and of the
+    /// plug-ins' settings they need only the namespaces.
     pub(crate) fn redacted_for_managers(&self) -> Option<Self> {
         match self.key.as_str() {
             "grpc" => {
@@ -101,23 +104,23 @@ pub struct IdentitySettings {
     pub oidc: vesta_identity::oidc::Config,
 }
 
-/// The server's configuration. The file and the environment take precedence over the database rows.
+/// The server's configuration. The file and the environment take precedence over the run-time settings in the database.
 pub trait Configuration: Send + Sync {
-    /// The settings of one virtual host, or of all. Fails with the reason if the rows give an invalid configuration.
+    /// The settings of one virtual host, or of all. Fails with the reason if `entries` give an invalid configuration.
     fn describe(&self, entries: &[Entry], domain: Option<&str>) -> std::result::Result<Vec<Setting>, String>;
 
-    /// Fails with the reason if `after` gives an address two owners and `before` did not (threat T63). Rows from an earlier release may
-    /// already have such a collision, and must still load.
+    /// Fails with the reason if two hosts, services or components claim one domain under the settings `after`, and did not under `before`
+    /// (threat T63). Settings from an earlier release may already have such a collision, and must still load.
     fn check_addresses(&self, _before: &[Entry], _after: &[Entry]) -> std::result::Result<(), String> {
         Ok(())
     }
 
-    /// Maps each domain to the virtual host that would own its data under these rows.
+    /// Maps each domain to the virtual host that would own its data under these run-time settings.
     fn data_owners_by_domain(&self, _entries: &[Entry]) -> std::result::Result<BTreeMap<String, String>, String> {
         Ok(BTreeMap::new())
     }
 
-    /// The settings that this router has applied to a virtual host.
+    /// The LDAP and OpenID Connect settings that this router has applied to a virtual host.
     fn identity(&self, host: &str) -> Option<IdentitySettings>;
 
     /// The plug-ins, webhooks and rules that this router has applied.
@@ -128,16 +131,16 @@ pub trait Configuration: Send + Sync {
         None
     }
 
-    /// The console listener's limits on addresses.
+    /// The console listener's limits per client IP address, and its timeouts.
     fn listener_limits(&self) -> crate::listener::Limits {
         Default::default()
     }
 
-    /// Applies the rows to this router's running configuration.
+    /// Applies the run-time settings to this router's running configuration.
     fn apply(&self, entries: &[Entry]) -> std::result::Result<(), String>;
 }
 
-/// The rows that this router has applied, and a hash of them.
+/// The run-time settings that this router has applied, and a hash of them.
 #[derive(Default)]
 pub(crate) struct AppliedSettings(RwLock<Option<(String, Arc<Vec<Entry>>)>>);
 
@@ -167,7 +170,7 @@ pub(crate) async fn poll_settings(admin: Arc<Admin>) {
 }
 
 impl Admin {
-    /// Whether the rows have been read at least once.
+    /// Whether the run-time settings have been read from the database at least once.
     pub fn has_settings(&self) -> bool {
         self.settings.get().is_some()
     }
@@ -176,7 +179,7 @@ impl Admin {
         Ok(Entry::read_all(&self.store).await?)
     }
 
-    /// Reads the rows and applies them.
+    /// Reads the run-time settings from the database and applies them.
     ///
     /// # Errors
     /// The database is unavailable.
@@ -190,7 +193,7 @@ impl Admin {
         Ok(())
     }
 
-    /// Writes or deletes a row, if the result is a valid configuration, and applies it at this router.
+    /// Writes or deletes a row of the run-time settings, if the result is a valid configuration, and applies the change at this router.
     pub(crate) async fn put_entry(&self, scope: &str, key: &str, value: Option<&str>) -> Result<()> {
         self.put_entries(scope, &[(key, value)]).await
     }

@@ -14,7 +14,7 @@ use crate::types::{DAY_MS, now};
 
 const FLUSH_INTERVAL: Duration = Duration::from_secs(10);
 const ROLL_UP_INTERVAL_SECONDS: u64 = 300;
-/// The pause between the statements that measure storage.
+/// The pause between the SQL queries that measure storage use.
 const STORAGE_SCAN_PAUSE: Duration = Duration::from_millis(20);
 
 pub(crate) async fn run(admin: Arc<Admin>) {
@@ -120,7 +120,8 @@ pub(crate) async fn roll_up(admin: &Admin, host: &str) -> Result<()> {
     Ok(admin.store.roll_up_statistics(host, now() / DAY_MS).await?)
 }
 
-/// Sums the stored messages, values and items of a virtual host and its services, a few accounts at a time.
+/// Sums the size of the stored messages, key-value data (such as vCards) and pubsub items of a virtual host and its services, a few
+/// accounts at a time.
 pub(crate) async fn measure_storage(admin: &Admin, host: &str) -> Result<()> {
     let services: BTreeSet<_> =
         admin.router.engine().routes().domains(vesta_engine::DomainKind::Service).map(str::to_owned).collect();

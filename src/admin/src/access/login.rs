@@ -43,7 +43,8 @@ impl Admin {
         self.record_login_success(attempt).await
     }
 
-    /// Checks a password with the host's providers, as an XMPP login does. Returns the account's credential generation on success.
+    /// Checks a password with the host's authentication providers, as an XMPP login does. On success, returns the account's credential
+    /// generation, which rises whenever its logins are revoked.
     async fn verify_with_providers(&self, account: &BareJid, password: Secret) -> Result<Option<CredentialGeneration>> {
         let engine = self.router.engine().clone();
         let (internal, generation) = self.verify_stored_password(account, password.clone()).await?;
@@ -75,7 +76,8 @@ impl Admin {
             return Err(ErrorKind::Forbidden.with_detail(format!("{account} is locked")));
         }
         if let Some(DirectoryLookup { outcome: Outcome::Accepted(Some(listed)), .. }) = lookup {
-            // A conflict means that the directory does not own the account. The login's own provider may still be allowed to open it.
+            // A conflict means that the LDAP directory does not own the account. Ignore it, because the provider that authenticated this
+            // login may still be allowed to open the account.
             match self.send_iq(account, true, listed.to_request()).await {
                 Err(error) if error.kind != ErrorKind::Conflict => return Err(error),
                 _ => {}

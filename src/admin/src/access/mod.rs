@@ -46,12 +46,13 @@ impl Grant {
 pub struct Caller {
     /// The name in the audit log.
     pub(crate) name: String,
-    /// The account that is logged in, or that has created the token.
+    /// The account that is logged in, or that created the caller's API token.
     pub(crate) account: Option<BareJid>,
     pub(crate) grant: Grant,
     /// The front end that the command came through, such as `console` or `ctl`.
     pub(crate) front_end: &'static str,
-    /// The account's credential generation that this caller was checked against. Its new sessions and tokens record it.
+    /// The account's credential generation (a counter that rises when its logins are revoked) when this caller was authenticated. Sessions
+    /// and tokens that the caller creates record this value.
     pub(crate) credential_generation: Option<CredentialGeneration>,
     /// The API token that the caller has presented.
     pub(crate) token: Option<tokens::ParentToken>,
@@ -93,12 +94,14 @@ impl Caller {
 }
 
 impl Admin {
-    /// The domain to which roles from `host`'s identity providers are limited. `None` for the first host, whose roles apply to all domains.
+    /// The domain to which roles from `host`'s identity providers are limited. `None` for the default domain, whose roles apply to all
+    /// domains.
     pub(crate) fn role_scope<'a>(&self, host: &'a str) -> Option<&'a str> {
         Some(host).filter(|host| *host != self.config.default_domain)
     }
 
-    /// Returns the account's current credential generation, or `None` if a credential from generation `issued` is not valid now.
+    /// Returns the account's current credential generation (a counter that rises when its logins are revoked), or `None` if a credential
+    /// from generation `issued` is not valid now.
     pub(crate) async fn validate_credential_generation(
         &self,
         account: &BareJid,

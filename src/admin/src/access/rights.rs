@@ -55,7 +55,7 @@ impl Admin {
         Ok(granted.map(|assignment| assignment.grant))
     }
 
-    /// Whether the account's host has `provider` enabled.
+    /// Whether the account's virtual host has enabled the authentication provider `provider`.
     pub(super) fn has_provider(&self, account: &BareJid, provider: &str) -> bool {
         self.router.engine().login_policy(account.domain()).is_some_and(|policy| policy.has(provider))
     }
@@ -90,7 +90,7 @@ impl Admin {
         Ok(rights)
     }
 
-    /// Fails if `account` has more rights than the caller, who then must not change or create it.
+    /// Fails if `account` has more rights than the caller. A caller must not change or create such an account.
     pub(crate) async fn check_may_manage(&self, caller: &Caller, account: &BareJid) -> Result<()> {
         if caller.grant == Grant::UNRESTRICTED {
             return Ok(());

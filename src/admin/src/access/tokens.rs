@@ -1,7 +1,8 @@
 //! Bearer secrets: API tokens, console sessions and set-up links. The database has only their hashes.
 //!
-//! Each secret has a parent, and never exceeds its parent's rights or lifetime. For a secret created after a login, the parent is the
-//! account in its current credential generation. For a secret created with a token, the parent is that token.
+//! Each bearer secret has a parent, and never exceeds its parent's rights or lifetime. For a secret created after a login, the parent is
+//! the account in its current credential generation, which ends when the account's logins are revoked. For a secret created with a token,
+//! the parent is that token.
 
 use vesta_identity::oidc;
 use vesta_storage::tokens::StoredToken;
@@ -47,7 +48,8 @@ fn expired_error() -> crate::Error {
 }
 
 impl Admin {
-    /// Stores a new secret that is derived from the caller's credential.
+    /// Creates and stores a token, and returns its random secret. The token ends when the caller's own token does, or when the logins of
+    /// the caller's account are revoked.
     pub(crate) async fn issue_token(
         &self,
         caller: &Caller,
@@ -96,12 +98,13 @@ impl Admin {
         Ok(())
     }
 
-    /// Deletes a secret. Returns whether it existed.
+    /// Deletes the token that has this secret. Returns whether the token existed.
     pub(crate) async fn revoke_token(&self, secret: &str) -> Result<bool> {
         Ok(self.store.delete_token(&digest(secret)).await?)
     }
 
-    /// Authenticates an API token. An account's token is valid only in its credential generation, and while the account still has its role.
+    /// Authenticates an API token. An account's token is valid only until the account's logins are revoked, and while the account still has
+    /// the token's role.
     pub(crate) async fn caller_for_token(&self, secret: &str, front_end: &'static str) -> Result<Caller> {
         let (token, depth) = self.find_valid_token("api", secret).await?;
         let (grant, mut credential_generation) = (Grant::from_stored(&token.role)?, None);
@@ -124,7 +127,8 @@ impl Admin {
         self.issue_token(caller, "session", &name, &caller.grant, SESSION_LIFETIME_MS).await
     }
 
-    /// Authenticates a console session, which is valid only in its login's credential generation. Only a user action resets its idle timer.
+    /// Authenticates a console session, which is valid only until the account's logins are revoked. Only a user action resets the session's
+    /// idle timer.
     pub(crate) async fn caller_for_session(&self, secret: &str, is_user_action: bool) -> Result<Caller> {
         let (session, _) = self.find_valid_token("session", secret).await?;
         let account = session
@@ -134,7 +138,8 @@ impl Admin {
             .ok_or_else(expired_error)?;
         let generation =
             self.validate_credential_generation(account, session.generation).await?.ok_or_else(expired_error)?;
-        // A router of release 0.1.1 changes a password without raising the generation.
+        // Compare the password's fingerprint too, because a router of release 0.1.1 changes a password without raising the credential
+        // generation, which would end this session.
         if self.password_fingerprint(account).await? != session.name.trim_start_matches(EXTERNAL_ROLE_PREFIX) {
             return Err(expired_error());
         }

@@ -60,7 +60,7 @@ pub(crate) async fn begin_entry(
 }
 
 pub(crate) async fn finish_entry(admin: &Admin, PendingEntry { id, subjects }: PendingEntry, error: Option<String>) {
-    // An error may name an account that was erased while the command ran.
+    // The error text may name an account that was erased while the command ran. In that case, `if_erased` is stored instead.
     let (outcome, if_erased) = match error {
         Some(error) => (format!("failed: {}", error.escape_debug()), "failed: (erased)"),
         None => ("done".into(), "done"),

@@ -10,7 +10,7 @@ use vesta_xmpp::BareJid;
 
 use crate::registry::{self, Input};
 
-/// One place where an entry names an account.
+/// One place where an audit entry names an account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Subject {
     /// The prepared bare JID, or its pseudonym.
@@ -38,7 +38,8 @@ enum AddressSyntax {
     XmlRequest,
 }
 
-/// The syntax of fields whose declared type does not mark them as addresses, and of entries that no registered command writes.
+/// How an input field contains addresses, if its declared type does not mark it as an address, or if no registered command writes its audit
+/// entry.
 fn untyped_field_syntax(command: &str, field: &str) -> Option<AddressSyntax> {
     Some(match (command.split('.').next()?, field) {
         (_, "account") | ("group", "accounts") | ("ldap", "user") => AddressSyntax::User,
@@ -70,7 +71,8 @@ pub(super) fn strings_mut(value: &mut Value) -> Vec<&mut String> {
     }
 }
 
-/// Derives an entry's subjects from its actor and input, so it also works for entries that were stored without subjects.
+/// Finds the accounts that an audit entry names in its actor and input. This also works for entries that were stored without a list of
+/// subjects.
 pub(super) fn find_subjects(entry: &Entry, default_domain: &str) -> Vec<Subject> {
     let subject =
         |field, item, (account, bytes): AddressMatch| Subject { account: account.to_string(), field, item, bytes };
@@ -93,7 +95,8 @@ pub(super) fn find_subjects(entry: &Entry, default_domain: &str) -> Vec<Subject>
 /// An account, and the byte range where the text names it.
 type AddressMatch = (BareJid, Range<usize>);
 
-/// Finds the account in an actor: `ACCOUNT`, `token "NAME" of ACCOUNT`, or a name without an account. `NAME` can be any text.
+/// Finds the account in an audit entry's actor, which is `ACCOUNT`, `token "NAME" of ACCOUNT`, or a name without an account. `NAME` can be
+/// any text.
 fn find_in_actor(actor: &str) -> Option<AddressMatch> {
     let start = match actor.starts_with("token \"") {
         true => actor.rfind('"').filter(|quote| actor[*quote..].starts_with("\" of "))? + "\" of ".len(),

@@ -104,11 +104,12 @@ async fn add_host(call: Call, OneHost { name }: OneHost) -> Result<Saved<Host>> 
     saved_response(format!("Added {name}."), Host { name: name.to_string(), source: Source::Database })
 }
 
-/// Fails if writing or deleting this row would give a host the stored data of another one (threat T63). Data whose owner is unknown,
-/// because its host or service was removed, can be claimed by an administrator of all domains.
+/// Fails if writing or deleting this settings row would give a virtual host the stored data of another host (threat T63). Data whose owner
+/// is unknown, because its host or service was removed, can be claimed by an administrator of all domains.
 async fn check_data_ownership(call: &Call, scope: &str, key: &str, value: Option<&str>) -> Result<()> {
     let mut entries = call.load_setting_entries().await?;
-    // If the stored settings are invalid, the owners are unknown. Allow the change, so that the settings can be corrected.
+    // If the stored settings are invalid, it is unknown which host owns each domain's data. Allow the change, so that the settings can be
+    // corrected.
     let Ok(before) = call.configuration.data_owners_by_domain(&entries) else { return Ok(()) };
     entries.retain(|entry| entry.scope != scope || entry.key != key);
     entries.extend(value.map(|value| Entry {
@@ -153,7 +154,7 @@ pub(super) async fn describe_settings(call: &Call, domain: &Option<Domain>) -> R
     domain.iter().try_for_each(|domain| call.check_host(domain.as_str()))?;
     let domain = domain.as_ref().map(|domain| domain.as_str());
     let described = call.configuration.describe(&call.load_setting_entries().await?, domain);
-    // If the stored settings are invalid, list the keys without them, so that they can still be reset.
+    // If the stored settings are invalid, list the keys as if nothing were stored, so that the invalid settings can still be reset.
     described.or_else(|_| call.configuration.describe(&[], None)).map_err(invalid_input)
 }
 
@@ -181,7 +182,8 @@ pub(super) async fn change_setting(call: &Call, domain: &Option<Domain>, key: &s
     if key.starts_with("authentication.") {
         super::identity::require_all_domains(call)?;
     }
-    // Listing an account in these keys shields it from its own domain's administrators, so no other domain's administrator may add it.
+    // An account that is listed in an `.administrators` or `.notify` setting is shielded from its own domain's administrators, so another
+    // domain's administrator must not add it there.
     let entries = value.filter(|_| key.ends_with(".administrators") || key.ends_with(".notify")).unwrap_or_default();
     let mut accounts =
         entries.split(|it: char| it.is_whitespace() || ",[]\"'".contains(it)).filter_map(|it| BareJid::parse(it).ok());

@@ -169,7 +169,8 @@ struct Details {
     locked: bool,
 }
 
-/// Returns the stored account, or fails if there is none. The host check excludes rooms and other entities, which share the table.
+/// Returns the stored account, or fails if there is none. The host check excludes service entities, such as rooms, which are stored in the
+/// same table as accounts.
 pub(super) async fn require_account(call: &Call, account: &Account) -> Result<StoredUser> {
     let stored = call.store.user(account).await?;
     stored
@@ -327,7 +328,7 @@ async fn set_locked(call: &Call, account: &Account, locked: bool) -> Result<()> 
         }
         call.store.set_locked(account, true).await?;
         call.revoke_logins(account, RevocationCause::Lock).await?;
-        // A shard leader of release 0.1.1 revokes only the tokens in `revoke_logins`, so close the sessions explicitly.
+        // For `revoke_logins`, a shard leader of release 0.1.1 revokes only the tokens, so close the sessions explicitly.
         call.run_account_action(account, AccountAction::CloseSessions { resource: None }).await?;
     } else if call.store.is_locked(account).await? {
         // An earlier release or an import may have locked the account without ending its sessions and tokens, so end them now.

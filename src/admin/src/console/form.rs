@@ -178,7 +178,7 @@ pub(super) async fn submit(Path(name): Path<String>, request: ConsoleRequest) ->
         Ok(command) => command,
         Err(error) => return request.error_page(&error),
     };
-    // A form sends every field, so an empty one must change nothing.
+    // A browser submits every field of a form, so an empty field must leave the current value unchanged.
     let is_given = |(name, value): &&(String, String)| {
         let is_unchanged = value.trim().is_empty() && command.input(name).is_some_and(Field::is_kept_if_missing);
         !name.starts_with('_') && !is_unchanged

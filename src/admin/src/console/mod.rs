@@ -114,7 +114,7 @@ struct PageView {
     domain: String,
     actions: Vec<Link>,
     panels: Vec<PanelView>,
-    /// The URL of the event stream, or empty.
+    /// The URL of the server-sent event stream that updates the page, or empty.
     live_url: String,
     error: String,
 }

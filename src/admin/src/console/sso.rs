@@ -97,7 +97,8 @@ async fn caller_for_user(admin: &Admin, domain: &str, user: &User) -> Result<(Ca
     let mut generation = admin.provision_account(&user.identity, lookup.as_ref()).await?;
     let role = group_grant.as_ref().map(Grant::to_stored);
     if role != stored_role {
-        // Only console sessions use this role, so no session has to end when the account gets it for the first time.
+        // Only console sessions use a role from single sign-on, so no session has to end when the account gets such a role for the first
+        // time.
         if stored_role.is_some() {
             admin.revoke_logins(account, RevocationCause::Role).await?;
             generation = admin.validate_credential_generation(account, None).await?.ok_or_else(no_role)?;

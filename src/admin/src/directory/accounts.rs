@@ -39,8 +39,9 @@ pub(super) async fn read_accounts(admin: &Admin, host: &str) -> Result<IdentityR
     }
 }
 
-/// Creates, updates and disables accounts. The directory becomes the owner of its users' existing accounts, including disabled users, so
-/// that a stored password cannot bypass it. `to_create` lists the accounts to create before their first login.
+/// Creates, updates and disables accounts to match the LDAP directory. The directory takes over the existing accounts of its users,
+/// including disabled users, so that a stored password cannot bypass the directory. `to_create` lists the accounts to create before their
+/// first login.
 ///
 /// Returns the directory users whose accounts the directory does not own.
 pub(super) async fn synchronize_accounts<'a>(

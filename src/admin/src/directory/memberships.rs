@@ -129,7 +129,8 @@ async fn apply_group(call: &CommandContext, host: &str, name: &str, members: Opt
     }
 }
 
-/// Adds the members who have no affiliation, and removes those in `added` who have left the group. Owners, admins and bans stay.
+/// Grants room membership to those of `members` who have no affiliation. Revokes it from those in `added` (by earlier synchronizations) who
+/// have left the directory group. Owners, admins and bans stay.
 async fn apply_room(
     call: &CommandContext,
     room: &str,

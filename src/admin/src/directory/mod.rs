@@ -1,4 +1,4 @@
-//! Synchronizes each virtual host with its directory. One router does it per interval, and every step is idempotent.
+//! Synchronizes each virtual host with its LDAP directory. In each interval only one router synchronizes, and every step is idempotent.
 //!
 //! | file | subject |
 //! |---|---|
@@ -82,7 +82,7 @@ pub(crate) async fn run(admin: Arc<Admin>) {
 }
 
 async fn synchronize_if_due(admin: &Arc<Admin>, host: String, interval: Duration) {
-    // The lease is 10% shorter than the interval, because routers poll for it and so take it a little late.
+    // The lease is 10% shorter than the synchronization interval, because routers poll for the lease and so take it a little late.
     let seconds = (interval.as_secs() * 9 / 10).max(1);
     if admin.increment_counter(&format!("directory {host} {seconds}"), seconds).await == Ok(1)
         && let Err(error) = synchronize(admin, &host).await

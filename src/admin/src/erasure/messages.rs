@@ -24,7 +24,7 @@ pub(super) async fn erase(admin: &Admin, call: &CommandContext, account: &BareJi
         }
     }
     if count > 0 {
-        // Leaders cache the number of each account's offline messages.
+        // Shard leaders cache the number of each account's offline messages, so invalidate their caches.
         admin.store.increment_cache_epoch().await?;
     }
     Ok(count)

@@ -74,7 +74,8 @@ impl Admission {
         Self { per_address: Arc::new(Mutex::new(PerAddressLimiter::new(limits.connection_rate))), limits }
     }
 
-    /// Admits a connection, after any delay that the rate limit requires. An exempt address needs no slot.
+    /// Admits a connection, after any delay that the rate limit requires. Returns a guard that counts against the address's connection
+    /// limit, or `None` if the address is exempt.
     pub(super) async fn admit_connection(
         &self,
         client: IpAddr,

@@ -88,10 +88,12 @@ fn refusal_response(kind: ErrorKind, reason: &str) -> Response {
     ([(header::CONNECTION, "close")], kind.with_detail(reason)).into_response()
 }
 
-/// Keeps the slot until the body is sent, which takes hours for an event stream.
+/// Keeps the request counted against its client's connection limit until the response body is sent, which takes hours for server-sent
+/// events.
 fn hold_slot_until_sent(slot: Option<ConnectionSlot>, body: Body) -> Body {
     let Some(slot) = slot else { return body };
-    // The closure owns the slot. Unlike `map_frame`, `map_err` keeps the body's length.
+    // The closure owns the connection-limit guard, which thus lives as long as the body. Unlike `map_frame`, `map_err` keeps the body's
+    // length.
     Body::new(body.map_err(move |error| {
         let _owned = &slot;
         error

@@ -1,4 +1,4 @@
-//! Reads the parts of a request, for the front ends.
+//! Reads the parts of an HTTP request, for the console and the REST APIs.
 
 use std::net::IpAddr;
 

@@ -66,7 +66,7 @@ pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Re
             return Ok(Reply::Document("results", json!({ "success": success, "failure": failure, "other": [] })));
         }
         ("GET", ["chatrooms", name]) => {
-            // A page starts at its cursor, so the first row is this room if it exists.
+            // A page of `room.list` starts at its cursor, so with this room as the cursor, the first row is this room if it exists.
             let rows = call
                 .admin
                 .call_list_command(&call.caller, "room.list", json!({ "domain": call.domain, "cursor": room }), 1)

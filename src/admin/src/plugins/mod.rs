@@ -53,10 +53,11 @@ async fn watch_config(admin: Arc<Admin>) {
     }
 }
 
-/// Each enabled plug-in's entry, with the task that keeps its stream open.
+/// Each enabled plug-in's configuration, with the task that keeps its gRPC stream open.
 type PluginStreams = Vec<(Plugin, JoinSet<()>)>;
 
-/// Restarts only the streams whose entries have changed, because a stream's end can lose the events that are in flight.
+/// Restarts only the gRPC streams of the plug-ins whose configuration has changed, because ending a stream can lose the events that are in
+/// flight to the plug-in.
 fn update_streams(admin: &Admin, config: &Config, streams: &mut PluginStreams) {
     let enabled = || config.grpc.iter().filter(|it| it.enabled);
     streams.retain(|(running, _)| enabled().any(|plugin| plugin == running));

@@ -1,4 +1,4 @@
-//! The fields of an input or output, as read from its JSON schema.
+//! The fields of an administration command's input or output, as read from its JSON schema.
 
 use serde_json::Value;
 

@@ -93,7 +93,7 @@ pub fn extend_modules(declare: fn(&mut Declarations)) {
     EXTENSION_MODULES.get_or_init(|| declare);
 }
 
-/// The modules' jobs and personal data.
+/// The modules' declarations of their periodic jobs and of the personal data that they store.
 pub fn module_declarations() -> &'static Declarations {
     &REGISTRY.1
 }
@@ -297,7 +297,8 @@ mod tests {
         }
     }
 
-    /// If such a scope field were optional, a caller whose role is limited to one domain could bypass the domain check by omitting it.
+    /// If one of the `SCOPE_FIELDS` were optional in a command without a `domain` field, a caller whose role is limited to one domain could
+    /// bypass the domain check by omitting that field.
     #[test]
     fn scope_fields_are_required_in_commands_without_a_domain_field() {
         for command in commands().iter().filter(|command| command.input("domain").is_none()) {

@@ -55,7 +55,8 @@ async fn handle_command_request(
     for (name, value) in command.input_from_text(&path.map_err(|_| invalid_input("the path is not UTF-8"))?) {
         let differs =
             |other: &Value| !other.is_null() && text_of(other).to_lowercase() != text_of(&value).to_lowercase();
-        // Only `.update` commands refuse a body value that differs from the path. Routes from earlier releases ignore it.
+        // Only `.update` commands refuse a body field that differs from the same parameter in the URL path. Routes from earlier releases
+        // ignore the body's value.
         if command.name.ends_with(".update") && input.get(&name).is_some_and(differs) {
             return Err(invalid_input(format!("{name} differs from the path, and cannot be changed")));
         }

@@ -44,7 +44,7 @@ fn entry_scope<L: ExtensionList>(name: &str) -> String {
     format!("{}/{name}", L::SETTINGS_KEY)
 }
 
-/// The stored entry, if there is one.
+/// The stored settings of the plug-in, webhook or rule called `name`, if there are any.
 async fn stored_entry<L: ExtensionList>(call: &Call, name: &str) -> Result<Option<Input>> {
     call.refresh_settings().await?;
     let scope = entry_scope::<L>(name);
@@ -66,7 +66,7 @@ async fn save_entry<L: ExtensionList>(call: &Call, name: &str, entry: Input) -> 
     call.put_entry(&entry_scope::<L>(name), L::SETTINGS_KEY, Some(&Value::from(entry).to_string())).await
 }
 
-/// Converts a form to its name and an entry to store, omitting null fields.
+/// Converts the form of a plug-in, webhook or rule to its `name` field and the JSON object to store, omitting null fields.
 fn form_to_entry(form: &impl Serialize) -> Result<(String, Input)> {
     let Ok(Value::Object(mut entry)) = serde_json::to_value(form) else {
         return Err(invalid_input("the input is not an object"));
@@ -98,7 +98,7 @@ async fn update<L: ExtensionList>(call: &Call, form: impl Serialize) -> Result<S
     Ok(format!("Changed the {} {name}.", L::DISPLAY_NAME))
 }
 
-/// Replaces an entry. It keeps its secret unless a new one is given, and stays enabled or disabled.
+/// Replaces a plug-in, webhook or rule. It keeps its secret unless a new one is given, and stays enabled or disabled.
 async fn replace<L: ExtensionList>(call: Call, form: impl Serialize) -> Result<Done> {
     let (name, mut entry) = form_to_entry(&form)?;
     for (key, value) in
