@@ -8,7 +8,7 @@
 //! | `names`, `recent`, `net` | JIDs for names on other networks; a bounded map; TCP and TLS |
 //! | [`irc`], [`mqtt`], [`matrix`] | one protocol each |
 //!
-//! A new protocol is a folder that implements `Protocol`, and a list in [`Config`].
+//! To bridge another network, add a folder that implements `Protocol`, and a list of its bridges in [`Config`].
 
 pub mod irc;
 pub mod matrix;
@@ -43,7 +43,7 @@ pub struct Config {
 pub type BridgeFuture = BoxFuture<'static, String>;
 
 impl Config {
-    /// Each bridge's component.
+    /// Each bridge's XMPP component configuration.
     pub fn components(&mut self) -> impl Iterator<Item = &mut ComponentConfig> {
         let Self { irc, mqtt, matrix } = self;
         irc.iter_mut()

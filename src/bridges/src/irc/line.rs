@@ -45,7 +45,7 @@ impl Line {
     }
 }
 
-/// Whether a text can be a parameter other than the last.
+/// Whether `text` is valid as an IRC command parameter other than the last.
 pub(super) fn is_middle_parameter(text: &str) -> bool {
     !text.is_empty()
         && text.len() <= 200

@@ -1,4 +1,4 @@
-//! The IRC bridge. One connection relays for all XMPP occupants, and each IRC user is an occupant of the room.
+//! The IRC bridge. One IRC connection relays the messages of all XMPP occupants, and each IRC user appears as an occupant of the XMPP room.
 //!
 //! `line` parses lines, `login` registers, and `relay` maps channels to rooms. This file does the I/O and obeys the server's flood limit.
 

@@ -34,7 +34,7 @@ impl Channel {
     fn add_member(&mut self, xmpp: &XmppHandle, nick: &str) {
         if self.members.len() < CHANNEL_MEMBERS_MAX {
             self.members.insert(nick.to_ascii_lowercase());
-            // Skip the join when the queue is half full, so that a long NAMES reply leaves space for messages.
+            // Skip the join when the queue to the XMPP server is half full, so that a long NAMES reply leaves space for messages.
             if xmpp.free_queue_capacity() > 5_000 {
                 xmpp.try_enqueue(Action::join(&self.room, remote_user(nick)));
             }

@@ -154,7 +154,7 @@ struct State {
     /// The Matrix users that have joined, by room id and user id.
     user_is_joined: BoundedMap<(String, String), bool>,
     display_names: BoundedMap<(String, String), String>,
-    /// The events that have been queued for XMPP, with their authors.
+    /// The authors of the Matrix events that have been queued for XMPP, by event id.
     author_by_event_id: BoundedMap<String, RemoteUser>,
     /// Maps an XMPP message's stanza id, or its sender and `id`, to its Matrix event and sender. `stanza_id_by_event_id` is the reverse map.
     event_by_xmpp_id: BoundedMap<String, (String, String)>,
@@ -165,7 +165,7 @@ struct State {
     reaction_targets: BoundedMap<String, String>,
 }
 
-/// The state shared by the HTTP listener and the session.
+/// The state shared by the HTTP listener and the task that relays from XMPP to Matrix.
 struct Service {
     config: Config,
     api: Api,

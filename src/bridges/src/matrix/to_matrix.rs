@@ -46,7 +46,7 @@ impl Service {
             digest(&[room.as_str(), nick, &post.stanza_id, &post.body])
         };
         if nick.is_empty() {
-            // The room itself announces a moderator's retraction.
+            // A moderator's retraction comes from the room itself, so redact the Matrix event as its original author.
             let target = post.retracted_id.as_ref().and_then(|id| self.state.lock().event_by_xmpp_id.get(id).cloned());
             return match target {
                 Some((event, author)) => self.redact(&link, &author, &event, &transaction).await,

@@ -120,7 +120,7 @@ impl Service {
 
     /// Returns the stanza id that the XMPP room assigned to the message for this Matrix event.
     async fn stanza_id(&self, xmpp: &XmppHandle, event: &str) -> Option<String> {
-        // The message may still be queued, so wait until the queue is confirmed.
+        // The message may still be queued, so wait until the XMPP server has confirmed all queued stanzas.
         xmpp.flush().await;
         xmpp.stanza_id_of(event).or_else(|| self.state.lock().stanza_id_by_event_id.get(event).cloned())
     }

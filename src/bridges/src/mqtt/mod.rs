@@ -102,7 +102,8 @@ struct Session {
     output: Vec<u8>,
     /// The maximum number of unacknowledged messages on this connection. Zero until the broker has accepted the connection.
     send_window: usize,
-    /// The received packet ids, each with the number of the XMPP action that must finish before the packet is acknowledged.
+    /// The ids of received MQTT packets, each with the sequence number of the queued XMPP action that must finish before the packet is
+    /// acknowledged.
     pending_acks: VecDeque<(u16, u64)>,
 }
 
@@ -355,7 +356,8 @@ impl Mqtt {
         }
     }
 
-    /// Subscribes to the nodes whose items are published. Those that fail are tried again at the next tick.
+    /// Subscribes to the pubsub nodes whose items the bridge publishes to MQTT. Failed subscriptions are tried again at the next timer
+    /// tick.
     async fn subscribe_to_nodes(&mut self, xmpp: &XmppHandle) {
         for at in std::mem::take(&mut self.nodes_to_subscribe) {
             let Route { target: Target::Node(service, node), topic: Some(_), .. } = &self.routes[at] else { continue };

@@ -192,7 +192,7 @@ impl Route {
                 )]
             }
         };
-        // Retractions do not retry forever, because retracting a missing item always fails.
+        // An empty payload, which retracts a pubsub item, is not retried forever, because retracting a missing item always fails.
         actions.into_iter().map(|it: Action| it.with_unlimited_retries(id.is_some() && !payload.is_empty())).collect()
     }
 

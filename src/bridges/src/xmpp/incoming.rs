@@ -1,4 +1,5 @@
-//! Converts incoming stanzas to events. No handler blocks, so a slow remote network never delays joins and confirmations.
+//! Converts incoming stanzas to events for the other network's side of the bridge. No handler blocks, so a slow remote network never delays
+//! room joins and delivery confirmations.
 
 use vesta_client::component::{Message, Presence};
 use vesta_client::stanza;
@@ -15,9 +16,9 @@ pub(crate) enum Event {
     Connected,
     /// An event in a linked room. `nick` is empty if the room itself is the sender.
     Room { room: BareJid, nick: String, event: RoomEvent },
-    /// A message outside rooms, addressed to the remote name `to`.
+    /// A message outside rooms. `to` is the recipient's name on the other network.
     Chat { from: Jid, to: String, body: String, stanza: Box<Envelope> },
-    /// A subscription request or a presence probe, addressed to the remote name `to`.
+    /// A subscription request or a presence probe. `to` is the recipient's name on the other network.
     Presence { from: BareJid, to: String, kind: PresenceType },
     /// A pubsub item's payload.
     Item { service: Jid, node: String, payload: Element },
@@ -41,7 +42,7 @@ fn remote_name(address: &Jid) -> String {
 }
 
 impl XmppHandle {
-    /// Converts a message to an event. Returns the stanza to send in response, if any.
+    /// Converts a message to an event for the other network's side of the bridge. Returns the stanza to send in response, if any.
     pub(super) fn on_message(&self, Message { from, to, kind, body, stanza }: Message) -> Option<Envelope> {
         let (mut state, room, nick) =
             (self.state.lock(), from.to_bare(), from.resource().unwrap_or_default().to_owned());
@@ -55,7 +56,7 @@ impl XmppHandle {
                 self.emit(Event::Room { room, nick, event });
                 return None;
             }
-            // If the recipient is a stale occupant from an earlier connection, it leaves the room.
+            // If the recipient is one of the bridge's occupants left over from an earlier connection, make that occupant leave the room.
             (MessageType::Groupchat, linked_room, _) => {
                 let is_stale = linked_room.is_none_or(|it| !it.is_joined_or_joining(&to));
                 return is_stale.then(|| stanza::presence(PresenceType::Unavailable, Some(from)).with_from(to));

@@ -1,7 +1,7 @@
 //! The XMPP side of every bridge.
 //!
-//! A protocol queues [`Action`]s and reads [`Event`]s. Both queues are bounded. The bridge adds a marker element with its domain to the
-//! stanzas that it sends, and ignores incoming stanzas with that marker, which prevents loops.
+//! The other network's side of a bridge (IRC, MQTT or Matrix) queues [`Action`]s and reads [`Event`]s. Both queues are bounded. The bridge
+//! adds a marker element with its domain to the stanzas that it sends, and ignores incoming stanzas with that marker, which prevents loops.
 //!
 //! | file | subject |
 //! |---|---|
@@ -39,7 +39,7 @@ use crate::recent::BoundedMap;
 use crate::{Status, names, protocol};
 
 pub(crate) const NAMESPACE: &str = "urn:vesta:bridge";
-/// The capacity of the event queue, and of the action queue (guarantee P7).
+/// The capacity of each of a bridge's two queues: events from XMPP, and actions to send to XMPP (guarantee P7).
 const QUEUE_CAPACITY: usize = 10_000;
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -71,7 +71,7 @@ struct State {
     /// Maps the `id` of each room message from the bridge to its room-assigned stanza id. `own_id_by_stanza_id` is the reverse map.
     stanza_id_by_own_id: BoundedMap<String, String>,
     own_id_by_stanza_id: BoundedMap<String, String>,
-    /// The number of the last queued action.
+    /// The sequence number of the last action (a stanza, join or leave) that was queued for the XMPP server.
     last_action_number: u64,
 }
 
@@ -85,12 +85,12 @@ pub(crate) struct XmppHandle {
     connection_generation: watch::Sender<u64>,
     events: mpsc::Sender<Event>,
     actions: mpsc::Sender<Action>,
-    /// How many actions are finished. They finish in order.
+    /// How many queued actions (stanzas, joins and leaves) have been confirmed or dropped. They finish in order.
     finished_action_count: watch::Sender<u64>,
 }
 
-/// Creates a bridge's XMPP side. Returns its handle, its events, and the future that runs the connection. That future ends if the
-/// server refuses the bridge.
+/// Creates a bridge's XMPP side. Returns its handle, the receiver of incoming XMPP events, and the future that runs the connection. That
+/// future ends if the server refuses the bridge.
 pub(crate) fn build_component(
     config: &ComponentConfig,
     rooms: Vec<RoomConfig>,
@@ -211,12 +211,12 @@ impl XmppHandle {
         }
     }
 
-    /// Waits for a connection, and returns its number.
+    /// Waits until the component is connected, and returns the `connection_generation` that identifies this connection.
     async fn wait_until_connected(&self) -> u64 {
         self.connection_generation.subscribe().wait_for(|count| count % 2 == 1).await.map_or(0, |count| *count)
     }
 
-    /// Queues an event for the protocol. Returns `false`, and drops the event, if the queue is full.
+    /// Queues an XMPP event for the other network's side of the bridge. Returns `false`, and drops the event, if the queue is full.
     fn emit(&self, event: Event) -> bool {
         self.events
             .try_send(event)

@@ -1,7 +1,8 @@
-//! Sends actions to the XMPP server in batches, and retries them until the server has confirmed them.
+//! Sends a bridge's actions (stanzas, room joins and leaves) to the XMPP server in batches, and retries them until the server has confirmed
+//! them.
 //!
-//! The component protocol has no acknowledgements. A server processes one sender's stanzas to one recipient in order, so the response
-//! to a ping confirms the messages before it, unless they have bounced. Vesta responds once they are stored.
+//! The component protocol (XEP-0114) has no acknowledgements. A server processes one sender's stanzas to one recipient in order, so the
+//! response to a ping confirms the messages before the ping, unless they have bounced. Vesta responds once those messages are stored.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -18,7 +19,7 @@ const BATCH_SIZE: usize = 512;
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The maximum number of retries of an action that a connected server refuses with a temporary error.
 const DELIVERY_ATTEMPTS_MAX: u32 = 10;
-/// The key of the status problem that is reported while an action is retried.
+/// The key under which the bridge's status lists a problem while a delivery to XMPP is being retried.
 const DELIVERY_STATUS_KEY: &str = "delivery to XMPP";
 
 #[derive(Debug)]
@@ -36,7 +37,7 @@ enum ActionKind {
     Send(Envelope),
 }
 
-/// The response that confirms an action.
+/// The response that confirms that the XMPP server has processed a stanza from the bridge.
 enum Confirmation {
     NotNeeded,
     Response(BoxFuture<'static, Result<Option<Element>, Error>>),
@@ -136,7 +137,7 @@ impl XmppHandle {
         self.finished_action_count.subscribe()
     }
 
-    /// Waits until all actions so far are finished.
+    /// Waits until everything queued for the XMPP server so far has been confirmed or dropped.
     pub(crate) async fn flush(&self) {
         let queued = self.state.lock().last_action_number;
         // This cannot fail, because `self` owns the watch channel's sender.

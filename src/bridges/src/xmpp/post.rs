@@ -15,13 +15,13 @@ pub(crate) struct GroupchatMessage {
     pub(crate) body: String,
     /// The body without the fallback quotation of a reply.
     pub(crate) body_without_quote: String,
-    /// The `id` of the message that it corrects (XEP-0308).
+    /// The `id` of the message that this one corrects (XEP-0308).
     pub(crate) replaced_id: Option<String>,
-    /// The `stanza_id` of the message that it replies to (XEP-0461).
+    /// The `stanza_id` of the message that this one replies to (XEP-0461).
     pub(crate) reply_to: Option<String>,
     /// A message's `stanza_id`, and all the sender's reactions to it (XEP-0444).
     pub(crate) reactions: Option<(String, Vec<String>)>,
-    /// The `stanza_id` of the message that it retracts (XEP-0424).
+    /// The `stanza_id` of the message that this one retracts (XEP-0424).
     pub(crate) retracted_id: Option<String>,
     /// The URL of an attached file (XEP-0066).
     pub(crate) file_url: Option<String>,

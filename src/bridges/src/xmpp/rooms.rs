@@ -23,7 +23,7 @@ const REJOIN_INTERVAL: Duration = Duration::from_secs(3);
 /// After a rejoin, the history is read from this long before the last message.
 const HISTORY_OVERLAP_MS: u64 = 10_000;
 
-/// A linked room.
+/// The configuration of an XMPP room that the bridge links to the other network.
 #[derive(Clone, Debug)]
 pub(crate) struct RoomConfig {
     pub(crate) room: BareJid,
