@@ -18,7 +18,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         match event {
             ClientEvent::Message(message) => {
                 let Some(body) = &message.body else { continue };
-                // Sending fails between two sessions, and the bot must keep running.
+                // Sending fails while the client has no session, so the error must not end the bot.
                 if let Err(error) = client.send(message.automatic_reply(body)).await {
                     eprintln!("cannot answer {}: {error}", message.from);
                 }

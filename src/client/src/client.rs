@@ -41,7 +41,8 @@ pub struct Client {
     tasks: TaskTracker,
 }
 
-// These auto traits are part of the released API. The trait objects in the registry would remove them.
+// These auto traits are part of the released API. They are implemented by hand, because the client's callbacks are trait objects, which
+// lack them.
 impl std::panic::UnwindSafe for Client {}
 impl std::panic::RefUnwindSafe for Client {}
 

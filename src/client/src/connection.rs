@@ -178,7 +178,7 @@ impl Connection {
         }
     }
 
-    /// Reports the reason for ending and the unacknowledged stanzas, unless the application has dropped its events.
+    /// Reports why the client has ended, with the unacknowledged stanzas, unless the application has dropped its `Events` receiver.
     async fn report_end(mut self, end: ConnectionEnd) {
         self.commands.close();
         let mut unacknowledged = self.management.take_unacked();

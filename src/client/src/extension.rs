@@ -40,10 +40,10 @@ use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType};
 
 use crate::{Client, Error, IqRequest};
 
-/// The client stops reading from the connection when one subscription has this many unread items.
+/// The client stops reading from the connection when one `Subscription` stream has this many unread items.
 pub(crate) const UNREAD_ITEMS_MAX: usize = 1_024;
-/// The limit that applies instead of [`UNREAD_ITEMS_MAX`] while a response is pending. The response may arrive after further items,
-/// and the task that awaits it may be the one that reads the subscription, so the lower limit could deadlock.
+/// The limit that applies instead of [`UNREAD_ITEMS_MAX`] while an IQ response is pending. The response may arrive after further items, and
+/// the task that awaits the response may be the one that reads the subscription, so the lower limit could deadlock.
 pub(crate) const UNREAD_WHILE_AWAITING_IQ_MAX: usize = 16 * 1024;
 /// The maximum number of requests that one handler processes concurrently.
 const CONCURRENT_REQUESTS_MAX: usize = 64;
@@ -153,14 +153,14 @@ impl Drop for Registration {
         let mut state = lock(&self.0.state);
         let kept = state.callbacks.iter().flat_map(|all| all.iter()).filter(|(id, _)| *id != self.1).cloned().collect();
         let before = state.callbacks.replace(Arc::new(kept));
-        // A callback may own registrations, so drop it only after releasing the lock.
+        // A callback may own a `Registration`, whose destructor takes this lock, so drop the callback only after releasing the lock.
         drop(state);
         drop(before);
         self.0.subscription_drained.notify_one();
     }
 }
 
-/// A stream of selected items. It lasts across reconnections, until it is dropped or the client ends.
+/// A stream of items selected from the incoming stanzas. It lasts across reconnections, until it is dropped or the client ends.
 ///
 /// While 1,024 items are unread, the client reads and acknowledges no further stanzas, so read each subscription or drop it. The
 /// client's [`Events`](crate::Events) must still be read, or [discarded](crate::Events::discard).

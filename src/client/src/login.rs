@@ -72,7 +72,7 @@ impl LoginSettings {
         Ok(options)
     }
 
-    /// Saves the token that a login attempt ended with, if it differs from the token that the attempt `sent`.
+    /// Saves the FAST token that a login attempt ended with (`latest`), if it differs from the one that the attempt used (`sent`).
     pub(crate) fn finish_attempt(&self, sent: Option<&SavedToken>, latest: Option<&SavedToken>) {
         if !sent.zip(latest).is_some_and(|(sent, latest)| sent.token.secret.matches(latest.token.secret.expose())) {
             self.save_token(latest.cloned());

@@ -175,7 +175,7 @@ impl StreamManagement {
     /// Whether more stanzas are unacknowledged than a well-behaved server would leave. Responses to the server's requests can cause this,
     /// because they bypass [`StreamManagement::has_capacity`].
     pub(crate) fn exceeds_hard_limit(&self) -> bool {
-        /// The allowance for responses above the configured limit.
+        /// How many unacknowledged responses to the server's requests are allowed beyond the configured limit.
         const EXTRA_RESPONSES_MAX: usize = 4096;
         let bound = self.policy.as_ref().map_or(0, |policy| policy.unacknowledged_max);
         self.unacknowledged.len() > bound + EXTRA_RESPONSES_MAX
@@ -226,7 +226,7 @@ impl StreamManagement {
         outputs
     }
 
-    /// Applies the previous session's final count, and ignores it if it is invalid.
+    /// Applies the server's final count of handled stanzas for the previous session. An invalid count is ignored.
     fn on_resume_failed(&mut self, failed: &Failed) -> Vec<Output> {
         let mut outputs = failed.handled.map(|handled| self.acknowledge(handled)).unwrap_or_default();
         outputs.retain(|output| !matches!(output, Output::Fail(_)));
@@ -274,7 +274,7 @@ impl StreamManagement {
 
     fn acknowledge(&mut self, handled: u32) -> Vec<Output> {
         if let Err(error) = self.counters.acknowledge(handled, self.sent_count) {
-            // A session with a wrong count cannot be continued or resumed.
+            // A session whose server has acknowledged more stanzas than were sent cannot be continued or resumed.
             self.state = State::Unmanaged;
             return vec![Output::Fail(error)];
         }

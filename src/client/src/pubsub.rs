@@ -91,7 +91,8 @@ impl Client {
         Node { client: self.clone(), service: None, name: name.into() }
     }
 
-    /// Subscribes to the notifications of nodes with this name. The next presence also requests them from contacts' personal nodes.
+    /// Subscribes to the notifications of nodes with this name. The client's next presence advertises `+notify`, so that contacts' PEP
+    /// nodes send them too.
     pub fn notifications(&self, node: &str) -> Subscription<Notification> {
         self.advertise([format!("{node}+notify")]);
         let node = node.to_owned();
@@ -166,7 +167,7 @@ impl Node {
         self.publish_with(id, payload, &[]).await
     }
 
-    /// Publishes only if the node has these options, or creates it with them.
+    /// Publishes an item only if the node has these options. A missing node is created with them.
     pub async fn publish_with(
         &self,
         id: Option<&str>,

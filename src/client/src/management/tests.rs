@@ -110,7 +110,7 @@ fn sent_stanzas_are_acked_in_order() {
     assert!(transcript.0.is_fully_acked());
 }
 
-/// §4: a client that sends continuously also requests acks.
+/// XEP-0198 §4: a client that sends continuously also requests acks.
 #[test]
 fn continuously_sending_client_requests_an_ack() {
     let mut transcript = Transcript::with_sm_enabled(policy());
@@ -126,7 +126,7 @@ fn continuously_sending_client_requests_an_ack() {
     transcript.expect_outputs(Input::Send(message("x")), "send x, <r>");
 }
 
-/// §3, §4: incoming stanzas count from `<enabled/>` on, and an ack request is answered at once.
+/// XEP-0198 §3, §4: incoming stanzas count from `<enabled/>` on, and an ack request is answered at once.
 #[test]
 fn ack_request_is_answered_with_the_received_count() {
     let mut transcript = Transcript::new(policy());
@@ -141,7 +141,7 @@ fn ack_request_is_answered_with_the_received_count() {
     assert_eq!(transcript.resumption(), Some(("one".into(), 1)));
 }
 
-/// §5: unhandled stanzas are retransmitted in order and keep their numbers.
+/// XEP-0198 §5: unhandled stanzas are retransmitted in order and keep their numbers.
 #[test]
 fn resumption_neither_loses_nor_duplicates_stanzas() {
     let mut transcript = Transcript::with_sm_enabled(policy());
@@ -162,7 +162,7 @@ fn resumption_neither_loses_nor_duplicates_stanzas() {
     transcript.receives_ack(4, "acknowledged b, acknowledged c, acknowledged d");
 }
 
-/// §5: the server's count for the previous session acknowledges stanzas. The rest are returned to the application.
+/// XEP-0198 §5: the server's count in `<failed/>` acknowledges stanzas of the previous session. The rest are returned to the application.
 #[test]
 fn failed_resumption_returns_unacked_stanzas() {
     let mut transcript = Transcript::with_sm_enabled(policy());
@@ -208,7 +208,7 @@ fn failed_resumption_with_an_impossible_count_acks_nothing() {
         .expect_outputs(Input::Bound { offers_stream_management: true }, "<enable>, new session, open [a] resent []");
 }
 
-/// §3: a stream whose `<enable/>` was not answered can't be resumed.
+/// XEP-0198 §3: a stream whose `<enable/>` was not answered can't be resumed.
 #[test]
 fn disconnect_before_sm_is_enabled_returns_sent_stanzas() {
     let mut transcript = Transcript::new(policy());
@@ -243,7 +243,7 @@ fn without_stream_management_nothing_is_counted_or_queued() {
     }
 }
 
-/// §3: after a refused `<enable/>`, the stream is unmanaged.
+/// XEP-0198 §3: after a refused `<enable/>`, the stream continues without stream management.
 #[test]
 fn no_acks_are_awaited_after_enable_is_refused() {
     let mut transcript = Transcript::new(policy());
@@ -256,7 +256,7 @@ fn no_acks_are_awaited_after_enable_is_refused() {
     transcript.expect_outputs(Input::SendQueueEmpty, "");
 }
 
-/// §4: if the server acknowledges more than was sent, the session ends and the unacknowledged stanzas are returned.
+/// XEP-0198 §4: if the server acknowledges more than was sent, the session ends and the unacknowledged stanzas are returned.
 #[test]
 fn ack_count_too_high_ends_the_stream_and_the_session() {
     let mut transcript = Transcript::with_sm_enabled(policy());
@@ -289,7 +289,7 @@ fn duplicate_stale_and_unsolicited_acks_are_harmless() {
     assert!(!transcript.0.is_fully_acked());
 }
 
-/// §4: counts wrap around at 2³².
+/// XEP-0198 §4: stanza counts wrap around at 2³².
 #[test]
 fn counts_wrap_around() {
     let mut transcript = Transcript::with_sm_enabled(policy());

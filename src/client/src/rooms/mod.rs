@@ -24,7 +24,7 @@ use crate::{Archive, Client, Error, stanza};
 pub use event::{LeaveReason, MucEvent};
 pub(crate) use tracking::{AddressedEvent, Rooms};
 
-/// An event in a joined room, with unparsed stanzas. This enum cannot grow, so new programs should use [`MucEvent`].
+/// An event in a joined room, with unparsed stanzas. Adding a variant would break the public API, so new programs should use [`MucEvent`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum RoomEvent {
     /// The client has joined or rejoined the room.
@@ -94,7 +94,8 @@ pub struct Occupant {
     pub presence: Envelope,
 }
 
-/// The reason that an occupant is no longer in a room. This enum cannot grow, so new programs should use [`LeaveReason`].
+/// The reason that an occupant is no longer in a room. Adding a variant would break the public API, so new programs should use
+/// [`LeaveReason`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Departure {
     /// The occupant left, or their session ended.

@@ -485,7 +485,7 @@ mod tests {
                 None => assert_eq!(page, ["4", "5"]),
             }
         }
-        // Another server may send a live message that its archive has already returned.
+        // A server other than Vesta may send a live message that its archive has already returned.
         assert_eq!(bodies(rooms.on_message(&live_message("4")).expect("a message")), [""; 0]);
         assert_eq!(bodies(rooms.on_message(&live_message("6")).expect("a message")), ["6"]);
     }

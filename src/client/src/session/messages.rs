@@ -83,7 +83,7 @@ impl Session<'_> {
 }
 
 /// Whether any element is named like an archive result, a carbon or a receipt. Most messages have none, so they need no parsing.
-/// `<private/>` (§9) does not count, because it appears in messages that are not carbons.
+/// `<private/>` (XEP-0280 §9) does not count, because it appears in messages that are not carbons.
 fn may_have_session_payload(message: &Envelope) -> bool {
     message.content.split(|&byte| byte == b'<').any(|tag| {
         let name = tag.split(|byte| byte.is_ascii_whitespace() || b"/>".contains(byte)).next().unwrap_or_default();

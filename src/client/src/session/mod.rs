@@ -24,7 +24,7 @@ use crate::tls::TlsInfo;
 use crate::{Error, random};
 
 /// The limit on buffered events while a response or an ack is awaited. It is higher than usual to avoid deadlock: the response may arrive
-/// after these events, and the waiting task may be the one that reads them.
+/// after these events, and the task that awaits it may be the one that reads the events.
 const EVENTS_WHILE_AWAITING_SERVER_MAX: usize = 16 * 1024;
 
 /// How a connection ended.
@@ -94,7 +94,7 @@ impl<'a> Session<'a> {
     fn begin(&mut self, start: SessionStart) -> Result<(), Error> {
         match start {
             SessionStart::Resumed { handled_count, features } => {
-                // SASL2 sends no features with a resumption.
+                // A resumption through SASL2 brings no stream features, so keep those of the previous stream.
                 let previous_features = self
                     .connection
                     .session

@@ -91,7 +91,7 @@ async fn next_event(events: &mut Events) -> String {
     }
 }
 
-/// §5: after resumption at another endpoint, exactly the unhandled stanzas are retransmitted, in order.
+/// XEP-0198 §5: after resumption at another endpoint, exactly the unhandled stanzas are retransmitted, in order.
 #[tokio::test]
 async fn session_resumes_at_another_endpoint() {
     let (endpoints, config) = Endpoints::open().await;
@@ -124,7 +124,7 @@ async fn session_resumes_at_another_endpoint() {
     server.read_until("<a xmlns='urn:xmpp:sm:3' h='2'/>").await;
 }
 
-/// §5: the server may name its preferred endpoint for resumption.
+/// XEP-0198 §5: the server may name its preferred endpoint for resumption.
 #[tokio::test]
 async fn the_location_that_the_server_names_is_tried_first() {
     let (endpoints, config) = Endpoints::open().await;
@@ -172,7 +172,7 @@ async fn a_request_is_answered_after_its_session_was_resumed() {
     answer.expect("an answer");
 }
 
-/// §5: a new session starts, and the application gets the stanzas that may have been lost.
+/// XEP-0198 §5: a new session starts, and the application gets the stanzas that may have been lost.
 #[tokio::test]
 async fn a_session_that_can_not_be_resumed_is_followed_by_a_new_one() {
     let (endpoints, config) = Endpoints::open().await;
@@ -233,7 +233,7 @@ async fn messages_resent_in_a_new_session_keep_their_origin_id() {
     assert_eq!(next_event(&mut events).await, "new session juliet@capulet.example/other open [] resent [b]");
 }
 
-/// §4: a server whose count is too high gets a stream error, and the session ends.
+/// XEP-0198 §4: a server that acknowledges more stanzas than were sent gets a stream error, and the session ends.
 #[tokio::test]
 async fn ack_count_too_high_causes_a_stream_error() {
     let (endpoints, config) = Endpoints::open().await;

@@ -38,7 +38,7 @@ pub(crate) async fn connect(
 }
 
 impl WebSocket {
-    /// Sends each complete part of the output as a message.
+    /// Sends each complete part of the XML output, such as a stanza, as one WebSocket message.
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         loop {
             let mut rest = &self.output[self.sent_bytes..];
