@@ -21,7 +21,7 @@ pub enum Refusal {
 }
 
 /// Counts connections per [network](crate::client_address::network_of). An entry is kept while it has connections or its token bucket is
-/// not full. So the table's size is bounded by the open connections plus those that a listener can accept while a bucket refills.
+/// not full. So the number of entries is at most the open connections plus the connections accepted during one bucket refill.
 #[derive(Debug)]
 pub struct PerAddressLimiter {
     rate: Rate,

@@ -8,21 +8,21 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// The capacity of a pool, and the quota (`share`) of one party, such as an address or an account.
+/// The capacity of a resource pool, and the quota of one party that uses it, such as an IP address or an account.
 ///
-/// A party's share shrinks in proportion to the other parties' usage, like the dynamic buffer thresholds of a network switch. So even a
-/// party that takes its whole share leaves capacity for the next one.
+/// The quota of a party, such as an account, shrinks in proportion to the other parties' usage, like the dynamic buffer thresholds of a
+/// network switch. So even a party that uses its whole quota leaves capacity for the next one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
-    /// The limit for all parties together.
+    /// The limit for all users of the pool together.
     pub capacity: u64,
-    /// The limit for one party while no other party uses the pool.
+    /// The limit for one party, such as an IP address or an account, while no other party uses the pool.
     pub per_party_max: u64,
 }
 
 impl Budget {
-    /// Whether a party that uses `own` of the pool's `total` usage may take `amount` more. A party's first request is limited only by the
-    /// pool's capacity.
+    /// Whether a party, such as an account, may take `amount` more. `own` is its current usage, and `total` is that of all parties. A party
+    /// that holds nothing yet is limited only by the pool's capacity.
     pub fn admits(self, total: u64, own: u64, amount: u64) -> bool {
         let left_by_others = self.capacity.saturating_sub(total.saturating_sub(own));
         let allowance = u128::from(self.per_party_max) * u128::from(left_by_others) / u128::from(self.capacity.max(1));
@@ -62,7 +62,8 @@ impl<P: Clone + Eq + Hash> Pool<P> {
         Self(Arc::new(Inner { budget, usage, release_notify: Notify::new() }))
     }
 
-    /// Takes `amount` from the pool if the party's quota allows it. Without a party, only the pool's capacity is checked.
+    /// Takes `amount` from the pool if the quota of `party`, such as an IP address, allows it. With `None`, only the pool's capacity is
+    /// checked.
     pub fn try_take(&self, party: Option<P>, amount: u64) -> Option<Permit<P>> {
         let mut permit = Permit { pool: self.0.clone(), party, amount: 0 };
         permit.try_grow(amount).then_some(permit)
@@ -82,7 +83,7 @@ impl<P: Clone + Eq + Hash> Pool<P> {
 }
 
 impl<P: Clone + Eq + Hash> Permit<P> {
-    /// Adds `amount` to the permit, and returns whether the party's quota allowed it.
+    /// Adds `amount` to the permit, and returns whether its holder's quota allowed that.
     pub fn try_grow(&mut self, amount: u64) -> bool {
         let mut usage = self.pool.usage.lock();
         let own = self.party.as_ref().and_then(|party| usage.by_party.get(party)).copied().unwrap_or(0);

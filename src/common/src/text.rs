@@ -27,7 +27,8 @@ pub fn escape_controls(text: &str) -> String {
     escape_with(text, |character| character.escape_default().collect())
 }
 
-/// As [`escape_controls`], with the escapes of JSON and TOML, such as `\n` and `\u009b`. A line of JSON keeps its meaning.
+/// Like [`escape_controls`], but with the escapes of JSON and TOML, such as `\n` and `\u009b`. Escaping a line of JSON does not change its
+/// parsed value.
 pub fn escape_as_json(text: &str) -> String {
     escape_with(text, |character| match character {
         '\n' | '\r' | '\t' => character.escape_default().collect(),
