@@ -49,7 +49,8 @@ pub struct AcmeConfig {
 }
 
 impl AcmeConfig {
-    /// The address of the `shared_state` entity that stores a name's certificate. For nodes that read the database directly.
+    /// The JID under which the `shared_state` module stores the certificate for the domain `name`. Used by cluster nodes that read the
+    /// database directly.
     pub fn certificate_storage_jid(&self, name: &str, first_host: &str) -> Option<BareJid> {
         crate::shared_state::jid_for_key(&self.shared_state_key("certificate", name), first_host)
     }
@@ -141,7 +142,7 @@ impl Acme {
 
     /// Orders a certificate unless another manager holds the lease. Returns whether a new certificate was stored.
     async fn renew(&self, name: &str) -> bool {
-        // If the routers are unreachable, `load_certificate` has reported that.
+        // An error needs no log line here: if the routers are unreachable, `load_certificate` has already reported that.
         if SharedState::new(&self.shared).try_lease(&self.config.shared_state_key("lease", name), LEASE_DURATION).await
             != Ok(true)
         {

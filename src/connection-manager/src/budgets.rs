@@ -27,7 +27,7 @@ pub(crate) enum AnonymousSource {
 pub(crate) struct Budgets {
     /// Connections that have not logged in. `None` without a memory limit.
     pub(crate) anonymous_connections: Option<Pool<AnonymousSource>>,
-    /// Login slots that TLS handshakes may hold while they wait for their clients.
+    /// Limits, per address, the slots for concurrent logins that TLS handshakes may hold while they wait for their clients.
     pub(crate) handshakes: Pool<IpAddr>,
     /// Bytes of incomplete BOSH requests: small requests are counted by address, and large ones by account.
     pub(crate) small_request_bytes: Pool<IpAddr>,

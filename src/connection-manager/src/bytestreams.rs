@@ -1,7 +1,8 @@
 //! Serves the sockets of the SOCKS5 proxy (XEP-0065). The `proxy` module on the routers pairs the two sockets of a transfer.
 //!
-//! The party that connects second drives the stream. It reads from and writes to the first party's socket by requests, which go through
-//! a router if that socket is at another manager. One request per direction is in flight, which gives backpressure.
+//! The task of the client that connects second drives the transfer. It reads from and writes to the first client's socket by requests,
+//! which go through a router if that socket is at another connection manager. One request per direction is in flight, which gives
+//! backpressure.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -29,8 +30,8 @@ const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 /// Maximum connections per address (P7).
 const CONNECTIONS_PER_ADDRESS_MAX: usize = 32;
-/// Request kinds. A request is the kind byte, the socket's number and, for a write, the data. Empty data means end of stream. No XML begins
-/// with these bytes.
+/// The first byte of a request to read from or write to a proxied socket. The socket's number follows and, for a write, the data. Empty
+/// data means end of stream. No XML begins with these bytes.
 const READ_REQUEST_TAG: u8 = 0;
 const WRITE_REQUEST_TAG: u8 = 1;
 
@@ -40,7 +41,7 @@ type SocketOperation = (Bytes, oneshot::Sender<Bytes>);
 
 #[derive(Debug, Default)]
 pub(crate) struct Bytestreams {
-    /// The queues for reads and for writes of each first party's socket.
+    /// The read queue and the write queue of each socket that connected first in its transfer, by socket number.
     sockets: Mutex<HashMap<u64, [mpsc::Sender<SocketOperation>; 2]>>,
     connections_per_address: Mutex<HashMap<IpAddr, usize>>,
 }
@@ -149,7 +150,7 @@ impl Bytestreams {
             loop {
                 let mut request = header(WRITE_REQUEST_TAG);
                 request.reserve(CHUNK_BYTES);
-                // Treat a read error as end of stream, so that the other party is notified.
+                // Treat a read error as end of stream, so that the transfer's other client is notified.
                 let count = reader.read_buf(&mut request).await.unwrap_or(0);
                 exchange(request.freeze()).await?;
                 if count == 0 {

@@ -36,7 +36,7 @@ pub struct Config {
     /// send data.
     pub listen_backlog: u32,
     /// Seed routers as `host:port`: one or more routers, or a name that resolves to all of them. A single empty address means the
-    /// in-process router. The first router's welcome lists the others.
+    /// in-process router. The first router that answers reports the others.
     pub router_addresses: Vec<Arc<str>>,
     /// The TLS certificates.
     pub tls: TlsConfig,
@@ -150,7 +150,7 @@ pub struct LimitsConfig {
     pub handshake_timeout: Duration,
     /// Maximum number of concurrent login steps, such as handshakes and router requests (T8). Further steps are queued.
     pub concurrent_logins_max: usize,
-    /// The stanzas that new sessions' initial presence and room joins may have in flight, per worker thread.
+    /// Maximum number of in-flight stanzas caused by new sessions' initial presence and room joins, per worker thread.
     pub login_stanza_budget_per_thread: u32,
     /// How long a login may be queued. A login that would wait longer is refused immediately.
     pub login_wait_max: Duration,

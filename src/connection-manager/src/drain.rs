@@ -10,10 +10,10 @@
 //! session is detached before any of this is written, so the client's answering end tag does not end it (XEP-0198 §5) and its contacts see
 //! no change.
 //!
-//! Clients need the error. After a bare end tag, Smack treats the session as ended and does not reconnect, and Conversations notices
-//! nothing until its next ping. After an error both keep the session and reconnect, Conversations immediately. If the connection is only
-//! cut, Conversations first waits up to twelve seconds. `<see-other-host/>` would name one host, and only clients that support it would go
-//! there. `location` in `<enabled/>` names the host to all clients that resume (`Resumption::location`).
+//! Clients need the `<system-shutdown/>` error. After a bare end tag, Smack treats the session as ended and does not reconnect, and
+//! Conversations notices nothing until its next ping. After an error both keep the session and reconnect, Conversations immediately. If the
+//! connection is only cut, Conversations first waits up to twelve seconds. `<see-other-host/>` would name one host, and only clients that
+//! support it would go there. `location` in `<enabled/>` names the host to all clients that resume (`Resumption::location`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,9 +37,10 @@ pub struct DrainTiming {
     pub accept_grace_period: Duration,
 }
 
-/// The number of waves in a drain.
+/// A drain disconnects the clients in this many batches (waves).
 const DISCONNECT_WAVES: u32 = 50;
-/// The fraction of the time after the delay that the waves span. The rest lets the last clients reconnect elsewhere.
+/// Client disconnects are spread over this fraction of the drain time that remains after `accept_grace_period`. The rest lets the last
+/// clients reconnect elsewhere.
 const DISCONNECT_TIME_FRACTION: f64 = 0.7;
 /// The fraction of the total time reserved for closing the remaining streams and the router links.
 const SHUTDOWN_TIME_FRACTION: f64 = 0.1;
@@ -51,7 +52,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 struct Schedule {
     /// New connections are accepted until this time.
     accept_until: Instant,
-    /// The interval between waves.
+    /// The interval between two batches of client disconnects.
     wave_interval: Duration,
     /// The deadline for sessions to resume elsewhere.
     resume_deadline: Instant,

@@ -126,7 +126,7 @@ fn bind_listeners(config: &Config) -> Result<Vec<Listener>, StartError> {
     for (protocol, address) in all {
         match Listener::bind(address, protocol, config.listen_backlog, config.liveness.tcp_user_timeout) {
             Ok(listener) => listeners.push(listener),
-            // A machine without IPv6 lacks this address family. A wildcard address covers only the available families.
+            // Skip `[::]` on a machine without IPv6, because a wildcard address asks only for the addresses that exist.
             Err(error) if address.is_ipv6() && address.ip().is_unspecified() && is_ipv6_unavailable(&error) => {
                 tracing::info!(%address, %error, "IPv6 is unavailable; skipping this address");
             }

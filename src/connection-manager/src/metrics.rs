@@ -189,7 +189,7 @@ pub struct Metrics {
     pub logins_waiting: Gauge,
     /// The recent peak of logins waiting for admission.
     pub logins_waiting_peak: Gauge,
-    /// New sessions whose initial presence or room join waits for the login budget.
+    /// The number of new sessions whose initial presence or room join is delayed by login throttling.
     pub session_starts_waiting: Gauge,
     /// 1 while limits are shared with the other connection managers.
     pub shared_limits_available: Gauge,

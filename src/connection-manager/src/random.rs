@@ -36,7 +36,8 @@ thread_local! {
     static SEEDED_SOURCE: std::cell::Cell<Option<fn() -> u8>> = const { std::cell::Cell::new(None) };
 }
 
-/// Makes connection managers on this thread draw all randomness, including secrets, from `byte`, so that a simulation is reproducible.
+/// Makes connection managers on this thread draw all randomness, including secrets, from the function `byte`, so that a simulation is
+/// reproducible.
 #[cfg(feature = "testing")]
 pub fn set_source(byte: fn() -> u8) {
     SEEDED_SOURCE.set(Some(byte));

@@ -1,4 +1,4 @@
-//! Values and leases that all connection managers share. The routers' module `shared_state` stores them.
+//! Key-value pairs and leases that all connection managers share. The routers' module `shared_state` stores them.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::random::encode_hex;
 const SUBDOMAIN: &str = "shared-state";
 const NAMESPACE: &str = "urn:vesta:shared-state";
 
-/// Access to the shared values and leases, which are stored under the first virtual host.
+/// Access to the key-value pairs and leases that connection managers share. They are stored under the first virtual host.
 #[derive(Clone, Copy)]
 pub(crate) struct SharedState<'a> {
     shared: &'a ManagerState,
@@ -47,7 +47,7 @@ impl<'a> SharedState<'a> {
     }
 }
 
-/// The address of the entity that holds a key's value.
+/// The JID under which the routers store the value of `key`.
 pub(crate) fn jid_for_key(key: &str, first_host: &str) -> Option<BareJid> {
     BareJid::parse(&format!("{}@{SUBDOMAIN}.{first_host}", localpart_for_key(key))).ok()
 }

@@ -81,7 +81,7 @@ impl EstablishedConnection {
     }
 
     async fn finish(self, end: StreamEnd) {
-        // Returns the session's part of the login budget, because closing may take long.
+        // Drop the input now to release the session's login throttling permits, because closing may take long.
         drop(self.input);
         let session = self.handle.session();
         tracing::debug!(jid = %session.jid, ?end, "stream ended");

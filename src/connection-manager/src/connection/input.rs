@@ -71,8 +71,8 @@ pub(super) struct Input {
     stanza_bucket: Bucket,
     /// Set only while the client is throttled for exceeding its rate limit.
     throttle_timer: Option<Pin<Box<Sleep>>>,
-    /// Unprocessed bytes: those read after the session's window of unaccepted stanzas filled up, or after the negotiation's last element.
-    /// Usually empty.
+    /// Bytes that were read but not parsed: they followed the negotiation's last element, or too many of the session's stanzas were
+    /// awaiting the router's ack. Usually empty.
     unscanned_bytes: Vec<u8>,
     login_throttle: LoginThrottle,
 }
@@ -124,7 +124,7 @@ impl Input {
         )
     }
 
-    /// Submits the input that the login budget has delayed, because a client may close its socket right after its last stanza.
+    /// Submits the stanzas that login throttling has delayed, because a client may close its socket right after its last stanza.
     pub(super) fn flush_after_write_error(
         &mut self,
         cx: &mut Context<'_>,

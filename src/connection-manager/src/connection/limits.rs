@@ -176,7 +176,7 @@ impl ConnectionTable {
     }
 }
 
-/// An admitted connection. Dropping it releases its slot.
+/// An admitted connection. It counts against the connection limits until it is dropped.
 #[derive(Debug)]
 pub(crate) struct AdmittedConnection {
     admission: Arc<AdmissionControl>,

@@ -1,15 +1,15 @@
 //! Limits logins by the work that they cause after binding (F21).
 //!
 //! Authentication is a small part of a phone's login. Its initial presence and its room joins cause hundreds of stanzas, and database reads
-//! for every contact that is not cached. These *start requests* share a budget of stanzas in flight. Each takes as many as recent ones
-//! have caused, until the router accepts it, which happens when all its work is done. So the work that is queued ahead of other users'
-//! stanzas is bounded, and slow routers or a slow database admit fewer logins.
+//! for every contact that is not cached. These *start requests* share a budget of stanzas in flight. Each request reserves as many stanzas
+//! as recent requests have caused, until the router has finished all its work. So the work that is queued ahead of other users' stanzas is
+//! bounded, and slow routers or a slow database admit fewer logins.
 //!
-//! Binds and resumptions queue behind start requests. They keep their [login slots](super::login_queue) meanwhile, so further clients wait
-//! before their handshake.
+//! Binds and resumptions queue behind the initial presence and room joins of sessions that are already bound. They keep their [login
+//! slots](super::login_queue) meanwhile, so further clients wait before their handshake.
 //!
-//! A manager does not know how many others share the routers. So it also times its binds, which pass the same queues as a message. While
-//! they are slower than on idle routers, requests count more, until the queues are short again.
+//! A connection manager does not know how many other managers share the routers. So it also times its resource binds, which pass through
+//! the same queues as a message. While binds are slower than on idle routers, each request takes more of the login budget.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -19,24 +19,28 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 
-/// The expected cost of a start request before any is measured: the average of a phone with 50 contacts and three rooms.
+/// How many stanzas an initial presence or a room join is expected to cause before any is measured: the average of a phone with 50 contacts
+/// and three rooms.
 const INITIAL_STANZAS_PER_REQUEST: f64 = 64.0;
 /// The weight of the newest sample in the moving average of the cost.
 const EWMA_WEIGHT: f64 = 0.1;
-/// For how long after a start request had to wait, binds take from the budget too. Otherwise they would all proceed at once whenever the
-/// queue is empty for a moment.
+/// After an initial presence or a room join had to wait for the login budget, resource binds also need permits for this long. Otherwise all
+/// binds would proceed at once whenever the queue is empty for a moment.
 const CONGESTION_COOLDOWN: Duration = Duration::from_secs(1);
 
-/// The cost of a resumption, in stanzas. It is mostly one Raft commit.
+/// The part of the login budget that a resumption takes, in stanza equivalents. Its work is mostly one Raft commit.
 const RESUMPTION_COST: f64 = 16.0;
-/// A bind that takes this much longer than the fastest has waited in queues. A busy router's commit tick accounts for 20 ms of it.
+/// A resource bind counts as delayed by queues if it takes this much longer than the fastest recent bind. The value includes 20 ms for a
+/// busy router's commit interval.
 const QUEUEING_DELAY_MAX: Duration = Duration::from_millis(30);
-/// The fastest bind counts as this much slower per second of its age, so that the baseline follows a slower network or disk.
+/// The baseline (the duration of the fastest resource bind) grows by this much per second, so that it adapts to a slower network or disk.
 const BASELINE_DRIFT_PER_SECOND: Duration = Duration::from_micros(100);
-/// How a slow and a fast bind change the cost factor. It is stable when about a quarter of the binds are slow.
+/// Each slow resource bind raises the estimated cost of logins by this factor, and each fast one lowers it. The estimate is stable when
+/// about a quarter of the binds are slow.
 const SLOW_BIND_MULTIPLIER: f64 = 1.06;
 const FAST_BIND_MULTIPLIER: f64 = 0.98;
-/// Bounded, so that routers which are slow for other reasons still admit logins.
+/// The largest factor by which slow binds raise the estimated cost of logins, so that routers which are slow for reasons other than load
+/// still admit logins.
 const COST_FACTOR_MAX: f64 = 4.0;
 
 /// The step that gives a stream its session.
@@ -46,7 +50,7 @@ pub(super) enum SessionRequest {
     Resume,
 }
 
-/// The budget of stanzas that start requests may have in flight.
+/// Limits the in-flight stanzas caused by new sessions' initial presence and room joins.
 #[derive(Debug)]
 pub(crate) struct LoginBudget {
     stanza_permits: Arc<Semaphore>,
@@ -60,9 +64,9 @@ pub(crate) struct LoginBudget {
 
 #[derive(Debug)]
 struct LoadEstimate {
-    /// The moving average of the stanzas that a start request causes.
+    /// The moving average of the number of stanzas that an initial presence or a room join causes.
     stanzas_per_request: f64,
-    /// Multiplies all costs while the routers are slow.
+    /// Multiplies the number of permits that each request needs. It rises above 1 while the routers are slow.
     cost_factor: f64,
     /// The duration of the fastest recent bind, and when it ended.
     fastest_bind: Option<(Duration, Instant)>,
@@ -90,18 +94,19 @@ impl LoginBudget {
         }
     }
 
-    /// Admits a start request if it need not wait.
+    /// Returns a permit for an initial presence or a room join, if one is available without waiting.
     pub(super) fn try_admit_request(&self) -> Option<Permit> {
         self.stanza_permits.clone().try_acquire_many_owned(self.expected_cost()).ok()
     }
 
-    /// Waits until a start request may be sent. After the longest wait it is sent without a permit, because its session is bound already.
+    /// Waits for a permit to send an initial presence or a room join. Returns `None` after `wait_max`. The stanza is then sent anyway,
+    /// because its session is already bound.
     pub(super) async fn admit_request(self: Arc<Self>) -> Option<Permit> {
         let _waiting = WaiterGuard::new(&self);
         timeout(self.wait_max, self.acquire(self.expected_cost())).await.ok().flatten()
     }
 
-    /// Waits until a session may be bound or resumed. Returns `None` after the longest wait, and `Some(None)` if no permit is needed.
+    /// Waits until a session may be bound or resumed. Returns `None` after `wait_max`, and `Some(None)` if no permit is needed.
     pub(super) async fn admit_session(&self, request: SessionRequest) -> Option<Option<Permit>> {
         if self.waiter_count() == 0 && Instant::now() >= self.load_estimate.lock().congested_until {
             return Some(None);
@@ -116,8 +121,8 @@ impl LoginBudget {
         timeout(self.wait_max, queued).await.ok()
     }
 
-    /// Records how many stanzas a start request has caused. For an incomplete request that is only a lower bound. It must not lower
-    /// the estimate, or an overload that stalls requests would admit more of them.
+    /// Records how many stanzas an initial presence or a room join has caused. Unless `is_complete`, the count is only a lower bound and
+    /// must not lower the estimate. Otherwise an overload that stalls these requests would admit more of them.
     pub(super) fn record_cost(&self, stanzas: u64, is_complete: bool) {
         // Capped, so that one huge roster does not slow many later logins down.
         let (sample, mut load) = (stanzas.min(4 * u64::from(self.capacity)) as f64, self.load_estimate.lock());
@@ -140,12 +145,12 @@ impl LoginBudget {
         load.cost_factor = (load.cost_factor * multiplier).clamp(1.0, COST_FACTOR_MAX);
     }
 
-    /// Whether a session that holds this many permits may ask for another request's. Half of the budget stays for other sessions.
+    /// Whether a session that holds `held_permits` may take the permits for one more request. Half of the budget stays for other sessions.
     pub(super) fn is_within_session_share(&self, held_permits: usize) -> bool {
         held_permits == 0 || held_permits as u32 + self.expected_cost() <= self.capacity / 2
     }
 
-    /// The number of start requests that wait.
+    /// The number of initial presences and room joins that wait for a permit.
     pub(crate) fn waiter_count(&self) -> usize {
         self.waiter_count.load(Ordering::Relaxed)
     }
@@ -155,7 +160,8 @@ impl LoginBudget {
         self.scaled_cost(stanzas)
     }
 
-    /// At most half of the budget, so that one stalled request never blocks all others.
+    /// The number of permits for a request that causes `stanzas` stanzas. It is at most half of the budget, so that one stalled request
+    /// never blocks all others.
     fn scaled_cost(&self, stanzas: f64) -> u32 {
         ((stanzas * self.load_estimate.lock().cost_factor) as u32).min(self.capacity / 2).max(1)
     }
@@ -166,7 +172,7 @@ impl LoginBudget {
     }
 }
 
-/// Counts a waiting start request until it is dropped.
+/// Counts one request in the budget's `waiter_count` until this guard is dropped.
 struct WaiterGuard<'a>(&'a LoginBudget);
 
 impl<'a> WaiterGuard<'a> {

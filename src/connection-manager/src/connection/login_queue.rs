@@ -5,8 +5,8 @@
 //! served in sequence and in time, instead of all timing out together, and they wait before their first step, where they cost almost
 //! nothing. A client that would wait longer than [`LimitsConfig::login_wait_max`] is refused on arrival ([`LoginQueue::admit`]).
 //!
-//! A step that stalls on its client or on an unresponsive router loses its slot (T8). That happens once it has held the slot for
-//! [`SLOT_HOLD_TIME_MULTIPLIER`] times the recent average for such a step, and for at least [`SLOT_HOLD_TIME_MIN`].
+//! A login step that stalls on its client or on an unresponsive router loses its concurrency slot (T8). That happens once it has held the
+//! slot for [`SLOT_HOLD_TIME_MULTIPLIER`] times the recent average for such a step, and for at least [`SLOT_HOLD_TIME_MIN`].
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -22,12 +22,12 @@ use super::memory::MemoryMonitor;
 use crate::config::LimitsConfig;
 use crate::metrics::{LimitLabel, Metrics};
 
-/// The minimum time for which a step may hold its slot.
+/// A login step, such as a TLS handshake, may hold its concurrency slot for at least this long.
 const SLOT_HOLD_TIME_MIN: Duration = Duration::from_secs(1);
 const STALL_TIMEOUT_MIN: Duration = Duration::from_millis(100);
 const OVER_QUOTA_SLOT_HOLD_TIME: Duration = Duration::from_millis(50);
-/// How long a step may hold its slot, as a multiple of the recent average. Under load all steps take longer and must keep their slots, or
-/// concurrency would be unbounded again.
+/// How long a login step may hold its concurrency slot, as a multiple of the step's recent average duration. Under load all steps take
+/// longer and must keep their slots, or concurrency would be unbounded.
 const SLOT_HOLD_TIME_MULTIPLIER: f64 = 4.0;
 /// The weight of the newest sample in a moving average.
 const EWMA_WEIGHT: f64 = 0.1;
@@ -51,7 +51,7 @@ const STEP_COUNT: usize = 4;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Overloaded;
 
-/// The login slots and the queues for them.
+/// Limits the number of concurrent login steps: each step takes a slot, or waits in a queue for one.
 #[derive(Debug)]
 pub(crate) struct LoginQueue {
     limits: LimitsConfig,
@@ -63,7 +63,7 @@ pub(crate) struct LoginQueue {
 #[derive(Debug)]
 struct State {
     free_slots: usize,
-    /// One queue per [`LoginStep`], in the same order. All are empty while a slot is free.
+    /// One queue per [`LoginStep`], in the same order. All are empty while a concurrency slot is free.
     queues: [StepQueue; STEP_COUNT],
     /// The rate limit on new logins.
     rate_limit: Bucket,
@@ -71,7 +71,7 @@ struct State {
     peak_waiters: usize,
 }
 
-/// The queue for one kind of step.
+/// The queue for one kind of login step, such as TLS handshakes.
 #[derive(Debug, Default)]
 struct StepQueue {
     waiters: VecDeque<Waiter>,
@@ -138,13 +138,13 @@ impl LoginQueue {
         Ok(())
     }
 
-    /// Runs `work` once a login slot is free.
+    /// Runs `work` once the limit on concurrent login steps allows it.
     pub(crate) async fn run<T>(&self, step: LoginStep, work: impl Future<Output = T>) -> Result<T, Overloaded> {
         self.run_with_permit(step, || Some(()), work).await
     }
 
-    /// Like [`LoginQueue::run`], for work that a client can stall. If `permit` returns `None`, the client's address has exceeded its quota
-    /// of slots, and the work keeps its slot only for [`OVER_QUOTA_SLOT_HOLD_TIME`].
+    /// Like [`LoginQueue::run`], for work that a client can stall. If `permit` returns `None`, the client's address has too many login
+    /// steps in progress, and the work keeps its concurrency slot only for [`OVER_QUOTA_SLOT_HOLD_TIME`].
     pub(crate) async fn run_with_permit<T, P>(
         &self,
         step: LoginStep,
@@ -191,8 +191,8 @@ impl LoginQueue {
         }
     }
 
-    /// The expected wait for a new arrival. A queue shorter than the number of slots counts as no wait, so that its speed keeps being
-    /// measured.
+    /// The expected wait for a login that joins the queue of `step` now. A queue shorter than the concurrency limit counts as no wait, so
+    /// that logins still enter it and its speed keeps being measured.
     fn expected_wait(&self, state: &State, step: LoginStep) -> Duration {
         let queue = &state.queues[step as usize];
         if queue.waiters.len() < self.limits.concurrent_logins_max { Duration::ZERO } else { queue.expected_wait() }
@@ -211,7 +211,7 @@ impl LoginQueue {
         Overloaded
     }
 
-    /// Passes a released slot to the next waiter, or marks it free.
+    /// Passes a released concurrency slot to the next waiting login step, or marks it free.
     fn release_slot(&self) {
         let mut state = self.state.lock();
         let now = Instant::now();
@@ -258,7 +258,7 @@ impl State {
     }
 }
 
-/// A login slot. Dropping it wakes the next waiter.
+/// The permission to run one login step within the concurrency limit. Dropping it wakes the next waiter.
 #[derive(Debug)]
 struct Slot<'a>(&'a LoginQueue);
 
@@ -268,7 +268,7 @@ impl Drop for Slot<'_> {
     }
 }
 
-/// Waits for a slot. If dropped just after a slot was granted, it passes the slot to the next waiter.
+/// A login step's wait for a concurrency slot. If dropped just after a slot was granted, it passes the slot to the next waiter.
 struct SlotRequest<'a> {
     login_queue: &'a LoginQueue,
     grant_receiver: oneshot::Receiver<()>,
@@ -298,7 +298,7 @@ mod tests {
         Arc::new(LoginQueue::new(limits, Metrics::default()))
     }
 
-    /// Holds the only slot until the result is dropped.
+    /// Holds the login queue's only concurrency slot until the result is dropped.
     async fn take_only_slot(login_queue: &LoginQueue) -> Slot<'_> {
         login_queue.acquire_slot(LoginStep::Handshake).await.expect("a slot is free")
     }

@@ -141,7 +141,7 @@ impl ManagerState {
         });
     }
 
-    /// Runs a TLS handshake once a login slot is free.
+    /// Runs a TLS handshake once the limit on concurrent login steps allows it.
     pub(crate) async fn run_handshake_when_admitted<T>(
         &self,
         quota_key: Option<std::net::IpAddr>,
@@ -152,7 +152,8 @@ impl ManagerState {
             .await
     }
 
-    /// Runs a bind or a resumption once a login slot is free and the login budget allows another session.
+    /// Runs a bind or a resumption once two limits allow it: that on concurrent login steps, and that on the stanzas caused by new
+    /// sessions.
     async fn admit_session<T>(
         &self,
         request: SessionRequest,
@@ -160,7 +161,8 @@ impl ManagerState {
     ) -> Result<T, login_queue::Overloaded> {
         let mut work = std::pin::pin!(work);
         let admitted = async {
-            // A request that waits for a leaderless shard returns its permit early.
+            // Hold the permit only until the stall timeout, so that a request that waits for a leaderless shard does not block other
+            // logins.
             if let Some(_permit) =
                 self.login_budget.admit_session(request).await.ok_or_else(|| self.login_queue.record_overload())?
                 && let Ok(bound) = tokio::time::timeout(self.login_queue.stall_timeout(), &mut work).await

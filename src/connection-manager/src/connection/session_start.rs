@@ -1,7 +1,7 @@
 //! Passes a new session's initial presence and room joins through the [login budget](super::login_budget).
 //!
-//! While such a request waits, the connection reads nothing further, so the client's stanzas keep their order. Resumed sessions, and
-//! sessions older than [`LOGIN_PHASE_SECONDS`], never wait.
+//! While an initial presence or a room join waits, the connection reads nothing further, so the client's stanzas keep their order. Resumed
+//! sessions, and sessions older than [`LOGIN_PHASE_SECONDS`], never wait.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -19,30 +19,34 @@ use super::ManagerState;
 use super::login_budget::Permit;
 use crate::uplink::session::Session;
 
-/// For how long after binding a session's requests count as part of its login.
+/// For this long after binding, a session's initial presence and room joins are throttled as part of its login.
 const LOGIN_PHASE_SECONDS: u32 = 60;
-/// The most start requests that one session has in flight. Its further ones queue behind other sessions' requests.
+/// The most throttled requests (initial presence and room joins) that one session has in flight. Further ones queue behind other sessions'
+/// requests.
 const REQUESTS_IN_FLIGHT_MAX: usize = 4;
-/// After this many stall checks, a request returns its permit even if its session still receives stanzas.
+/// After this many checks for progress, an unfinished initial presence or room join releases its permit, even if its session still receives
+/// stanzas.
 const STALL_CHECKS_MAX: u8 = 8;
 
-/// A session's state for start requests.
+/// Throttles one new session's initial presence and room joins.
 #[derive(Debug)]
 pub(super) struct LoginThrottle {
-    /// The end of the start phase, in seconds of the manager's clock.
+    /// When the throttling of this session's login ends, in seconds of the manager's clock.
     login_phase_end_s: u32,
     has_sent_presence: bool,
-    /// `None` while no request waits or is in flight.
+    /// The throttled initial presence and room joins. `None` while none waits or is in flight.
     requests: Option<Box<ThrottledRequests>>,
 }
 
 struct ThrottledRequests {
-    /// The request that waits, and its place in the budget's queue.
+    /// The stanza that waits for the login budget, and the future that yields its permit.
     awaiting_permit: Option<(InboundEvent, BoxFuture<'static, Option<Permit>>)>,
     in_flight: VecDeque<(Sequence, Option<Permit>)>,
-    /// The session's last frame when the previous request ended. Later frames count as the oldest request's cost.
+    /// The last frame that the session had received when the previous request ended. Later frames count as caused by the oldest request in
+    /// flight.
     cost_counted_up_to: Sequence,
-    /// A request may wait for a leaderless shard or a lost manager, which costs nothing. So it ends if no frame arrives between two checks.
+    /// Times the checks for stalled requests. A request releases its permit if the session receives no frame between two checks, because
+    /// waiting for a leaderless shard or a lost manager causes no load.
     stall_check_timer: Pin<Box<Sleep>>,
     stall_check_count: u8,
     sequence_at_last_stall_check: Sequence,
@@ -55,7 +59,7 @@ impl LoginThrottle {
         Self { login_phase_end_s, has_sent_presence: false, requests: None }
     }
 
-    /// Submits a client's event to its session, or holds it if it is a start request that must wait.
+    /// Submits the client's input to its session. An initial presence or a room join is held if it must wait for the login budget.
     pub(super) fn submit(&mut self, event: InboundEvent, session: &Arc<Session>, shared: &ManagerState) {
         if !self.is_initial_presence_or_join(&event, shared) {
             session.submit(event);
@@ -68,12 +72,13 @@ impl LoginThrottle {
         }
     }
 
-    /// Whether a request waits. No further event may be submitted meanwhile.
+    /// Whether a stanza waits for a login permit. No further client input may be submitted meanwhile.
     pub(super) fn is_waiting(&self) -> bool {
         self.requests.as_ref().is_some_and(|requests| requests.awaiting_permit.is_some())
     }
 
-    /// Ends the start phase, and submits a waiting request without a permit. Returns whether any request was waiting or in flight.
+    /// Stops throttling the session, and submits a waiting stanza without a permit. Returns whether any throttled stanza was waiting or in
+    /// flight.
     pub(super) fn stop_waiting(&mut self, session: &Arc<Session>) -> bool {
         self.login_phase_end_s = 0;
         let Some(requests) = self.requests.take() else { return false };
@@ -83,7 +88,7 @@ impl LoginThrottle {
         true
     }
 
-    /// Returns the permits of finished requests, and sends the waiting one when it may. Ready if no request waits.
+    /// Releases the permits of finished requests, and sends the waiting request once it has a permit. Returns `Ready` if no request waits.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>, session: &Arc<Session>, shared: &ManagerState) -> Poll<()> {
         let Some(requests) = &mut self.requests else { return Poll::Ready(()) };
         requests.release_finished(cx, session, shared);
@@ -152,7 +157,7 @@ impl ThrottledRequests {
             let is_stalled = progress.last_received_sequence == self.sequence_at_last_stall_check
                 || self.stall_check_count >= STALL_CHECKS_MAX;
             if is_accepted || is_stalled {
-                // Frames are accepted in order, so the requests behind a stalled one end with it.
+                // The router acknowledges requests in order. So if the oldest is stalled, release the permits of all later ones too.
                 for _ in self.in_flight.drain(..if is_accepted { 1 } else { self.in_flight.len() }) {
                     shared.login_budget.record_cost(
                         progress.last_received_sequence.0.saturating_sub(self.cost_counted_up_to.0),

@@ -117,7 +117,8 @@ impl Request {
         self.stream_id_to_verify.is_none()
     }
 
-    /// Returns the request and whether its key is valid. `stream_id` and `quota_key` identify the requesting stream and its address.
+    /// Returns the request and whether its dialback key is valid. `stream_id` identifies the requesting stream, and `quota_key` is the
+    /// address whose quota the check uses.
     pub(super) async fn verify_key(
         self,
         context: PeerContext,

@@ -116,7 +116,8 @@ pub(super) async fn connect(
     let (local, remote) = (queue_jid.local().unwrap_or_default(), queue_jid.domain());
     let EncryptedStream { mut xml, id, mut features, has_valid_certificate } =
         open_encrypted_stream(context, local, remote, steps).await?;
-    // With an invalid certificate, only DNS authenticates the peer. It must then send its own stanzas on a stream verified by dialback.
+    // Use a bidirectional stream only with a valid certificate. Otherwise only DNS authenticates the peer, which must then send its stanzas
+    // on its own stream, verified by dialback.
     let is_bidi = has_valid_certificate && features.child(BIDI_FEATURE_NAMESPACE, "bidi").is_some();
     if is_bidi {
         xml.send(&Element::new(BIDI_NAMESPACE, "bidi"));

@@ -85,7 +85,7 @@ impl Receiver {
         let is_ours = |entity: &Jid| entity.domain() != from.domain() && domains.is_local(entity.domain());
         stanza.strip_impersonations(is_ours).map_err(|error| CloseCause::Refused(error.into()))?;
         self.stanzas_read += 1;
-        // The domain is part of the key, so that no peer can suppress another's messages.
+        // The sender's domain is part of the deduplication key, so that no peer can suppress another's messages.
         let id = self.next_message_id.take().filter(|_| matches!(stanza.kind, StanzaType::Message(_)));
         self.push(id.map(|id| digest128(&[from.domain().as_bytes(), id.as_bytes()]) as u64), stanza);
         Ok(())

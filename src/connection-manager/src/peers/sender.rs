@@ -21,7 +21,8 @@ pub(super) struct Sender {
     stanzas_acknowledged: u64,
     /// Each unacknowledged batch's number, with the value of `stanzas_sent` after it was written.
     unacked_batches: VecDeque<(u64, u64)>,
-    /// The queue position of the last stored message written. A new leader resends that message if the ack has not reached the database.
+    /// The queue position of the last stored message written to the peer. It detects duplicates: a new shard leader resends a message whose
+    /// ack has not reached the database.
     last_written_position: u64,
 }
 
@@ -44,7 +45,7 @@ impl Sender {
         self.unacked_count() < UNACKED_STANZAS_MAX
     }
 
-    /// Writes a batch. Returns the stanzas that exceed the peer's limit.
+    /// Writes a batch of stanzas. Returns those that exceed the peer's stanza size limit.
     pub(super) fn write(
         &mut self,
         reply: PeerReply,

@@ -196,7 +196,7 @@ impl Session {
             tokio::select! {
                 bytes = self.xml.flush_and_read(may_read && !is_paused) => self.rate_limit(0, bytes?),
                 Some(accepted) = OptionFuture::from(self.pending_submit.as_mut()) => {
-                    // After a failure, `finish` must not acknowledge later stanzas.
+                    // If the submission failed, leave a failed future in its place, so that `finish` acknowledges no later stanzas.
                     self.pending_submit = accepted.is_none().then(|| Box::pin(async { None }) as _);
                     self.receiver.stanzas_accepted = accepted.ok_or_else(CloseCause::no_router)?;
                     self.answer_ack_request();
@@ -253,7 +253,7 @@ impl Session {
     fn handle_poll_reply(&mut self, reply: PeerReply) -> Result<(), CloseCause> {
         if reply.lease == 0 {
             self.negotiated.is_sending = false;
-            // A bidirectional stream stays open, because the peer may be sending on it.
+            // The router does not let this stream send. A bidirectional stream still stays open, because the peer may be sending on it.
             match self.negotiated.is_component() {
                 true => {
                     return Err(CloseCause::refused(StreamCondition::Conflict, "the component has too many instances"));
@@ -348,7 +348,7 @@ impl Session {
         Ok(())
     }
 
-    /// Answers a pending `<r/>` with the current count. The request stays pending until all stanzas before it are accepted.
+    /// Answers a pending `<r/>` with the current count. The request stays pending until a router has accepted all stanzas before it.
     fn answer_ack_request(&mut self) {
         if self.read_count_at_ack_request.is_some() && self.closes_at.is_none() {
             management::write_answer(&mut self.xml.output, self.receiver.handled_count());

@@ -20,9 +20,10 @@ use crate::metrics::Metrics;
 
 /// How long a login waits for the shared store.
 const LOOKUP_TIMEOUT: Duration = Duration::from_millis(40);
-/// How often connection managers exchange their data.
+/// How often connection managers exchange their connection counts and bans.
 const STORE_SYNC_INTERVAL: Duration = Duration::from_secs(1);
-/// Timeout of an exchange, after which the shared store counts as unavailable. No client waits for an exchange.
+/// Timeout of one synchronization with the shared store, after which the store counts as unavailable. No client waits for a
+/// synchronization.
 const STORE_SYNC_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The shared reputation store, with a local fallback.

@@ -87,7 +87,7 @@ fn clients_are_disconnected_when_their_shard_leader_is_unreachable() {
     run(async {
         let world = Fixture::start_with(|config| {
             config.leader_timeout = Duration::ZERO;
-            // Long enough that the test cannot pass through this timeout.
+            // Make the request timeout so long that it cannot be the reason why the test passes.
             config.request_timeout = 60 * MINUTE;
         });
         let mut router = world.connect_router().await;

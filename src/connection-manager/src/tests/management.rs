@@ -21,7 +21,7 @@ async fn client_with_acks(world: &Fixture, router: &mut Router) -> Client {
     juliet
 }
 
-/// P1: the ack count covers the stanzas that the router has accepted, not those that were merely read.
+/// The ack count covers the stanzas that the router has accepted, not those that were merely read (guarantee P1).
 #[test]
 fn ack_counts_only_router_accepted_stanzas_and_is_sent_unrequested() {
     run(async {

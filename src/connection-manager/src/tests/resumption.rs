@@ -26,7 +26,8 @@ fn resumed_xml(previous: &str, handled: u32) -> String {
     format!("<resumed xmlns='urn:xmpp:sm:3' previd='{previous}' h='{handled}'/>")
 }
 
-/// Returns Juliet's resumable stream, its resumption id and the digest that the router knows. The router has accepted one frame.
+/// Returns Juliet's resumable stream, its resumption id, and the digest of the id's secret as sent to the router. The router has accepted
+/// one frame.
 pub(super) async fn resumable_client(world: &Fixture, router: &mut Router) -> (Client, String, ResumptionDigest) {
     let mut juliet = world.connect_juliet(router).await;
     juliet.send(SM_ENABLE_XML).await;
@@ -47,7 +48,7 @@ async fn reconnect(world: &Fixture, router: &mut Router) -> Client {
     juliet
 }
 
-/// Resumes the session in epoch 2, with the given numbers of accepted and delivered frames.
+/// Resumes the session on its second stream (epoch 2), with the given numbers of accepted and delivered frames.
 async fn grant_resume(router: &Router, request: vesta_wire::attach::RequestId, accepted: u64, delivered: u64) {
     let jid = FullJid::parse("juliet@capulet.example/balcony").expect("a full JID");
     let resumed = ResumedSession {
@@ -163,7 +164,7 @@ fn session_resumes_on_a_new_connection_without_losing_stanzas() {
     });
 }
 
-/// P1: a new leader lacks the client's unacked stanzas, so the manager restores them.
+/// A new shard leader lacks the stanzas that the client has not acknowledged, so the manager sends it copies (guarantee P1).
 #[test]
 fn unacked_stanzas_are_restored_to_a_new_leader() {
     run(async {
@@ -172,7 +173,7 @@ fn unacked_stanzas_are_restored_to_a_new_leader() {
         let (mut juliet, ..) = resumable_client(&world, &mut router).await;
         for (sequence, body) in [(1, "one"), (2, "two"), (3, "three")] {
             let mut stanza = Envelope::clone(&chat_message(body));
-            // Stored ids decrease, so that the messages arrive out of id order.
+            // Give the messages decreasing message store ids, so that they arrive out of id order.
             stanza.set_stored_id(100 - sequence);
             router.deliver(7, 1, sequence, Arc::new(stanza)).await;
             juliet.expect(&format!("{body}</body></message>")).await;

@@ -38,7 +38,7 @@ async fn connect_second_router(world: &Fixture, verona: &Router) -> Router {
     padua
 }
 
-/// Expects an announcement of session 7, and returns its `received` and `accepted` sequence numbers.
+/// Expects the `Announce` frame for session 7, and returns its `last_received` and `last_accepted` sequence numbers.
 async fn expect_announcement(router: &mut Router) -> (u64, u64) {
     match router.next_frame().await {
         ToRouter::Announce {
@@ -228,7 +228,8 @@ async fn read_receipts(router: &mut Router, up_to: u64) -> (u64, Vec<u64>) {
     (last, refused)
 }
 
-/// P1: a stanza for a session that has just ended is refused, so the router holds the only copy until it learns of the end.
+/// The manager refuses a stanza for a session that has just ended. The router then holds the only copy until it learns that the session has
+/// ended (guarantee P1).
 #[test]
 fn frame_addressed_only_to_ended_sessions_is_refused() {
     run(async {
@@ -277,7 +278,7 @@ fn socket_reads_pause_at_256_unaccepted_stanzas() {
         assert!(router.received_only_pings());
         let labels = LimitLabelSet { limit: LimitLabel::Window };
         assert!(world.metrics.limit_hits.get_or_create(&labels).get() > 0);
-        // One free slot in the window admits one stanza.
+        // Once the router accepts one stanza, the flow-control window has room for one more.
         router.send_accepted(7, 1).await;
         assert_eq!(router.expect_stanza(7).await.0, WINDOW_STANZAS_MAX as u64 + 1);
         router.send_accepted(7, WINDOW_STANZAS_MAX as u64).await;
@@ -305,7 +306,8 @@ fn p3_new_leader_gets_unaccepted_stanzas_in_order_and_exactly_once() {
         verona.send_accepted(7, 1).await;
 
         padua.send(ToManager::Leaders(vec![leader(2, 2)])).await;
-        // The announcement includes the acceptance only if the manager read it before the leader change. The response supplies the rest.
+        // `accepted` is 1 only if the manager read the old leader's ack before the leader change. The new leader's reply gives the current
+        // number.
         let (received, accepted) = expect_announcement(&mut padua).await;
         assert!(received == 1 && accepted <= 1);
         juliet.send("<message id='5'/>").await;
@@ -592,7 +594,7 @@ fn plaintext_connection_works_when_tls_is_not_required() {
     });
 }
 
-/// XEP-0352: the router is told of each change, and again after each announcement.
+/// XEP-0352: the router is told of each change of client state, and again whenever the session is announced to a shard leader.
 #[test]
 fn csi_state_is_sent_to_the_leader_on_change_and_after_each_announcement() {
     run(async {
@@ -620,7 +622,7 @@ async fn expect_client_state(router: &mut Router) -> (ClientState, bool) {
     }
 }
 
-/// F21: the budget admits one start request at a time, and the router accepts none.
+/// The login budget admits one initial presence or room join at a time, and the router acknowledges none of them (F21).
 #[test]
 fn throttled_login_presences_keep_their_order_and_survive_a_stall() {
     run(async {

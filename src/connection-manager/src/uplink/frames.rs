@@ -52,7 +52,7 @@ impl Uplink {
             }
             ToManager::NotLeader { request, leader } => {
                 self.update_leaders([leader]);
-                // The requester sees its sender dropped and retries.
+                // Drop the reply channel, which makes the requester retry.
                 link.take_pending(request);
             }
             ToManager::Announced { session, epoch, outcome } => {
@@ -107,8 +107,8 @@ impl Uplink {
         }
     }
 
-    /// Delivers a stanza to its target sessions. Returns `false` if one of them must get it from another leader, or if all have ended. The
-    /// router then has the only copy, and handles it when it learns of the refusal.
+    /// Delivers a stanza to its target sessions. Returns `false` to refuse the stanza, if a session must get it from another leader or all
+    /// the sessions have ended. The router then has the only copy, and handles the stanza when it learns of the refusal.
     fn deliver(
         &self,
         link: &Arc<RouterLink>,
@@ -132,7 +132,7 @@ impl Uplink {
         for target in targets {
             let id = SessionId { shard, number: target.session_number };
             let Some(session) = self.sessions.find(id) else {
-                // Usually the router has already accepted the session's end.
+                // The session is unknown, usually because it has ended and the router has already confirmed that.
                 link.record_unknown_session(id, target.epoch);
                 is_handled = true;
                 continue;
@@ -183,7 +183,7 @@ impl Uplink {
     }
 }
 
-/// A stanza for one or more sessions. It is serialized only once if there are several and it has its own `to`.
+/// A stanza for one or more sessions. If it has a `to` attribute, all its sessions share one serialization.
 struct SharedStanza<'a> {
     stanza: &'a Arc<Envelope>,
     /// The stanza's entry in its room's message store, if it has one.

@@ -233,7 +233,8 @@ mod tests {
         assert_eq!(seen, [[1, 2, 3, 4, 5], [1, 2, 3, 4, 5]].map(|sequences| sequences.to_vec()));
     }
 
-    /// P1: if the receipt came first, the router would count a lost stanza as delivered.
+    /// If the stanza's receipt came before the report of the unknown session, the router would count a lost stanza as delivered (guarantee
+    /// P1).
     #[test]
     fn unknown_session_is_reported_to_the_router_before_the_stanza_receipt() {
         let (sender, mut receiver) = mpsc::channel(1);

@@ -1,7 +1,8 @@
 //! XEP-0198 state of one session's stream: acks owed to the client, ack requests sent to it, and its unacked stanzas.
 //!
 //! A client that cannot resume is asked for an ack immediately, so that few stanzas are delivered twice if its connection breaks. A client
-//! that can resume is asked when [`ACK_REQUEST_THRESHOLD_STANZAS`] stanzas are unacked, and for fewer at the sweep of idle sessions.
+//! that can resume is asked when [`ACK_REQUEST_THRESHOLD_STANZAS`] stanzas are unacked. With fewer, it is asked at the periodic check of
+//! idle sessions.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,16 +13,18 @@ use vesta_xmpp::management::{Counters, HandledCountTooHigh, Resumable};
 
 /// A resumable client is asked for an ack when this many stanzas are unacked.
 const ACK_REQUEST_THRESHOLD_STANZAS: u64 = 8;
-/// An ack is requested after this many bytes even while an earlier request is unanswered. A slow client thus reports its progress through
-/// a backlog, and the router rejects a flood of stanzas instead of ending that client's session.
+/// An ack is requested after this many bytes even while an earlier request is unanswered. The acks show that a slow client is still
+/// reading, so under a flood the router rejects the excess stanzas instead of ending that client's session.
 const ACK_REQUEST_THRESHOLD_BYTES: u32 = 32 * 1024;
-/// Unwritten or unacked bytes at which a client's burst is throttled. Even with the responses in flight, the outbox stays below 4 MiB.
+/// When this many bytes for a client are unwritten or unacked, bursts of its own stanzas are throttled. Even with the responses in flight,
+/// the router's queue for that client stays below 4 MiB.
 pub(crate) const BACKLOG_THRESHOLD_BYTES: usize = 1024 * 1024;
-/// Unacked stanzas at which a client's burst is throttled. The outbox holds 2,000.
+/// When a client has not acknowledged this many stanzas, bursts of its own stanzas are throttled. The router's queue for that client holds
+/// 2,000.
 const BACKLOG_THRESHOLD_STANZAS: usize = 900;
-/// After this many idle-session sweeps without an ack, a backlog no longer throttles the client.
+/// After this many periodic checks without an ack, a client is no longer throttled for its backlog of unacked stanzas.
 const STALLED_SWEEPS_MAX: u8 = 2;
-/// Limits on one chunk of unacked stanzas restored to a router: the number of stanzas, and the approximate bytes.
+/// Limits on one chunk of unacked stanzas that is copied to a new shard leader: the number of stanzas, and the approximate bytes.
 const RESTORE_CHUNK_STANZAS: usize = 64;
 const RESTORE_CHUNK_BYTES: usize = 256 * 1024;
 
@@ -29,7 +32,8 @@ const RESTORE_CHUNK_BYTES: usize = 256 * 1024;
 #[derive(Debug)]
 pub(super) struct StreamManagement {
     counters: Counters,
-    /// Whether the client requested an ack before all its stanzas were accepted. It gets another ack when the count grows (§4).
+    /// Whether the client requested an ack before the router had accepted all its stanzas. The client gets another ack when the count grows
+    /// (XEP-0198 §4).
     owes_ack: bool,
     /// Whether an ack request to the client is unanswered.
     awaits_ack: bool,
@@ -37,11 +41,12 @@ pub(super) struct StreamManagement {
     ack_requested_up_to: u64,
     /// The bytes queued for the client since the last ack request.
     bytes_since_ack_request: u32,
-    /// The unacked queue, oldest first, up to the last frame received. It mirrors the router's outbox, which bounds it.
+    /// The stanzas that the client has not acknowledged, oldest first. The router keeps the same stanzas in the session's outbox, whose
+    /// limit therefore bounds this queue.
     unacked_queue: VecDeque<Arc<Envelope>>,
     /// The bytes of `unacked_queue`.
     unacked_bytes: usize,
-    /// Sweeps that have found a backlog since the client last acknowledged a stanza.
+    /// How many periodic checks have found a backlog of unacked stanzas since the client last acknowledged one.
     stalled_sweeps: u8,
     resumption: Resumption,
     /// Whether `<enabled/>` goes into SASL2's `<success/>`, so that it must not be written again.
@@ -86,7 +91,8 @@ impl StreamManagement {
         }
     }
 
-    /// Handles the client's ack request, and returns the count up to `accepted`. `has_unaccepted`: later stanzas are not accepted yet.
+    /// Handles the client's `<r/>`, and returns the `h` value for the stanzas that the router has accepted, up to `accepted`.
+    /// `has_unaccepted` says whether later stanzas still await the router.
     pub(super) fn handle_ack_request(&mut self, accepted: Sequence, has_unaccepted: bool) -> u32 {
         self.owes_ack = has_unaccepted;
         self.counters.handled(accepted.0)
@@ -99,7 +105,8 @@ impl StreamManagement {
         owed.then(|| self.counters.handled(accepted.0))
     }
 
-    /// Returns the resumption details for the client, if acceptance up to `accepted` has just made the session resumable.
+    /// Returns the resumption details for `<enabled/>` once the router's ack, `accepted`, covers the frame that requested resumption. Later
+    /// calls return `None`.
     pub(super) fn take_resumption_grant(&mut self, accepted: Sequence) -> Option<Box<Resumable>> {
         if !matches!(&self.resumption, Resumption::Requested(sequence, _) if *sequence <= accepted) {
             return None;
@@ -217,12 +224,14 @@ impl StreamManagement {
         matches!(self.resumption, Resumption::Requested(..))
     }
 
-    /// Counts a sweep that found a backlog. A client that never acks is not throttled forever: its outbox overflows instead.
+    /// Counts a periodic check that found a backlog of unacked stanzas. A client that never acks is not throttled forever: its queue at the
+    /// router overflows instead.
     pub(super) fn count_stalled_sweep(&mut self) {
         self.stalled_sweeps += u8::from(self.has_backlog());
     }
 
-    /// Schedules the unacked stanzas up to `received` to be restored to a new leader. `None` means that the leader does not need them.
+    /// Schedules copies of the unacked stanzas up to `received` to be sent to a new shard leader. `None` means that the leader does not
+    /// need them.
     pub(super) fn schedule_restore(&mut self, received: Option<Sequence>) {
         self.restore_up_to = received.filter(|_| !self.unacked_queue.is_empty());
     }
@@ -232,7 +241,8 @@ impl StreamManagement {
         self.restore_up_to.is_some()
     }
 
-    /// The next chunk to restore: the sequence number of its last stanza, and its stanzas, oldest first. The newest chunk comes first.
+    /// The next chunk of unacked stanzas to copy to a new shard leader: the sequence number of its last stanza, and its stanzas, oldest
+    /// first. The newest chunk comes first.
     pub(super) fn next_restore_chunk(&mut self) -> Option<(Sequence, Vec<Arc<Envelope>>)> {
         let last = self.restore_up_to.take()?;
         let end =

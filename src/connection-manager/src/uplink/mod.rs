@@ -16,9 +16,9 @@
 //! | [`registry`] | all sessions |
 //! | [`frames`] | frames from routers |
 //!
-//! After a leader change or a lost link, a session is announced to its shard's leader. Unaccepted frames are retransmitted in order,
-//! before any new ones. While there is no leader, sessions stay open and frames wait in their windows. A full window stops reads from the
-//! session's socket.
+//! After a leader change or a lost link, a session is announced to its shard's leader. Frames that no router has accepted are retransmitted
+//! in order, before any new ones. While there is no leader, sessions stay open and their frames wait in a bounded queue (the window). A
+//! full window stops reads from the session's socket.
 
 mod backoff;
 mod discovery;
@@ -72,8 +72,8 @@ pub(crate) struct Uplink {
     relays: relay::RelayDispatcher,
     /// Receives the routers' requests to open streams to other servers.
     dial_request_sender: std::sync::OnceLock<tokio::sync::mpsc::Sender<vesta_xmpp::BareJid>>,
-    /// Shards whose presumed leader denied being the leader. Their sessions are announced again when it reports that it leads, or after a
-    /// short delay.
+    /// Shards whose presumed leader denied being the leader. Their sessions are announced again when that router reports that it leads, or
+    /// after a short delay.
     shards_to_reannounce: Mutex<HashSet<ShardId>>,
     /// Shards without a reachable leader, whose clients are asked to reconnect elsewhere.
     unreachable_shards: RwLock<HashSet<ShardId>>,
@@ -155,7 +155,7 @@ impl Uplink {
         while !self.reaches_all_leaders() && changes.changed().await.is_ok() {}
     }
 
-    /// Visits all sessions, including those whose end is not accepted yet.
+    /// Visits all sessions, including ended ones whose end no router has confirmed yet.
     pub(crate) fn for_each_session(&self, visit: impl FnMut(&Arc<Session>)) {
         self.sessions.for_each(visit);
     }
@@ -186,7 +186,7 @@ impl Uplink {
         }
     }
 
-    /// Attaches a shard's sessions to its leader. Returns their number.
+    /// Attaches a shard's sessions to the shard's leader. Returns the number of sessions.
     fn attach_shard(&self, shard: ShardId, force: bool) -> usize {
         let sessions = self.sessions.sessions_of_shard(shard);
         sessions.iter().for_each(|session| self.attach(session, force));
@@ -219,7 +219,8 @@ impl Uplink {
             older.handle_close(error);
         }
         self.metrics.sessions.inc();
-        // The leader may have changed before the session was registered. Even the same router does not know the session in a newer term.
+        // The leader may have changed before the session was registered. In a newer Raft term the session must be announced again, even if
+        // the same router leads.
         let has_newer_term = term < self.routes.read().term(session.id.shard);
         self.attach(&session, has_newer_term);
         BoundSessionHandle { session, uplink: self.clone() }

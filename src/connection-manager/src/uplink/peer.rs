@@ -18,7 +18,7 @@ use super::link::RouterLink;
 pub(super) const REDIAL_DELAY_MIN: Duration = Duration::from_millis(100);
 /// The longest pause before dialling again.
 pub(super) const REDIAL_DELAY_MAX: Duration = Duration::from_secs(3);
-/// Timeout for a router's welcome.
+/// Timeout for the `Welcome` frame with which a router answers a new link.
 const WELCOME_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval of the link's periodic checks.
 const LINK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -147,7 +147,7 @@ struct LinkGuard {
 }
 
 impl LinkGuard {
-    /// Announces the sessions of the shards that the router leads. Returns their number.
+    /// Announces to the router the sessions of the shards that it leads. Returns the number of sessions.
     fn attach_sessions_of_led_shards(&self) -> usize {
         let led = self.uplink.routes.read().shards_led_by(self.link.node);
         led.into_iter().map(|shard| self.uplink.attach_shard(shard, false)).sum()

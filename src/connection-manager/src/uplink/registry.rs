@@ -28,7 +28,7 @@ impl Registry {
         &self.stripes[shard.0 as usize % STRIPE_COUNT]
     }
 
-    /// Inserts a session, and returns the one of an older epoch that it replaces.
+    /// Inserts a session. Returns the entry that it replaces, which is the same session on an earlier stream.
     pub(super) fn insert(&self, session: &Arc<Session>) -> Option<Arc<Session>> {
         self.stripe(session.id.shard).lock().insert(session.id, session.clone())
     }

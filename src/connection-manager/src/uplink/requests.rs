@@ -28,9 +28,9 @@ const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
 const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Uplink {
-    /// Asks the account's leader to verify a login attempt, and returns the verdict with the credential generation if it is accepted.
-    /// If no router answers in time, the verdict is `temporary-auth-failure` (RFC 6120 §6.5.11). `is_internal` means that the host uses
-    /// only stored passwords.
+    /// Asks the leader of the account's shard to verify a login attempt. Returns the verdict and, on success, the account's credential
+    /// generation (its revocation counter). If no router answers in time, the verdict is `temporary-auth-failure` (RFC 6120 §6.5.11).
+    /// `is_internal` means that the host uses only stored passwords.
     pub(crate) async fn verify_credentials(
         &self,
         mut attempt: Box<Attempt>,
@@ -171,7 +171,7 @@ impl Uplink {
         }
     }
 
-    /// Sends this manager's own request to the entity `local` of the service `subdomain.host`, and returns the response's payload.
+    /// Sends this manager's own request to the service address `local@subdomain.host`, and returns the response's payload.
     ///
     /// # Errors
     /// The service's error, or `resource-constraint` if no router answers in time.

@@ -1,5 +1,5 @@
-//! Holds the events from a session's client that no router has accepted yet. They are kept for retransmission, and sent to the router
-//! slowly enough that their responses fit into the session's outbox.
+//! Holds a client's stanzas and other session events until a router has accepted them. They are kept for retransmission, and sent slowly
+//! enough that their responses fit into the router's queue for that client.
 
 use std::collections::VecDeque;
 
@@ -9,39 +9,41 @@ use vesta_wire::attach::InboundEvent;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, IqType, Jid, MessageType, PresenceType, StanzaType, ns};
 
-/// The maximum number of events in flight to the router. At this many unaccepted events, reads from the client's socket pause.
+/// The maximum number of a client's stanzas and other session events in flight to the router. At this limit, reads from the client's socket
+/// pause.
 pub(crate) const WINDOW_STANZAS_MAX: usize = 256;
-// The whole window may be retransmitted, so it must fit in the recipients' deduplication window.
+// All of a client's in-flight stanzas may be retransmitted, so they must fit in the recipients' deduplication window.
 const _: () = assert!(WINDOW_STANZAS_MAX as u64 <= vesta_wire::dedup_keys::WINDOW_SIZE);
 /// The maximum bytes in flight to the router.
 pub(crate) const WINDOW_BYTES_MAX: usize = 1024 * 1024;
-/// The maximum number of in-flight requests whose responses may be large: an archive page has up to 512 KiB, and an outbox 4 MiB.
+/// The maximum number of in-flight requests whose responses may be large: an archive page has up to 512 KiB, and the router queues at most
+/// 4 MiB for a client.
 pub(crate) const REQUESTS_IN_FLIGHT_MAX: usize = 4;
-/// Limits, in events and in bytes, on reading ahead to reach the client's acks, which follow its other stanzas on the socket.
+/// Limits, in stanzas and in bytes, on reading ahead to reach a throttled client's acks, which follow its other stanzas on the socket.
 const READ_AHEAD_STANZAS: usize = 16_384;
 const READ_AHEAD_BYTES: usize = 4 * 1024 * 1024;
-/// The capacity that an empty window may keep, in events.
+/// The allocated capacity that an empty queue may keep, in entries.
 const IDLE_CAPACITY: usize = 4;
 
-/// The events after the last accepted one, in order.
+/// A client's stanzas and other session events that no router has accepted yet, in order.
 #[derive(Debug, Default)]
 pub(super) struct Window {
     last_accepted_sequence: Sequence,
     events: VecDeque<InboundEvent>,
-    /// How many events were sent to the current leader.
+    /// How many of the queued client events were sent to the shard's current leader.
     sent_to_current_leader: u16,
-    /// How many events were sent to any leader.
+    /// How many of the queued client events were sent to the shard's current leader or an earlier one.
     sent_to_any_leader: u16,
     buffered_bytes: u32,
 }
 
 impl Window {
-    /// Creates the window of a resumed session, whose input up to `accepted` was accepted through another manager.
+    /// Creates the inbound queue of a resumed session. The router has already accepted its input up to `accepted` through another manager.
     pub(super) fn starting_after(accepted: Sequence) -> Self {
         Self { last_accepted_sequence: accepted, ..Self::default() }
     }
 
-    /// Appends an event. The socket's reader must enforce the limit: see [`Window::has_capacity`].
+    /// Appends a client event, such as a stanza. The socket's reader must enforce the size limit: see [`Window::has_capacity`].
     pub(super) fn push(&mut self, event: InboundEvent) {
         self.buffered_bytes += size_bytes(&event);
         self.events.push_back(event);
@@ -57,27 +59,27 @@ impl Window {
         self.events.len() < READ_AHEAD_STANZAS && (self.buffered_bytes as usize) < READ_AHEAD_BYTES
     }
 
-    /// The sequence number of the last accepted event.
+    /// The sequence number of the last client event that a router has accepted.
     pub(super) fn last_accepted_sequence(&self) -> Sequence {
         self.last_accepted_sequence
     }
 
-    /// The sequence number of the newest event.
+    /// The sequence number of the newest client event.
     pub(super) fn last_sequence(&self) -> Sequence {
         Sequence(self.last_accepted_sequence.0 + self.events.len() as u64)
     }
 
-    /// The last event that was sent to any leader.
+    /// The sequence number of the last client event that was sent to any shard leader.
     pub(super) fn last_sent(&self) -> Sequence {
         Sequence(self.last_accepted_sequence.0 + u64::from(self.sent_to_any_leader))
     }
 
-    /// The number of unaccepted events.
+    /// The number of client events, such as stanzas, that no router has accepted yet.
     pub(super) fn len(&self) -> usize {
         self.events.len()
     }
 
-    /// Takes the next event to be sent.
+    /// Takes the next client event to send to the router.
     pub(super) fn next_unsent(&mut self) -> Option<(Sequence, InboundEvent)> {
         let event = self.events.get(usize::from(self.sent_to_current_leader))?.clone();
         self.sent_to_current_leader += 1;
@@ -85,17 +87,18 @@ impl Window {
         Some((Sequence(self.last_accepted_sequence.0 + u64::from(self.sent_to_current_leader)), event))
     }
 
-    /// Whether an event has not been sent to the current leader.
+    /// Whether any queued client event has not been sent to the shard's current leader.
     pub(super) fn has_unsent(&self) -> bool {
         usize::from(self.sent_to_current_leader) < self.events.len()
     }
 
-    /// Whether the next event was sent to an earlier leader. The new leader waits for such events, so they are never throttled.
+    /// Whether the next client event was already sent to an earlier shard leader. The new leader waits for such retransmissions, so they
+    /// are never throttled.
     pub(super) fn has_retransmission(&self) -> bool {
         self.sent_to_current_leader < self.sent_to_any_leader
     }
 
-    /// Whether there is an unsent event that the limits on in-flight events allow to be sent.
+    /// Whether there is an unsent client event, and the in-flight limits allow sending it to the router.
     pub(super) fn may_send_next(&self) -> bool {
         let sent = usize::from(self.sent_to_current_leader);
         let Some(next) = self.events.get(sent) else { return false };
@@ -131,7 +134,7 @@ impl Window {
         }
     }
 
-    /// Drops the events up to `sequence`. A duplicate or premature acceptance has no effect.
+    /// Drops the client events up to `sequence`, which the router has acknowledged. A duplicate or premature ack has no effect.
     pub(super) fn mark_accepted_up_to(&mut self, sequence: Sequence) {
         let done = (sequence.0.saturating_sub(self.last_accepted_sequence.0) as usize).min(self.events.len());
         for event in self.events.drain(..done) {
@@ -146,12 +149,12 @@ impl Window {
         }
     }
 
-    /// Marks all events for retransmission.
+    /// Marks all queued client events for retransmission to the router.
     pub(super) fn rewind(&mut self) {
         self.sent_to_current_leader = 0;
     }
 
-    /// Drops all events, once they are no longer needed.
+    /// Drops all queued client events, once they are no longer needed.
     pub(super) fn clear(&mut self) {
         self.mark_accepted_up_to(Sequence(u64::MAX));
     }
@@ -171,12 +174,12 @@ fn size_bytes(event: &InboundEvent) -> u32 {
     }
 }
 
-/// Whether the server itself answers the event, possibly with a response far larger than the request.
+/// Whether the event is a stanza that the server itself answers, possibly with a response far larger than the request.
 fn may_have_large_response(event: &InboundEvent) -> bool {
     let InboundEvent::Stanza(stanza, _) = event else { return false };
     let has_payload = |namespace| stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == namespace);
     match stanza.kind {
-        // A room passes a vCard request for an occupant to that occupant's account.
+        // The server also answers a vCard request to a room occupant's full JID, because the room passes it to the occupant's account.
         StanzaType::Iq(IqType::Get | IqType::Set) => {
             !stanza.to.as_ref().is_some_and(Jid::is_full) || has_payload(ns::VCARD)
         }

@@ -87,7 +87,7 @@ pub(super) fn start_request(
 }
 
 async fn respond(web: &Arc<WebServer>, connection: &Connection, route: Route, request: Request) -> Response {
-    // Files and discovery are public, and no route uses cookies.
+    // Any origin may access files and host-meta, because they are public and no route uses cookies.
     let allowed_origin = match route {
         Route::HostMeta { .. } | Route::Upload | Route::Download => Some(HeaderValue::from_static("*")),
         Route::Bosh if caller::is_origin_allowed(web, &request) => request.headers().get(header::ORIGIN).cloned(),

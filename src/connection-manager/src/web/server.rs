@@ -42,7 +42,7 @@ pub(crate) enum Scheme {
 pub(super) struct Connection {
     pub(super) peer: IpAddr,
     pub(super) scheme: Scheme,
-    /// The connection's slot in the admission limits. `None` for a trusted proxy, whose requests come from many clients, and after an
+    /// Counts the connection against the connection limits. `None` for a trusted proxy, whose requests come from many clients, and after an
     /// upgrade to WebSocket.
     pub(super) admission_guard: Mutex<Option<AdmittedConnection>>,
     request_count: AtomicU64,
@@ -97,7 +97,8 @@ impl WebServer {
         let outcome = if is_http2 {
             let mut builder = http2::Builder::new(Executor(self.clone()));
             builder.max_concurrent_streams(HTTP2_STREAMS_MAX).max_send_buf_size(BUFFER_BYTES / 2);
-            // Each stream has its own part of the connection's window, or uploads that wait would block the running ones.
+            // Each HTTP/2 stream has its own part of the connection's flow-control window, or uploads that wait would block the running
+            // ones.
             let window = self.shared.admission.budgets.http2_stream_window_bytes;
             builder.initial_connection_window_size(HTTP2_STREAMS_MAX * window).initial_stream_window_size(window);
             let server = builder.serve_connection(io, service);

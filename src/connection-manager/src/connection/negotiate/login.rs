@@ -28,7 +28,8 @@ pub(super) struct Login {
     /// Why the last authentication failed.
     denial_condition: Option<SaslCondition>,
     is_resumed: bool,
-    /// The credential generation at the time of authentication. The router checks it before it grants a session.
+    /// The account's credential generation (a counter that rises when its logins are revoked) at the time of authentication. The router
+    /// checks it before it grants a session.
     credential_generation: Option<u64>,
 }
 
@@ -96,7 +97,8 @@ impl Negotiation {
         }
         let verdict = match self.admit_login(LoginStep::Authenticate).await {
             Ok(()) => {
-                // The older `Ask` frame cannot add missing verifiers after a PLAIN login, so use it only if no account lacks any.
+                // The older `Ask` frame cannot make the router add missing SCRAM verifiers after a PLAIN login. So `is_internal` permits
+                // that frame only if all accounts have all their verifiers.
                 let is_internal = self.state_machine.policy().scram && !self.state_machine.policy().partial_verifiers;
                 let verdict = self.shared.uplink.verify_credentials(attempt, is_internal, self.login.trace);
                 self.shared.login_queue.run(LoginStep::Authenticate, verdict).await

@@ -62,12 +62,12 @@ pub(super) struct Negotiation {
     deadline: Pin<Box<Sleep>>,
     output: Vec<u8>,
     is_authenticated: bool,
-    /// Whether the connection has entered login admission.
-    is_login_admitted: bool,
+    /// Whether the connection has already asked the login queue for admission.
+    has_requested_admission: bool,
     bound_session: Option<BoundSessionHandle>,
     stream_id: StreamId,
     login: Login,
-    /// The accepted `<preauth/>` (XEP-0445). Routers keep no state for the stream, so it is added to the registration.
+    /// The accepted `<preauth/>` (XEP-0445). Routers keep no state for the stream, so this element is added to the registration request.
     invitation: Option<Box<Element>>,
 }
 
@@ -115,7 +115,7 @@ impl Negotiation {
             deadline: Box::pin(sleep(shared.limits.authentication_timeout)),
             output: Vec::new(),
             is_authenticated: false,
-            is_login_admitted: false,
+            has_requested_admission: false,
             bound_session: None,
             stream_id: uplink::next_stream_id(),
             login: Login::default(),
@@ -135,7 +135,7 @@ impl Negotiation {
         };
         self.trace_outcome(&outcome);
         // Log only attempted logins, not port scanners that send nothing.
-        if self.is_login_admitted
+        if self.has_requested_admission
             && matches!(&outcome, Err(AbortReason::Failed(error)) if *error == login_timeout_error())
         {
             tracing::info!(
@@ -186,7 +186,8 @@ impl Negotiation {
 
     fn into_established(self) -> Option<EstablishedConnection> {
         let (mut transport, bound) = (self.transport?, self.bound_session?);
-        // Raise the limits only after binding, because the session limit per account bounds the number of large buffers.
+        // Raise the stanza size limit only after binding. From then on, the limit on an account's sessions also bounds its number of large
+        // buffers.
         transport.set_element_limit(self.shared.limits.stanza_bytes_after_auth);
         let mut scanner = self.scanner;
         scanner.set_limits(self.shared.limits_after_auth());
@@ -362,15 +363,16 @@ impl Negotiation {
         AbortReason::FinalOutputBuffered
     }
 
-    /// Enters login admission once per connection, before the first expensive step.
+    /// Asks the login queue to admit this connection. This happens once, before the first expensive step.
     async fn admit_login(&mut self, first: LoginStep) -> Result<(), Overloaded> {
-        if !std::mem::replace(&mut self.is_login_admitted, true) {
+        if !std::mem::replace(&mut self.has_requested_admission, true) {
             self.shared.login_queue.admit(first).await?;
         }
         Ok(())
     }
 
-    /// Runs a direct TLS handshake. A client that sends only part of its hello holds no login slot (T8).
+    /// Runs a direct TLS handshake. A client that sends only part of its ClientHello does not count against the limit on concurrent logins
+    /// (T8).
     async fn accept_direct_tls(&mut self) -> Result<ChannelBindings, AbortReason> {
         // Before TLS there is no way to send an error.
         self.admit_login(LoginStep::Handshake).await.map_err(|Overloaded| AbortReason::ConnectionLost)?;

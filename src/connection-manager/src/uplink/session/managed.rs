@@ -108,7 +108,7 @@ impl Session {
         }
     }
 
-    /// Called at each sweep: requests an ack for unacked stanzas, and stops waiting for a client that sends none.
+    /// Called periodically: requests an ack for unacked stanzas, and stops throttling a client that sends no acks.
     pub(crate) fn sweep_acks(self: &Arc<Self>) {
         let mut state = self.state.lock();
         if let Some(management) = state.stream_management.as_mut().filter(|management| management.has_backlog()) {
@@ -213,7 +213,7 @@ impl State {
         self.stream_management.as_ref().is_some_and(|management| management.is_restoring())
     }
 
-    /// The next chunk of unacked stanzas to restore.
+    /// The next chunk of unacked stanzas to copy to a new shard leader.
     pub(super) fn next_restore_chunk(&mut self) -> Option<(Sequence, Vec<Arc<Envelope>>)> {
         self.stream_management.as_mut()?.next_restore_chunk()
     }

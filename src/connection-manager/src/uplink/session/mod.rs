@@ -40,7 +40,7 @@ use received::ReceivedMessageTracker;
 pub(crate) struct Session {
     /// The session's id.
     pub(crate) id: SessionId,
-    /// The session's epoch at this manager.
+    /// The number of the stream that carries the session here. It rises with each resumption.
     pub(crate) epoch: Epoch,
     /// The session's full JID.
     pub(crate) jid: FullJid,
@@ -73,7 +73,7 @@ struct State {
     /// The XEP-0198 state, once the client has enabled stream management.
     stream_management: Option<Box<StreamManagement>>,
     activity: Activity,
-    /// Whether to wake the connection's task when the router next accepts an event.
+    /// Whether to wake the connection's task when the router next acknowledges input from the client.
     wakes_on_router_ack: bool,
 }
 
@@ -84,7 +84,8 @@ enum Activity {
     Active,
     /// Active, and not yet reported to the router.
     BecameActive,
-    /// Inactive, and not yet reported to the router. `is_repeated` means that the state is sent again after an announcement.
+    /// Inactive, and not yet reported to the router. `is_repeated` means that the state is being resent because the session was announced
+    /// to a shard leader.
     BecameInactive {
         is_repeated: bool,
     },
@@ -114,8 +115,8 @@ impl Attachment {
         }
     }
 
-    /// Whether to accept frames that the leader of `term` sends over `link`. A leader numbers its frames from the position in the
-    /// session's announcement, so frames still in flight from another leader would collide with those numbers.
+    /// Whether to accept frames that the leader of `term` sends over `link`. A leader numbers its frames from the sequence number that the
+    /// session reported to it, so frames still in flight from another leader would collide with those numbers.
     fn accepts_frames_from(&self, link: &Arc<RouterLink>, term: Term) -> bool {
         match self {
             Attachment::Detached | Attachment::PendingAnnouncement(_) => true,
@@ -154,7 +155,7 @@ pub(crate) struct CloseCause {
 pub(super) enum DeliveryOutcome {
     /// The frame is queued for the client.
     Queued,
-    /// The frame is a duplicate, or belongs to another epoch of the session.
+    /// The frame is a duplicate, or is meant for an earlier or later stream (epoch) of the session.
     Ignored,
     /// The session has ended, but the router does not know yet.
     SessionEnded,
@@ -176,7 +177,7 @@ pub(crate) struct QueueSizes {
     pub(crate) unaccepted_stanzas: usize,
     /// Bytes to be written to the client.
     pub(crate) outgoing_bytes: usize,
-    /// The stanzas in those bytes.
+    /// The number of stanzas in `outgoing_bytes`.
     pub(crate) outgoing_stanzas: usize,
     /// 1 for a detached session and otherwise 0, so that the sum counts detached sessions.
     pub(crate) detached_sessions: usize,
@@ -286,7 +287,7 @@ impl Session {
         if overflows { DeliveryOutcome::Overflow { is_kept_for_resumption: true } } else { DeliveryOutcome::Queued }
     }
 
-    /// Marks the client's input up to `sequence` as accepted. Returns whether this finishes the session.
+    /// Marks the client's input up to `sequence` as accepted by the router. Returns whether the session is over and can be removed.
     ///
     /// Does nothing unless the session is attached to `link`. A new leader expects every frame after the last accepted one that the
     /// session announced. A late ack from the old leader would drop some of those frames before they are retransmitted.
@@ -314,7 +315,7 @@ impl Session {
         state.phase == Phase::Ended && state.inbound_window.len() == 0
     }
 
-    /// Handles the router's answer to an announcement. Returns whether this finishes the session.
+    /// Handles the router's answer to the session's `Announce` frame. Returns whether the session is over and can be removed.
     pub(super) fn handle_announce_reply(
         self: &Arc<Self>,
         epoch: Epoch,
@@ -398,7 +399,7 @@ impl Session {
         self.stream_id.store(stream.0, Ordering::Relaxed);
     }
 
-    /// Queues an event from the client for the router, and returns its sequence number.
+    /// Queues an event from the client, such as a stanza, for the router, and returns its sequence number.
     pub(crate) fn submit(self: &Arc<Self>, event: InboundEvent) -> Sequence {
         let mut state = self.state.lock();
         if state.phase == Phase::Live {
@@ -408,7 +409,8 @@ impl Session {
         state.inbound_window.last_sequence()
     }
 
-    /// Handles the end of the connection, and tells the router if it does not know yet. Returns whether this finishes the session.
+    /// Handles the end of the connection, and tells the router if it does not know yet. Returns whether the session is over and can be
+    /// removed.
     pub(super) fn end(self: &Arc<Self>, reason: EndReason) -> bool {
         let mut state = self.state.lock();
         state.waker = None;
@@ -427,9 +429,9 @@ impl Session {
         state.phase == Phase::Removed
     }
 
-    /// Whether another stanza may be read from the client. The window must have room, and fewer than `outgoing_bytes` may be queued for
-    /// the client, which could otherwise cause unlimited replies without reading them. The task is woken when the window has room again.
-    /// It drains the output itself.
+    /// Whether another stanza may be read from the client. The queue to the router must have room, and fewer than `outgoing_bytes` may be
+    /// queued for the client, which could otherwise cause unlimited replies without reading them. The connection's task is woken when the
+    /// queue to the router has room again. That task drains the output itself.
     pub(crate) fn may_read(&self, outgoing_bytes: usize) -> bool {
         let state = self.state.lock();
         state.has_read_capacity() && state.outgoing.byte_count() < outgoing_bytes
@@ -567,8 +569,8 @@ impl State {
         self.end_with(reason, error);
     }
 
-    /// Sends pending frames to the router while the link has capacity. If the link is full, it calls the session again once it has
-    /// capacity.
+    /// Sends pending frames to the router while the link has capacity. If the link is full, the session is queued to continue when there is
+    /// capacity again.
     fn send_pending(&mut self, session: &Arc<Session>) {
         let Some(link) = self.attachment.link().cloned() else { return };
         while self.has_pending_frame() {

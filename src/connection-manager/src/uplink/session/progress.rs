@@ -1,19 +1,19 @@
-//! Lets a connection follow the router's work on its client's events.
+//! Lets a connection track how far the router has processed its client's stanzas.
 
 use vesta_wire::Sequence;
 
 use super::Session;
 
-/// A session's position in both directions.
+/// A session's latest sequence numbers, to and from the router.
 pub(crate) struct Progress {
-    /// The client's last event that the router has accepted.
+    /// The sequence number of the last client input that the router has accepted.
     pub(crate) last_accepted_sequence: Sequence,
     /// The last frame received from a router.
     pub(crate) last_received_sequence: Sequence,
 }
 
 impl Session {
-    /// The current position. The connection's task is woken when the router next accepts an event.
+    /// Returns the session's latest sequence numbers. The connection's task is woken when the router next accepts input from the client.
     pub(crate) fn watch_progress(&self) -> Progress {
         let mut state = self.state.lock();
         state.wakes_on_router_ack = true;

@@ -4,7 +4,8 @@
 use vesta_wire::high_water::{BroadcastEntry, HighWaterMarks, ReceivedMessages};
 use vesta_xmpp::Envelope;
 
-/// The received messages to the session's account, and its per-room high-water marks. It is pointer-sized until the first message arrives.
+/// Tracks which messages to its account a session has received, and the newest message id from each room. The tracker is pointer-sized
+/// until the first message arrives.
 #[derive(Debug, Default)]
 pub(super) struct ReceivedMessageTracker(Option<Box<(ReceivedMessages, HighWaterMarks)>>);
 
@@ -14,7 +15,7 @@ impl ReceivedMessageTracker {
         Self(Some(Box::new((entries, marks))))
     }
 
-    /// Records a received stanza. `entry` is its entry in its room's message store, if it has one.
+    /// Records a received stanza. For a stored room message, `entry` identifies it in the room's message store.
     pub(super) fn record(&mut self, stanza: &Envelope, entry: Option<BroadcastEntry>) {
         if stanza.can_be_deduplicated() {
             let (entries, marks) = &mut **self.0.get_or_insert_default();

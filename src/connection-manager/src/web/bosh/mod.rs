@@ -129,7 +129,7 @@ pub(super) async fn respond(web: &Arc<WebServer>, client: IpAddr, request: Reque
     };
     // XEP-0124 §14.3: after an HTTP error, the client sends the same request again.
     let response = response.ok_or_else(|| HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "Repeat the request."))?;
-    // A form on another site could make a browser display the response.
+    // These headers restrict the browser, because a form on another site could make it display the response as a page.
     let headers = [
         (header::CONTENT_TYPE, "text/xml; charset=utf-8"),
         (header::CONTENT_SECURITY_POLICY, "default-src 'none'; sandbox"),
@@ -194,7 +194,8 @@ pub(super) async fn answer_relayed_request(web: &Arc<WebServer>, request: &Bytes
     }
 }
 
-/// Passes a request to its session and awaits the response. `None` if the session's queue is full, or a retransmission replaced it.
+/// Passes a request to its session and awaits the response. `None` if the session's queue is full, or a retransmission replaced the
+/// request.
 async fn submit_to_session(web: &WebServer, body: Body) -> Option<Bytes> {
     let session = body.attribute("sid").and_then(|sid| web.bosh_sessions.0.lock().get(sid).cloned());
     let Some(session) = session else { return Some(Condition::ItemNotFound.to_response()) };
@@ -233,7 +234,8 @@ async fn create_session(web: &Arc<WebServer>, client: IpAddr, body: Body) -> Opt
     response.await.ok()
 }
 
-/// Runs a session until it ends. The stream sees the dropped pipe as a lost connection, so it stays resumable with XEP-0198.
+/// Runs a BOSH session until it ends. The XMPP stream sees the dropped pipe as a lost connection, so the XMPP session stays resumable with
+/// XEP-0198.
 async fn run(mut session: Session, mut requests: mpsc::Receiver<Event>, pipe: DuplexStream) {
     let (mut reader, mut writer) = tokio::io::split(pipe);
     let mut output = BytesMut::new();

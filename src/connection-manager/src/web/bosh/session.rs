@@ -18,9 +18,9 @@ use super::body::{self, Body, Condition};
 pub(super) const LONG_POLL_WAIT_MAX: Duration = Duration::from_secs(50);
 /// The session ends when the client has had no request pending for this long.
 const INACTIVITY_TIMEOUT: Duration = Duration::from_secs(60);
-/// The longest inactivity that a client may ask for (§10).
+/// The longest inactivity that a client may ask for (XEP-0124 §10).
 const PAUSE_MAX: Duration = Duration::from_secs(300);
-/// Limits on the unacked responses kept for a client that sends acks (§9.2): their number and their total bytes.
+/// Limits on the unacked responses kept for a client that sends acks (XEP-0124 §9.2): their number and their total bytes.
 const UNACKED_RESPONSES_AND_BYTES_MAX: (usize, usize) = (16, 1 << 20);
 /// The maximum number of simultaneous requests. At most one of them is held.
 const CONCURRENT_REQUESTS_MAX: usize = 2;
@@ -89,7 +89,7 @@ pub(super) struct Session {
 impl Session {
     /// Creates a session from its creation request, which is answered once the XMPP stream has sent its features.
     pub(super) fn new(sid: &str, body: &Body, reply: ReplySender, now: Instant) -> Self {
-        // §12: a polling session holds no request.
+        // XEP-0124 §12: a polling session holds no request.
         let hold = body.numeric_attribute("hold").unwrap_or(1).min(1);
         let wait =
             body.numeric_attribute("wait").map_or(LONG_POLL_WAIT_MAX, Duration::from_secs).min(LONG_POLL_WAIT_MAX);
@@ -153,7 +153,7 @@ impl Session {
         }
     }
 
-    /// Handles a request by its id: in order, early, retransmitted or outside the window (§14.2, §14.3).
+    /// Handles a request by its `rid`: in order, early, retransmitted or outside the window (XEP-0124 §14.2, §14.3).
     pub(super) fn handle_request(&mut self, body: Body, reply: ReplySender, now: Instant) {
         self.inactivity_timeout = INACTIVITY_TIMEOUT;
         if let Some(sent) = self.sent_responses.iter_mut().find(|sent| sent.rid == body.rid) {
@@ -199,7 +199,7 @@ impl Session {
 
     fn process_request(&mut self, body: &Body, request: Request, now: Instant) {
         let last_sent = self.sent_responses.back().map_or(0, |sent| sent.rid);
-        // §9.2: without the attribute, the client has all responses.
+        // XEP-0124 §9.2: a request without the `ack` attribute means that the client has received all responses.
         self.last_acked_rid = self.last_acked_rid.map(|_| body.numeric_attribute("ack").unwrap_or(last_sent));
         let missing = self
             .last_acked_rid
@@ -208,7 +208,7 @@ impl Session {
             .map(|sent| vec![("report", sent.rid.to_string()), ("time", (now - sent.sent_at).as_millis().to_string())]);
         self.next_rid += 1;
         let pause = body.numeric_attribute("pause").map(|seconds| Duration::from_secs(seconds).min(PAUSE_MAX));
-        // §10: the responses to a pause have no payload.
+        // XEP-0124 §10: the responses to a pause have no payload.
         let kept = if pause.is_some() { std::mem::take(&mut self.output) } else { Vec::new() };
         self.respond(Vec::new(), now);
         self.held_request = Some((request, now + self.wait_timeout));
@@ -272,7 +272,7 @@ impl Session {
         let Some((request, _)) = self.held_request.take() else { return };
         let payload = if request.is_connected() { std::mem::take(&mut self.output) } else { Vec::new() };
         attributes.append(&mut self.creation_attributes);
-        // §9.1: acknowledge the later requests that have already arrived.
+        // XEP-0124 §9.1: acknowledge the later requests that have already arrived.
         attributes.extend((self.next_rid - 1 > request.rid).then(|| ("ack", (self.next_rid - 1).to_string())));
         if request.is_connected() && (self.has_stream_ended || self.terminal_condition.is_some()) {
             attributes.push(("type", "terminate".into()));

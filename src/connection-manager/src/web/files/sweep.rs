@@ -43,7 +43,8 @@ pub(in crate::web) async fn sweep(web: Arc<WebServer>) {
 async fn sweep_host(web: &WebServer, files: &Files, host: &str) -> Result<usize, Error> {
     let mut deleted = 0;
     for owner in files.store.list_with_delimiter(Some(&Path::from_iter([host]))).await?.common_prefixes {
-        // List the objects first. A record is created before its object, so the records listed next cover every object that must stay.
+        // List the stored objects before the router's file metadata. Metadata is created before its object, so the second list covers every
+        // object that must stay.
         let objects = files.store.list_with_delimiter(Some(&owner)).await?.objects;
         let list = Element::new(NAMESPACE, "list");
         let list = web.shared.uplink.call_service((owner.filename(), SUBDOMAIN, host), &list).await?;

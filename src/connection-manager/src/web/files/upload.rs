@@ -56,7 +56,7 @@ async fn receive_upload(web: &WebServer, request: Request) -> Result<(), HttpErr
         }
         return Err(failure);
     }
-    // If this fails, the sweep deletes the object.
+    // If this call fails, the periodic cleanup deletes the stored file.
     file.call_upload_service(web, step("stored")).await.map_err(|error| forbidden(error.into()))?;
     Ok(())
 }
