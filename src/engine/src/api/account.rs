@@ -15,7 +15,8 @@ use crate::data::roster::Roster;
 use crate::data::store::{Change, StoreError, UNFINISHED_IMPORT_KEY};
 use crate::data::writes::{DEDUP_ENTRIES_MAX, INITIAL_DEDUP_ENTRIES, MessageStoreCache};
 
-/// Caches of one account. May be dropped at any time between two events, unless [`Account::has_pending_writes`], and is then loaded again.
+/// The caches of one account. Unless [`Account::has_pending_writes`], they may be dropped between any two of the account's events (such as
+/// stanzas), and are then loaded again.
 #[derive(Debug)]
 pub struct Account {
     /// The account's JID.
@@ -25,16 +26,16 @@ pub struct Account {
     /// A roster write failed but may still have been applied, so the roster must be reloaded.
     is_roster_stale: bool,
     pub(crate) message_store: MessageStoreCache,
-    /// The filters' rules, once they are loaded.
+    /// The account's stanza filter rules, such as its block list, once they are loaded.
     pub(crate) filter_rules: Option<RuleSet>,
-    /// The deployment's number of filters when the rules were loaded.
+    /// How many filters were registered when `filter_rules` was loaded. A different count means that the rules are stale.
     pub(crate) filter_count_at_load: u32,
     /// Whether a [watcher](crate::hooks::Watcher) has selected the account. Loaded with the rules.
     pub(crate) has_message_watcher: bool,
     /// The account's shared groups. Cached only while the account has sessions, because only then is it notified of changes.
     pub(crate) groups: Option<Groups>,
     stored_keys: StoredKeys,
-    /// Whether an import was still writing the account's data when the keys were loaded.
+    /// Whether an import was still writing the account's data when `stored_keys` was loaded.
     is_being_imported: bool,
     retain_caches: bool,
     pub(crate) timers: Timers,
@@ -87,7 +88,8 @@ impl Account {
         self.retain_caches = true;
     }
 
-    /// Whether to keep values of unknown size while the account is offline: a module has asked for it, or the message store's state is loaded.
+    /// Whether to keep even the module caches of unknown size while the account is offline: a module has asked for that, or the message
+    /// store's state is loaded.
     pub fn should_stay_cached(&self) -> bool {
         self.retain_caches || self.message_store.is_loaded()
     }
@@ -106,7 +108,7 @@ impl Account {
             .then(|| size_of::<Self>() + self.jid.as_str().len() + bytes)
     }
 
-    /// Whether the rules are loaded, and no module with a filter has been enabled or disabled since.
+    /// Whether the account's filter rules are loaded, and no module with a filter has been enabled or disabled since.
     pub(crate) fn has_current_rules(&self, filter_count: u32) -> bool {
         self.filter_rules.is_some() && self.filter_count_at_load == filter_count
     }
@@ -127,7 +129,7 @@ impl Account {
         self.module_caches.retain(|value| value.size_bytes.is_some());
     }
 
-    /// Reads a stored value. A missing value costs no query once the account's keys are loaded.
+    /// Reads a value from the account's key-value data. A missing key costs no query once the account's list of keys is loaded.
     pub(crate) async fn read_value(&mut self, ports: &dyn Ports, key: &str) -> Result<Option<Bytes>, StoreError> {
         match self.stored_keys.contains(key) {
             Some(false) => return Ok(None),
@@ -149,7 +151,7 @@ impl Account {
         Ok(value)
     }
 
-    /// Records the keys that the changes add. Must be called before the changes are written.
+    /// Adds the keys that `changes` write to the cached set of the account's stored keys. Must be called before the changes are written.
     pub(crate) fn record_added_keys(&self, changes: &[Change]) {
         for change in changes {
             if let Change::DataPut { key, .. } = change {
@@ -261,7 +263,7 @@ impl Account {
             let mut state = ports
                 .yield_if_fenced(ports.store().log_state(ports.fence(), &self.jid, INITIAL_DEDUP_ENTRIES).await)?;
             let (messages, since) = (ports.recent().for_account(&self.jid), ports.remembers_since());
-            // The first few entries nearly always cover the window.
+            // The few entries loaded so far nearly always cover the deduplication window. Load more only if all of them lie inside it.
             if state.recent.len() == INITIAL_DEDUP_ENTRIES as usize && messages.all_in_window(&state.recent, since) {
                 state = ports
                     .yield_if_fenced(ports.store().log_state(ports.fence(), &self.jid, DEDUP_ENTRIES_MAX).await)?;

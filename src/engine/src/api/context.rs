@@ -26,7 +26,7 @@ use crate::data::settings::Settings;
 use crate::data::store::{Change, Store, StoreError};
 use crate::data::time::Timestamp;
 
-/// The context in which a handler processes one event.
+/// The context in which a handler processes one event of an account, such as a stanza or a timer.
 pub struct Context<'a> {
     pub(crate) ports: &'a dyn Ports,
     pub(crate) deployment: &'a Deployment,
@@ -46,7 +46,7 @@ pub struct Context<'a> {
     pub(crate) services: &'a BTreeMap<String, HostedService>,
     /// The cache of logins in progress.
     pub(crate) login_cache: &'a LoginCache,
-    /// The stream error that closes this event's session after the response is sent.
+    /// The stream error that closes the sender's session after the response is sent.
     pub(crate) close_error: Option<StreamError>,
 }
 
@@ -61,7 +61,7 @@ impl<'a> Context<'a> {
         self.ports.random_id()
     }
 
-    /// An identifier of this event's stanza, which stays the same if the stanza is retransmitted to another leader.
+    /// An identifier of the stanza being handled, which stays the same if the stanza is retransmitted to another shard leader.
     pub fn stanza_key(&self) -> String {
         self.ports.ingress().map_or_else(|| self.random_id(), |DedupHash(ingress)| ingress.to_string())
     }
@@ -101,12 +101,12 @@ impl<'a> Context<'a> {
         self.ports.store()
     }
 
-    /// Reads one of the account's stored values. A missing value usually costs no query.
+    /// Reads a value from the account's key-value data. A missing key usually costs no query.
     pub async fn read_value(&mut self, key: &str) -> Result<Option<Bytes>, StoreError> {
         self.account.read_value(self.ports, key).await
     }
 
-    /// Waits until no write of an earlier leader can still arrive. Call it before caching data read from [`Context::store`].
+    /// Waits until no database write of an earlier shard leader can still arrive. Call it before caching data read from [`Context::store`].
     pub async fn wait_for_fence(&self) -> Result<(), StoreError> {
         self.ports.yield_if_fenced(self.ports.fence_off(&self.account.jid).await)
     }
@@ -126,8 +126,8 @@ impl<'a> Context<'a> {
         self.ports.unacked(session.key)
     }
 
-    /// The generation of the shard's Raft group, which rises with each quorum recovery or new in-memory Raft log. Records that were
-    /// replicated in an earlier generation may have been lost.
+    /// The generation of the shard's Raft group, which rises with each quorum recovery or new in-memory Raft log. State that was replicated
+    /// in an earlier generation, such as room occupants, may have been lost.
     pub fn raft_generation(&self) -> u64 {
         self.ports.fence().generation
     }
@@ -176,11 +176,11 @@ impl<'a> Context<'a> {
         self.ports.session_count(&self.account.jid)
     }
 
-    /// Sets or clears a session's [`Slot`], a module's value that survives leader changes and resumptions. During a rolling upgrade from
-    /// release 0.1.0, only slot 280 (carbons) is set.
+    /// Sets or clears a session's [`Slot`]: a numbered piece of module state that survives leader changes and resumptions. During a rolling
+    /// upgrade from release 0.1.0, only slot 280 (carbons) is set.
     ///
     /// # Errors
-    /// The value is larger than [`Slot::BYTES_MAX`], or the leadership has ended.
+    /// The value is larger than [`Slot::BYTES_MAX`], or this router no longer leads the shard.
     pub async fn set_slot(&self, session: &Session, slot: Slot, value: Option<Bytes>) -> Result<(), StanzaError> {
         if value.as_ref().is_some_and(|value| value.len() > Slot::BYTES_MAX) {
             return Err(StanzaError::new(Condition::PolicyViolation).with_text("The value is too large."));

@@ -1,4 +1,4 @@
-//! The configuration shared by all events: the virtual hosts with their hooks, services and routes.
+//! The configuration shared by all of the engine's handlers: the virtual hosts with their hooks, services and routes.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -28,7 +28,8 @@ pub(crate) struct Deployment {
     pub(crate) collisions: Vec<DomainCollision>,
     /// Each privileged account, with the hosts at which it has its privileges.
     pub(crate) privileges: HashMap<BareJid, Vec<(String, Privilege)>>,
-    /// The number of filters and watchers of all hosts. Accounts reload their rules when a run-time setting changes it.
+    /// The number of stanza filters and message watchers of all hosts. Accounts reload their filter rules when a run-time setting changes
+    /// this number.
     pub(crate) filter_count: u32,
     /// Caches verifiers between the two steps of a SASL exchange.
     pub(crate) login_cache: LoginCache,

@@ -71,12 +71,13 @@ pub struct InboundSubscription {
     pub stanza: Arc<Envelope>,
 }
 
-/// A message between modules in two local accounts or entities. No client sees it. It is a state update, and may be repeated.
+/// A message between module handlers in two local accounts or service entities, such as rooms. No client sees it. It is a state update, and
+/// may be repeated.
 #[derive(Clone, Debug)]
 pub struct Signal {
     /// The signal's name, which selects the handler.
     pub name: &'static str,
-    /// The account or entity that sends it.
+    /// The account or service entity, such as a room, that sends the signal.
     pub from: BareJid,
     /// The subject of the signal, as defined by the sending module.
     pub topic: Box<str>,
@@ -155,7 +156,8 @@ pub struct AccessRevoked {
     pub device: Option<String>,
 }
 
-/// An account that held a grant has been removed ([`Hooks::grantee_removed`](super::hooks::Hooks::grantee_removed)).
+/// An account has been removed, and a roster item or other stored grant of access still names it
+/// ([`Hooks::grantee_removed`](super::hooks::Hooks::grantee_removed)).
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct GranteeRemoved {

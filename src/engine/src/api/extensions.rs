@@ -13,7 +13,7 @@ impl Context<'_> {
         self.settings.emit(kind, data);
     }
 
-    /// Applies the operator's rules to a stanza that this entity would pass on to `recipient`.
+    /// Applies the operator's rules to a stanza that a service entity, such as a room, would pass on to `recipient`.
     pub fn filter_relayed_stanza(&self, stanza: Arc<Envelope>, recipient: &Jid) -> Decision {
         match &self.settings.inspector {
             Some(inspector) => inspector.inspect_relayed(stanza, recipient),

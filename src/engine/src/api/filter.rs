@@ -72,7 +72,7 @@ impl RuleSet {
 /// Observes the messages of the accounts that it selects. It adds no overhead for other accounts.
 #[async_trait]
 pub trait Watcher: Send + Sync {
-    /// Whether to watch the context's account. Asked when its filters are loaded.
+    /// Whether to watch the context's account. Called when the account's filter rules are loaded.
     async fn watches(&self, context: &mut Context<'_>) -> Result<bool, StoreError>;
 
     /// Called after a message has been delivered or stored offline. Not called for broadcasts to an active session.

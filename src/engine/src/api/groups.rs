@@ -28,7 +28,8 @@ pub struct Group {
     pub is_hidden: bool,
 }
 
-/// Finds an account's groups. After a change, the module calls [`Context::groups_changed`] in each member with a session.
+/// Finds an account's shared roster groups. After a group changes, the module calls [`Context::groups_changed`] in the context of each
+/// member that has a session.
 #[async_trait]
 pub trait GroupSource: Send + Sync {
     /// The groups that `account` is a member of, as they are now.
@@ -63,7 +64,7 @@ impl Groups {
         members
     }
 
-    /// The version of the merged roster.
+    /// The roster version that clients see: the `personal` roster's version combined with those of the shared groups.
     pub(crate) fn roster_version(&self, personal: u64) -> String {
         self.0.iter().fold(personal.to_string(), |version, group| format!("{version}-{}", group.version))
     }

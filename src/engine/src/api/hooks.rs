@@ -98,7 +98,8 @@ pub trait IqResponder: Send + Sync {
     async fn respond(&self, context: &mut Context<'_>, request: &IqRequest<'_>);
 }
 
-/// Handles IQ requests to the server that involve other accounts, and so must not run in the requester's event.
+/// Handles IQ requests to the server that involve other accounts, and so must run outside the requesting account's sequential event
+/// processing.
 pub trait DeferredIq: Send + Sync {
     /// Returns whether the handler takes the request. If so, it must send the response later, through [`crate::admin_requests`].
     fn take(&self, request: &IqRequest<'_>) -> bool;
@@ -168,7 +169,7 @@ pub enum Privilege {
     Administrator,
 }
 
-/// Says whether a stored value is a ban.
+/// Says whether a value in the key-value store represents a ban.
 type BanPredicate = fn(&[u8]) -> bool;
 
 /// The handlers of one kind of event.
@@ -230,7 +231,8 @@ pub struct Hooks {
     pub roster_observers: Vec<vesta_xmpp::Jid>,
     /// The handlers that are offered each IQ request to the server before the ordinary IQ handlers.
     pub deferred: Vec<Arc<dyn DeferredIq>>,
-    /// The namespaces whose `<enable/>` sets a session's slot when a client sends it with Bind 2 (XEP-0386).
+    /// The features that a client can enable with Bind 2 (XEP-0386): the namespace of each `<enable/>`, and the per-session module state
+    /// (`Slot`) that it sets.
     pub bind_features: Vec<(&'static str, crate::data::session::Slot)>,
     stream_features: Vec<Element>,
     iq_handlers: HashMap<&'static str, Vec<IqEntry>>,
@@ -317,7 +319,7 @@ impl Hooks {
             .map(|(_, namespace, _)| *namespace)
     }
 
-    /// Receives the signals of this name ([`Context::signal`]).
+    /// Registers a handler for the signals (messages between modules) of this name ([`Context::signal`]).
     pub fn signal(&mut self, name: &'static str, handler: Arc<dyn Hook<Signal>>) {
         self.signal_handlers.push((name, handler));
     }
@@ -356,8 +358,8 @@ impl Hooks {
         self.registration_handler = Some(handler);
     }
 
-    /// Registers a [service](crate::service) that handles stanzas to `domain` and its entities. A domain that already has another
-    /// owner is a [collision](crate::host::DomainCollision).
+    /// Registers a [service](crate::service) that handles stanzas to `domain` and to the addresses under it, such as rooms. A domain that
+    /// already has another owner is a [collision](crate::host::DomainCollision).
     pub fn service(&mut self, domain: String, service: Arc<dyn Service>) {
         self.services.push((domain, service));
     }
@@ -390,7 +392,7 @@ impl Hooks {
     }
 
     /// Fires for a message to an existing account, unless RFC 6121 §8 bounces it. Handlers may change the stanza. The target sessions are
-    /// chosen later, once the message is durable. Does not fire again for a message that an ended session returns.
+    /// chosen later, once the message is durable. Does not fire again when a message is rerouted because its session has ended.
     pub fn inbound_message(&mut self, order: Order, handler: Arc<dyn Hook<InboundMessage>>) {
         self.inbound_message.add(order, handler);
     }
@@ -439,20 +441,21 @@ impl Hooks {
         self.account_removed.add(order, handler);
     }
 
-    /// Fires when the account's credential generation rises or one of its devices is revoked. A module must revoke the credentials that
-    /// it issued to earlier logins. The event's own session, if any, stays open. [`Flow::Reject`] reports a failure to the requester.
+    /// Fires when all of the account's earlier logins, or those of one device, are revoked. A module must revoke the credentials that it
+    /// issued to those logins. The session that caused the event, if any, stays open. [`Flow::Reject`] reports a failure to the requester.
     pub fn access_revoked(&mut self, order: Order, handler: Arc<dyn Hook<AccessRevoked>>) {
         self.access_revoked.add(order, handler);
     }
 
-    /// Fires after the removal of an account that holds a [grant](crate::grants) from the context's account or entity. The engine then
-    /// deletes the grants, so only a module with other state to update needs this. After [`Flow::Reject`] the event is retried later.
+    /// Fires after the removal of an account that holds a [grant](crate::grants), such as a roster item, from the context's account, room
+    /// or other service entity. The engine then deletes the grants, so only a module with other state to update needs this. After
+    /// [`Flow::Reject`] the event is retried later.
     pub fn grantee_removed(&mut self, order: Order, handler: Arc<dyn Hook<GranteeRemoved>>) {
         self.grantee_removed.add(order, handler);
     }
 
-    /// Declares that a stored value is a ban if its key starts with `prefix` and `is_ban` returns `true` for it. Unlike a grant, a ban is
-    /// kept when the account that it names is removed.
+    /// Declares that a stored value is a ban if its key starts with `prefix` and `is_ban` returns `true` for it. Unlike a value that grants
+    /// access, a ban is kept when the account that it names is removed.
     pub fn add_ban_predicate(&mut self, prefix: &'static str, is_ban: fn(&[u8]) -> bool) {
         self.ban_predicates.push((prefix, is_ban));
     }

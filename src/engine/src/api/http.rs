@@ -1,7 +1,7 @@
 //! Modules' routes on the public web listener ([`Hooks::add_http_route`](super::hooks::Hooks::add_http_route)).
 //!
-//! A connection manager passes the request to the leader of the virtual host's shard, where it runs among the host's other events. So a
-//! route is for small pages and forms. Anybody can call it.
+//! A connection manager passes the HTTP request to the leader of the virtual host's shard, which handles it in sequence with the host's
+//! other work. So a route is for small pages and forms. Anybody can call a route.
 
 use async_trait::async_trait;
 use vesta_xmpp::sasl::{decode_base64, encode_base64};

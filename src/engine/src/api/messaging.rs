@@ -12,7 +12,8 @@ use crate::data::host::DomainKind;
 use crate::data::ports::OutcomeUnknown;
 use crate::data::session::SessionKey;
 
-/// A signal travels as an IQ result between two bare JIDs. No client can send that, and routers of release 0.1.0 ignore it.
+/// A signal (a message between modules) travels as an IQ result between two bare JIDs. No client can send such a stanza, and routers of
+/// release 0.1.0 ignore it.
 const SIGNAL_NAMESPACE: &str = "urn:vesta:signal";
 
 impl Context<'_> {
@@ -31,8 +32,8 @@ impl Context<'_> {
         self.ports.send(class, &Arc::new(stanza), to);
     }
 
-    /// Sends an administrator's IQ set to a service's entity and awaits the result. Only an account's event may call this, so that no
-    /// two events wait for each other. Returns `None` if the entity does not exist.
+    /// Sends an administrator's IQ set to a service entity, such as a room, and awaits the result. Only a handler that runs for an account
+    /// may call this, so that no two handlers wait for each other. Returns `None` if the entity does not exist.
     pub async fn send_admin_iq(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
         self.ports.administer(entity, payload).await
     }
@@ -61,14 +62,15 @@ impl Context<'_> {
         }
     }
 
-    /// Sends a [`Signal`] to local accounts or entities, whether or not they have sessions. Filters apply at both ends.
+    /// Sends a [`Signal`] to local accounts or service entities, such as rooms, whether or not they have sessions. The sender's and the
+    /// recipients' filters apply.
     pub fn signal(&self, name: &'static str, topic: &str, body: Bytes, to: &[Jid]) {
         let (signal, mut to) = self.signal_stanza(name, topic, body, to);
         to.retain(|to| self.may_send(&signal, to));
         self.send(DeliveryClass::StateUpdate, signal, &to);
     }
 
-    /// Like [`Context::signal`], at the cost of one frame per shard. The signal may arrive twice.
+    /// Like [`Context::signal`], but sends only one frame per shard. The signal may arrive twice.
     pub fn fan_out_signal(&self, name: &'static str, topic: &str, body: Bytes, to: &[Jid]) {
         let (signal, mut to) = self.signal_stanza(name, topic, body, to);
         to.retain(|to| self.may_send(&signal, to));
@@ -93,7 +95,7 @@ impl Context<'_> {
     }
 }
 
-/// Passes a stanza to its module if it is a signal.
+/// If the stanza carries a signal (a message between modules), passes it to the module's handler.
 pub(crate) async fn receive_signal(context: &mut Context<'_>, stanza: &Envelope) -> bool {
     let Some(payload) = stanza.payload.as_ref().filter(|payload| &*payload.namespace == SIGNAL_NAMESPACE) else {
         return false;

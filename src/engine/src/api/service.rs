@@ -1,12 +1,12 @@
 //! The API for *services*, which serve addresses that are not accounts, such as rooms, under their own domain.
 //!
-//! Each such address is an *entity*. Shards treat an entity like an account: its bare JID determines its shard, its events are processed
-//! sequentially, the store keeps its data and messages under its JID, and the leader caches it in an [`Account`](crate::Account). An
-//! entity has no password and no sessions. Instead it has *records*: named values that the shard's replicas hold, so that they survive a
-//! leader change. A room's occupants are records, for example.
+//! Each address in a service's domain, such as a room, is an *entity*. Shards treat an entity like an account: its bare JID determines its
+//! shard, its events are processed sequentially, the store keeps its data and messages under its JID, and the leader caches it in an
+//! [`Account`](crate::Account). An entity has no password and no sessions. Instead it has *records*: named values that the shard's replicas
+//! hold, so that they survive a leader change. A room's occupants are records, for example.
 //!
-//! An entity's stanzas are sent in the order in which it produced them, even if some must become durable first. All recipients therefore
-//! see the same order.
+//! The stanzas of a service entity, such as a room, are sent in the order in which it produced them, even if some must become durable
+//! first. All recipients therefore see the same order.
 
 use std::sync::Arc;
 
@@ -20,47 +20,52 @@ pub use crate::data::entity::{Outgoing, RecordChange};
 use crate::data::ports::OutcomeUnknown;
 use crate::data::store::{Credentials, StoreError};
 
-/// The name of the stored value that marks an entity for removal once it has no records. If the records are lost with the whole cluster,
-/// the shard's leader finds the entity by this value and probes its presence, so that the entity checks whether it is empty.
+/// The database key that marks a service entity, such as a room, for removal once it has no replicated records, such as occupants. If the
+/// records are lost with the whole cluster, the shard's leader finds the entity by this key and sends it a presence probe, so that the
+/// entity checks whether it is empty.
 pub const REMOVE_WHEN_EMPTY_KEY: &str = "until-empty";
 
 /// Serves an additional domain of a virtual host.
 #[async_trait]
 pub trait Service: Send + Sync + 'static {
-    /// Handles a stanza to an entity, or to the service itself if the context's account is the domain. `from` identifies the sender.
+    /// Handles a stanza to a service entity, such as a room, or to the service itself if the context's account is the domain. The stanza's
+    /// `from` identifies the sender.
     async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>);
 
-    /// Handles an administrator's IQ to an entity or to the service. The request is made in the service's name and has full privileges.
+    /// Handles an administrator's IQ to the service or to one of its entities, such as a room. The request is made in the service's name
+    /// and has full privileges.
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer;
 
-    /// Handles a connection manager's own request to an entity or to the service. No client can send one. The request may be repeated
-    /// when the shard's leader changes.
+    /// Handles a connection manager's own request to the service or to an address in its domain. No client can send such a request. It may
+    /// be repeated when the shard's leader changes.
     async fn call(&self, _context: &mut Context<'_>, _request: &Element) -> IqAnswer {
         Err(Condition::ServiceUnavailable.into())
     }
 
-    /// The localpart of the entity that processes a stanza to the service's domain, or `None` for the service itself. This distributes
-    /// objects that have no JID of their own across the shards. The result must depend only on the stanza.
+    /// For a stanza to the service's domain, returns the localpart of the address that processes it, or `None` for the service itself. This
+    /// distributes objects that have no JID of their own, such as pubsub nodes, across the shards. The result must depend only on the
+    /// stanza.
     fn locate(&self, _stanza: &Envelope) -> Option<String> {
         None
     }
 
-    /// Revokes the rights that a removed account has in the entities under `domain`. Runs in the account's event, and is retried until it
-    /// succeeds. Until then, the account's name cannot be registered again.
+    /// Revokes the rights that a removed account has in the rooms or other service entities under `domain`. Runs in the account's context,
+    /// and is retried until it succeeds. Until then, the account's name cannot be registered again.
     ///
     /// # Errors
-    /// Some rights may remain.
+    /// The revocation failed, so the account may still have some rights.
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError>;
 }
 
 /// Operations on the entity, such as a room, whose event is being handled.
 impl Context<'_> {
-    /// The entity's records, sorted by name.
+    /// The Raft-replicated records of this service entity, such as a room's occupants, sorted by name.
     pub fn records(&self) -> Vec<(String, Bytes)> {
         self.ports.records(&self.account.jid)
     }
 
-    /// Changes records of the entity and returns once the changes are applied. A small batch is atomic; a very large one is split.
+    /// Changes the Raft-replicated records of this service entity, such as a room's occupants, and returns once the changes are applied. A
+    /// small batch is atomic; a very large one is split.
     ///
     /// # Errors
     /// The shard has a new leader, which will handle the event. All cached state is invalid.
@@ -68,7 +73,8 @@ impl Context<'_> {
         self.ports.change_records(&self.account.jid, changes).await
     }
 
-    /// Creates the entity in the store, so that it can have data and stored messages. Returns `false` if it already existed.
+    /// Creates this service entity, such as a room, in the store, so that it can have data and stored messages. Returns `false` if it
+    /// already existed.
     ///
     /// # Errors
     /// The store failed.
@@ -81,7 +87,7 @@ impl Context<'_> {
         created
     }
 
-    /// Removes the entity's data and stored messages.
+    /// Removes the data and stored messages of this service entity, such as a room.
     ///
     /// # Errors
     /// The store failed.

@@ -1,9 +1,10 @@
-//! Caches which keys an account has values for. Most values are absent, so one query then serves all modules.
+//! Caches the keys under which modules have stored values for an account. Most keys have no value, so one query for the key list serves all
+//! modules.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The set is reloaded each time it has grown by this many keys, because it does not notice removals.
+/// The cached set of keys is reloaded each time it has grown by this many keys, because it does not notice removals.
 const NEW_KEYS_PER_RELOAD: usize = 256;
 
 /// The sorted hashes of the keys, or `None` until they are loaded. The lock is never contended: it lets a write record its keys through a

@@ -50,7 +50,7 @@ impl fmt::Debug for Timers {
 }
 
 impl Context<'_> {
-    /// Calls `handler` after `delay`, as an event of this account.
+    /// Calls `handler` after `delay`, in this account's event queue.
     ///
     /// # Errors
     /// `resource-constraint` if the account has too many timers.
@@ -58,8 +58,8 @@ impl Context<'_> {
         self.start_timer(delay, PendingTimer::Timer(handler))
     }
 
-    /// Sends an IQ from the account's bare JID. `handler` is called once, with the response or after `timeout`, as an event of this
-    /// account. Only a response from `to` counts.
+    /// Sends an IQ from the account's bare JID. `handler` is called once, with the response or after `timeout`, in this account's event
+    /// queue. Only a response from `to` counts.
     ///
     /// # Errors
     /// `resource-constraint` if the account has too many timers.

@@ -24,10 +24,10 @@ pub const SELF_REGISTERED_KEY: &str = "identity:self-registered";
 pub struct CredentialGeneration(pub u64);
 
 impl CredentialGeneration {
-    /// The generation of an account that was imported or created by an earlier release, and has not changed since.
+    /// The credential generation of an account that was imported or created by an earlier release, and has not changed since.
     const INITIAL: Self = Self(0);
 
-    /// The generation of a new account.
+    /// The credential generation of a new account.
     pub fn for_new_account(now: Timestamp) -> Self {
         Self(now.0.saturating_mul(1_000))
     }
@@ -65,7 +65,7 @@ impl From<AccessDenial> for StanzaError {
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct AccountAccess {
-    /// The current generation.
+    /// The current credential generation.
     pub generation: CredentialGeneration,
     /// Whether an administrator has locked the account.
     pub is_locked: bool,
@@ -80,8 +80,8 @@ pub struct AccountAccess {
 impl AccountAccess {
     /// The provider that owns the account. `None` until a provider is linked: a stored password alone does not set an owner.
     ///
-    /// An account can have several links: one to single sign-on in addition to its owner's or, if an earlier release stored them, to any
-    /// providers. In that case `internal` has the highest priority, `oidc` the lowest, and the others are ordered by name.
+    /// An account can be linked to several providers: to single sign-on in addition to its owner or, if an earlier release stored the
+    /// links, to any providers. The owner is then chosen by priority: `internal` first, `oidc` last, and the others by name.
     pub fn owning_provider(&self) -> Option<&str> {
         let providers = self.provider_links.iter().filter(|(key, _)| key != SELF_REGISTERED_KEY);
         let providers = providers
@@ -95,7 +95,7 @@ impl AccountAccess {
         self.owning_provider().is_some_and(|owner| owner != INTERNAL_PROVIDER)
     }
 
-    /// The account's link to a provider, in the format of [`Identity::to_stored_bytes`].
+    /// The stored value that links the account to an identity provider, in the format of [`Identity::to_stored_bytes`].
     pub fn provider_link(&self, provider: &str) -> Option<&Bytes> {
         let key = identity_key(provider);
         self.provider_links.iter().find(|(link_key, _)| *link_key == key).map(|(_, link)| link)
@@ -113,8 +113,8 @@ impl AccountAccess {
             .is_some_and(|link| Identity::is_disabled(link))
     }
 
-    /// Decides whether a credential may be used now. `issued` is the generation that it has recorded: `None` for a fresh login, and
-    /// for a credential of an earlier release.
+    /// Decides whether a credential may be used now. `issued` is the credential generation under which it was issued: `None` for a fresh
+    /// login, and for a credential of an earlier release.
     ///
     /// # Errors
     /// The account is locked or disabled, or the credential is revoked.
@@ -125,7 +125,8 @@ impl AccountAccess {
         if self.is_disabled() {
             return Err(AccessDenial::Disabled);
         }
-        // An imported account brings credentials that were issued under another server's generations.
+        // An account at the initial generation accepts any generation, because an imported account brings credentials that another server
+        // issued.
         let is_current = |issued| issued == self.generation || self.generation == CredentialGeneration::INITIAL;
         issued.is_none_or(is_current).then_some(()).ok_or(AccessDenial::Revoked)
     }

@@ -3,7 +3,8 @@
 //! An opaque id is the [`StoredId`] encrypted with a key of the deployment, so no second id is stored or indexed. It has 32 hexadecimal
 //! digits: a 64-bit MAC of owner and [`StoredId`], then the [`StoredId`] masked with a keyed hash of that MAC. Both use SipHash-2-4.
 //!
-//! Entries without [`StoredId::is_opaque`] were stored before feature level 6. Clients hold their plain ids, so those never change.
+//! Messages without [`StoredId::is_opaque`] were stored before the cluster reached feature level 6. Clients hold their plain ids, so those
+//! never change.
 
 use std::fmt;
 use std::hash::Hasher;

@@ -45,14 +45,16 @@ pub struct DedupTable {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyHash(u64);
 
-/// Maps each key to a message store id, a recorded number, or 0. The value may have [`FROM_PREVIOUS_LEADER_BIT`] set.
+/// Maps each deduplication key to a stored message's id, a number from `record_latest_number`, or 0. The value may have
+/// [`FROM_PREVIOUS_LEADER_BIT`] set.
 #[derive(Debug, Default)]
 struct KeyWindow {
     current: HashMap<u64, u64>,
     previous: HashMap<u64, u64>,
 }
 
-/// The bit that marks a value as inherited. The milliseconds in an id will not reach it for more than a hundred years.
+/// The bit that marks a message id as loaded from a previous leader's writes. The timestamp in an id will not reach this bit for more than
+/// a hundred years.
 const FROM_PREVIOUS_LEADER_BIT: u64 = 1 << 63;
 
 impl KeyWindow {
@@ -121,7 +123,7 @@ impl DedupTable {
 /// The deduplication keys of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DedupHashes {
-    /// The key derived from the ingress id.
+    /// The key derived from the ingress id, which identifies the client frame that brought the message in.
     pub(crate) ingress_id_hash: Option<DedupHash>,
     /// The key derived from the sender's origin id.
     pub(crate) origin_id_hash: Option<DedupHash>,
@@ -140,7 +142,7 @@ impl AccountDedup<'_> {
         hashes.map(move |hash| self.table.hash_key((self.account, hash)))
     }
 
-    /// Whether all of these entries are within the window.
+    /// Whether all of these stored messages are in the deduplication window, which starts at `since`.
     pub(crate) fn all_in_window(
         self,
         stored: &[(StoredId, Option<DedupHash>, Option<DedupHash>)],
@@ -280,7 +282,7 @@ mod tests {
         assert_eq!(messages.find(hashes(5, 0)), None, "too long ago");
     }
 
-    /// P2: a busy account has the same window as an idle one, and a long-idle account uses no memory.
+    /// A busy account has the same deduplication window as an idle one (P2), and a long-idle account uses no memory.
     #[test]
     fn deduplication_window_has_time_and_size_limits_shared_by_all_accounts() {
         let table = DedupTable::default();

@@ -23,7 +23,7 @@ impl DeliveryClass {
         if stanza.is_ephemeral() { Self::StateUpdate } else { Self::Durable }
     }
 
-    /// The class of a stanza that an entity sends to its occupants.
+    /// The delivery class of a stanza that a service entity sends, such as a room to its occupants.
     pub(crate) fn for_entity_stanza(stanza: &Envelope) -> Self {
         use PresenceType::{Available, Unavailable};
         match stanza.kind {

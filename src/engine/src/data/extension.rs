@@ -19,8 +19,8 @@ pub enum Decision {
 /// A decision that may have to wait for another process.
 pub type PendingDecision = Pin<Box<dyn Future<Output = Decision> + Send>>;
 
-/// Sees each stanza from a client, another server or a component once, where it enters the cluster. It runs outside the accounts'
-/// events, so a wait delays only the sender's later stanzas to the same recipient.
+/// Sees each stanza from a client, another server or a component once, where it enters the cluster. It runs outside the accounts' event
+/// queues, so a wait delays only the sender's later stanzas to the same recipient.
 pub trait Inspector: Debug + Send + Sync {
     /// Starts inspecting a stanza. `None` if no rule or plug-in applies to it, so that it continues without a delay.
     fn inspect(self: Arc<Self>, stanza: &Arc<Envelope>) -> Option<PendingDecision>;

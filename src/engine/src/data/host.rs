@@ -14,7 +14,7 @@ pub struct Host {
 pub enum DomainKind {
     /// A virtual host, which has accounts and sessions.
     Host,
-    /// A module's [service](crate::service), whose entities live in the shards.
+    /// A module's [service](crate::service), whose entities, such as rooms, live in the shards.
     Service,
     /// An external component, reached over its own stream.
     Component,

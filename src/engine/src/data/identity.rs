@@ -1,4 +1,5 @@
-//! A user as a provider describes them, and an account's link to that provider. The link is the value `identity:PROVIDER`.
+//! A user as an identity provider describes them, and an account's link to that provider. The link is stored with the account under the key
+//! `identity:PROVIDER`.
 
 use bytes::Bytes;
 use vesta_xmpp::sasl::{Hash, encode_base64};
@@ -27,7 +28,7 @@ pub struct Identity {
     pub profile: Vec<(String, String)>,
 }
 
-/// The key of an account's link to a provider.
+/// The store key of the value that links an account to an identity provider.
 pub fn identity_key(provider: &str) -> String {
     [LINK_KEY_PREFIX, provider].concat()
 }
@@ -39,7 +40,7 @@ impl Identity {
         Self { provider: provider.into(), account, subject, password_stamp, profile }
     }
 
-    /// Serializes the link that is stored with the account. If the stored link equals the result, the account is up to date.
+    /// Serializes the provider link that is stored with the account. If the stored link equals the result, the account is up to date.
     pub fn to_stored_bytes(&self) -> Bytes {
         self.to_stored_element().to_bytes("")
     }
@@ -50,7 +51,7 @@ impl Identity {
         record.with("profile", encode_base64(&Hash::Sha256.compute_digest(profile.as_bytes())[..12]))
     }
 
-    /// Whether a stored link says that the provider has disabled or removed the user.
+    /// Whether an account's stored provider link says that the provider has disabled or removed the user.
     pub fn is_disabled(record: &[u8]) -> bool {
         Element::parse(record).is_ok_and(|record| record.attribute("disabled").is_some())
     }
@@ -117,7 +118,8 @@ impl DirectoryLookup {
             Outcome::Accepted(_) => true,
             Outcome::Rejected => owner == Some(INTERNAL_PROVIDER),
             Outcome::Unknown => owner != Some(&self.provider),
-            // If the account has an owner, the last synchronization decides. An account without one may belong to the directory.
+            // The directory is unavailable. If a provider owns the account, the last directory synchronization decides. An account without
+            // an owner may belong to the directory.
             Outcome::Unavailable if owner.is_some() || (access.is_some() && provider == CERTIFICATE_PROVIDER) => true,
             Outcome::Unavailable => return Err(OutcomeUnknown),
         })

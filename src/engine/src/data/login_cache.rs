@@ -2,8 +2,8 @@
 //! salt and kept until the proof arrives. The credential generation of an accepted login is likewise kept until its stream requests a
 //! session.
 //!
-//! An entry is valid for one fence only, because another leader may have changed the password since. The engine's own changes invalidate
-//! the cache, and a read that overlapped such a change is not cached.
+//! An entry is valid only under the leader term (fence) in which it was cached, because another leader may have changed the password since.
+//! The engine's own changes invalidate the cache, and a read that overlapped such a change is not cached.
 
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -44,7 +44,7 @@ pub(crate) struct LoginCache {
 struct State {
     current: HashMap<Key, (Fence, LoginVerifier)>,
     previous: HashMap<Key, (Fence, LoginVerifier)>,
-    /// The generations of accepted logins: the current half of the cache, then the previous half.
+    /// The credential generations of accepted logins: the current half of the cache, then the previous half.
     accepted_logins: [HashMap<BareJid, (Fence, CredentialGeneration)>; 2],
     change_count: u64,
 }
@@ -89,7 +89,7 @@ impl LoginCache {
         (cached_fence == fence).then_some(found)
     }
 
-    /// Caches the generation of an accepted login, unless an account has changed since `change_count` was taken.
+    /// Caches the credential generation of an accepted login, unless an account has changed since `change_count` was taken.
     pub(crate) fn record_accepted_login(
         &self,
         change_count: ChangeCount,
@@ -107,7 +107,7 @@ impl LoginCache {
         state.accepted_logins[0].insert(account.clone(), (fence, generation));
     }
 
-    /// The generation of the account's latest login, if its access has not changed since.
+    /// The credential generation of the account's latest login, if its access has not changed since.
     pub(crate) fn accepted_generation(&self, fence: Fence, account: &BareJid) -> Option<CredentialGeneration> {
         let (cached_fence, generation) = *self.state().accepted_logins.iter().find_map(|half| half.get(account))?;
         (cached_fence == fence).then_some(generation)

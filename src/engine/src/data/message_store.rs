@@ -19,15 +19,16 @@ use super::time::Timestamp;
 
 /// The number of low bits of an id that hold the counter. The higher bits hold the milliseconds.
 const COUNTER_BITS: u32 = 20;
-/// The counter's highest bit, which no count reaches, marks an entry whose archive id is opaque.
+/// Marks a message id that clients see only in encrypted (opaque) form. It is the highest bit of the id's counter, which never counts that
+/// high.
 const OPAQUE_ID_BIT: u64 = 1 << (COUNTER_BITS - 1);
 
-/// The id of an entry. Strictly increasing within an account.
+/// The id of a stored message. Strictly increasing within an account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct StoredId(pub u64);
 
 impl StoredId {
-    /// The id of an entry that arrives `now`. Always greater than `last`.
+    /// The id of a message that arrives `now`. Always greater than `last`.
     pub fn next(last: StoredId, now: Timestamp) -> Self {
         Self::first_at_or_after(now).max(Self(last.0 + 1))
     }
@@ -119,11 +120,11 @@ pub struct MessageEntry {
     pub id: StoredId,
     /// The other party of the conversation, as given in the stanza: a bare or a full JID.
     pub peer: Jid,
-    /// The deduplication key derived from the message's ingress id.
+    /// The deduplication key derived from the message's ingress id, which identifies the client frame that brought it in.
     pub ingress: Option<DedupHash>,
     /// The deduplication key derived from the message's origin id ([`DedupHash::origin`]).
     pub origin: Option<DedupHash>,
-    /// Whether the entry is in the archive. An entry that is not is deleted once it stops being an offline message.
+    /// Whether the message is in the archive. An unarchived message is deleted once it stops being an offline message.
     pub archived: bool,
     /// Whether the entry is an offline message that awaits delivery.
     pub waiting: bool,
@@ -209,8 +210,8 @@ impl StoredMessage {
     }
 }
 
-/// Tags the owner's copy of a message with its entry id. An archived message also gets a stanza id for clients (XEP-0313 §3.2, XEP-0359).
-/// Other entities never see the id.
+/// Tags the owner's copy of a message with its id in the message store. An archived message also gets a stanza id for clients (XEP-0313
+/// §3.2, XEP-0359). Only the owner sees the id.
 pub(crate) fn attach_stanza_id(stanza: &mut Envelope, owner: &BareJid, ids: ArchiveIds, id: StoredId, archived: bool) {
     if archived {
         stanza.append(&StanzaId { id: ids.format(owner, id), by: owner.clone().into() }.to_element());

@@ -1,4 +1,4 @@
-//! The engine's data types, and the ports through which it reaches the world. Nothing here knows of modules.
+//! The engine's data types, and the traits (ports) through which it does I/O. Nothing here depends on the XEP modules.
 //!
 //! | file | subject |
 //! |---|---|

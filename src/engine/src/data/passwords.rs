@@ -21,7 +21,7 @@ pub(crate) const SCRAM_HASHES: [Hash; 3] = [Hash::Sha1, Hash::Sha256, Hash::Sha5
 pub(crate) struct PasswordForms {
     /// The OpaqueString form.
     pub(crate) primary: Secret,
-    /// The other forms that differ from it. Empty for ASCII.
+    /// The other forms that differ from `primary`. Empty for ASCII.
     pub(crate) alternatives: Vec<Secret>,
 }
 
@@ -84,7 +84,7 @@ pub(crate) fn saslprep(password: &Secret) -> Option<Secret> {
     if text.chars().any(|character| unassigned_code_point(character) && !is_stable(character)) {
         return None;
     }
-    // The library refuses newer characters, so it checks a copy that has a neutral character in their place.
+    // The library refuses characters newer than Unicode 3.2, so it checks a copy that has a neutral character in their place.
     let known: String =
         text.chars().map(|character| if unassigned_code_point(character) { '?' } else { character }).collect();
     stringprep::saslprep(&known).ok()?;

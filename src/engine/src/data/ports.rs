@@ -47,7 +47,7 @@ pub trait ClockPorts {
     async fn run_blocking(&self, work: Box<dyn FnOnce() + Send>);
 }
 
-/// The sessions and replicated records of the event's own account.
+/// Access to the replicated state of the account being processed: its sessions or, for a service entity such as a room, its records.
 #[async_trait]
 pub trait SessionPorts {
     /// The account's sessions, in the order of binding.
@@ -70,7 +70,7 @@ pub trait SessionPorts {
     /// Delivers a stanza to sessions, in the order of the calls. Without `to`, each gets it with its own full JID.
     fn deliver(&self, account: &BareJid, targets: &[SessionKey], stanza: Arc<Envelope>);
 
-    /// Delivers the response to the event's own session, once all the work that the event caused is done.
+    /// Delivers a response to the session that sent the current stanza, once all the work that the stanza caused is done.
     fn answer(&self, account: &BareJid, session: SessionKey, answer: Arc<Envelope>);
 
     /// The session's state: [`Activity::Detached`], [`Activity::Inactive`] or [`Activity::Active`].
@@ -82,10 +82,11 @@ pub trait SessionPorts {
     /// Ends a session with a stream error. The engine later gets an event for the session's end.
     async fn close(&self, account: &BareJid, key: SessionKey, error: StreamError);
 
-    /// An [entity's](crate::service) records, in the order of their names.
+    /// A service [entity's](crate::service) replicated records, such as a room's occupants, sorted by name.
     fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)>;
 
-    /// Changes an entity's records and waits for the commit. Changes of up to 256 KiB are atomic.
+    /// Changes a service entity's replicated records, such as a room's occupants, and waits for the commit. Changes of up to 256 KiB are
+    /// atomic.
     ///
     /// # Errors
     /// The leadership has ended, and the event goes to the next leader.
@@ -104,7 +105,8 @@ pub trait RoutingPorts {
     /// Routes a stanza without `to` to each of these addresses.
     fn send(&self, class: DeliveryClass, stanza: &Arc<Envelope>, to: &[Jid]);
 
-    /// Sends a state update without `to` once per shard. Local accounts without a session are skipped.
+    /// Sends a state update, such as presence, to these addresses, with one copy per shard. The stanza has no `to`. Local accounts without
+    /// a session are skipped.
     fn fan_out(&self, stanza: Arc<Envelope>, to: &[Jid]);
 
     /// Sends an idempotent request without `to` to each of these addresses, whether or not they have sessions. The local accounts of one
@@ -113,11 +115,12 @@ pub trait RoutingPorts {
         self.send(DeliveryClass::StateUpdate, &Arc::new(stanza), &to);
     }
 
-    /// Sends an administrator's IQ set with this payload to an entity, on whichever router leads its shard, and awaits the result. An
-    /// entity that does not exist is no error. Only accounts' events may call this, so that no two events wait for each other.
+    /// Sends an administrator's IQ set with this payload to a service entity such as a room, on whichever router leads its shard, and
+    /// awaits the result. An entity that does not exist is no error. Call this only while processing a user account's event, so that no two
+    /// events wait for each other.
     ///
     /// # Errors
-    /// The entity refused or could not be reached. It may have processed the request.
+    /// The recipient refused or could not be reached. It may have processed the request.
     async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown>;
 
     /// The deduplication key of the event's stanza. `None` for stanzas that the server generates.
@@ -140,15 +143,15 @@ pub trait RoutingPorts {
 /// Flow control for offline messages.
 #[async_trait]
 pub trait OfflinePorts {
-    /// Returns, in order, the messages to the bare JID that only detached sessions hold, so that another session can receive them.
-    /// From now on each counts as sent to one more session.
+    /// Returns, in order, the messages to the bare JID that only detached sessions hold, so that another session can receive them. From now
+    /// on each message counts as sent to one more session.
     fn share(&self, account: &BareJid) -> Vec<Arc<Envelope>>;
 
     /// Whether one of these sessions is connected and has capacity for more messages.
     fn has_capacity(&self, recipients: &[SessionKey]) -> bool;
 
-    /// Whether each message has reached the connection manager of one of its sessions in `delivered_to`. If those sessions are all detached
-    /// and no manager holds them, one of the `recipients` must be connected instead.
+    /// Whether each message has reached the connection manager of at least one of its sessions. `delivered_to` lists the sessions per
+    /// message. If they are all detached and no manager holds them, one of the `recipients` must be connected instead.
     async fn have_taken(&self, recipients: &[SessionKey], delivered_to: &[Vec<SessionKey>]) -> bool;
 
     /// Calls [`Engine::flush_offline`](crate::Engine::flush_offline) when the sessions in `delivered_to` have received their messages
@@ -167,7 +170,7 @@ pub trait StorePorts {
     /// event's sender waits for that too. With no changes, the continuation only waits for earlier writes.
     fn log(&self, account: &BareJid, changes: Vec<Change>, continuation: WriteContinuation);
 
-    /// The fence for this leader's writes.
+    /// The fencing token for this leader's writes.
     fn fence(&self) -> Fence;
 
     /// Waits until no write of an earlier leader can still arrive, so that reads may be cached.
@@ -179,12 +182,12 @@ pub trait StorePorts {
     /// The process's cache of the deployment's archive id codec.
     fn archive_ids_cache(&self) -> &OnceLock<ArchiveIds>;
 
-    /// Whether new entries get opaque archive ids: every router of the cluster can read them.
+    /// Whether newly stored messages get opaque (encrypted) archive ids, which requires that every router of the cluster can read them.
     fn issues_opaque_ids(&self) -> bool;
 }
 
 impl dyn Ports + '_ {
-    /// Routes a client's stanza, or the answer to one, in the class that its kind implies.
+    /// Routes a client's stanza, or the answer to one, with the delivery class that its kind implies.
     pub(crate) fn route_client_stanza(&self, stanza: Arc<Envelope>) {
         self.route(DeliveryClass::for_stanza(&stanza), stanza);
     }

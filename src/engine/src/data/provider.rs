@@ -156,7 +156,7 @@ impl Policy {
         access.owning_provider().or((access.has_role || is_privileged).then_some(INTERNAL_PROVIDER))
     }
 
-    /// [`Policy::check_password_with_providers`] for an account without an owner.
+    /// [`Policy::check_password_with_providers`] for an account that no identity provider owns.
     pub async fn check_password(&self, account: &BareJid, password: &Secret, internal: Outcome) -> Outcome {
         self.check_password_with_providers(None, account, password, internal).await.0
     }
@@ -211,7 +211,8 @@ impl Policy {
         self.first_decision(query).await.0
     }
 
-    /// Asks the providers in order until one decides. After an unavailable provider, a later one can accept, but its refusal is not final.
+    /// Asks the providers in order until one decides. After an unavailable provider, a later one can accept, but a refusal is reported as
+    /// `Unavailable`.
     async fn first_decision<F: Future<Output = Outcome>>(&self, query: impl Fn(Provider) -> F) -> (Outcome, bool) {
         let mut is_complete = true;
         for provider in self.providers.clone() {

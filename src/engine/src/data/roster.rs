@@ -1,4 +1,4 @@
-//! An account's roster as its leader holds it (RFC 6121 §2).
+//! An account's roster as its shard's leader caches it (RFC 6121 §2).
 
 use std::collections::BTreeMap;
 

@@ -75,13 +75,13 @@ pub enum SessionChange {
     Presence(Option<AvailablePresence>),
     /// The session has asked for its roster.
     Interested,
-    /// Sets or clears a module's slot.
+    /// Sets or clears a value that a module keeps with the session.
     Slot(Slot, Option<Bytes>),
     /// The client has read the archive up to this entry.
     ReadsArchive(StoredId),
-    /// Directed presence went to this entity.
+    /// The session sent directed presence to this JID.
     AddDirected(Jid),
-    /// Directed unavailable presence went to this entity.
+    /// The session sent directed unavailable presence to this JID.
     RemoveDirected(Jid),
 }
 
@@ -90,32 +90,33 @@ pub enum SessionChange {
 pub struct Slot(pub u16);
 
 impl Slot {
-    /// The slot that records how the session logged in: see [`SessionLogin`](crate::login::SessionLogin).
+    /// The key of the session value that records how the session logged in: see [`SessionLogin`](crate::login::SessionLogin).
     pub const LOGIN: Slot = Slot(388);
     /// Set, with any value, if a push notification can wake the session's client. The session then stays resumable for days.
     pub const WAKEABLE_BY_PUSH: Slot = Slot(198);
-    /// The maximum size of a slot's value. Every router of the shard holds the value for as long as the session lasts.
+    /// The maximum size of a value that a module keeps with a session. Every router of the shard holds the value for as long as the session
+    /// lasts.
     pub const BYTES_MAX: usize = 256;
 }
 
-/// A session's slots, in ascending order. The values are opaque to the engine and the router.
+/// The values that modules keep with a session, sorted by key. They are opaque to the engine and the router.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Slots(Box<[(Slot, Bytes)]>);
 
 impl Slots {
-    /// A slot's value, if it is set.
+    /// The session's value under the key `slot`, if it is set.
     pub fn get(&self, slot: Slot) -> Option<&Bytes> {
         self.0.iter().find(|(it, _)| *it == slot).map(|(_, value)| value)
     }
 
-    /// Sets or clears a slot.
+    /// Sets or clears the session's value under the key `slot`.
     pub fn set(&mut self, slot: Slot, value: Option<Bytes>) {
         let others = self.0.iter().filter(|(it, _)| *it != slot).cloned();
         self.0 = others.chain(value.map(|value| (slot, value))).collect();
         self.0.sort_by_key(|(slot, _)| *slot);
     }
 
-    /// The slots that are set.
+    /// Iterates over the keys that are set, with their values.
     pub fn iter(&self) -> impl Iterator<Item = &(Slot, Bytes)> {
         self.0.iter()
     }

@@ -1,4 +1,4 @@
-//! The port for durable data. The crate `storage` implements it on SQL, and tests use an in-memory version.
+//! The trait through which the engine accesses durable data. The crate `storage` implements it on SQL, and tests use an in-memory version.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -70,12 +70,12 @@ impl Verifier {
     }
 }
 
-/// The changes that are stored atomically with an account's next credential [`CredentialGeneration`].
+/// The changes that are stored atomically with an account's next [`CredentialGeneration`].
 #[derive(Clone, Debug, Default)]
 pub struct AccessChange {
     /// Replaces the verifiers.
     pub credentials: Option<Credentials>,
-    /// Changes to the values that link the account to identity providers.
+    /// Changes to the stored values that link the account to identity providers.
     pub value_changes: Vec<Change>,
     /// The provider's name and the time, if a provider takes the account over without an administrator's command. The store records the
     /// takeover in the audit log.
@@ -85,7 +85,7 @@ pub struct AccessChange {
 /// A row of [`Store::grants_to`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Grant {
-    /// The account or entity whose data contains the grant.
+    /// The account or service entity (such as a room) whose data contains the grant.
     pub grantor: BareJid,
     /// The key and value of the grant, or `None` if the grant is a roster item.
     pub value: Option<(String, Bytes)>,
@@ -145,7 +145,7 @@ pub enum Change {
         /// The last id of the range. It must already be assigned, so that a retry cannot affect later entries.
         up_to: StoredId,
     },
-    /// Sets a value of a module: private XML, a vCard, the last activity.
+    /// Stores a module's value for the account, such as private XML, a vCard or the last activity.
     DataPut {
         /// The module and the item within it, such as `vcard` or `private:{namespace}#{name}`.
         key: String,
@@ -201,8 +201,8 @@ pub trait Store: Send + Sync + 'static {
     /// An account's verifier for a hash function; `None` if the verifier or the account does not exist.
     async fn verifier(&self, account: &BareJid, hash: Hash) -> Result<Option<Verifier>, StoreError>;
 
-    /// The verifier that a login may use, with the account's generation at the time of the read. `None` also if the account is locked
-    /// or another provider owns it.
+    /// The verifier that a login may use, with the account's credential generation at the time of the read. `None` also if the account is
+    /// locked or another provider owns it.
     async fn login_verifier(
         &self,
         account: &BareJid,
@@ -229,8 +229,8 @@ pub trait Store: Send + Sync + 'static {
         Err(StoreError::Broken("this store keeps no credential generations".into()))
     }
 
-    /// The [grants](crate::grants) to an account, sorted by holder, for at most `limit` holders after `after`. A roster item that has only
-    /// a name is not a grant.
+    /// The [grants](crate::grants) to an account, such as room affiliations, sorted by grantor, for at most `limit` grantors after `after`.
+    /// A roster item that has only a name is not a grant.
     async fn grants_to(&self, _: &BareJid, _after: Option<&BareJid>, _limit: u32) -> Result<Vec<Grant>, StoreError> {
         Err(StoreError::Broken("this store has no index of grants".into()))
     }
@@ -287,17 +287,17 @@ pub trait Store: Send + Sync + 'static {
     /// entries. The read is fenced: no write of an older leader can commit after it.
     async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<MessageStoreState, StoreError>;
 
-    /// The entries that match `query`, in id order. The cost does not depend on their position in the message store.
+    /// The stored messages that match `query`, in id order. The cost does not depend on their position in the message store.
     async fn log_page(&self, account: &BareJid, query: &StoredQuery) -> Result<Vec<StoredMessage>, StoreError>;
 
-    /// The number of entries that match `query`, ignoring its limit. The cost is proportional to that number.
+    /// The number of stored messages that match `query`, ignoring its limit. The cost is proportional to that number.
     async fn log_count(&self, account: &BareJid, query: &StoredQuery) -> Result<u64, StoreError>;
 
     /// The subset of `accounts` that have offline messages.
     async fn log_waits(&self, accounts: &[BareJid]) -> Result<Vec<BareJid>, StoreError>;
 
-    /// Deletes at most `limit` of a host's entries: those older than `before` that are not offline messages, and those left by removed
-    /// accounts. Returns the number deleted; fewer than `limit` means that none remain.
+    /// Deletes at most `limit` of a host's stored messages: those older than `before` that are not offline messages, and those left by
+    /// removed accounts. Returns the number deleted; fewer than `limit` means that none remain.
     async fn log_prune(&self, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError>;
 
     /// The ids of the archived messages that contain all words of `text`, within the bounds, peer, direction and limit of `query`.
@@ -327,10 +327,10 @@ pub trait Store: Send + Sync + 'static {
         limit: u32,
     ) -> Result<Vec<(BareJid, Bytes)>, StoreError>;
 
-    /// The keys of an account's values.
+    /// The keys of all values that modules have stored for an account.
     async fn data_keys(&self, account: &BareJid) -> Result<Vec<String>, StoreError>;
 
-    /// An account's values whose keys start with `prefix`, in the order of their keys. The prefix must end with `:`.
+    /// An account's stored values whose keys start with `prefix`, in the order of their keys. The prefix must end with `:`.
     async fn data_with_prefix(&self, account: &BareJid, prefix: &str) -> Result<Vec<(String, Bytes)>, StoreError>;
 
     /// How many accounts of a host have a value under one key.

@@ -46,16 +46,16 @@ use Request::{Subscribe, Subscribed, Unsubscribe, Unsubscribed};
 /// Whether the stanza is forwarded: to the contact if outbound, to the user's resources if inbound.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ShouldForward {
-    /// The appendix's MUST.
+    /// The stanza is forwarded: "MUST" in RFC 6121 appendix A.
     Yes,
-    /// The appendix's MUST NOT.
+    /// The stanza is not forwarded: "MUST NOT" in RFC 6121 appendix A.
     No,
 }
 use ShouldForward::{No, Yes};
 
 type TransitionTable = [(State, ShouldForward, State); 9];
 
-/// §A.2.1
+/// The transitions for an outbound `subscribe` (RFC 6121 §A.2.1).
 const OUTBOUND_SUBSCRIBE_TRANSITIONS: TransitionTable = [
     (None, Yes, NonePendingOut),
     (NonePendingOut, Yes, NonePendingOut),
@@ -68,7 +68,7 @@ const OUTBOUND_SUBSCRIBE_TRANSITIONS: TransitionTable = [
     (Both, Yes, Both),
 ];
 
-/// §A.2.2
+/// The transitions for an outbound `unsubscribe` (RFC 6121 §A.2.2).
 const OUTBOUND_UNSUBSCRIBE_TRANSITIONS: TransitionTable = [
     (None, Yes, None),
     (NonePendingOut, Yes, None),
@@ -81,7 +81,8 @@ const OUTBOUND_UNSUBSCRIBE_TRANSITIONS: TransitionTable = [
     (Both, Yes, From),
 ];
 
-/// §A.2.3. In the states without `From`, a stanza that is not forwarded is a pre-approval (§3.4).
+/// The transitions for an outbound `subscribed` (RFC 6121 §A.2.3). In the states without `From`, a stanza that is not forwarded is a
+/// pre-approval (§3.4).
 const OUTBOUND_SUBSCRIBED_TRANSITIONS: TransitionTable = [
     (None, No, None),
     (NonePendingOut, No, NonePendingOut),
@@ -94,7 +95,7 @@ const OUTBOUND_SUBSCRIBED_TRANSITIONS: TransitionTable = [
     (Both, No, Both),
 ];
 
-/// §A.2.4. A stanza that is not forwarded cancels a pre-approval (§3.4).
+/// The transitions for an outbound `unsubscribed` (RFC 6121 §A.2.4). A stanza that is not forwarded cancels a pre-approval (§3.4).
 const OUTBOUND_UNSUBSCRIBED_TRANSITIONS: TransitionTable = [
     (None, No, None),
     (NonePendingOut, No, NonePendingOut),
@@ -107,7 +108,8 @@ const OUTBOUND_UNSUBSCRIBED_TRANSITIONS: TransitionTable = [
     (Both, Yes, To),
 ];
 
-/// §A.3.1. If the contact is already subscribed (`From`), the server answers `subscribed` itself.
+/// The transitions for an inbound `subscribe` (RFC 6121 §A.3.1). If the contact is already subscribed (`From`), the server answers
+/// `subscribed` itself.
 const INBOUND_SUBSCRIBE_TRANSITIONS: TransitionTable = [
     (None, Yes, NonePendingIn),
     (NonePendingOut, Yes, NonePendingOutIn),
@@ -120,7 +122,7 @@ const INBOUND_SUBSCRIBE_TRANSITIONS: TransitionTable = [
     (Both, No, Both),
 ];
 
-/// §A.3.2
+/// The transitions for an inbound `unsubscribe` (RFC 6121 §A.3.2).
 const INBOUND_UNSUBSCRIBE_TRANSITIONS: TransitionTable = [
     (None, No, None),
     (NonePendingOut, No, NonePendingOut),
@@ -133,7 +135,7 @@ const INBOUND_UNSUBSCRIBE_TRANSITIONS: TransitionTable = [
     (Both, Yes, To),
 ];
 
-/// §A.3.3
+/// The transitions for an inbound `subscribed` (RFC 6121 §A.3.3).
 const INBOUND_SUBSCRIBED_TRANSITIONS: TransitionTable = [
     (None, No, None),
     (NonePendingOut, Yes, To),
@@ -146,7 +148,7 @@ const INBOUND_SUBSCRIBED_TRANSITIONS: TransitionTable = [
     (Both, No, Both),
 ];
 
-/// §A.3.4
+/// The transitions for an inbound `unsubscribed` (RFC 6121 §A.3.4).
 const INBOUND_UNSUBSCRIBED_TRANSITIONS: TransitionTable = [
     (None, No, None),
     (NonePendingOut, Yes, None),
@@ -257,8 +259,8 @@ mod tests {
         }
     }
 
-    /// The appendix restated as rules: each stanza concerns one direction, and changes only that direction's subscription and pending
-    /// flags.
+    /// RFC 6121 appendix A restated as rules: each stanza concerns one direction, and changes only that direction's subscription and
+    /// pending flags.
     fn expected_outbound(before: StateFlags, request: Request) -> (ShouldForward, StateFlags) {
         match request {
             Subscribe => (Yes, StateFlags { pending_out: !before.subscribed_to, ..before }),

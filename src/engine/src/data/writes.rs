@@ -21,12 +21,13 @@ use super::time::Timestamp;
 pub const PENDING_WRITES_PER_SENDER_MAX: usize = 1_024;
 
 /// The maximum number of offline messages that are sent before the store marks them as delivered. A leader change may repeat this many, so
-/// managers must remember them (P2).
+/// connection managers must remember as many to drop the duplicates (P2).
 pub const OFFLINE_FLUSH_MESSAGES_MAX: u32 = 32;
 
-/// The number of newest entries whose deduplication keys a leader loads first.
+/// The number of an account's newest stored messages whose deduplication keys a leader loads first.
 pub(crate) const INITIAL_DEDUP_ENTRIES: u32 = 64;
-/// The number of entries that a leader loads if the first ones do not cover the [deduplication window](crate::dedup).
+/// The number of stored messages whose keys a leader loads if the first `INITIAL_DEDUP_ENTRIES` do not cover the [deduplication
+/// window](crate::dedup).
 pub(crate) const DEDUP_ENTRIES_MAX: u32 = 8_192;
 
 /// The step to run after a message store write. The router passes it to [`Engine::handle_write_completed`](crate::Engine::handle_write_completed).
@@ -45,15 +46,16 @@ pub(crate) enum AfterWriteStep {
     Sent { stanza: Arc<Envelope>, entry: StoredEntry },
     /// An inbound stanza was queued behind earlier writes, which have now completed.
     Queued { stanza: Arc<Envelope> },
-    /// An outbound message was routed already, and its copies were queued behind earlier writes.
+    /// An outbound message was routed already, and its copies for the account's other sessions were queued behind earlier writes.
     SentQueued { stanza: Arc<Envelope> },
     /// A duplicate was queued behind the write of the first copy.
     Duplicate { stanza: Arc<Envelope>, dedup_hashes: DedupHashes },
     /// An entry was marked as offline.
     MarkedOffline { stanza: Arc<Envelope> },
-    /// An entity's stanzas were queued behind earlier writes. `triggering_stanza` is the stanza that triggered them.
+    /// The stanzas of a service entity, such as a room, were queued behind earlier writes. `triggering_stanza` is the stanza that triggered
+    /// them.
     EntityStanzasQueued { outgoing: Vec<Outgoing>, triggering_stanza: Arc<Envelope> },
-    /// An entity's message is stored and can be sent.
+    /// A message of a service entity, such as a room, is stored and can be sent.
     EntityMessageStored { outgoing: Outgoing, triggering_stanza: Arc<Envelope>, stored_id: StoredId },
 }
 
@@ -72,8 +74,8 @@ impl WriteContinuation {
         Self { write_number: 0, step: AfterWriteStep::SentQueued { stanza } }
     }
 
-    /// Whether nobody notices if the write is some milliseconds late: it stores a receipt, a read marker, or the sender's copy of a
-    /// message, for which the delivery does not wait.
+    /// Whether the write may be delayed by some milliseconds. That holds if it stores a receipt, a read marker, or the sender's copy of a
+    /// message (delivery does not wait for that copy).
     pub fn is_deferrable(&self) -> bool {
         let AfterWriteStep::Received { stanza, .. } = &self.step else {
             return matches!(self.step, AfterWriteStep::Sent { .. });
@@ -225,7 +227,8 @@ impl MessageStoreCache {
         !self.pending_writes.is_empty()
     }
 
-    /// Whether a sender's [party](crate::RouteTable::sender_quota_key), which is its account or its remote domain, may add a write.
+    /// Whether a sender may add a pending write. The quota is per [party](crate::RouteTable::sender_quota_key): the sender's account, or
+    /// its domain if it is remote.
     pub(crate) fn has_write_capacity(&self, party: impl FnOnce() -> Option<String>) -> bool {
         self.is_within_quota(PENDING_WRITES_PER_SENDER_MAX, party)
     }
@@ -265,7 +268,7 @@ impl MessageStoreCache {
         })
     }
 
-    /// Whether this sender has a queued inbound stanza without an id, which may still get one.
+    /// Whether an inbound stanza from this sender is queued without a message store id. It gets one if it is later stored offline.
     pub(crate) fn has_queued_stanza_without_id(&self, from: &Jid) -> bool {
         let is_from_sender =
             |(other, direction): &(Jid, MessageDirection)| *direction == MessageDirection::In && other == from;

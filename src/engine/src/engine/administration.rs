@@ -36,8 +36,8 @@ pub enum AdminCommand {
         /// The resourcepart; `None` for all.
         resource: Option<String>,
     },
-    /// Sends an administrative IQ to an account, a host, or a service's entity such as a room. For an entity, the request has the
-    /// privileges of the service itself ([`Service::administer`](crate::service::Service::administer)).
+    /// Sends an administrative IQ to an account, a host, or a service entity such as a room. For an entity, the request has the privileges
+    /// of the service itself ([`Service::administer`](crate::service::Service::administer)).
     Ask {
         /// Whether the request is a `set` rather than a `get`.
         is_set: bool,

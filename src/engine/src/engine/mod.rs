@@ -129,8 +129,8 @@ impl Engine {
         self.hooks(domain).and_then(Hooks::registration_handler).is_some_and(|handler| handler.takes_invitations())
     }
 
-    /// The address whose shard processes a stanza: its `to`, the entity that a service [locates](crate::service::Service::locate), or the
-    /// outgoing queue for a remote server. `None` if there is no route.
+    /// The address whose shard processes a stanza: its `to`, the entity (such as a pubsub node) that a service
+    /// [locates](crate::service::Service::locate), or the outgoing queue for a remote server. `None` if there is no route.
     pub fn recipient(&self, stanza: &Envelope) -> Option<Jid> {
         let to = stanza.to.as_ref()?;
         match self.deployment.routes.kind(to.domain())? {
@@ -213,7 +213,7 @@ impl Engine {
         store.log_prune(domain, StoredId::first_at_or_after(Timestamp(before)), limit).await
     }
 
-    /// Processes the end of a session, for any reason. `session` is its last record, and is no longer among the account's sessions.
+    /// Processes the end of a session, for any reason. `session` is its final state, and is no longer among the account's sessions.
     pub async fn session_ended(&self, account: &mut Account, session: &Arc<Session>, ports: &dyn Ports) {
         let Some(mut context) = self.deployment.context(account, None, ports) else { return };
         routing::filter::try_load(&mut context).await;
@@ -227,7 +227,8 @@ impl Engine {
         }
     }
 
-    /// Whether the account's cached filters allow a broadcast, so that it can go directly to a session without an account event.
+    /// Whether the account's cached filters allow a broadcast, so that it can go directly to a session without passing through the
+    /// account's event queue.
     pub fn admits_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
         let filter_count = self.deployment.filter_count;
         filter_count == 0
@@ -235,8 +236,8 @@ impl Engine {
                 .is_some_and(|it| it.has_current_rules(filter_count) && it.rules_allow(Direction::Inbound, stanza))
     }
 
-    /// Whether a module watches this broadcast for the account. If so, it must be processed as an account event unless the recipient's
-    /// session is active.
+    /// Whether a module watches this broadcast for the account. If so, the broadcast must pass through the account's event queue unless the
+    /// recipient's session is active.
     pub fn watches_broadcast(&self, account: Option<&Account>, stanza: &Envelope) -> bool {
         account.is_some_and(|it| it.has_message_watcher) && stanza.kind == StanzaType::Message(MessageType::Groupchat)
     }
@@ -323,7 +324,8 @@ impl Engine {
         internal::answer_sasl_question(&self.deployment, question, ports).await
     }
 
-    /// The credential generation of the login that [`Engine::admit`] has just granted. Call it in the same event.
+    /// The credential generation of the login that [`Engine::admit`] has just granted. Call it before the account's next event is
+    /// processed.
     pub fn login_credential_generation(&self, account: &Account) -> Option<CredentialGeneration> {
         account.cached::<AccountAccess>().map(|access| access.generation)
     }
@@ -331,7 +333,7 @@ impl Engine {
     /// Decides whether a stream that has authenticated may bind a resource now. `login` is its value of [`Slot::LOGIN`](crate::Slot).
     ///
     /// # Errors
-    /// `not-authorized` if its access has ended, or `resource-constraint` if the database is unavailable.
+    /// `not-authorized` if the stream's access has been revoked, or `resource-constraint` if the database is unavailable.
     pub async fn check_bind(
         &self,
         account: &mut Account,
@@ -358,7 +360,8 @@ impl Engine {
         access_checks::check_stream_access(&self.deployment, account, stream_generation, ports).await
     }
 
-    /// The first step of a login: verifies any kind of credential. It may wait for a provider, so it must not run in an account's event.
+    /// The first step of a login: verifies any kind of credential. It may wait for a provider, so it must not run in an account's event
+    /// queue.
     pub async fn verify(&self, attempt: Attempt, ports: &dyn Ports) -> Verification {
         verification::verify_login(&self.deployment, attempt, ports).await
     }

@@ -423,7 +423,7 @@ impl Store for MemoryStore {
         if data.is_unavailable {
             return Err(StoreError::Unavailable("simulated outage".into()));
         }
-        // Routers poll this, so it is not among the calls that `take_calls` returns.
+        // Routers poll this method, so its calls are not recorded for `take_calls`.
         let rest = data.pending_removals.iter().filter(|account| after.is_none_or(|after| *account > after));
         Ok(rest.take(limit as usize).cloned().collect())
     }

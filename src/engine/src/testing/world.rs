@@ -128,7 +128,7 @@ impl World {
         self.ports.accounts().remove(&account);
     }
 
-    /// Copies an account's values from another world, as if the server had been restarted with other modules.
+    /// Copies an account's stored module values from another test world, as if the server had been restarted with other modules.
     pub fn copy_values(&self, from: &Self, account: &str) {
         let account = self.ensure_account(account);
         let values = expect_ready(from.ports.store.all_data(&account)).expect("the store works");
@@ -183,7 +183,7 @@ impl World {
     /// Asserts that no actor or remote domain has an unchecked stanza.
     ///
     /// # Panics
-    /// If one has.
+    /// If any of them has an unchecked stanza.
     #[track_caller]
     pub fn nobody_receives_anything(&self) {
         let state = self.ports.state();
@@ -251,8 +251,8 @@ impl World {
         self.ports.state().has_slow_clients = true;
     }
 
-    /// From now on new entries get opaque archive ids, as in a server. By default the ids are predictable, so that tests can write them as
-    /// literals.
+    /// From now on newly stored messages get opaque archive ids, as in a real server. By default the ids are predictable, so that tests can
+    /// write them as literals.
     pub fn use_opaque_ids(&self) {
         self.ports.state().uses_opaque_ids = true;
     }
@@ -288,8 +288,8 @@ impl World {
         self.run_admin_command(account, command).map(drop)
     }
 
-    /// Sends an administrator's IQ, in the service's name, to one of the service's entities. `payload` and the result are the IQ's child
-    /// element.
+    /// Sends an administrator's IQ, in the service's name, to one of the service's entities, such as a room. `payload` and the result are
+    /// the IQ's child element.
     ///
     /// # Errors
     /// The engine refused the request or failed to run it.
@@ -399,7 +399,7 @@ impl Actor<'_> {
         self.send_frame(parse_stanza(xml));
     }
 
-    /// Retransmits the last stanza, as if its frame had not been accepted.
+    /// Retransmits the last stanza, as if the router had not acknowledged it.
     ///
     /// # Panics
     /// If the session has ended.
@@ -460,7 +460,7 @@ impl Actor<'_> {
     /// Asserts that the actor has no unchecked stanza.
     ///
     /// # Panics
-    /// If it has one.
+    /// If the actor has an unchecked stanza.
     #[track_caller]
     pub fn receives_nothing(&self) {
         if let Some(stanza) = self.with_bound_session(|bound| bound.inbox.pop_front()) {

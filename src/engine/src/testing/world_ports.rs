@@ -23,7 +23,7 @@ use crate::{
     WriteContinuation,
 };
 
-/// The fence of the world's only leader.
+/// The fencing token of the test world's only shard leader.
 pub(super) const FENCE: Fence = Fence { shard: 0, generation: 1, term: 1 };
 
 /// A bound session, with the received stanzas that the test has not checked yet.
@@ -56,7 +56,7 @@ pub(super) struct State {
     pub(super) bound_sessions: Vec<BoundSession>,
     pub(super) ended_sessions: Vec<BoundSession>,
     pub(super) events: VecDeque<Event>,
-    /// Each entity's records, by name.
+    /// The replicated records of each service entity, such as a room's occupants, by name.
     pub(super) records: BTreeMap<BareJid, BTreeMap<String, Bytes>>,
     pub(super) routes: RouteTable,
     /// The stanzas sent to remote domains.
@@ -65,7 +65,8 @@ pub(super) struct State {
     pub(super) cannot_commit: bool,
     /// The deduplication key of the current event's stanza.
     pub(super) ingress_id_hash: Option<DedupHash>,
-    /// Whether the current event is a client's stanza. As on a router, only stanzas that such an event routes have an ingress id.
+    /// Whether the current event is a client's stanza. As on a router, only stanzas that such an event routes have an ingress id, which
+    /// identifies retransmissions.
     pub(super) is_client_frame: bool,
     /// The number of stanzas that clients have sent. A retransmission does not increase it.
     pub(super) frames_sent: u64,
@@ -73,7 +74,7 @@ pub(super) struct State {
     pub(super) key_derivation_count: u64,
     /// Whether clients must have read everything before they have capacity for offline messages.
     pub(super) has_slow_clients: bool,
-    /// Whether new entries get opaque archive ids.
+    /// Whether newly stored messages get opaque archive ids.
     pub(super) uses_opaque_ids: bool,
     /// The accounts whose offline flush waits for their sessions to have capacity.
     pub(super) flushing_accounts: BTreeSet<BareJid>,

@@ -77,7 +77,7 @@ impl IqHandler for AdminRequestHandler {
             ("revoke", _) => match payload.attribute("id") {
                 Some(id) => context.revoke_device(id).await?.then_some(()).ok_or(Condition::ItemNotFound)?,
                 None => {
-                    // Release 0.1.1 sends this request only for a lock.
+                    // The cause defaults to an account lock, because release 0.1.1 sends this request only for that.
                     let cause = payload
                         .attribute("cause")
                         .and_then(RevocationCause::from_name)
@@ -95,7 +95,7 @@ impl IqHandler for AdminRequestHandler {
     }
 }
 
-/// Whether the request is `<forget/>`, which the engine handles itself even for a service's entity.
+/// Whether the request is `<forget/>`, which the engine handles itself even if it is addressed to a service entity, such as a room.
 pub(crate) fn is_forget_request(request: &Element) -> bool {
     request.is(NAMESPACE, "forget")
 }
@@ -165,6 +165,6 @@ fn send_message(context: &Context<'_>, request: &Element, body: &Element) {
     if !bare.is_empty() {
         context.send(DeliveryClass::Durable, message.clone(), &bare);
     }
-    // A headline is never stored or delivered again.
+    // Send the message as a headline, which is never stored or redelivered.
     context.fan_out(Envelope { kind: StanzaType::Message(MessageType::Headline), ..message }, &full);
 }

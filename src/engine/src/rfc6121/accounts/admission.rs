@@ -1,4 +1,5 @@
-//! The second step of a login, in the account's event: checks access, provisions the account, upgrades verifiers and records the device.
+//! The second step of a login, in the account's event queue: checks access, provisions the account, upgrades verifiers and records the
+//! device.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +51,7 @@ async fn try_admit_login(
     {
         return Ok(Verdict::Denied(condition));
     }
-    // The password may have been replaced, or the account locked, since the first step (T20).
+    // The password may have been replaced, or the account locked, since the credential was verified (T20).
     let Some(access) = context.reload_access().await? else { return Ok(Verdict::Denied(SaslCondition::NotAuthorized)) };
     match access.check_credential(generation) {
         Ok(()) => {}

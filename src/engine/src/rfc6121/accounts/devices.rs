@@ -291,7 +291,7 @@ pub(super) async fn log_in_with_token(
     let Some(index) = device.tokens.iter().position(matches_proof) else { return refused };
     let mut used_token = device.tokens[index].clone();
     let Some(access) = context.access().await? else { return refused };
-    // An earlier release left the tokens of a stored password valid when a provider took the account over.
+    // An earlier release did not revoke the tokens from logins with the stored password when an external provider took the account over.
     if access.check_credential(used_token.generation).is_err()
         || (device.provider == INTERNAL_PROVIDER && access.is_external())
     {

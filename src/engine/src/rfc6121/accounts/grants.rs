@@ -1,5 +1,5 @@
-//! Revokes what other accounts and entities have granted to a removed account, so that the next account of its name inherits nothing
-//! (T37).
+//! Revokes what other accounts and service entities (such as rooms) have granted to a removed account, so that the next account of its name
+//! inherits nothing (T37).
 //!
 //! **A value whose key ends in `:` and a bare JID is a grant to that account**, and so is a roster item. The store finds the holders by an
 //! index. In each holder's event, modules get [`GranteeRemoved`], and the engine then deletes the grants that are left. So a module
@@ -16,7 +16,7 @@ use crate::data::roster::RosterItem;
 use crate::data::store::{Change, Grant};
 use crate::rfc6121::roster::saving;
 
-/// The page size of the query for holders: the accounts and entities that store a grant.
+/// The page size of the query for the accounts and service entities that have granted something to the removed account.
 const PAGE_SIZE: u32 = 256;
 
 /// Whether a key names this account as its grantee.
@@ -30,8 +30,8 @@ fn is_ban(hooks: Option<&Hooks>, key: &str, value: &[u8]) -> bool {
     })
 }
 
-/// Revokes all grants to a removed account, in that account's event. It waits only for the accounts and entities that store grants. A
-/// removed account stores none, so two removals cannot deadlock.
+/// Revokes all grants to a removed account, in that account's event. It waits only for the accounts and service entities (such as rooms)
+/// that store grants. A removed account stores none, so two removals cannot deadlock.
 pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError> {
     let (store, account) = (context.store(), &context.account.jid);
     let mut after = None;
@@ -53,8 +53,8 @@ pub(crate) async fn revoke_all(context: &Context<'_>) -> Result<(), AccountError
     }
 }
 
-/// Revokes a grant directly in the store. A holder whose service is disabled or whose host was removed has no leader, but may be served
-/// again later.
+/// Revokes a grant directly in the store. The account or room that stores it (`holder`) has no leader if its service is disabled or its
+/// host was removed, but may be served again later.
 async fn revoke_in_store(context: &Context<'_>, holder: &BareJid, key: Option<&String>) -> Result<(), AccountError> {
     let (ports, contact) = (context.ports, Jid::from(context.account.jid.clone()));
     let change = match key {
@@ -64,7 +64,7 @@ async fn revoke_in_store(context: &Context<'_>, holder: &BareJid, key: Option<&S
     Ok(ports.yield_if_fenced(ports.store().write(ports.fence(), holder, vec![change]).await)?)
 }
 
-/// Revokes everything that the current account or entity has granted to the removed account `grantee`.
+/// Revokes everything that the current account or service entity (such as a room) has granted to the removed account `grantee`.
 pub(crate) async fn revoke_grants_to(context: &mut Context<'_>, grantee: &BareJid) -> Result<(), AccountError> {
     // A delayed request may arrive after the name has been registered again.
     if !context.store().is_removal_pending(grantee).await? {

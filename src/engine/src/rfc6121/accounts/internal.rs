@@ -256,7 +256,7 @@ mod tests {
         assert!(is_denied(&log_in_by_plain(&world, account, "5um-caf\u{e9}")));
     }
 
-    /// T14: answers have the same format and error conditions, are stable across attempts, and take the same work.
+    /// Answers have the same format and error conditions, are stable across attempts, and take the same work (threat T14).
     #[test]
     fn an_unknown_account_is_answered_like_a_known_one() {
         let world = world();

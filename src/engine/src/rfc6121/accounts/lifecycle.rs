@@ -46,7 +46,7 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
         return Err(AccountError::Exists); // the address of the server itself
     }
     let ports = context.ports;
-    // The new owner of the name must inherit nothing.
+    // Finish any pending removal of an earlier account of this name, so that the new account inherits nothing.
     finish_removal(context).await?;
     context.account.reset(None);
     let created = ports.store().create_account(ports.fence(), &context.account.jid, credentials, ports.now()).await;
@@ -64,7 +64,7 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
 pub(crate) async fn set_password(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
     let access = context.reload_access().await?.ok_or(AccountError::NotFound)?;
     match access.owning_provider().filter(|owner| *owner != INTERNAL_PROVIDER) {
-        // Otherwise the user would keep their access after the provider has removed them.
+        // Refuse a local password: with one, the user would keep their access after the provider has removed them.
         Some(owner) => Err(AccountError::Password(format!(
             "the provider {owner} manages this account's password; an administrator can change that with `user set-provider`"
         ))),

@@ -61,7 +61,7 @@ pub(super) fn decide_claim(
         is_sso && policy.provider_precedes(INTERNAL_PROVIDER, provider) && !claim_context.offers_registration;
     match owner {
         _ if provider == CERTIFICATE_PROVIDER => ClaimDecision::Allow,
-        // Earlier releases kept the password of an account that they linked.
+        // Earlier releases kept the stored password when they linked an account to a provider. A takeover revokes it.
         Some(owner) if owner == provider && access.has_password => ClaimDecision::TakeOver,
         Some(owner) if owner == provider => ClaimDecision::Allow,
         _ if is_sso && is_linked => ClaimDecision::Allow,

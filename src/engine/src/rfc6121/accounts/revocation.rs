@@ -1,6 +1,7 @@
 //! Revokes the sessions, tokens and other credentials that derive from an account's earlier logins (T20).
 //!
-//! The new generation is stored first, which invalidates the derived credentials at once. Closing sessions and deleting tokens follows.
+//! The new credential generation is stored first, which invalidates the derived credentials at once. Closing sessions and deleting tokens
+//! follows.
 
 use vesta_xmpp::StreamError;
 use vesta_xmpp::stream_error::StreamCondition;

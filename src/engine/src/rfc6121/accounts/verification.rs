@@ -16,7 +16,7 @@ use crate::data::provider::{Outcome, Policy};
 pub enum Verification {
     /// The attempt needs no second step.
     Decided(Verdict),
-    /// The attempt continues with [`Engine::admit`](crate::Engine::admit), in the account's event.
+    /// The attempt continues with [`Engine::admit`](crate::Engine::admit), in the account's event queue.
     Pending(Box<VerifiedLogin>),
 }
 

@@ -15,7 +15,7 @@ use crate::rfc6121::routing::{Destination, destination};
 /// The maximum total size of one session's directed presence recipients. The list is replicated through Raft.
 const RECIPIENT_JIDS_BYTES_MAX: usize = 128 << 10;
 
-/// Sends available presence to one entity.
+/// Sends available presence to one recipient.
 pub(super) async fn send_available(
     context: &mut Context<'_>,
     session: &Arc<Session>,
@@ -36,7 +36,7 @@ pub(super) async fn send_available(
     Ok(())
 }
 
-/// Sends unavailable presence to one entity.
+/// Sends unavailable presence to one recipient.
 pub(super) async fn send_unavailable(
     context: &mut Context<'_>,
     session: &Arc<Session>,
@@ -47,13 +47,13 @@ pub(super) async fn send_unavailable(
     remove_recipient(context, session, to).await
 }
 
-/// Removes the record of an entity that answers directed presence with an error. It needs no unavailable presence later.
+/// Forgets a directed presence recipient that answers with an error. That recipient needs no unavailable presence later.
 pub(crate) async fn remove_recipient_on_error(context: &mut Context<'_>, stanza: &Envelope, targets: &Sessions) {
     if stanza.kind != StanzaType::Presence(PresenceType::Error) {
         return;
     }
     let ([session], Some(from)) = (targets.as_slice(), &stanza.from) else { return };
-    // Keep the record after a temporary error: a room sends one to a user who may already be an occupant (§7.14).
+    // Keep the recipient after a temporary error: a room sends one to a user who may already be an occupant (XEP-0045 §7.14).
     let is_transient = |stanza: Element| {
         stanza.child(ns::CLIENT, "error").is_some_and(|error| error.attribute("type") == Some("wait"))
     };
@@ -73,7 +73,8 @@ async fn remove_recipient(context: &Context<'_>, session: &Session, entity: &Jid
     Ok(())
 }
 
-/// Whether to record `to` as a recipient. Entities that get the unavailable broadcast anyway, and unreachable ones, need no record.
+/// Whether to record `to` as a directed presence recipient. Recipients that get the unavailable broadcast anyway, and unreachable ones,
+/// need no record.
 async fn must_record_recipient(context: &mut Context<'_>, session: &Session, to: &Jid) -> bool {
     if session.directed.contains(to) || destination(context, Some(to)) != Destination::Elsewhere {
         return false;

@@ -173,7 +173,7 @@ pub(crate) async fn continue_after_write(
     }
 }
 
-/// Dispatches a stanza that is addressed to a service or to one of its entities.
+/// Dispatches a stanza that is addressed to a service or to one of its entities, such as a room.
 pub(crate) async fn handle_for_service(context: &mut Context<'_>, service: &dyn Service, stanza: Arc<Envelope>) {
     let is_handled = match stanza.kind {
         StanzaType::Iq(IqType::Result) => receive_signal(context, &stanza).await,

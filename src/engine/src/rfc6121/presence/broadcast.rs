@@ -82,7 +82,7 @@ async fn sync_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Res
         .cloned()
         .collect();
     context.ports.fan_out_request(probe, contacts);
-    // The flag `MAYBE_APPLIED` keeps a member who has just left the group from answering the probe with `unsubscribed`.
+    // The flag `MAYBE_APPLIED` keeps a member who has just left the shared roster group from answering the probe with `unsubscribed`.
     let probe = Envelope {
         flags: Flags::BULK | Flags::MAYBE_APPLIED,
         ..Envelope::new(StanzaType::Presence(PresenceType::Probe))
@@ -186,7 +186,7 @@ pub(crate) fn group_members_outside_roster(
     members
 }
 
-/// Loads the roster and the groups. When the last session has ended, the engine drops the groups again after the event.
+/// Loads the roster and the shared roster groups. When the last session has ended, the engine drops the groups again after the event.
 async fn load_contacts(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.account.roster(context.ports).await?;
     if context.account.groups.is_none() {

@@ -7,8 +7,9 @@ use crate::data::roster::Roster;
 /// The maximum total size of the subscription requests that a resource gets when it becomes available.
 const REQUESTS_BYTES_MAX: usize = 2 << 20;
 
-/// The unanswered subscription requests to send to a resource that becomes available. They must fit into its outbox, so requests beyond a
-/// quarter of the limit lose their content, and those beyond the limit are omitted until others have been answered.
+/// The unanswered subscription requests to send to a resource that becomes available. They must fit into the session's outbound queue, so
+/// requests beyond a quarter of `REQUESTS_BYTES_MAX` lose their content, and those beyond the full limit are omitted until others have been
+/// answered.
 pub(crate) fn pending_subscription_requests(roster: &Roster) -> Vec<Envelope> {
     let (pending, mut requests, mut bytes) =
         (roster.items().filter_map(|item| item.pending_in.as_ref()), Vec::new(), 0);

@@ -36,7 +36,7 @@ fn initial_presence_is_broadcast_and_contacts_presence_is_received() {
     world.nobody_receives_anything();
 }
 
-/// §4.2.2: the account's own resources see each other. §4.4: an update does not resend their presence.
+/// RFC 6121 §4.2.2: the account's own resources see each other. §4.4: an update does not resend their presence.
 #[test]
 fn resources_of_one_account_see_each_other() {
     let world = World::new(Vec::new());
@@ -91,7 +91,7 @@ fn the_status_of_an_unavailable_presence_reaches_the_contacts() {
         .receives("<presence type='unavailable' from='romeo@example.net/orchard'><status>banished</status></presence>");
 }
 
-/// §4.6: a non-contact receives directed presence, and later the unavailable presence.
+/// RFC 6121 §4.6: a non-contact receives directed presence, and later the unavailable presence.
 #[test]
 fn directed_presence_recipient_later_gets_unavailable_presence() {
     for is_connection_lost in [false, true] {
@@ -116,7 +116,7 @@ fn directed_presence_recipient_later_gets_unavailable_presence() {
     }
 }
 
-/// §4.6: a contact that got both directed and broadcast presence gets only one unavailable presence.
+/// RFC 6121 §4.6: a contact that got both directed and broadcast presence gets only one unavailable presence.
 #[test]
 fn contact_with_directed_presence_gets_unavailable_only_once() {
     let world = world_with_mutual_subscription();
@@ -257,7 +257,7 @@ fn unavailable_presence_is_broadcast_during_a_store_outage() {
     world.nobody_receives_anything();
 }
 
-/// P7: presence size is limited, because every router of the shard and every room keeps a copy.
+/// Presence size is limited, because every router of the shard and every room keeps a copy (guarantee P7).
 #[test]
 fn a_presence_that_is_too_large_is_refused() {
     let world = world_with_mutual_subscription();

@@ -40,7 +40,7 @@ impl IqHandler for RosterHandler {
         if !request.is_set() {
             return handle_get(context, query).await;
         }
-        // §2.3.3: a roster set contains exactly one item.
+        // RFC 6121 §2.3.3: a roster set contains exactly one item.
         let Ok([item]) = <[Item; 1]>::try_from(query.items) else {
             return Err(
                 StanzaError::new(Condition::BadRequest).with_text("A roster set must contain exactly one item.")

@@ -56,7 +56,7 @@ impl RosterPush {
         let repeat = || {
             let roster = context.account.last_known_roster().filter(|_| cause.flags.has(Flags::MAYBE_APPLIED))?;
             let shown = roster.get(contact).and_then(RosterItem::to_client_item);
-            // A subscription stanza never removes an item.
+            // Only a roster set can have removed the item, so a subscription stanza needs no push for a missing item.
             let is_request = matches!(cause.kind, StanzaType::Iq(_));
             (shown.is_some() || is_request).then(|| contact.clone())
         };

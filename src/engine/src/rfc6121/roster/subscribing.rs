@@ -212,7 +212,7 @@ pub(crate) fn cancel_subscriptions(context: &Context<'_>, item: &RosterItem) {
     send_presence_for_transition(context, &contact, state, State::None);
 }
 
-/// Like `cancel`, for when an earlier leader may have removed the contact and the previous state is unknown.
+/// Like `cancel_subscriptions`, for when an earlier leader may have removed the contact and the previous state is unknown.
 pub(super) fn resend_subscription_cancellations(context: &Context<'_>, contact: &Jid) {
     let Some(contact) = contact.as_bare() else { return };
     resend_subscription_stanza(context, Request::Unsubscribe, &contact);

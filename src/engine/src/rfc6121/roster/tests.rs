@@ -45,7 +45,7 @@ fn stored_roster(world: &World, account: &str) -> Vec<RosterItem> {
     world.store().roster_items(&BareJid::parse(account).expect("a JID"))
 }
 
-/// §2.2, §2.3, §2.4: an item is added and changed; interested resources get pushes, others do not.
+/// RFC 6121 §2.2, §2.3, §2.4: an item is added and changed; interested resources get pushes, others do not.
 #[test]
 fn a_roster_set_is_stored_answered_and_pushed_to_interested_resources() {
     let world = World::new(Vec::new());
@@ -73,7 +73,7 @@ fn a_roster_set_is_stored_answered_and_pushed_to_interested_resources() {
     world.nobody_receives_anything();
 }
 
-/// T30, §2.1.2.5, §2.1.2.2: server-controlled attributes in a client's roster set are ignored.
+/// Server-controlled attributes in a client's roster set are ignored (threat T30, RFC 6121 §2.1.2.5, §2.1.2.2).
 #[test]
 fn a_client_can_not_set_subscription_ask_or_approved() {
     let world = World::new(Vec::new());
@@ -114,7 +114,7 @@ fn invalid_roster_set_is_refused() {
     world.nobody_receives_anything();
 }
 
-/// §2.6: a client that has the current version gets an empty result.
+/// RFC 6121 §2.6: a client that has the current version gets an empty result.
 #[test]
 fn roster_version_increases_with_each_visible_change() {
     let world = World::new(Vec::new());
@@ -141,7 +141,7 @@ fn roster_version_increases_with_each_visible_change() {
     romeo.receives_nothing();
 }
 
-/// §3.1, §3.1.5, §3.1.6: Romeo requests a subscription. Juliet approves it and requests one in return.
+/// RFC 6121 §3.1, §3.1.5, §3.1.6: Romeo requests a subscription. Juliet approves it and requests one in return.
 #[test]
 fn subscription_is_requested_and_approved() {
     let world = World::new(Vec::new());
@@ -170,7 +170,8 @@ fn subscription_is_requested_and_approved() {
     world.nobody_receives_anything();
 }
 
-/// §3.1.3: a pending request is hidden from the roster, and redelivered at each login until it is answered. A denial removes it (§3.2).
+/// RFC 6121 §3.1.3: a pending request is hidden from the roster, and redelivered at each login until it is answered. A denial removes it
+/// (§3.2).
 #[test]
 fn pending_subscription_request_is_redelivered_at_each_login_until_denied() {
     let world = World::new(Vec::new());
@@ -201,7 +202,7 @@ fn pending_subscription_request_is_redelivered_at_each_login_until_denied() {
     world.nobody_receives_anything();
 }
 
-/// §3.2, §3.3: both ways to end a subscription.
+/// RFC 6121 §3.2, §3.3: both ways to end a subscription.
 #[test]
 fn subscription_ends_by_unsubscribed_or_unsubscribe() {
     let world = World::new(Vec::new());
@@ -242,7 +243,7 @@ fn removing_an_item_ends_both_subscriptions() {
     world.nobody_receives_anything();
 }
 
-/// §3.1.3: the server approves a request from an existing subscriber immediately.
+/// RFC 6121 §3.1.3: the server approves a request from an existing subscriber immediately.
 #[test]
 fn request_from_existing_subscriber_is_approved_automatically() {
     let world = World::new(Vec::new());
@@ -257,7 +258,7 @@ fn request_from_existing_subscriber_is_approved_automatically() {
     world.nobody_receives_anything();
 }
 
-/// §3.4: Juliet pre-approves Romeo, and then revokes the approval.
+/// RFC 6121 §3.4: Juliet pre-approves Romeo, and then revokes the approval.
 #[test]
 fn subscription_can_be_pre_approved_and_revoked() {
     let world = World::new(Vec::new());
@@ -280,7 +281,7 @@ fn subscription_can_be_pre_approved_and_revoked() {
     world.nobody_receives_anything();
 }
 
-/// T30, §A.3: unsolicited approvals change nothing.
+/// Unsolicited approvals change nothing (threat T30, RFC 6121 §A.3).
 #[test]
 fn unsolicited_subscription_approval_is_ignored() {
     let world = World::new(Vec::new());
@@ -294,7 +295,7 @@ fn unsolicited_subscription_approval_is_ignored() {
     world.nobody_receives_anything();
 }
 
-/// T23: a user cannot write to another user's roster, and a forged push carries the forger's address.
+/// A user cannot write to another user's roster, and a forged push carries the forger's address (threat T23).
 #[test]
 fn user_cannot_modify_another_users_roster() {
     let world = World::new(Vec::new());
@@ -335,7 +336,7 @@ fn roster_is_unchanged_while_store_is_unavailable() {
     juliet.receives("<presence from='romeo@example.net/orchard'/>");
 }
 
-/// T33, T34: rosters and pending requests are bounded.
+/// Rosters and pending requests are bounded (threats T33, T34).
 #[test]
 fn roster_items_and_pending_requests_are_limited() {
     let settings = Settings { roster_items_max: 2, ..Settings::default() };
@@ -392,7 +393,7 @@ fn new_leader_announces_subscription_change_stored_by_failed_leader() {
     juliet.receives(&iq_result("set"));
 }
 
-/// T31: a contact who was never subscribed must not learn the user's resources.
+/// A contact who was never subscribed must not learn the user's resources (threat T31).
 #[test]
 fn retransmitted_subscription_denial_reveals_no_resource() {
     let world = World::new(Vec::new());

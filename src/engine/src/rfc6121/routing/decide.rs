@@ -12,7 +12,7 @@ use crate::data::message_store::StoredId;
 use crate::data::ports::Sessions;
 use crate::data::session::Session;
 
-/// The kind of a stanza's recipient, relative to the event's account.
+/// The kind of a stanza's recipient, relative to the account being processed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Destination {
     /// The account itself: its bare JID or one of its full JIDs, or no address at all.

@@ -27,10 +27,10 @@ pub(crate) fn bounce(context: &Context<'_>, stanza: &Envelope, error: &StanzaErr
     }
 }
 
-/// Sends a response: directly if it is for the event's session, otherwise by routing.
+/// Sends a response: directly if it is for the session whose stanza is being processed, otherwise by routing.
 pub(crate) fn reply(context: &Context<'_>, answer: Envelope) {
     match (context.session, &answer.to) {
-        // A session that ends with this event cannot wait for a deferred answer.
+        // The session is about to be closed, so deliver the response now instead of after the stanza's remaining work.
         (Some(session), Some(to)) if *to == *session.jid && context.close_error.is_some() => {
             context.ports.deliver(&context.account.jid, &[session.key], Arc::new(answer));
         }

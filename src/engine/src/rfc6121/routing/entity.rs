@@ -14,7 +14,7 @@ use crate::data::message_store::{StoredId, attach_stanza_id};
 use crate::data::store::StoreError;
 use crate::data::writes::{AfterWriteStep, MessageDirection};
 
-/// Stores an entity's message and sends it once it is durable. Implements [`Context::store_and_send`].
+/// Stores a message of a service entity, such as a room, and sends it once it is durable. Implements [`Context::store_and_send`].
 pub(crate) async fn store_and_send(
     context: &mut Context<'_>,
     cause: &Arc<Envelope>,
@@ -51,13 +51,14 @@ pub(crate) async fn store_and_send(
 pub(crate) fn handle_store_failure(context: &mut Context<'_>, cause: &Envelope, entry: StoredId, error: StoreError) {
     let keys = entity_message_dedup_keys(context, cause);
     account_dedup_table(context).forget(entry, keys);
-    // The entity's cached state may already reflect the failed message, so drop the cache to force a reload.
+    // The cached state of the room or other service entity may already reflect the failed message, so drop the cache to force a reload.
     context.account.clear_module_caches();
     bounce(context, cause, &error.into());
 }
 
 impl Context<'_> {
-    /// Sends stanzas from the entity, after all stanzas that it has sent so far. `cause` is the stanza that triggered them.
+    /// Sends stanzas from the current service entity, such as a room, after all stanzas that it has sent so far. `cause` is the stanza that
+    /// triggered them.
     pub fn send_in_order(&mut self, cause: &Arc<Envelope>, outgoing: Vec<Outgoing>) {
         if outgoing.is_empty() {
             return;
@@ -72,9 +73,9 @@ impl Context<'_> {
         send_outgoing(self, &outgoing);
     }
 
-    /// Stores a message of the entity and sends it once it is durable, after all stanzas sent so far. `cause` is the stanza that triggered
-    /// it. `stored_form` is the message plus data that only readers of the store may see. Returns the message as sent, with its id, or
-    /// `None` if `cause` is a duplicate.
+    /// Stores a message of the current service entity, such as a room, and sends it once it is durable, after all stanzas sent so far.
+    /// `cause` is the stanza that triggered it. `stored_form` is the message plus data that only readers of the store may see. Returns the
+    /// message as sent, with its id, or `None` if `cause` is a duplicate.
     ///
     /// # Errors
     /// The error to return to the sender of `cause`. Nothing was stored or sent.

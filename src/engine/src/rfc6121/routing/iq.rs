@@ -61,7 +61,7 @@ pub(crate) async fn call_handler(context: &mut Context<'_>, stanza: &Envelope, s
     let Some(handler) = context.hooks.iq_handler(kind, &payload.namespace, &payload.name, scope) else {
         return Err(Condition::ServiceUnavailable.into());
     };
-    // T14: a missing account gives the same answer as an account without a handler for the request.
+    // A missing account gives the same answer as an account without a handler for the request (threat T14).
     if scope == Scope::OtherAccount
         && !handler.answers_for_missing_accounts()
         && !context.account.exists(context.ports).await?

@@ -11,7 +11,8 @@ pub(super) fn dedup_keys(context: &Context<'_>, stanza: &Envelope) -> DedupHashe
     DedupHashes { ingress_id_hash: context.ports.ingress(), origin_id_hash: direct_message_key(context, stanza) }
 }
 
-/// The deduplication keys of an entity's message. They are the keys of the stanza that caused it, whatever that stanza's type.
+/// The deduplication keys of a message from a service entity, such as a room. They are the keys of the stanza that caused it, whatever that
+/// stanza's type.
 pub(super) fn entity_message_dedup_keys(context: &Context<'_>, cause: &Envelope) -> DedupHashes {
     DedupHashes { ingress_id_hash: context.ports.ingress(), origin_id_hash: origin_key(context, cause, Jid::as_str) }
 }

@@ -77,7 +77,7 @@ pub(crate) async fn handle_inbound(context: &mut Context<'_>, stanza: Arc<Envelo
         };
     }
     if stanza.stored_id() > 0 || stanza.flags.has(Flags::SESSION_COPY) {
-        // The message comes from an earlier leader's outbox. Its sender may also have retransmitted it.
+        // An earlier leader had queued this message for a session. Its sender may also have retransmitted it.
         let may_be_duplicate = context.ports.ingress().is_some();
         if !(may_be_duplicate && store::check_and_mark_handled(context, &stanza).await) {
             offline::reroute_undelivered(context, stanza).await;
@@ -140,7 +140,8 @@ async fn store_or_deliver(
             redeliver(context, &stanza, MessageDirection::In, first_copy_id, step);
             return Ok(());
         }
-        // A room's stanzas have no ingress id, so store the key that all copies share in that field, where a new leader finds it.
+        // A room's stanzas have no ingress id (the id of a client's frame), so that field is free. Store the key that all copies share in
+        // it, where a new leader finds it.
         dedup_hashes.ingress_id_hash = Some(shared_key);
     }
     // The order check also flushes older offline messages to a resource without presence, which must happen right before delivery. So

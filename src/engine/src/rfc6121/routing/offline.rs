@@ -38,7 +38,7 @@ pub(super) async fn would_be_out_of_order(
     stanza: &Envelope,
     recipient_state: RecipientState,
 ) -> Result<bool, StoreError> {
-    // Other types are never stored offline (RFC 6121 §8.5.2.2.1).
+    // Other message types are never stored offline (RFC 6121 §8.5.2.2.1).
     let may_be_stored_offline = matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal));
     if recipient_state == RecipientState::AcceptsMessages && has_recent_offline_messages(context).await? {
         schedule_flush(context);
@@ -331,7 +331,7 @@ async fn copy_detached_sessions_messages(context: &mut Context<'_>, session: &Se
     }
 }
 
-/// Marks an archived message as a possible duplicate if the session was bound when it arrived. Unarchived messages are
+/// Marks an archived message as a possible duplicate if the session was bound when the message arrived. Unarchived messages are
 /// deduplicated by their own keys.
 fn flag_possible_duplicate(context: &Context<'_>, mut stanza: Arc<Envelope>, session: &Session) -> Arc<Envelope> {
     let was_bound = StoredId(stanza.stored_id()) >= StoredId::first_at_or_after(session.bound_at);

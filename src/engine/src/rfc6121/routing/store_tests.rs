@@ -123,7 +123,7 @@ fn message_waits_until_durable_without_blocking_unstored_stanzas() {
     world.nobody_receives_anything();
 }
 
-/// P3: stanzas from one sender keep their order.
+/// Stanzas from one sender keep their order (guarantee P3).
 #[test]
 fn stanzas_from_one_full_jid_are_not_reordered() {
     let world = world();
@@ -284,7 +284,7 @@ fn failed_store_write_bounces_message_and_allows_retry() {
     send_chat(&romeo, JULIET, message);
     world.store().set_unavailable(true);
     world.resume_store_writes();
-    // Two messages, each with a failed entry for the sender and one for the recipient.
+    // Expect four errors: each of the two messages fails to be stored for both the sender and the recipient.
     for _ in 0..4 {
         expect_error(&romeo, JULIET, message, "resource-constraint");
     }
@@ -295,7 +295,7 @@ fn failed_store_write_bounces_message_and_allows_retry() {
     world.nobody_receives_anything();
 }
 
-/// P3: a session's unacked messages precede all new ones, so the engine must wait for an unavailable store.
+/// A session's unacked messages precede all new ones, so the engine must wait for an unavailable store (guarantee P3).
 #[test]
 fn store_is_queried_for_unacked_messages_even_while_unavailable() {
     let world = world();
@@ -306,8 +306,8 @@ fn store_is_queried_for_unacked_messages_even_while_unavailable() {
     assert_eq!(world.store().take_calls(), ["log_page"]);
 }
 
-/// P1: the sender gets the error even while messages from the recipient are pending, although other stanzas from that address queue behind
-/// them.
+/// The sender gets the error even while messages from the recipient are pending, although other stanzas from that address queue behind them
+/// (guarantee P1).
 #[test]
 fn send_error_is_not_queued_behind_pending_incoming_messages() {
     const REMOTE_JID: &str = "tybalt@montague.example/square";
@@ -344,7 +344,7 @@ fn message_is_routed_while_senders_copy_is_being_stored() {
     world.nobody_receives_anything();
 }
 
-/// P2: a retransmission is not delivered twice, for each kind of stanza that can be in flight.
+/// A retransmission is not delivered twice, for each kind of stanza that can be in flight (guarantee P2).
 #[test]
 fn retransmission_of_in_flight_stanza_is_deduplicated() {
     let world = world();
@@ -400,7 +400,7 @@ fn store_is_not_queried_again_after_offline_flush() {
     assert!(!world.store().take_calls().contains(&"log_page"));
 }
 
-/// P7: an account's queue of pending writes is bounded.
+/// An account's queue of pending writes is bounded (guarantee P7).
 #[test]
 fn in_flight_store_writes_are_limited() {
     let world = world();

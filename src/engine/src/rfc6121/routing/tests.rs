@@ -31,8 +31,8 @@ const BARE_JID: &str = "juliet@example.com";
 const MATCHING_JID: &str = "juliet@example.com/balcony";
 const UNMATCHED_JID: &str = "juliet@example.com/chamber";
 
-/// §8.5.4, row by row. Without offline storage, "offline" means `service-unavailable`. Where the RFC leaves a choice, headlines are
-/// dropped silently, and the bare JID means all resources of non-negative priority.
+/// RFC 6121 §8.5.4, row by row. Without offline storage, "offline" means `service-unavailable`. Where the RFC leaves a choice, headlines
+/// are dropped silently, and the bare JID means all resources of non-negative priority.
 #[rustfmt::skip]
 const DELIVERY_TABLE: &[(RecipientSetup, &str, [Outcome; 4])] = &[
     //                                    normal   chat     groupchat  headline
@@ -269,7 +269,7 @@ fn message_to_offline_resource_reaches_each_other_resource_once() {
     world.nobody_receives_anything();
 }
 
-/// T14, T31: an unauthorized sender cannot distinguish an offline account from a nonexistent one.
+/// An unauthorized sender cannot distinguish an offline account from a nonexistent one (threats T14, T31).
 #[test]
 fn offline_and_nonexistent_accounts_are_indistinguishable() {
     let stanzas = [
