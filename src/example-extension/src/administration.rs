@@ -27,7 +27,7 @@ pub fn declare(it: &mut Declarations) {
     it.personal_data.push(Box::new(DraftPersonalData));
 }
 
-/// Requests the limit from a host's instance of the module, which holds the configuration.
+/// Requests the message length limit from a host's instance of the module, which holds the configuration.
 #[derive(Serialize, Deserialize)]
 pub struct GetLimit;
 
