@@ -137,7 +137,7 @@ impl Attributes {
 }
 
 impl Config {
-    /// Checks the values.
+    /// Validates the configuration.
     ///
     /// # Errors
     /// A message that names the first invalid key and the value that it needs.

@@ -81,7 +81,7 @@ pub(super) fn parse_secure_url(text: &str) -> Option<Url> {
 }
 
 impl Config {
-    /// Checks the values.
+    /// Validates the configuration.
     ///
     /// # Errors
     /// Names the first invalid key and the value that it needs.

@@ -81,7 +81,7 @@ pub struct Oidc {
 }
 
 impl Oidc {
-    /// Creates the provider without sending a request. Only the issuer's own host may have a private address.
+    /// Creates the provider without sending a request. Its HTTP client may connect to a private IP address only for the issuer's own host.
     ///
     /// # Errors
     /// The configuration is invalid.
