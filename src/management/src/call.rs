@@ -32,8 +32,8 @@ pub trait Server: Send + Sync {
     /// Fails if the account has more privileges than the caller, or would have them once it is created.
     async fn check_may_manage(&self, account: &BareJid) -> Result<()>;
 
-    /// Sends an IQ with full privileges to the shard leader of an account, service or entity. An empty result is returned as an empty
-    /// element.
+    /// Sends an IQ with full privileges to the shard leader of an account, a service, or a service entity such as a room. An empty result
+    /// is returned as an empty element.
     async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element>;
 
     /// Removes an account.
@@ -87,14 +87,14 @@ impl CommandContext {
         self.send_iq(account, is_set, Element::new(admin_requests::NAMESPACE, "as-owner").with_child(payload)).await
     }
 
-    /// The administrators' notes on an account or entity.
+    /// The administrators' notes on an account or service entity (such as a room).
     pub async fn properties(&self, owner: &BareJid) -> Result<Properties> {
         let text = self.database().properties(owner).await?.unwrap_or_else(|| "{}".into());
         serde_json::from_str(&text)
             .map_err(|error| invalid_input(format!("the stored properties are corrupt: {error}")))
     }
 
-    /// Replaces the administrators' notes on an account or entity.
+    /// Replaces the administrators' notes on an account or service entity (such as a room).
     pub async fn set_properties(&self, owner: &BareJid, properties: &Properties) -> Result<()> {
         if let Some(malformed) = properties.properties.iter().find(|property| !property.contains('=')) {
             return Err(invalid_input(format!("{malformed:?} is not in the form KEY=VALUE")));

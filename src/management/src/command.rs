@@ -45,9 +45,9 @@ pub struct DeclaredCommand<C> {
     pub description: &'static str,
     /// By default a GET reads, a DELETE is destructive, and the other methods change something.
     pub effect: Effect,
-    /// The JSON schema of its input.
+    /// The JSON schema of the command's input.
     pub input_schema: Value,
-    /// The JSON schema of its output.
+    /// The JSON schema of the command's output.
     pub output_schema: Value,
     /// The function that executes the command.
     pub handler: Handler<C>,

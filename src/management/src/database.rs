@@ -1,4 +1,4 @@
-//! The database interface for a module's commands: the [`Store`], plus queries that span accounts and entities.
+//! The database interface for a module's commands: the [`Store`], plus queries that span accounts and service entities (such as rooms).
 
 use std::ops::Range;
 
@@ -7,12 +7,12 @@ use vesta_engine::message_store::{StoredId, StoredMessage};
 use vesta_engine::{Store, StoreError};
 use vesta_xmpp::BareJid;
 
-/// An account or entity, with one of its values.
+/// An account or service entity (such as a room), with one of its stored values.
 #[derive(Clone, Debug)]
 pub struct AccountValue {
     /// The account's bare JID.
     pub account: String,
-    /// When it was created, in milliseconds since 1970.
+    /// When the account was created, in milliseconds since 1970.
     pub created_at: u64,
     /// The value.
     pub value: Vec<u8>,
@@ -21,20 +21,20 @@ pub struct AccountValue {
 /// An item of a collection.
 #[derive(Clone, Debug, Default)]
 pub struct Item {
-    /// The account or entity that has the collection.
+    /// The account or service entity (such as a room) that has the collection.
     pub owner: String,
     /// The collection.
     pub collection: String,
     /// The item's key.
     pub key: String,
-    /// The first bytes of its value.
+    /// The first bytes of the item's value.
     pub value_prefix: Vec<u8>,
 }
 
 /// Queries for administration. Use the inherited [`Store`] only to read: a shard's leader is the only writer of its accounts.
 #[async_trait]
 pub trait Database: Store {
-    /// Up to `limit` accounts or entities of a domain that have a value under `key` and an address in `range`.
+    /// Up to `limit` accounts or service entities (such as rooms) of a domain that have a value under `key` and an address in `range`.
     async fn values_in_domain(
         &self,
         domain: &str,
@@ -43,10 +43,12 @@ pub trait Database: Store {
         limit: u64,
     ) -> Result<Vec<AccountValue>, StoreError>;
 
-    /// The first account or entity after the address `after`, in any domain, that has a value under `key`, with that value.
+    /// The first account or service entity (such as a room) after the address `after`, in any domain, that has a value under `key`, with
+    /// that value.
     async fn next_owner_with_value(&self, key: &str, after: &str) -> Result<Option<(String, Vec<u8>)>, StoreError>;
 
-    /// All accounts and entities that have a value under `key`. Each comes with its value under `preferred`, or else the one under `key`.
+    /// All accounts and service entities (such as rooms) that have a value under `key`. Each comes with its value under `preferred`, or
+    /// else the one under `key`.
     async fn owners_with_value(&self, key: &str, preferred: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError>;
 
     /// A domain's accounts that have a value under `key` and were created before the time `before`.
@@ -69,9 +71,9 @@ pub trait Database: Store {
     /// Deletes a value without asking its owner's shard. That is safe only for a value that the owner never caches.
     async fn delete_uncached_value(&self, owner: &BareJid, key: &str) -> Result<(), StoreError>;
 
-    /// The administrators' notes on an account or entity, as JSON.
+    /// The administrators' notes on an account or service entity (such as a room), as JSON.
     async fn properties(&self, owner: &BareJid) -> Result<Option<String>, StoreError>;
 
-    /// Replaces the administrators' notes on an account or entity.
+    /// Replaces the administrators' notes on an account or service entity (such as a room).
     async fn put_properties(&self, owner: &BareJid, properties: &str) -> Result<(), StoreError>;
 }

@@ -14,11 +14,11 @@ pub enum ErrorKind {
     Invalid,
     /// The credentials are missing, wrong or expired.
     Unauthenticated,
-    /// The caller's role or domain does not allow it.
+    /// The caller's role or domain does not allow the command.
     Forbidden,
-    /// The subject does not exist.
+    /// The command's target does not exist.
     NotFound,
-    /// The subject exists already, or its state does not allow it.
+    /// The command's target exists already, or its state does not allow the command.
     Conflict,
     /// Too many attempts.
     Throttled,

@@ -100,7 +100,7 @@ impl Paging {
 }
 
 impl Listing {
-    /// Whether the list is in the order of its keys.
+    /// Whether the request keeps the default order, which is ascending by key.
     pub fn has_default_order(&self) -> bool {
         self.sort.is_none() && !self.descending
     }

@@ -1,7 +1,7 @@
 //! The export and erasure of a module's data about an account.
 //!
-//! An account's own values are deleted with it. A module declares [`PersonalData`] for data that it keeps in other accounts and entities,
-//! for files, and for values that the export must contain.
+//! An account's own values are deleted with it. A module declares [`PersonalData`] for data that it keeps in other accounts and service
+//! entities (such as rooms), for files, and for values that the export must contain.
 
 use async_trait::async_trait;
 use futures_channel::mpsc;
@@ -46,7 +46,7 @@ pub trait PersonalData: Send + Sync {
 pub enum ExportPart {
     /// The account belongs to a group, room or node.
     Membership {
-        /// The kind of entity, such as `group`.
+        /// The kind of thing that the account belongs to, such as `group`.
         kind: &'static str,
         /// The address of the group, room or node.
         entity: String,
@@ -64,7 +64,7 @@ pub enum ExportPart {
     File {
         /// The path segments of the file's name in the object store.
         object_path: Vec<String>,
-        /// The name that the user gave it, without path separators.
+        /// The name that the user gave the file, without path separators.
         name: String,
     },
     /// Anything else, in the module's namespace.
@@ -80,8 +80,8 @@ impl Export {
         self.0.send(part).await.map_err(|_| ErrorKind::Unavailable.with_detail("the export was cancelled"))
     }
 
-    /// Adds a membership for each entity that has a value under `key`. Its details are the entity's value under `details`, or else the
-    /// value under `key`.
+    /// Adds a membership for each group, room or node that has a stored value under `key`. The membership's details are the value under the
+    /// key `details`, or else the value under `key`.
     pub async fn add_memberships(
         &mut self,
         database: &dyn Database,

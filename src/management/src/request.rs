@@ -1,7 +1,7 @@
-//! Typed requests from a module's command to its instance on the shard that owns the subject.
+//! Typed requests that a module's admin command sends to the same module on the shard that owns the command's target.
 //!
-//! A request is serialized with the other events of its account or entity, so its handler can read and write without a lock. It travels as
-//! JSON inside an IQ.
+//! A request is serialized with the other events of its account or service entity (such as a room), so its handler can read and write
+//! without a lock. It travels as JSON inside an IQ.
 
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ fn encode(namespace: &str, value: &impl Serialize) -> Element {
 }
 
 impl CommandContext {
-    /// Sends a request to a virtual host, an account, a service or an entity.
+    /// Sends a request to a virtual host, an account, a service or a service entity such as a room.
     pub async fn send<R: Request>(&self, to: &BareJid, request: R) -> Result<R::Response> {
         let response = self.send_iq(to, true, encode(R::NAME, &request)).await?;
         serde_json::from_str(&response.text())

@@ -16,7 +16,7 @@ use crate::error::{Result, invalid_input};
 /// Milliseconds per day.
 pub const DAY_MS: u64 = 24 * 3600 * 1000;
 
-/// A type that is a string in JSON.
+/// Defines a newtype that is a string in JSON.
 macro_rules! text_type {
     ($(#[$doc:meta])* $name:ident($inner:ty), $format:literal, $expected:literal, $parse:expr, $write:expr) => {
         $(#[$doc])*
