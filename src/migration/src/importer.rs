@@ -154,7 +154,8 @@ impl Importer {
         })
     }
 
-    /// Creates an account or entity, and returns whether this import may write its data. `kind` is its category in the report.
+    /// Creates an account or service entity (such as a room), and returns whether this import may write its data. `kind` is its category in
+    /// the report.
     pub(crate) fn create_account_or_entity(
         &mut self,
         kind: &'static str,

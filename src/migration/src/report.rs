@@ -6,7 +6,7 @@ use std::fmt::{self, Display};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-/// The maximum number of subjects listed for each reason. Further ones are only counted.
+/// The maximum number of items that the report names for each reason. Further ones are only counted.
 const SUBJECTS_PER_REASON_MAX: usize = 100;
 /// The maximum number of distinct reasons. Further ones share one line.
 const REASONS_MAX: usize = 1_000;
@@ -15,26 +15,26 @@ const REASONS_MAX: usize = 1_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Outcome {
-    /// It was imported.
+    /// The item was imported.
     Imported,
-    /// It was imported in a different form.
+    /// The item was imported in a different form.
     Changed,
-    /// It was left out.
+    /// The item was left out.
     Skipped,
 }
 
-/// All parts of one kind with the same outcome and reason.
+/// A line of the import report: all items of one kind with the same outcome and reason.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct Line {
     /// The outcome.
     pub outcome: Outcome,
-    /// Such as `accounts`.
+    /// The kind of item, such as `accounts`.
     pub kind: &'static str,
-    /// How many there are.
+    /// The number of items.
     pub count: u64,
-    /// Why they were changed or skipped.
+    /// Why the items were changed or skipped.
     pub reason: String,
-    /// The first 100 of those.
+    /// The names of the first 100 changed or skipped items.
     pub subjects: Vec<String>,
 }
 

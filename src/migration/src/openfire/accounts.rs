@@ -176,7 +176,7 @@ fn roster_item(account: &BareJid, row: &Row<'_>, groups: Vec<String>) -> RowResu
         )
         .into()
     });
-    // Openfire does not show an item that only holds a request.
+    // Openfire does not show a roster item that only holds a pending subscription request.
     let listed = !(has_request && subscription == Subscription::None && !pending_out);
     Ok(RosterItem { contact, name, groups, subscription, pending_out, pending_in, approved: false, listed })
 }

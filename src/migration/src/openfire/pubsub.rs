@@ -33,7 +33,7 @@ const TEXT_OPTIONS: [(&str, &str); 6] = [
 
 type Options = Vec<(&'static str, String)>;
 
-/// A node without its items. Equal options are shared, because all nodes are in memory at once.
+/// A pubsub node without its items. Nodes with equal options share one copy of them, because all nodes are in memory at once.
 struct Node {
     name: Box<str>,
     created_at: Timestamp,
@@ -49,7 +49,8 @@ struct NodeMembers {
     roster_groups: Vec<String>,
 }
 
-/// Identifies the account or entity that will store a node: an account for its PEP nodes, or one entity per node of the pubsub service.
+/// Identifies the account or service entity that will store a node: an account for its PEP nodes, or one entity per node of the pubsub
+/// service.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct OwnerKey {
     service: String,

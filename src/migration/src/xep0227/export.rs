@@ -88,7 +88,7 @@ impl Exporter<'_> {
         Self::write_document(out, |out| write_enclosed(out, host, NS_PIE, |out| self.write_user(out, account)))
     }
 
-    /// Calls `each` with every account or entity of a domain.
+    /// Calls `each` with every account or service entity (such as a room) of a domain.
     pub fn for_each_account(&self, domain: &str, mut each: impl FnMut(&AccountRecord) -> Result<()>) -> Result<()> {
         let mut after = None;
         loop {

@@ -70,7 +70,7 @@ impl Reader {
         self.xml.buffer_position() - std::mem::replace(&mut self.reported_position, self.xml.buffer_position())
     }
 
-    /// Reads one event, and appends it to `copy`. Returns by how much the depth has changed, or `None` at the end of the file.
+    /// Reads one XML parser event, and appends it to `copy`. Returns by how much the depth has changed, or `None` at the end of the file.
     fn read_event(&mut self, copy: &mut String) -> Result<Option<isize>> {
         self.buffer.clear();
         let outcome = match self.xml.read_event_into(&mut self.buffer) {

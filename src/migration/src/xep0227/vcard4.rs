@@ -4,7 +4,8 @@ use vesta_xmpp::{Element, ns};
 
 pub(super) const NODE: &str = "urn:xmpp:vcard4";
 
-/// Each vCard4 property, its vcard-temp element, and the child that holds the value. If the child is empty, the element holds the value.
+/// Each vCard4 property, its vcard-temp element, and the child that holds the value. If the child's name is empty, the element itself holds
+/// the value.
 const PROPERTIES: [(&str, &str, &str); 11] = [
     ("fn", "FN", ""),
     ("nickname", "NICKNAME", ""),

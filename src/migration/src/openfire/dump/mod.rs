@@ -73,7 +73,7 @@ pub(super) struct Dump {
     lob_block_kib: u64,
 }
 
-/// Reads statements, or the lines of a `COPY`.
+/// Reads SQL statements, or the lines of a `COPY`.
 struct StatementReader<'a> {
     path: &'a Path,
     input: BufReader<File>,

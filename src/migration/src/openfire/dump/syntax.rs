@@ -33,7 +33,7 @@ pub(super) fn parse_table_and_columns<'a>(
     None
 }
 
-/// The values of an `INSERT`. `literal` converts one that is neither a string nor NULL, given its column's index.
+/// The values of an `INSERT`. `literal` converts a value that is neither a string nor NULL, given its column's index.
 pub(super) fn parse_insert_values<'a>(
     statement: &'a str,
     is_hsqldb: bool,
