@@ -1,4 +1,4 @@
-//! Helpers that several modules share: addresses of entities, stored values, and parts of stanzas.
+//! Helpers that several modules share: addresses of service entities such as rooms, stored values, and parts of stanzas.
 
 use vesta_engine::StoreError;
 use vesta_engine::hooks::Context;
@@ -16,12 +16,12 @@ pub(crate) fn hash_name(name: &str) -> String {
     hex(&Hash::Sha256.compute_digest(name.as_bytes())[..16])
 }
 
-/// The address of a service, or of one of its entities.
+/// The address of a service, or of one of its entities, such as a room.
 pub(crate) fn service_address(local: Option<&str>, subdomain: &str, host: &str) -> Option<BareJid> {
     Jid::from_parts(local, &format!("{subdomain}.{host}"), None).ok()?.as_bare()
 }
 
-/// Reads the value under `key` of every account or entity in a domain, sorted by address.
+/// Reads the value under `key` of every account or service entity (such as a room) in a domain, sorted by address.
 pub(crate) async fn values_by_account(
     context: &Context<'_>,
     domain: &str,

@@ -1,5 +1,5 @@
-//! Helpers for erasing an account from the stored values of other accounts and entities. Each value's owner makes the change itself, so
-//! that its cache stays consistent.
+//! Helpers for erasing an account from the stored values of other accounts and service entities (such as rooms). Each value's owner makes
+//! the change itself, so that its cache stays consistent.
 
 use vesta_engine::DomainKind;
 use vesta_management::personal_data::Erasure;

@@ -47,7 +47,7 @@
 //! | [`strangers`] | refuses messages from strangers, off by default | `strangers` |
 //!
 //! To add a module, add a file or folder named like `xepNNNN_name.rs`, a field of [`Config`], a line in the list below and, if needed, one
-//! in [`declare_commands`]. Then run `VESTA_UPDATE=1 tests/run tidy` to update the manual's XEP table and `doap.xml`.
+//! in [`declare`]. Then run `VESTA_UPDATE=1 tests/run tidy` to update the manual's XEP table and `doap.xml`.
 
 pub mod access_lists;
 mod account;

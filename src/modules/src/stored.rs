@@ -38,7 +38,8 @@ pub fn put_last_activity(at: Timestamp) -> Change {
     Change::DataPut { key: xep0012_last_activity::STORAGE_KEY.into(), value: at.0.to_string().into() }
 }
 
-/// Stores an account's personal nodes, with their bookmarks in both forms. Also returns the nodes that had an invalid option.
+/// Stores an account's PEP nodes, with the bookmarks in both the legacy and the XEP-0402 form. Also returns the nodes that had an invalid
+/// option.
 ///
 /// An account without nodes needs no call: the server converts its private XML and vCard at their first use.
 pub fn put_pep_nodes(
@@ -75,7 +76,7 @@ pub fn put_pep_nodes(
     )
 }
 
-/// Stores a node of a pubsub service in its entity. Also returns whether it had an invalid option.
+/// Returns the changes that store a pubsub service's node under the address `entity`, and whether the node had an invalid option.
 pub fn put_service_node(entity: &BareJid, node: NodeSnapshot) -> (Vec<Change>, bool) {
     let profile =
         ServiceProfile { limits: Limits::default(), is_pep: false, administrators: Vec::new(), presets: Vec::new() };

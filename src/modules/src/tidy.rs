@@ -48,7 +48,7 @@ fn no_xep_is_declared_by_two_modules() {
 #[test]
 fn every_module_can_be_disabled_by_its_config_key() {
     let mut values = toml::Table::try_from(Config::default()).expect("the configuration is a table");
-    // `authentication.providers` enables guests, and `[proxy]` the proxy.
+    // Skip the modules `anonymous` and `proxy`, which `authentication.providers` and `[proxy]` enable instead of a key in `[modules]`.
     for (_, module) in all_with_enabled_flag(&Config::default(), Timestamp::default())
         .iter()
         .filter(|(_, it)| !["anonymous", "proxy"].contains(&it.name()))

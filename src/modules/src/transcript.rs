@@ -82,7 +82,7 @@ pub(crate) fn send_chat(actor: &Actor<'_>, to: &str) {
     actor.sends(&format!("<message type='chat' to='{to}'><body>words</body></message>"));
 }
 
-/// Sends a request to a service's entity as a connection manager would, and returns the response's XML.
+/// Sends a request to an address at a service, as a connection manager would, and returns the response's XML.
 pub(crate) fn call_service(world: &World, entity: &str, payload: &str) -> String {
     to_xml(&world.register(entity, "example.com", &format!("<iq type='set' id='call'>{payload}</iq>")))
 }

@@ -32,7 +32,7 @@ pub const SPEC: Spec = Spec {
     note: "deviation: strangers get `service-unavailable` instead of `forbidden`, the same answer as for an account that does not exist",
 };
 
-/// The key of an account's record in the store.
+/// The key of an account's last activity in the store.
 pub(crate) const STORAGE_KEY: &str = "last_activity";
 
 /// Key `last_activity`. The module costs a small write whenever the last available resource of an account goes.
@@ -198,7 +198,7 @@ mod tests {
         format!("<iq type='result' id='last1' from='{from}'>{query}</iq>")
     }
 
-    /// §5: the server reports its uptime.
+    /// XEP-0012 §5: the server reports its uptime.
     #[test]
     fn server_reports_its_uptime() {
         let world = world();
@@ -208,7 +208,7 @@ mod tests {
         romeo.receives(&result_iq("example.com", "<query xmlns='jabber:iq:last' seconds='123456'/>"));
     }
 
-    /// §3: a contact gets the time since the account was last online, and its last status text.
+    /// XEP-0012 §3: a contact gets the time since the account was last online, and its last status text.
     #[test]
     fn contact_gets_time_since_last_logout_and_status_text() {
         let world = world();
@@ -232,7 +232,7 @@ mod tests {
         ));
     }
 
-    /// §3: a lost connection counts as a logout without status text.
+    /// XEP-0012 §3: a lost connection counts as a logout without status text.
     #[test]
     fn a_lost_session_counts_as_a_logout() {
         let world = world();

@@ -89,7 +89,7 @@ impl IqHandler for ItemsHandler {
         if let NodeLookup::Found(answer) = node {
             return Ok(Some(answer));
         }
-        // §8: an account that does not exist has an empty list at every node, and a stranger must not see a difference.
+        // XEP-0030 §8: an account that does not exist has an empty list at every node, and a stranger must not see a difference.
         let Some(disco) = visible_disco(context, request).await? else {
             let node = request.payload()?.attribute("node").filter(|node| !node.is_empty()).map(str::to_owned);
             return Ok(Some(disco::Items { node, items: Vec::new() }.to_element()));
@@ -201,7 +201,7 @@ mod tests {
         format!("<iq type='result' id='d1' from='{from}'>{payload}</iq>")
     }
 
-    /// §3.1: the server reports its identity and features.
+    /// XEP-0030 §3.1: the server reports its identity and features.
     #[test]
     fn server_reports_its_identity_and_features() {
         let world = World::new(vec![Arc::new(ServiceDiscovery), Arc::new(crate::xep0202_time::Time)]);
@@ -219,7 +219,7 @@ mod tests {
         romeo.receives(&result_iq("example.com", ITEMS_QUERY));
     }
 
-    /// §7: a query for a node that does not exist.
+    /// XEP-0030 §7: a query for a node that does not exist.
     #[test]
     fn an_unknown_node_is_not_found() {
         let world = world();
@@ -231,7 +231,7 @@ mod tests {
         }
     }
 
-    /// §8: an account answers its owner, with its available resources as items.
+    /// XEP-0030 §8: an account answers its owner, with its available resources as items.
     #[test]
     fn own_account_lists_available_resources_as_items() {
         let world = world();
@@ -246,7 +246,7 @@ mod tests {
         ));
     }
 
-    /// §8: a contact that may see the account's presence may also query its disco data.
+    /// XEP-0030 §8: a contact that may see the account's presence may also query its disco data.
     #[test]
     fn subscribed_contact_can_query_account_disco() {
         let world = world();

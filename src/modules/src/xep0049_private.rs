@@ -1,7 +1,7 @@
 //! XEP-0049: Private XML Storage (version 1.2).
 //!
-//! Stores one element per namespace and name for an account, readable only by that account. All of an account's elements form one value in
-//! the store, so the quota is exact. The quota also keeps that value small.
+//! Stores one element per namespace and name for an account, readable only by that account. All of an account's elements are stored
+//! together under one key, so the quota is exact. The quota also keeps that stored value small.
 //!
 //! No handler is registered for requests to another account's storage. The engine answers them with `service-unavailable`, which reveals
 //! nothing about the account (§2.3 allows this as well as `forbidden`).
@@ -75,7 +75,7 @@ impl PrivateStorage {
         Self { provider, ..self }
     }
 
-    /// The provider, if it is responsible for one of these elements.
+    /// The module that provides a private element, such as bookmarks, if the query names that element.
     fn provider_for(&self, private: &PrivateXmlQuery) -> Option<&Arc<dyn ElementProvider>> {
         self.provider
             .as_ref()
@@ -124,7 +124,8 @@ impl PrivateStorage {
             }
             stored.elements.push(element);
         }
-        // A provider's element is stored here too, so that it counts towards the quota and survives if the provider is disabled.
+        // An element that another module provides is stored here too, so that it counts towards the quota and survives if that module is
+        // disabled.
         let change = self.to_store_change(&stored)?;
         if let Some((provider, element)) = provider.zip(provided) {
             provider.set(context, element).await?;

@@ -67,7 +67,7 @@ pub struct UserSearch(pub Config);
 
 type SearchableValues = [String; 5];
 
-/// The searchable values of the accounts that have a vCard.
+/// The searchable vCard fields of each account that has a vCard.
 struct UserDirectory(HashMap<BareJid, SearchableValues>);
 
 impl Module for UserSearch {

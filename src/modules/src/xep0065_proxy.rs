@@ -1,8 +1,8 @@
 //! XEP-0065: SOCKS5 Bytestreams (version 1.8.2): the proxy's address, and the pairing of its connections.
 //!
-//! Connection managers hold the sockets. The two parties may connect to different managers, so both managers report, through
-//! [`Service::call`], to the entity that is named after the stream's address. That entity's router keeps the pairing in memory only, for
-//! one minute.
+//! Connection managers hold the sockets. The requester and the target may connect to different managers, so both managers report, through
+//! [`Service::call`], to an internal JID that is named after the bytestream's address. The router that serves that JID keeps the pairing in
+//! memory only, for one minute.
 //!
 //! | request | response |
 //! |---|---|

@@ -1,7 +1,7 @@
 //! XEP-0175: Best Practices for Use of SASL ANONYMOUS (version 1.2).
 //!
-//! Runs on hosts whose provider is `anonymous`. A guest's account is removed with its session, and cannot exchange stanzas with other
-//! servers. A module must call `check_guest_may_send_to` before it sends to an address that a user has supplied.
+//! Runs on hosts whose identity provider is `anonymous`. A guest's account is removed with its session, and cannot exchange stanzas with
+//! other servers. A module must call `check_guest_may_send_to` before it sends to an address that a user has supplied.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,7 +59,7 @@ async fn remove_abandoned_guests(call: CommandContext, host: BareJid) -> vesta_m
     for account in
         call.database().accounts_created_before(host.as_str(), &identity_key("anonymous"), created_before).await?
     {
-        // The account's own leader answers, so an unreachable router cannot make a guest look offline.
+        // The session count comes from the leader of the account's shard, so an unreachable router cannot make a guest look offline.
         let devices =
             none_if_not_found(call.send_iq(&account, false, Element::new(admin_requests::NAMESPACE, "devices")).await)?;
         if devices.is_some_and(|it| it.attribute("sessions") == Some("0")) {

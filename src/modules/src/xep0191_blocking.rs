@@ -1,7 +1,7 @@
 //! XEP-0191: Blocking Command (version 1.3).
 //!
-//! An account's block list is one value in the store, and a [`Filter`] on all its stanzas. The engine applies filters before it
-//! archives or stores a message, to presence in both directions, and to room traffic.
+//! An account's block list is stored under one key, and acts as a [`Filter`] on all the account's stanzas. The engine applies filters
+//! before it archives or stores a message, to presence in both directions, and to room traffic.
 //!
 //! | stanza | from a blocked address | to a blocked address |
 //! |---|---|---|
@@ -43,7 +43,7 @@ const NAMESPACE: &str = "urn:xmpp:blocking";
 /// The list's key in the store. Its value has one prepared JID per line.
 pub(crate) const STORAGE_KEY: &str = "blocklist";
 const LIST_BYTES_MAX: usize = 256 * 1024;
-/// Set once a session has requested the list, and therefore gets pushes (§3.3).
+/// The per-session flag that is set once a session has requested the block list, and therefore gets pushes (§3.3).
 const LIST_REQUESTED_SLOT: Slot = Slot(191);
 
 // ANCHOR: config

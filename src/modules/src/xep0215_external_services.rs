@@ -168,7 +168,8 @@ impl ExternalServices {
             encode_base64(&scram::server_signature(Hash::Sha1, &Secret::from(self.0.secret.as_str()), text.as_bytes()))
         };
         let expires = context.now().0 / 1_000 + u64::from(self.0.credentials_seconds);
-        // TURN sends the user name in plaintext, so it is a pseudonym. It is stable, for the TURN server's per-user quotas.
+        // TURN sends the user name in plaintext, so a pseudonym is used instead of the JID. The pseudonym is stable, for the TURN server's
+        // per-user quotas.
         let username = format!("{expires}:{}", hash_name(&sign(context.account.jid.as_str())));
         let service =
             service.with("restricted", "true").with("expires", DateTime::from_unix_ms(expires * 1_000).to_string());

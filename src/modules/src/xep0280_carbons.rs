@@ -48,7 +48,7 @@ pub const SPEC: Spec = Spec {
     note: "deviation: an error without the original content is copied only if it answers one of the account's last 64 eligible messages",
 };
 
-/// The session slot that is set while the session has carbons enabled.
+/// The per-session flag that is set while the session has carbons enabled.
 const ENABLED_SLOT: Slot = Slot(280);
 
 /// The message carbons module.
@@ -119,7 +119,7 @@ impl Hook<MessageDelivered> for Carbons {
 #[async_trait]
 impl Hook<MessageSent> for Carbons {
     async fn on(&self, context: &mut Context<'_>, event: &mut MessageSent) -> Flow {
-        // The event's session, if it has one, is the sender.
+        // Copies are needed only if the account has a session other than the sender, which is `context.session` if that is set.
         if context.session_count() > usize::from(context.session.is_some()) {
             send_copies(context, &event.stanza, Direction::Sent, |_| false);
         }

@@ -3,10 +3,11 @@
 //! A push registration belongs to the resource that made it. Its app server is notified of each message unless that resource has an active
 //! session. This includes room messages, call proposals (XEP-0353), and messages that were unacknowledged when the connection was lost.
 //!
-//! A session whose resource has a registration may hibernate, so a sleeping phone stays in its rooms.
+//! A session whose resource has a push registration may hibernate (stay resumable for days without a connection), so a sleeping phone stays
+//! in its rooms.
 //!
 //! Notifications are best effort. A registration is removed after `errors_max` consecutive permanent errors from the app server, when the
-//! account's credential generation changes, or when its device is revoked.
+//! account's logins are invalidated (as by a password change), or when its device is revoked.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -120,7 +121,8 @@ struct Target {
 struct Registration {
     target: Target,
     resource: String,
-    /// The id of the registering device, or empty without SASL2. Release 0.1.1 recorded neither this nor the generation.
+    /// The id of the registering device, or empty without SASL2. Registrations stored by release 0.1.1 have neither this field nor
+    /// `generation`.
     device: Option<String>,
     generation: Option<CredentialGeneration>,
     /// The publish options, which usually hold a secret.
@@ -163,7 +165,8 @@ impl Registration {
     }
 }
 
-/// Loads the registrations that belong to the account's current credential generation.
+/// Loads the push registrations that are still valid: those of the account's current credential generation, which rises when its earlier
+/// logins must end.
 async fn load_valid_registrations(context: &mut Context<'_>) -> Result<Registrations, StoreError> {
     let mut all = load_all_registrations(context).await?;
     if !all.0.is_empty() {
@@ -205,10 +208,11 @@ async fn save_registrations(context: &mut Context<'_>, all: Registrations) -> Re
     context.reload_filters().await
 }
 
-/// Lets a session hibernate if its resource has a registration. Guest sessions never hibernate, because anybody can create them.
+/// Lets a session hibernate (stay resumable for days) if its resource has a push registration. Guest sessions never hibernate, because
+/// anybody can create them.
 async fn allow_hibernation(context: &Context<'_>, session: &Session, all: &Registrations) {
     let may_hibernate = all.0.iter().any(|it| it.resource == session.jid.resource()) && !context.is_guest(&session.jid);
-    // Setting the slot fails only when the leadership ends. It is tried again when the session is detached.
+    // Setting the session's flag fails only when this router stops leading the shard. It is tried again when the session is detached.
     if let Err(error) = context.set_slot(session, Slot::WAKEABLE_BY_PUSH, may_hibernate.then(Default::default)).await {
         tracing::debug!(session = %session.jid, ?error, "cannot mark a session with push notifications");
     }
@@ -507,7 +511,7 @@ mod tests {
         send_chat(&romeo, JULIET);
         app.receives_nothing();
         let pushed = "from='juliet@example.com' node='token' s3 message-count last-message-body !words !romeo";
-        // The message is still unacknowledged.
+        // Juliet loses her connection while the message is still unacknowledged.
         juliet.set_activity(Activity::Detached);
         assert_receives(&app, &[pushed]);
         for activity in [Activity::Detached, Activity::Inactive] {

@@ -1,8 +1,8 @@
 //! XEP-0398: User Avatar to vCard-Based Avatars Conversion (version 1.0.0).
 //!
 //! The PEP avatar (XEP-0084) is the account's avatar. Saving a vCard publishes its photo to PEP, reading a vCard returns the PEP avatar as
-//! its photo, and presence carries the avatar's hash (XEP-0153). Readers without access to the avatar's nodes see no photo. An entity that
-//! has received the user's directed presence, such as a room, counts as a presence subscriber.
+//! its photo, and presence carries the avatar's hash (XEP-0153). Readers without access to the avatar's nodes see no photo. Any recipient
+//! of the user's directed presence, such as a room, counts as a presence subscriber.
 
 use std::sync::Arc;
 

@@ -26,7 +26,7 @@ use self::requests::{NAMESPACE, Request, member_list, members_of};
 use crate::entity::{hash_name, parse_stored_xml, service_address, values_by_account};
 use crate::refusal::respond;
 
-/// The subdomain of the groups' entities.
+/// The subdomain of the internal service that holds the groups.
 pub const SUBDOMAIN: &str = "roster-groups";
 const GROUP_KEY: &str = "group";
 const MEMBER_KEY_PREFIX: &str = "group:member:";
@@ -222,7 +222,7 @@ impl Groups {
     async fn on_change_signal(&self, context: &mut Context<'_>, signal: &Signal) -> Result<(), StanzaError> {
         let change = parse_stored_xml(&signal.body)?;
         let mut affected = members_of(&change)?;
-        // Derive the new version from the cached one. Otherwise thousands of members would read it from the store at the same time.
+        // Derive the group's new version from the cached one. Otherwise thousands of members would read it from the store at the same time.
         let before = match change.attribute("before") {
             Some(version) => self.cached_group(&signal.from, version),
             None => Some(Arc::new(group_from_header(&change))),
@@ -285,8 +285,7 @@ fn group_from_header(header: &Element) -> Group {
     }
 }
 
-/// Returns the changes that store an imported group in its entity. `label` is the group's name in rosters, and each member may have a
-/// roster name too.
+/// Returns the changes that store an imported group. `label` is the group's name in rosters, and each member may have a roster name too.
 ///
 /// # Errors
 /// A name is invalid.

@@ -1,4 +1,4 @@
-//! The administrative requests to a group's entity, and their XML encoding.
+//! The administrative requests to a shared roster group, and their XML encoding.
 
 use std::collections::BTreeSet;
 

@@ -16,7 +16,7 @@ use super::service::{Outcome, send_answer};
 
 /// The maximum number of rooms in one response. Clients page through the rest (XEP-0059).
 const ROOMS_PER_PAGE_MAX: u32 = 200;
-/// §7.12: the disco node that returns the requester's reserved nick.
+/// XEP-0045 §7.12: the disco node that returns the requester's reserved nick.
 const RESERVED_NICK_NODE: &str = "x-roomuser-item";
 
 /// Handles a stanza addressed to the service itself.
@@ -68,7 +68,7 @@ pub(super) async fn handle_service_stanza(
         }
         (ns::DISCO_ITEMS, IqType::Get) => {
             reject_unknown_node(&payload)?;
-            // §6.3: the public rooms, sorted by address.
+            // XEP-0045 §6.3: the public rooms, sorted by address.
             Some(list_rooms(context, &payload, if by_administrator { ROOM_KEY } else { DIRECTORY_KEY }).await?)
         }
         (ns::COMMANDS, IqType::Set) => {
@@ -93,7 +93,7 @@ pub(super) async fn all_rooms(context: &Context<'_>, request: &Envelope) -> Resu
     list_rooms(context, &payload.ok_or(Condition::ServiceUnavailable)?, ROOM_KEY).await
 }
 
-/// Lists the rooms that have stored a listing under `key`.
+/// Lists the rooms that have stored a directory entry under `key`.
 async fn list_rooms(context: &Context<'_>, payload: &Element, key: &str) -> Result<Element, StanzaError> {
     let paging = payload.child(ns::RSM, "set").map(rsm::Request::parse).transpose()?;
     let limit = paging.as_ref().and_then(|paging| paging.max).unwrap_or(ROOMS_PER_PAGE_MAX).min(ROOMS_PER_PAGE_MAX);
@@ -104,7 +104,7 @@ async fn list_rooms(context: &Context<'_>, payload: &Element, key: &str) -> Resu
     };
     let RoomPage { items, first_and_last_room, may_have_more } = scan_page(context, key, after.as_ref(), limit).await?;
     let mut result = Items { node: None, items }.to_element();
-    // §6.3: a partial list is marked as a page even if the client did not request paging.
+    // XEP-0045 §6.3: a partial list is marked as a page even if the client did not request paging.
     if paging.is_some() || may_have_more {
         let (first, last) = first_and_last_room.map(|(first, last)| (first.to_string(), last.to_string())).unzip();
         result.push(rsm::Page { first, last, ..rsm::Page::default() }.to_element());
@@ -121,7 +121,7 @@ struct RoomPage {
     may_have_more: bool,
 }
 
-/// Scans the next `limit` listings after `after`, and returns the rooms that still exist.
+/// Scans the next `limit` room directory entries after `after`, and returns the rooms that still exist.
 async fn scan_page(
     context: &Context<'_>,
     key: &str,
@@ -164,7 +164,7 @@ pub(super) fn room_disco_info(
         return Ok(info.to_element());
     }
     if payload.attribute("node") == Some(ns::MUC_TRAFFIC) {
-        // §18.1.1: the room forwards all traffic, so it has no list of allowed namespaces.
+        // XEP-0045 §18.1.1: the room forwards all traffic, so it has no list of allowed namespaces.
         return Err(Condition::ServiceUnavailable.into());
     }
     reject_unknown_node(payload)?;

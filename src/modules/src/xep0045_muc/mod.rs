@@ -1,7 +1,7 @@
 //! XEP-0045: Multi-User Chat (version 1.35.6).
 //!
-//! Each virtual host has one or more MUC services, each under its own domain ([`vesta_engine::service`]). A room is an entity of its
-//! shard. Its occupants, with their nicks, roles and presence, are replicated, so they stay in the room when its leader fails. Its
+//! Each virtual host has one or more MUC services, each under its own domain ([`vesta_engine::service`]). A room lives on one shard, like
+//! an account. Its occupants, with their nicks, roles and presence, are replicated, so they stay in the room when its leader fails. Its
 //! configuration, affiliations, subject and archive are in the store.
 //!
 //! | part | subject |

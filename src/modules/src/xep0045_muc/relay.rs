@@ -47,7 +47,7 @@ pub(super) fn relay_iq(room: &Room, from: &Jid, nick: &str, stanza: &Envelope) -
         return Ok(relay_account_response(room, from, nick, stanza).unwrap_or_default());
     }
     let Some(requester) = room.occupant(from) else {
-        // §6.6 specifies a different error for disco requests from non-occupants.
+        // XEP-0045 §6.6 specifies a different error for disco requests from non-occupants.
         let is_disco_payload = |payload: &Name| [ns::DISCO_INFO, ns::DISCO_ITEMS].contains(&&*payload.namespace);
         let is_discovery = stanza.payload.as_ref().is_some_and(is_disco_payload);
         return Err(if is_discovery {

@@ -106,7 +106,8 @@ impl MucService {
             Err(error) if error.condition == Condition::ItemNotFound => return Err(missing_room_error(stanza)),
             loaded => loaded?,
         };
-        // §10.1.3, §17.2: a locked room exists only for its owner. The room itself refuses a join.
+        // §10.1.3, §17.2: a locked room appears not to exist, except to its owner. Presence is let through, because the room itself refuses
+        // a join.
         let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
         if room.is_locked && !is_presence && room.affiliation(from) < Affiliation::Owner {
             context.account.cache(room);
@@ -136,7 +137,8 @@ impl MucService {
             (StanzaType::Iq(IqType::Get | IqType::Set), None) => {
                 self.handle_iq(context, &mut room, from, stanza).await.and_then(|(mut effects, result)| {
                     let answer = Envelope { to: None, ..stanza.result(result.as_ref()) };
-                    // Only a list can exceed the limit. Reading a list changes no state, so it is safe to fail here.
+                    // Only a list, such as the member list, can exceed the size limit. Reading a list changes no state, so it is safe to
+                    // fail here.
                     if answer.estimated_size() > IQ_RESULT_BYTES_MAX {
                         return Err(StanzaError::new(Condition::PolicyViolation)
                             .with_text("The requested list exceeds the response size limit."));
@@ -308,11 +310,12 @@ fn missing_room_error(stanza: &Envelope) -> StanzaError {
 
 /// The answer to an exit or a presence probe that is addressed to a room that does not exist.
 fn missing_room_presence(kind: PresenceType, stanza: &Envelope) -> Option<Envelope> {
-    // A stanza without a nick is a router's check whether a temporary room has ended (`UNTIL_EMPTY`), and needs no answer.
+    // A stanza without a nick is a router's check whether a temporary room is empty (`REMOVE_WHEN_EMPTY_KEY`), and needs no answer.
     let occupant = stanza.to.clone().filter(|to| to.resource().is_some())?;
     match kind {
         PresenceType::Probe => Some(not_in_room_presence(occupant, Affiliation::None)),
-        // If this stanza is a retransmission, its first copy may have ended the room. See `Room::handle_retransmitted_leave`.
+        // If this request to leave is a retransmission, its first copy may have emptied and so destroyed the room. See
+        // `Room::handle_retransmitted_leave`.
         _ => stanza.flags.has(Flags::MAYBE_APPLIED).then(|| leave_confirmation(occupant, Affiliation::None)),
     }
 }
@@ -443,8 +446,8 @@ pub(super) async fn retract_from_archive(
     Ok(true)
 }
 
-/// Writes the changes in `effects`, replicates its new records and sends its stanzas. Returns `false` if the shard has a new leader, which
-/// takes over the rest.
+/// Writes the store changes in `effects`, replicates its new occupant records and sends its stanzas. Returns `false` if the shard has a new
+/// leader, which takes over the rest.
 async fn commit_and_send(
     context: &mut Context<'_>,
     request: &Arc<Envelope>,

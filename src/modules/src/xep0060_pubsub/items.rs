@@ -1,6 +1,6 @@
 //! Publishing, retracting, purging and retrieving items (§6.5, §7, §8.5).
 //!
-//! An item's position in its node's collection is its time of publication in microseconds, made unique.
+//! The store orders a node's items by position: the item's time of publication in microseconds, made unique.
 
 use std::ops::RangeInclusive;
 
@@ -55,7 +55,7 @@ impl Item {
     }
 }
 
-/// The positions of the items that have not expired.
+/// The range of store positions (publication times in microseconds) of the items that have not expired.
 pub(super) fn unexpired_positions(node: &Node, now: Timestamp) -> RangeInclusive<u64> {
     let lifetime = node.options.capped_number("item_expire", u64::MAX).saturating_mul(1_000);
     now.0.checked_sub(lifetime).map_or(0, |oldest| (oldest + 1) * 1_000)..=*ALL_POSITIONS.end()
@@ -250,7 +250,7 @@ impl Transaction<'_> {
         Ok(node.item_index.get_or_insert_default())
     }
 
-    /// Removes all but the newest `count` items. The index must be loaded.
+    /// Removes all but the newest `count` items. The node's item index must be loaded.
     pub(super) fn keep_newest(&mut self, name: &str, count: u64) -> Result<(), Refusal> {
         let excess = self.node(name)?.item_index.as_ref().map_or(0, Vec::len).saturating_sub(count as usize);
         self.remove_entries(name, 0..excess)
@@ -372,7 +372,7 @@ impl Transaction<'_> {
         Ok(wrap_in_pubsub(items).map(|pubsub| pubsub.with_children(set)))
     }
 
-    /// The entries of the items that have not expired, oldest first.
+    /// The index entries of the node's unexpired items, oldest first.
     pub(super) async fn unexpired_entries(
         &mut self,
         context: &Context<'_>,

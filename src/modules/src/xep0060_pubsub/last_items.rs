@@ -1,6 +1,7 @@
 //! Sends a node's newest item to a new subscriber, or to a resource that has become available (§6.1.7).
 //!
-//! Every login asks each contact for several of these, so a node caches the finished notification until its items or options change.
+//! Every login asks each contact for the newest items of several nodes, so a node caches the finished notification until its items or
+//! options change.
 
 use bytes::Bytes;
 use vesta_engine::hooks::Context;
@@ -17,7 +18,8 @@ use crate::refusal::Refusal;
 
 /// The byte budget for the last published items that one account sends to a resource that becomes available.
 const LAST_ITEMS_SENT_BYTES_MAX: usize = 256 << 10;
-/// The most bytes of last items that one account caches. One item may take half. Other items are read each time.
+/// The maximum total size in bytes of the last published items that one account caches. One item may take half of it. Items that do not fit
+/// are read from the store each time.
 const LAST_ITEMS_CACHE_BYTES_MAX: usize = 32 << 10;
 
 impl Transaction<'_> {
@@ -54,7 +56,8 @@ impl Transaction<'_> {
         let item = self.last_item(context, name).await?;
         if let Some(item) = item.filter(|item| unexpired.contains(&(item.published_at.0 * 1_000))) {
             let mut message = Notification::build_message(self.address.clone(), MessageType::Headline, item.content);
-            // Flagged as bulk, because a login triggers one such message for each contact and node.
+            // Flagged as part of a burst that the client need not read at once, because a login triggers one such message for each contact
+            // and node.
             message.flags.set(Flags::BULK);
             self.notifications.push(Notification {
                 node: name.to_owned(),

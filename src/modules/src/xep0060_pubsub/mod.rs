@@ -1,8 +1,8 @@
 //! XEP-0060: Publish-Subscribe (version 1.30.0), for a service and for [PEP](crate::xep0163_pep).
 //!
-//! Nodes belong to an account (PEP) or to an entity of the service. The service has one entity per node, named by the hash of the node's
-//! name, so its nodes are distributed over the shards. A request is one `Transaction`: its changes are durable before it is answered, and
-//! its notifications are state updates.
+//! Nodes belong to an account (PEP) or to the pubsub service. Each node of the service has its own internal JID, made from the hash of its
+//! name, so the nodes are distributed over the shards. A request is one `Transaction`: its changes are durable before it is answered, and
+//! its notifications are delivered as state updates.
 //!
 //! | file | subject |
 //! |---|---|
@@ -85,12 +85,12 @@ impl Pubsub {
     }
 }
 
-/// Registers outcast records as bans, so that they survive the removal of the banned account.
+/// Registers stored `outcast` affiliations as bans, so that they survive the removal of the banned account.
 pub(crate) fn register_outcasts_as_bans(hooks: &mut Hooks) {
     hooks.add_ban_predicate(node::MEMBER_KEY_PREFIX, node::is_ban);
 }
 
-/// The entity that holds a service's node, for administrators' requests.
+/// The internal JID under which the service keeps a node, for administrators' requests.
 pub fn node_address(service: &BareJid, node: &str) -> Option<BareJid> {
     Jid::from_parts(Some(&entity::hash_name(node)), service.domain(), None).ok()?.as_bare()
 }

@@ -109,7 +109,7 @@ impl Member {
         element.with_children(self.subscriptions.iter().map(subscription))
     }
 
-    /// Parses one child of a member record into the node's name and the member.
+    /// Parses one child of a JID's stored memberships into the node's name and the JID's membership in that node.
     pub(super) fn parse(element: &Element) -> Result<(String, Self), StoreError> {
         let subscription = |it: &Element| {
             let subscription =

@@ -56,7 +56,7 @@ async fn retract_items(call: &CommandContext, erasure: &mut Erasure) -> Result<(
     }
 }
 
-/// Builds the erase request for the entity that stores `nodes`, if the account has created one of them.
+/// Builds the request that erases `account` as the creator of the stored `nodes`. `None` if it has created none of them.
 fn erase_request(nodes: &Element, account: &BareJid) -> Option<Element> {
     let is_creator = nodes.children().any(|node| refers_to(node, "creator", account));
     is_creator.then(|| Element::new(INTERNAL_NAMESPACE, "erase").with("jid", account.as_str()))
@@ -75,7 +75,7 @@ fn node_of_collection(name: &str) -> Option<&str> {
 }
 
 impl Transaction<'_> {
-    /// Makes the service the creator of the account's nodes.
+    /// Replaces `account` with the pubsub service as the recorded creator of the nodes that the account has created.
     pub(super) fn erase_creator(&mut self, account: &BareJid) {
         for node in self.state.nodes.values_mut().filter(|node| node.creator == *account) {
             node.creator = self.address.clone();

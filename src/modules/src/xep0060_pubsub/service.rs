@@ -1,4 +1,4 @@
-//! The pubsub service: a request that names a node goes to that node's entity, and the service itself answers the rest.
+//! The pubsub service: a request that names a node is routed to that node's internal JID, and the service itself answers the rest.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::entity::{hash_name, jid_attribute, parse_stored_xml, values_by_accoun
 use crate::paging;
 use crate::refusal::{Refusal, respond};
 
-/// The namespace of the internal requests that the service sends to its nodes' entities.
+/// The namespace of the internal requests that the pubsub service sends to its nodes.
 pub(super) const INTERNAL_NAMESPACE: &str = "urn:vesta:pubsub";
 
 /// The node that a stanza is about.
@@ -51,7 +51,7 @@ impl Service for Pubsub {
         let Some(from) = &stanza.from else { return };
         let mut notifications = Vec::new();
         let outcome = match stanza.kind {
-            // A node's entity cannot be addressed directly, only through the service's domain.
+            // A node cannot be addressed by its internal JID, only through the service's domain.
             _ if !stanza.to.as_ref().is_some_and(Jid::is_domain) => Err(Condition::ServiceUnavailable.into()),
             StanzaType::Presence(PresenceType::Available) => {
                 self.handle_presence(context, from, &stanza, &mut notifications).await.map(|()| None)
@@ -121,7 +121,8 @@ impl Pubsub {
             || self.profile.administrators.iter().any(|it| it.as_str() == jid.bare_str())
     }
 
-    /// §8.1.2: generates a name for an instant node, and forwards the request to that node's entity. Returns `false` for other stanzas.
+    /// §8.1.2: generates a name for an instant node, and forwards the request to that node's internal JID. Returns `false` for other
+    /// stanzas.
     fn name_instant_node(&self, context: &Context<'_>, stanza: &Envelope) -> bool {
         let Some(mut pubsub) =
             stanza.payload_element().ok().flatten().filter(|_| stanza.kind == StanzaType::Iq(IqType::Set))
@@ -231,7 +232,8 @@ impl Pubsub {
             (ns::PUBSUB, StanzaType::Iq(IqType::Get), Some(verb)) => {
                 Ok(Some(memberships_result(verb, &load_memberships(context, from).await?, context.now())))
             }
-            // The service itself has no nodes, so its empty transaction correctly answers all other requests that name no node.
+            // No nodes are stored under the service's own JID, so a transaction on that JID is empty. It correctly answers the remaining
+            // requests, which name no node.
             (ns::PUBSUB | ns::PUBSUB_OWNER, StanzaType::Iq(_), _) => {
                 Transaction::open(context, &self.profile).await?.handle_request(context, from, stanza).await
             }
@@ -313,7 +315,7 @@ impl Pubsub {
     }
 }
 
-/// A JID's member records in all nodes of the service, by node name.
+/// A JID's affiliations and subscriptions in all nodes of the service, by node name.
 async fn load_memberships(context: &Context<'_>, jid: &Jid) -> Result<Vec<(String, Member)>, StoreError> {
     let mut members = Vec::new();
     for (_, value) in values_by_account(context, context.account.jid.domain(), &member_key(jid)).await? {

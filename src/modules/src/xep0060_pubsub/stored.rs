@@ -55,7 +55,8 @@ impl NodeSnapshot {
     }
 }
 
-/// Returns the store changes that write all nodes of an account or entity, and the names of the nodes that had an invalid option.
+/// Returns the store changes that write an account's PEP nodes or a node of the pubsub service, and the names of the nodes that had an
+/// invalid option.
 pub(crate) fn store_changes_for_nodes(
     profile: &ServiceProfile,
     owner: &BareJid,
@@ -108,7 +109,7 @@ pub(crate) fn store_changes_for_nodes(
     (changes, invalid)
 }
 
-/// Reads all nodes of an account or entity, with every option.
+/// Reads all nodes stored under `owner`, with every option. `owner` is an account, or the internal JID of a node of the pubsub service.
 ///
 /// # Errors
 /// Fails if the store fails or a stored value is malformed.

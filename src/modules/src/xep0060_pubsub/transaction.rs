@@ -1,4 +1,5 @@
-//! The nodes of one account or entity during one event: loads them, dispatches a request, and commits its changes in one write.
+//! A transaction on an account's PEP nodes, or on one node of the pubsub service: loads the nodes, dispatches a request, and commits its
+//! changes in one write.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +22,7 @@ use crate::refusal::Refusal;
 
 /// The maximum size of a node name or an item id in bytes.
 pub(super) const NAME_BYTES_MAX: usize = 1_023;
-/// An account's cache keeps a node's index only up to this length, so that an idle session stays small.
+/// An account's cache keeps a node's item index only up to this many entries, so that an idle session uses little memory.
 const CACHED_INDEX_ENTRIES_MAX: usize = 4;
 /// The maximum number of owners whose rosters are consulted for the access models `presence` and `roster`.
 const OWNER_ROSTERS_CHECKED_MAX: usize = 8;
@@ -49,7 +50,7 @@ impl ServiceProfile {
     }
 }
 
-/// The state of an account's or entity's nodes, which is cached between transactions.
+/// The state of an account's PEP nodes, or of one node of the pubsub service. It is cached between transactions.
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) nodes: BTreeMap<String, Node>,
@@ -97,8 +98,8 @@ pub(super) fn wrap_in_pubsub(child: Element) -> Option<Element> {
     Some(Element::new(child.namespace(), "pubsub").with_child(child))
 }
 
-/// A set of changes to an account's or entity's nodes. They apply to the state at once, and to the store with [`Transaction::commit`]. If
-/// the transaction is dropped instead, the next one reloads the state.
+/// A set of changes to an account's PEP nodes, or to one node of the pubsub service. They apply to the in-memory state at once, and to the
+/// store with [`Transaction::commit`]. If the transaction is dropped instead, the next one reloads the state.
 pub(crate) struct Transaction<'p> {
     pub(super) profile: &'p ServiceProfile,
     /// The address that hosts the nodes: the account's JID for PEP, or the service's domain.
@@ -237,7 +238,8 @@ impl<'p> Transaction<'p> {
         }
         self.invalidate_last_items();
         if !self.profile.is_pep {
-            // A service's node may have more subscribers than a shard's share of the cache can hold.
+            // Ask to keep a node of the pubsub service in memory, because it may have more subscribers than the shard's share of the
+            // ordinary cache can hold.
             context.account.keep_cached();
             return context.account.cache(self.state);
         }

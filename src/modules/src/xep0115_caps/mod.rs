@@ -79,7 +79,8 @@ struct SessionCaps {
     session_id: u64,
     /// The disco node that the session advertises ([`AdvertisedCaps::node`]).
     node: String,
-    /// While a disco#info query to the client is pending, these are the session's previous interests.
+    /// The PEP nodes from which the session wants notifications. While a disco#info query to the client is pending, the previous set stays
+    /// in effect.
     interests: Interests,
 }
 
@@ -94,7 +95,7 @@ impl Module for Capabilities {
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         hooks.server.feature(ns::CAPS).feature(hashes::CAPS2_NAMESPACE);
-        // This module is the last in the list, so the server's features are complete.
+        // This module is registered last, so the server's list of features is complete.
         let Ok(info) = Info::parse(&xep0030_disco::info_element(&hooks.server)) else { return };
         let (features, nodes): (Vec<_>, _) = hashes::build_caps_elements(SERVER_CAPS_NODE, &info).into_iter().unzip();
         features.into_iter().for_each(|feature| hooks.stream_feature(feature));
@@ -314,7 +315,7 @@ impl Hook<IqResponse> for CapsQuery {
     }
 }
 
-/// The available sessions whose interests are cached.
+/// The available sessions whose `+notify` features are cached, each with the PEP nodes that it wants.
 pub(crate) fn interests_by_session(context: &Context<'_>) -> Vec<(Arc<Session>, Interests)> {
     let available = context.sessions().into_iter().filter(|session| session.available.is_some());
     available

@@ -15,7 +15,7 @@ use crate::entity::hash_name;
 /// Maximum number of remote resources tracked per account. Further ones are treated as unknown.
 const TRACKED_RESOURCES_MAX: usize = 1_024;
 
-/// Each available resource with its disco node, and its interests once they are known.
+/// Each available remote resource with its disco node and, once known, the PEP nodes from which it wants notifications.
 #[derive(Default)]
 struct RemoteResources(HashMap<Jid, (String, Option<Interests>)>);
 
@@ -45,7 +45,7 @@ fn update_resources<T>(
     result
 }
 
-/// Watches remote contacts' presence, and reports their interests to the listener.
+/// Watches remote contacts' presence, and tells the listener from which PEP nodes they want notifications.
 #[derive(Clone)]
 pub(crate) struct RemoteCapsTracker(pub(crate) Arc<Capabilities>, pub(crate) Arc<dyn InterestListener>);
 

@@ -1,5 +1,5 @@
-//! Property tests of P1–P3 for one sender and one recipient. However the recipient's connects and disconnects interleave with the steps of
-//! a slow store, no message is reordered, lost, or delivered twice to one session.
+//! Property tests of the delivery guarantees (P1 to P3) for one sender and one recipient. However the recipient's connects and disconnects
+//! interleave with the steps of a slow store, no message is reordered, lost, or delivered twice to one session.
 //!
 //! Order is guaranteed per address, so the bare JID and the full JID are checked separately. With an archive, a message that is not
 //! archived (a receipt, for example) is stored only after it could not be delivered, so it may follow messages that were archived in the
@@ -26,7 +26,7 @@ enum Step {
     Bind,
     /// Juliet sends initial presence.
     SendPresence,
-    /// Juliet loses her connection after receiving `after` more stanzas.
+    /// Juliet loses her connection after receiving `after_stanzas` more stanzas.
     LoseConnection { after_stanzas: usize },
     /// The store commits its oldest pending write, but does not report that yet.
     Commit,

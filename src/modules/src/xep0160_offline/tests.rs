@@ -424,7 +424,7 @@ fn leader_change_during_flush_neither_reorders_nor_duplicates_messages() {
     world.forget_caches();
     let second = message("juliet@example.com", "<body>2</body>");
     romeo.sends(&second);
-    // The sender's router does not know the outcome either, so it retransmits.
+    // The sender's router does not know whether the failed leader has handled the message, so it retransmits.
     romeo.sends_again(&second);
     world.forget_caches();
     romeo.sends_again(&second);
@@ -441,7 +441,7 @@ fn resource_without_presence_gets_messages_to_its_full_jid() {
         let send = |to: &str, body: &str| {
             romeo.sends(&message(&format!("juliet@example.com{to}"), &format!("<body>{body}</body>")))
         };
-        // More than a page, with the two addresses mixed.
+        // Send more messages than one page of the offline flush holds, some to the bare JID and some to the full JID.
         let numbers = || (0..OFFLINE_FLUSH_MESSAGES_MAX + 3).map(|number| number.to_string());
         for number in numbers() {
             send("", &number);

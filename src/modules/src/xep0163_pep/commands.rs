@@ -113,7 +113,7 @@ async fn remove_node(call: CommandContext, OneNode { account, node }: OneNode) -
     }
     let delete = Element::new(ns::PUBSUB_OWNER, "delete").with("node", &node);
     call.send_iq_as_owner(&account, true, Element::new(ns::PUBSUB_OWNER, "pubsub").with_child(delete)).await?;
-    // That request returns no result, so list the nodes again to check that it succeeded.
+    // The delete request returns no result, so list the nodes again to check that the node is gone.
     match node_names(&call, &account).await?.contains(&node) {
         true => Err(ErrorKind::Unavailable.with_detail("the node could not be removed; try again")),
         false => done_response(format!("Removed the node {node:?}.")),

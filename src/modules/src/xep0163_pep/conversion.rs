@@ -9,7 +9,7 @@ use crate::entity::parse_stored_xml;
 use crate::refusal::Refusal;
 use crate::xep0060_pubsub::{Item, Notification, Preset, Transaction};
 
-/// The node presets, imports and mirrors that other modules register with PEP.
+/// The default node options, legacy data imports and node-to-node mirroring rules that other modules register with PEP.
 #[derive(Default)]
 pub(crate) struct Conversions {
     /// The default options, by node name.
@@ -27,8 +27,8 @@ pub(crate) struct Publication {
     pub(crate) payload: Element,
 }
 
-/// A one-time conversion of an account's legacy stored value into PEP items, run when its nodes are first used. The value stays in the
-/// store.
+/// A one-time conversion of an account's legacy data, such as its vCard photo, into PEP items, run when its nodes are first used. The
+/// legacy data stays in the store.
 pub(crate) struct LegacyImport {
     pub(crate) storage_key: &'static str,
     pub(crate) convert: fn(&Element) -> Vec<Publication>,
@@ -56,7 +56,7 @@ impl Pep {
         if values.is_empty() {
             return Ok(nodes);
         }
-        // A corrupt value is skipped here. The module that owns the value reports it.
+        // Corrupt legacy data is skipped here. The module that owns the data reports the corruption.
         let publications = values
             .iter()
             .flat_map(|(import, value)| parse_stored_xml(value).map(|it| (import.convert)(&it)).unwrap_or_default())
@@ -94,7 +94,8 @@ impl Pep {
         self.commit_and_notify(context, nodes).await
     }
 
-    /// Commits a transaction, then updates the mirrors of its nodes. Appends each successful commit's notifications to `notifications`.
+    /// Commits a transaction, then updates the nodes that mirror its changed nodes. Appends each successful commit's notifications to
+    /// `notifications`.
     pub(super) async fn commit(
         &self,
         context: &mut Context<'_>,

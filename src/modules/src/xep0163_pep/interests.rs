@@ -1,4 +1,4 @@
-//! The body of the `interest` signal: the nodes whose last items a session wants.
+//! Encodes the internal `interest` signal, which tells a contact's shard the PEP nodes whose last items a session wants.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -15,7 +15,8 @@ pub(super) fn encode<'a>(nodes: impl IntoIterator<Item = &'a String>) -> Bytes {
 
 type NodeNames = Arc<[String]>;
 
-/// Decodes signal bodies and caches the latest, because a login sends the same one to all its contacts.
+/// Decodes the node lists in `interest` signals, and caches the latest, because a session that logs in sends the same list to all its
+/// contacts.
 #[derive(Default)]
 pub(super) struct Decoder(Mutex<Option<(Vec<u8>, NodeNames)>>);
 

@@ -333,7 +333,8 @@ impl InterestListener for Pep {
             let ((contacts, group_members), body) =
                 (context.contacts().await?.subscriptions(), interests::encode(nodes.iter().copied()));
             context.fan_out_signal(INTEREST_SIGNAL, session.jid.resource(), body.clone(), &contacts);
-            // Only online group members are signalled. Otherwise each login would cost a database read per member.
+            // Members of shared roster groups are asked for their last items only if they are online. Otherwise each login would cost a
+            // database read per member.
             context.signal_online(INTEREST_SIGNAL, session.jid.resource(), body, &group_members);
             self.send_last_items(context, &session.jid, nodes.iter().map(|node| node.as_str()).collect()).await
         }
@@ -402,7 +403,7 @@ impl DiscoNodes for Pep {
         match answer {
             Ok(answer) => Ok(Some(answer)),
             Err(refusal) if refusal.error.condition == Condition::ResourceConstraint => Err(refusal.into()),
-            // Service discovery then answers as if the node did not exist.
+            // On an error, service discovery answers as if the node did not exist.
             Err(_) => Ok(None),
         }
     }

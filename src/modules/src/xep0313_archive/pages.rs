@@ -1,6 +1,6 @@
 //! Answers archive queries: result pages, the query form and the metadata.
 //!
-//! Entry ids increase with time, so all time and id filters reduce to one range of ids. A page is read with one extra message, whose
+//! Archive ids increase with time, so all time and id filters reduce to one range of ids. A page is read with one extra message, whose
 //! absence shows that the page is the last.
 
 use std::collections::BTreeSet;
@@ -219,8 +219,8 @@ impl QueryHandler {
     }
 }
 
-/// The id of the newest message that the client has after this page, either from the archive or from before. Offline messages up to that id
-/// need not be flushed. `None` if the query skips messages, or if the id is not needed yet.
+/// The id of the newest message that the client has once it has read this page, counting messages that it had before the query. Offline
+/// messages up to that id need not be delivered to it. `None` if the query skips messages, or if the id is not needed yet.
 async fn newest_read_id(
     context: &mut Context<'_>,
     session: &Session,

@@ -22,7 +22,7 @@ const RULES: &[Rule] = &[
     (Flags::CHAT_STATE,         false, "XEP-0085 §5.5: chat states are of the moment"),
 ];
 
-/// Whether a message may be archived, judging by its type and the flags that the scanner has set.
+/// Whether a message may be archived, judging by its type and the flags that were set when its XML was scanned.
 pub(super) fn is_archivable(stanza: &Envelope) -> bool {
     matches!(stanza.kind, StanzaType::Message(MessageType::Chat | MessageType::Normal))
         && RULES.iter().find(|(flags, ..)| stanza.flags.has(*flags)).is_some_and(|(_, is_archived, _)| *is_archived)

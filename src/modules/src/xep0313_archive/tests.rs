@@ -124,7 +124,8 @@ fn delivered_message_carries_the_recipients_archive_id() {
     world.nobody_receives_anything();
 }
 
-/// With archiving enabled, the hot path makes no store calls except to write the two entries.
+/// With archiving enabled, a message between online users makes no store calls except to write the sender's and the recipient's archive
+/// entries.
 #[test]
 fn message_between_online_users_costs_only_two_store_writes() {
     let world = world(Config::default());
@@ -312,7 +313,7 @@ fn metadata_has_first_and_last_message() {
     );
 }
 
-/// §5.1.1: each owner gets one entry, however many resources receive the message. A message to oneself is stored once.
+/// §5.1.1: each account's archive gets one entry, however many resources receive the message. A message to oneself is stored once.
 #[test]
 fn message_is_archived_once_per_account() {
     let world = world(Config::default());
@@ -415,7 +416,7 @@ fn store_outage_bounces_archivable_messages_but_not_other_stanzas() {
              <resource-constraint xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>"
         )
     };
-    // One error for the sender's entry, then one for the recipient's.
+    // One error for the sender's archive, then one for the recipient's.
     romeo.receives(&error("juliet@example.com"));
     romeo.receives(&error("juliet@example.com"));
     romeo.sends("<message type='chat' to='juliet@example.com'><active xmlns='http://jabber.org/protocol/chatstates'/></message>");
@@ -477,7 +478,7 @@ fn offline_messages_are_archived_once_and_flushed_only_to_non_mam_clients() {
     expect_page(&juliet, "", true, &[1, 2]);
 }
 
-/// P1: an unacked message becomes an offline message again, under the same entry.
+/// An unacked archived message becomes an offline message again, without being stored a second time (P1).
 #[test]
 fn unacked_archived_message_returns_to_offline_queue_as_the_same_entry() {
     let world = world(Config::default());
@@ -650,7 +651,7 @@ fn undelivered_query_results_are_not_rerouted() {
     laptop.receives_nothing();
 }
 
-/// P2: a retransmission is deduplicated for each owner, also by a shard's new leader.
+/// A retransmitted message is deduplicated in the sender's and the recipient's archive, also by a shard's new leader (P2).
 #[test]
 fn retransmitted_message_is_stored_and_delivered_once() {
     let world = world(Config::default());

@@ -82,7 +82,7 @@ impl PersonalData for UploadedFiles {
         Ok(())
     }
 
-    /// Counts the files now, because their records are deleted with the account.
+    /// Counts the files now, because their stored metadata is deleted with the account.
     async fn prepare_erasure(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
         erasure.remaining_file_count += stored_files(call.database(), &erasure.account).await?.len();
         Ok(())

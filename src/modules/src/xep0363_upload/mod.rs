@@ -1,7 +1,8 @@
 //! XEP-0363: HTTP File Upload (version 1.2.0): slots, quotas and expiry. Connection managers transfer and store the bytes.
 //!
-//! The service keeps each account's file records in one entity, named by the hash of the account's JID ("the owner" below). A connection
-//! manager keeps no state about a slot. It sends these requests through [`Service::call`](vesta_engine::service::Service::call):
+//! The service keeps each account's file metadata under one internal JID, made from the hash of the account's JID ("the owner" below). A
+//! connection manager keeps no state about an upload slot. It sends these requests through
+//! [`Service::call`](vesta_engine::service::Service::call):
 //!
 //! | to | request | response |
 //! |---|---|---|
@@ -39,7 +40,7 @@ pub const SPEC: Spec = Spec {
 };
 
 pub(crate) const SUBDOMAIN: &str = "upload";
-/// The namespace of stored records and of the connection managers' requests.
+/// The namespace of stored file metadata and of the connection managers' requests.
 const INTERNAL_NAMESPACE: &str = "urn:vesta:upload";
 
 /// Key `upload`.

@@ -21,7 +21,7 @@ pub(crate) struct FileRecord {
     pub(super) media_type: Option<String>,
     /// When the unused slot expires.
     pub(super) slot_expires_at: u64,
-    /// When the record expires in its current state.
+    /// When this file record expires in its current state: unused upload slot, upload in progress, or stored file.
     pub(super) expires_at: u64,
     /// The id of the upload attempt that has claimed the slot.
     pub(super) attempt_id: Option<String>,
@@ -69,7 +69,7 @@ impl FileRecord {
         context.write(vec![Change::DataPut { key: format!("{FILE_KEY_PREFIX}{}", self.id), value }]).await
     }
 
-    /// T43: a slot is bound to its name, size and media type.
+    /// Checks that an upload has the file name, size and media type for which its slot was granted (T43).
     fn check_upload(&self, request: &Element) -> Result<(), StanzaError> {
         let without_parameters =
             |media_type: &str| media_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
@@ -89,7 +89,7 @@ impl FileRecord {
     }
 }
 
-/// Returns the entity's unexpired records, and deletes the expired ones.
+/// Returns the records of one account's unexpired files and upload slots, and deletes the expired ones.
 pub(super) async fn load_unexpired(context: &Context<'_>) -> Result<Vec<FileRecord>, StoreError> {
     context.wait_for_fence().await?;
     let (mut live, mut expired) = (Vec::new(), Vec::new());

@@ -148,7 +148,7 @@ impl Upload {
             let text = format!("The file is too large. The limit is {limit} bytes.");
             return Err(Refusal::new(Condition::NotAcceptable, detail).with_text(text));
         }
-        // The name never becomes a path here, but it may on a recipient's device.
+        // The file name never becomes a path on the server, but it may on a recipient's device.
         let name = request.attribute("filename").unwrap_or_default();
         let is_unsafe = |character: char| character.is_control() || matches!(character, '/' | '\\');
         if matches!(name, "" | "." | "..") || name.len() > NAME_BYTES_MAX || name.contains(is_unsafe) {

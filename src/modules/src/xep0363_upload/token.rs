@@ -1,11 +1,11 @@
 //! The signed token in a file's URL: the file's id, its owner, and a MAC of both, in hexadecimal.
 //!
-//! The owner is masked. Otherwise a link would tell the occupants of an anonymous room who has sent it.
+//! The file's owner is masked in the token. Otherwise a download link would tell the occupants of an anonymous room who has sent it.
 
 use vesta_xmpp::Secret;
 use vesta_xmpp::sasl::{Hash, scram};
 
-/// Identifies a file by the entity that stores its record, and by its id within that entity.
+/// Identifies a file by its owner (the hash of the uploader's JID), and by its id among that owner's files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FileId {
     pub(super) owner_id: u128,

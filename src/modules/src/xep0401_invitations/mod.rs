@@ -124,7 +124,8 @@ impl Module for Invitations {
     }
 }
 
-/// Revokes an account's invitations when its credential generation changes, because they were issued under the old credentials.
+/// Revokes an account's invitations when its logins are invalidated, as by a password change, because the invitations were issued under the
+/// old credentials.
 #[async_trait]
 impl Hook<AccessRevoked> for Invitations {
     fn applies(&self, event: &AccessRevoked) -> bool {
@@ -336,7 +337,7 @@ impl RegistrationHandler for Invitations {
             return Err(error);
         }
         context.count_event("invitations", "registered", 1);
-        // When the creator's account receives the subscription request, it accepts the invitation and thereby removes it.
+        // The invitation is used up and removed when its creator's account receives the new user's subscription request.
         match invitation
             .attribute("contact")
             .and(invitation.attribute("creator"))

@@ -1,5 +1,5 @@
-//! Stores a host's open invitations as values of the service `invitations.HOST`. Only that service's leader writes them, so a token can be
-//! used only once. Only a token's hash is stored; it is also the invitation's id.
+//! Stores a host's open invitations as key-value data of the service `invitations.HOST`. Only the leader of that service's shard writes
+//! them, so a token can be used only once. Only a token's hash is stored; it is also the invitation's id.
 
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Arc;
@@ -49,7 +49,8 @@ fn is_unexpired(context: &Context<'_>, invitation: &Element) -> bool {
         .is_some_and(|expires| expires > DateTime::from_unix_ms(context.now().0))
 }
 
-/// Whether the issuing administrator's credential generation is still current. The administrator may belong to another host.
+/// Whether the issuing administrator's logins have not been invalidated since the invitation was issued. The administrator may belong to
+/// another host.
 async fn has_valid_issuer(context: &Context<'_>, invitation: &Element) -> Result<bool, StoreError> {
     let Some(issuer) = invitation.attribute("issuer").and_then(|it| BareJid::parse(it).ok()) else { return Ok(true) };
     let issued = CredentialGeneration::parse(invitation.attribute("generation"));

@@ -36,7 +36,8 @@ impl PersonalData for RoomPersonalData {
         let (mut messages, mut previous) = (RoomMessages::new(call.database(), &erasure.account), None::<BareJid>);
         loop {
             let next = messages.next().await?;
-            // Notify a room only after its last page is deleted, so that it cannot reload an erased message.
+            // Notify a room only after the last page of the account's messages in it is deleted, so that the room cannot reload an erased
+            // message.
             if let Some(room) = previous.take_if(|room| next.as_ref().is_none_or(|(other, _)| other != room))
                 && call.engine().host_of(room.domain()).is_some()
             {

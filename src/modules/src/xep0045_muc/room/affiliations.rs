@@ -218,7 +218,7 @@ impl Room {
                 if to == Affiliation::Outcast && user.as_str() == requester.bare_str() {
                     return Err(Condition::Conflict.into());
                 }
-                // §9.2: a ban is the only affiliation that a whole domain can have.
+                // XEP-0045 §9.2: a ban is the only affiliation that a whole domain can have.
                 if user.local().is_none() && to > Affiliation::None {
                     return Err(StanzaError::new(Condition::NotAcceptable)
                         .with_text("A domain can be banned, but cannot be a member, admin or owner."));
@@ -234,7 +234,8 @@ impl Room {
         }
     }
 
-    /// §10.6: refuses changes that remove the last owner. A configured room may already have no owner, if the owner's account was removed.
+    /// XEP-0045 §10.6: refuses changes that remove the last owner. A configured room may already have no owner, if the owner's account was
+    /// removed.
     fn check_owners(&self, changes: &[Change]) -> Result<(), StanzaError> {
         let is_owner =
             |(user, it): (&BareJid, &Affiliate)| (it.affiliation == Affiliation::Owner).then(|| user.clone());
@@ -280,7 +281,7 @@ impl Room {
         Some(versions).filter(|_| from != to)
     }
 
-    /// §9.3, §10.3 to §10.7: announces an absent user's new affiliation to the occupants who may see it.
+    /// XEP-0045 §9.3, §10.3 to §10.7: announces an absent user's new affiliation to the occupants who may see it.
     fn announce_non_occupant_affiliation(
         &self,
         person: &BareJid,
@@ -335,7 +336,7 @@ impl Room {
                 self.remove_occupant(nick, &removed, effects);
                 continue;
             }
-            // §5.1.3: an explicitly granted role stays. A role that came with the affiliation is lost with it.
+            // XEP-0045 §5.1.3: an explicitly granted role stays. A role that came with the affiliation is lost with it.
             let default_role = initial_role(to, self.config.is_moderated);
             let loses_moderator = was_administrator && role == Role::Moderator;
             let role = if loses_moderator || default_role > role { default_role } else { role };

@@ -45,8 +45,8 @@ pub(super) struct PresenceUpdate {
     pub(super) destroy: Option<Destroy>,
 }
 
-/// The byte budget for unusually large presences in a joining user's occupant list, which must fit into that user's outbox. Beyond it, such
-/// presences are sent without their content.
+/// The byte budget for unusually large presences in a joining user's occupant list, which must fit into that user's outbound queue. Beyond
+/// it, such presences are sent without their content.
 const LARGE_PRESENCES_BYTES_MAX: usize = 512 << 10;
 const LARGE_PRESENCE_THRESHOLD_BYTES: usize = 1024;
 

@@ -16,13 +16,13 @@ use super::messages::sets_subject;
 pub(in super::super) const HISTORY_MESSAGES_MAX: usize = 100;
 /// How long a message may be in flight to the occupants, in milliseconds. It is much longer than the sender waits for delivery.
 const IN_FLIGHT_WINDOW_MS: u64 = 30_000;
-/// The cap on a gap between two messages when computing their age, in milliseconds. Without it, a clock jump would make recent messages
-/// look old.
+/// A message's age is the sum of the time gaps between the messages since. This caps each gap, in milliseconds, so that a clock jump does
+/// not make recent messages look old.
 const MESSAGE_GAP_CAP_MS: u64 = 5_000;
 /// The number of messages for a user who sends no history request.
 const DEFAULT_STANZA_COUNT: usize = 20;
 
-/// The maximum total size in bytes of the messages in memory. They must fit into a joining user's outbox.
+/// The maximum total size in bytes of the messages in memory. They must fit into a joining user's outbound queue.
 const HISTORY_BYTES_MAX: usize = 1 << 20;
 
 /// The newest messages, oldest first.
@@ -72,7 +72,7 @@ impl History {
 
     /// At most `limit` messages that match `request`, oldest first, each stamped with its original time.
     pub(super) fn select(&self, request: &HistoryRequest, limit: u32, room: &BareJid, now: Timestamp) -> Vec<Envelope> {
-        // §7.2.14: a client that gives a time wants all messages since then.
+        // XEP-0045 §7.2.14: a client that gives a time wants all messages since then.
         let default_count =
             if *request == HistoryRequest::default() { DEFAULT_STANZA_COUNT } else { HISTORY_MESSAGES_MAX };
         let limit = request.max_stanzas.map_or(default_count, |wanted| wanted as usize).min(limit as usize);
@@ -85,7 +85,7 @@ impl History {
         let stored = self.0.iter().rev().filter(|(_, message)| !sets_subject(message));
         for (at, message) in stored.take(limit).take_while(|(at, _)| at.0 >= earliest) {
             let message = with_delay(message, room, *at);
-            // §7.2.14: the limit counts the characters of whole stanzas, not only of their bodies.
+            // XEP-0045 §7.2.14: the limit counts the characters of whole stanzas, not only of their bodies.
             if let Some(left) = &mut characters {
                 let mut written = Vec::new();
                 message.write_standalone(&mut written);
@@ -118,8 +118,8 @@ fn has_room_delay(message: &Envelope, room: &BareJid) -> bool {
     message.flags.has(Flags::DELAY) && message.to_element().is_ok_and(has_stamp)
 }
 
-/// §7.9: a message that an owner imports from a one-to-one chat keeps the time of its delay stamp. The stamp is rewritten to come from the
-/// room, because clients look for the room's stamp.
+/// XEP-0045 §7.9: a message that an owner imports from a one-to-one chat keeps the time of its delay stamp. The stamp is rewritten to come
+/// from the room, because clients look for the room's stamp.
 pub(super) fn with_imported_delay(message: Envelope, room: &BareJid) -> Envelope {
     let restamped = || {
         let (delay, mut message) =

@@ -90,7 +90,7 @@ impl Room {
         Ok(effects)
     }
 
-    /// §9.3: invites a new member of a members-only room who is not in the room.
+    /// XEP-0045 §9.3: invites a new member of a members-only room who is not in the room.
     pub(super) fn invite_member(&self, person: &BareJid, inviter: &Jid, effects: &mut Effects) {
         if self.config.is_members_only && self.occupant_by_account(person.as_str()).is_none() {
             let from = self.occupant(inviter).map_or_else(|| self.jid.clone().into(), |it| it.address.clone().into());
@@ -116,7 +116,8 @@ impl Room {
         message
     }
 
-    /// §7.8.2: forwards a decline to the inviter. An absent inviter causes no error, because that would reveal who is in the room (T35).
+    /// XEP-0045 §7.8.2: forwards a decline to the inviter. An absent inviter causes no error, because that would reveal who is in the room
+    /// (T35).
     fn decline(&self, stanza: &Envelope, decline: &Invitation) -> Result<Effects, StanzaError> {
         let (Some(from), Some(to)) = (&stanza.from, &decline.to) else { return Err(Condition::BadRequest.into()) };
         let is_non_anonymous = self.config.is_non_anonymous;
@@ -135,7 +136,7 @@ impl Room {
         Ok(Effects { outgoing_stanzas: vec![Outgoing { stanza, to }], ..Effects::default() })
     }
 
-    /// §7.13: forwards a voice request to the moderators.
+    /// XEP-0045 §7.13: forwards a voice request to the moderators.
     fn request_voice(&self, stanza: &Envelope) -> Result<Effects, StanzaError> {
         let visitor = self.sending_occupant(stanza)?;
         if has_privilege(visitor.role, Privilege::Speak) {
@@ -154,7 +155,7 @@ impl Room {
         Ok(Effects { outgoing_stanzas: vec![Outgoing { stanza: message.into(), to }], ..Effects::default() })
     }
 
-    /// §7.13, §8.6: handles a moderator's answer to a voice request.
+    /// XEP-0045 §7.13, §8.6: handles a moderator's answer to a voice request.
     fn handle_voice_approval(&mut self, stanza: &Envelope, form: &Form) -> Result<Effects, StanzaError> {
         if !has_privilege(self.sending_occupant(stanza)?.role, Privilege::Moderate) {
             return Err(Condition::Forbidden.into());
@@ -168,7 +169,7 @@ impl Room {
         Ok(effects)
     }
 
-    /// §4.2: grants voice to all visitors when the room stops being moderated.
+    /// XEP-0045 §4.2: grants voice to all visitors when the room stops being moderated.
     pub(super) fn grant_voice_to_all(&mut self, effects: &mut Effects) {
         let visitors: Vec<_> = self.occupants().filter(|it| it.role == Role::Visitor).cloned().collect();
         for visitor in visitors {

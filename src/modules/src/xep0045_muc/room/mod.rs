@@ -81,8 +81,8 @@ pub(super) struct Room {
     cluster_generation: u64,
     administrators: Arc<[BareJid]>,
     archive_ids: ArchiveIds,
-    /// The id of the newest archived message; never 0. It is passed to joining sessions, so that each later message has a known
-    /// predecessor.
+    /// The id of the newest archived message; never 0. Joining sessions are given this id, so that they know which message precedes the
+    /// next one that they receive.
     newest_archive_id: u64,
     affiliates: BTreeMap<BareJid, Affiliate>,
     affiliations_version: AffiliationsVersion,
@@ -106,7 +106,7 @@ pub(super) struct Room {
 /// The settings that a room receives from its service.
 #[derive(Clone, Debug)]
 pub(super) struct RoomEnvironment {
-    /// The cluster generation.
+    /// The cluster generation. A temporary room that was stored in another generation is discarded.
     pub(super) cluster_generation: u64,
     /// The service administrators, who own every room.
     pub(super) administrators: Arc<[BareJid]>,
@@ -158,12 +158,12 @@ struct OccupantSession {
 pub(super) struct Effects {
     /// First, these changes are written durably.
     pub(super) store_changes: Vec<Change>,
-    /// Second, the shard replicates these records, so that no occupant is announced before its record is committed.
+    /// Second, the shard replicates these occupant records, so that no occupant is announced before its record is committed.
     pub(super) records_to_put: Vec<RecordChange>,
     /// Third, these stanzas are sent.
     pub(super) outgoing_stanzas: Vec<Outgoing>,
-    /// Last, the shard replicates these removals. If the leader dies first, the request is retried at the next leader, which sends the
-    /// stanzas again.
+    /// Last, the shard replicates the removal of these occupant records. If the leader dies first, the request is retried at the next
+    /// leader, which sends the stanzas again.
     pub(super) records_to_remove: Vec<RecordChange>,
     /// Whether the room is deleted afterwards: it was destroyed, or it is temporary and its last occupant has left.
     pub(super) destroys_room: bool,

@@ -267,8 +267,8 @@ impl Room {
         effects
     }
 
-    /// Handles a retransmitted exit of a session that is no longer in the room. An earlier leader may have removed its record and then
-    /// failed before the broadcast reached everyone.
+    /// Handles a retransmitted request to leave, from a session that is no longer in the room. An earlier leader may have removed the
+    /// occupant and then failed before its unavailable presence reached everyone.
     ///
     /// # Errors
     /// `jid-malformed` for an invalid nick.

@@ -14,7 +14,8 @@ use crate::xep0045_muc::Limits;
 /// The maximum number of accounts whose rates a room tracks (P7). Beyond it, the buckets of all accounts are reset.
 const TRACKED_SENDERS_MAX: usize = 32 * 1024;
 const MICROS_PER_MINUTE: u64 = 60_000_000;
-/// The burst allowance for all occupants' large messages together: 3 MiB, which fits into an outbox. The steady rate is 256 KiB per second.
+/// The burst allowance for all occupants' large messages together, as the time it takes to drain at 256 KiB per second. That is 3 MiB,
+/// which fits into a session's outbox.
 const LARGE_MESSAGES_BURST_MICROS: u64 = 12_000_000;
 const COST_MICROS_PER_4_KIB: u64 = 1_000_000 / 64;
 

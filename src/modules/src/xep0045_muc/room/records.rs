@@ -1,4 +1,5 @@
-//! Storage of a room's state: persistent data is in the store under the room's JID, and occupants are records of the room's shard.
+//! Storage of a room's state: persistent data is in the store under the room's JID, and the room's shard replicates one record per occupant
+//! through Raft.
 //!
 //! | where | name | value |
 //! |---|---|---|
@@ -244,12 +245,12 @@ fn read_hat(stored: &Element) -> Option<(String, Hat)> {
 }
 
 impl Occupant {
-    /// The change that writes this occupant's shard record.
+    /// The change that writes this occupant to the shard's replicated state.
     pub(super) fn to_record_change(&self) -> RecordChange {
         let mut value = Vec::with_capacity(256);
         let head = Element::new("", "occupant").with("jid", self.jid.as_str()).with("role", self.role.name());
         let head = head.with_optional("unheard", (!self.is_presence_broadcast).then_some("true"));
-        // The presence is copied as raw bytes, because parsing it for each record would cost more than all the rest.
+        // The presence is copied as raw bytes, because parsing it would cost more than building the rest of the occupant's record.
         let head = head.to_bytes("");
         value.extend_from_slice(head.strip_suffix(b"/>").unwrap_or(&head));
         value.push(b'>');
@@ -264,7 +265,7 @@ impl Occupant {
         RecordChange { name: self.nick().to_owned(), value: Some(value.into()) }
     }
 
-    /// The change that removes this occupant's shard record.
+    /// The change that removes this occupant from the shard's replicated state.
     pub(super) fn to_record_removal(&self) -> RecordChange {
         RecordChange { name: self.nick().to_owned(), value: None }
     }

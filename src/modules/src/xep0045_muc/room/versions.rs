@@ -55,7 +55,7 @@ impl AffiliationsVersion {
     }
 }
 
-/// An affiliation's contribution to the version. Users without an affiliation are not in the list.
+/// An affiliation's contribution to the list's version, which is the sum of these hashes. Users without an affiliation are not in the list.
 fn affiliation_hash(person: &BareJid, affiliation: Affiliation) -> u128 {
     match affiliation {
         Affiliation::None => 0,
@@ -68,7 +68,7 @@ fn format_version(version: u128) -> String {
 }
 
 impl Room {
-    /// Computes the version of a newly loaded list.
+    /// Computes the version of a newly loaded affiliation list.
     pub(super) fn compute_affiliations_version(&mut self) {
         let hashes = self.affiliates.iter().map(|(person, it)| affiliation_hash(person, it.affiliation));
         self.affiliations_version =

@@ -1,4 +1,4 @@
-//! Tests of T35: who may read each affiliation list (XEP-0045 §9.2, §9.5, §10.5, §10.8), and whose presence is sent in large rooms.
+//! Tests of who may read each affiliation list (XEP-0045 §9.2, §9.5, §10.5, §10.8), and whose presence is sent in large rooms (T35).
 
 use std::sync::Arc;
 
@@ -68,7 +68,7 @@ fn occupant_appears_to_leave_when_its_presence_is_no_longer_broadcast() {
     configure(&crone, &[("presencebroadcast", "visitor")]);
     wise.receives(&available_presence("thirdwitch", "affiliation='none' role='visitor'", &[]));
     hag.receives(&unavailable_presence("secondwitch", "affiliation='none' role='none'", &[]));
-    // §6.5: service discovery hides those occupants too.
+    // §6.5: service discovery also hides the occupants whose presence is not broadcast.
     world.forget_received();
     hag.sends(&format!(
         "<iq type='get' id='i' to='{ROOM}'><query xmlns='http://jabber.org/protocol/disco#items'/></iq>"

@@ -47,7 +47,7 @@ fn known_affiliation_version_returns_only_changes() {
     assert!(changed[0].contains(&format!("since='{version}'")), "{changed:?}");
     assert!(changed[0].contains("affiliation='member' jid='hag66@example.com'"), "{changed:?}");
     assert!(!changed[0].contains("crone1@example.com"), "{changed:?}");
-    // A new leader knows the current version, but not the earlier changes.
+    // A new leader knows the affiliation list's current version, but not the earlier changes.
     let version = list_version(&changed[0]);
     world.forget_caches();
     assert!(join_and_leave(&hecate, &format!(" since='{version}'"))[0].starts_with("<presence"));
