@@ -18,7 +18,7 @@ use crate::grpc::{AUTH_PROVIDER_NAME, Client};
 use crate::rewrite::{reject, reject_too_large};
 use crate::rules::CompiledRule;
 
-/// The configured extensions, as the engine calls them through its ports.
+/// The configured rules, plug-ins and webhooks, which the engine calls through its extension traits.
 #[derive(Debug)]
 pub struct Extensions {
     rules: Vec<CompiledRule>,
@@ -91,9 +91,9 @@ impl Extensions {
         stanza.from.as_ref().map(key_of).unwrap_or_default()
     }
 
-    /// Applies the rules in order. `relayed_to` is set when a service relays the stanza to that account; rules that already selected the
-    /// stanza then do not apply again. `real_recipients` are the accounts that a service will relay it to, which an `allow` rule may
-    /// exempt.
+    /// Applies the rules in order. `relayed_to` is the account to which a service, such as a room, is now relaying the stanza; rules that
+    /// already selected the stanza then do not apply again. `real_recipients` are the accounts that a service will relay it to later, which
+    /// an `allow` rule may exempt.
     fn apply_rules(
         &self,
         mut stanza: Arc<Envelope>,
@@ -150,7 +150,7 @@ impl Extensions {
         }
     }
 
-    /// Resolves the stanza's relay targets to their real JIDs.
+    /// The real JIDs of the users to whom a room may relay the stanza.
     async fn real_recipients(&self, stanza: &Envelope) -> Result<Vec<Jid>, String> {
         match (self.relay_targets(stanza), &stanza.to, self.hub.occupant_resolver()) {
             (targets, Some(to), Some(rooms)) if !targets.is_empty() => {
@@ -269,7 +269,7 @@ impl Hook<InboundSubscription> for Extensions {
         deciding_rules.find(|it| it.matches(stanza, &self.hub)).is_some_and(|it| it.rule.action == Action::AutoAccept)
     }
 
-    /// Approves the request in advance (RFC 6121 §3.4), so that the engine answers it.
+    /// Pre-approves the subscription request (RFC 6121 §3.4), so that the engine answers it.
     async fn on(&self, context: &mut Context<'_>, event: &mut InboundSubscription) -> Flow {
         let approved = match (context.account_exists().await, event.stanza.sender_bare_jid()) {
             (Ok(true), Some(contact)) => context.send_subscription(PresenceType::Subscribed, &contact, None).await,

@@ -29,7 +29,7 @@ mod proto {
     tonic::include_proto!("vesta.plugin.v1");
 }
 
-/// The provider's name in `authentication.providers`.
+/// The name that selects authentication by a plug-in in `authentication.providers`.
 pub(crate) const AUTH_PROVIDER_NAME: &str = "plugin";
 /// The limit on concurrent calls per plug-in and router, in total and per sender. Further calls fail immediately.
 const CALL_BUDGET: Budget = Budget { capacity: 4_096, per_party_max: 1_024 };
@@ -263,7 +263,8 @@ impl Client {
         }
     }
 
-    /// Keeps the stream of events and stanzas open, and reconnects it. Returns if the plug-in neither implements it nor wants events.
+    /// Keeps the plug-in's gRPC stream of events and stanzas open, and reconnects it. Gives up if the plug-in neither implements the stream
+    /// nor subscribes to events.
     pub async fn maintain_stream(self) {
         loop {
             match self.run_stream().await {

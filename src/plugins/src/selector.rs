@@ -1,4 +1,4 @@
-//! Selects the stanzas that a rule or plug-in applies to, using only the envelope.
+//! Selects the stanzas that a rule or plug-in applies to by their kind and addresses, without parsing their content.
 
 use vesta_engine::is_within;
 use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, PresenceType, StanzaType};
