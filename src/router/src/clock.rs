@@ -50,7 +50,8 @@ mod source {
         SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
     }
 
-    /// A call to the generator costs as much as several hundred bytes, and a phone's login needs 150 ids.
+    /// How many random bytes are fetched at once. A call to the generator has the overhead of generating several hundred bytes, and a
+    /// phone's login needs 150 ids.
     const RANDOM_BLOCK_BYTES: usize = 512;
 
     thread_local! {

@@ -1,5 +1,5 @@
-//! Removes temporary entities ([`REMOVE_WHEN_EMPTY_KEY`]), such as rooms, that are empty because the whole cluster went down and lost their
-//! replicated records. The check runs once for each new shard leadership.
+//! Removes temporary service entities ([`REMOVE_WHEN_EMPTY_KEY`]), such as rooms, that are empty because the whole cluster went down and
+//! lost their replicated state, such as occupants. The check runs each time this router becomes a shard's leader.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,14 +13,14 @@ use vesta_xmpp::BareJid;
 
 use crate::router::Router;
 
-/// How often to check for new leaderships.
+/// How often to check whether this router has become the leader of a shard.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// Entities per batch. Each removal costs several queries.
+/// How many temporary service entities, such as rooms, are checked per batch. Each removal costs several database queries.
 const ENTITIES_PER_BATCH: u32 = 100;
 /// The pause between batches.
 const BATCH_PAUSE: Duration = Duration::from_millis(200);
 
-/// Runs the check once for each new shard leadership, until shutdown.
+/// Checks for empty temporary service entities, such as rooms, each time this router becomes a shard's leader, until shutdown.
 pub async fn run(router: Arc<Router>) {
     router.wait_until_bootstrapped().await;
     let mut tick = tokio::time::interval(CHECK_INTERVAL);
@@ -40,7 +40,8 @@ pub async fn run(router: Arc<Router>) {
     }
 }
 
-/// Probes these shards' temporary entities that have no records, so that they remove themselves.
+/// Probes these shards' temporary service entities that have no replicated state, such as rooms without occupants, so that they remove
+/// themselves.
 async fn probe_empty_entities(router: &Arc<Router>, shards: &BTreeMap<ShardId, Term>) -> Result<(), StoreError> {
     for domain in router.engine().routes().domains(DomainKind::Service) {
         let mut after: Option<BareJid> = None;
@@ -65,7 +66,7 @@ async fn probe_empty_entities(router: &Arc<Router>, shards: &BTreeMap<ShardId, T
 
 fn has_no_records(router: &Router, shards: &BTreeMap<ShardId, Term>, entity: &BareJid) -> bool {
     let shard = shard_of(entity.as_str(), router.shard_count());
-    // If this router no longer leads the shard, the next leader checks the entity.
+    // If this router no longer leads the shard, the next leader checks this room or other service entity.
     let leader = router.active_shard_leader(shard).filter(|_| shards.contains_key(&shard));
     leader.is_some_and(|leader| !leader.state.read(|state| state.entities().contains(entity)))
 }

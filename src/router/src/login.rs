@@ -1,4 +1,4 @@
-//! Handles SASL steps and login attempts, which run concurrently with their account's other events.
+//! Handles SASL steps and login attempts, which run concurrently with their account's other work, such as its stanzas.
 
 use std::sync::Arc;
 
@@ -15,7 +15,8 @@ use crate::routing::managers::ManagerHandle;
 use crate::shard::leader::{AccountEvent, ShardLeader, ShardPorts, catch_panic, run_inline};
 
 impl Router {
-    /// Answers a SASL step. Runs concurrently with the account's other events, because key derivation takes milliseconds.
+    /// Answers a SASL step. Runs concurrently with the account's other work, such as its stanzas, because key derivation takes
+    /// milliseconds.
     pub fn authenticate(
         self: &Arc<Self>,
         leader: Arc<ShardLeader>,

@@ -143,8 +143,8 @@ impl Router {
         self.local_leaders(false).into_iter().filter_map(downcast_to_shard_leader).collect()
     }
 
-    /// Drops the caches of offline accounts, and those of other accounts when they go offline. Call it after their stored data has changed
-    /// without their leaders' knowledge.
+    /// Drops the caches of offline accounts now, and those of other accounts when they go offline. Call this after accounts' stored data
+    /// has changed without their shard leaders' knowledge.
     pub fn clear_caches(&self) {
         self.all_shard_leaders().iter().for_each(|leader| leader.clear_cache());
     }
@@ -232,7 +232,8 @@ impl Router {
 
     /// Stops the router: flushes forwarded stanzas, ends leaderships, closes links and waits for all tasks.
     pub async fn stop(&self) {
-        // Nothing important is lost at the timeout: a remaining stanza is either presence, or a client's, which its manager retransmits.
+        // Nothing important is lost at the timeout: a remaining stanza is either presence, or comes from a client, whose connection manager
+        // retransmits it.
         let _ = tokio::time::timeout(STOP_TIMEOUT, self.lanes.wait_until_drained()).await;
         self.cancel.cancel();
         for leader in self.all_shard_leaders() {

@@ -114,7 +114,7 @@ async fn sample_members(router: &Router) {
 }
 
 impl super::RouterMetrics {
-    /// Publishes the number of a service's entities and of their records.
+    /// Publishes the number of a service's entities, such as rooms, and of their replicated records, such as occupants.
     pub fn set_service_counts(&self, domain: &str, entities: usize, records: usize) {
         let label = [("service", domain.to_owned())];
         self.health_gauges.entities.get_or_create(&label).set(entities as i64);

@@ -1,11 +1,11 @@
 //! Joins a router with an empty disk to a cluster, and rejoins a router that has Raft data.
 //!
-//! Routers find each other through the configured names: the name of any router, or one name that resolves to all of them. When several
-//! start together, their shared database decides which one bootstraps the cluster: the first to write its bootstrap marker there. A
-//! cluster is therefore bootstrapped only once, regardless of start order and lost disks. Only a router that the names resolve to may
-//! bootstrap, because the others could not find any other. The other routers request admission. They present the token from the bootstrap
-//! marker, which proves that they use the same database, and receive a Raft id that has never been used. The id is stored with the Raft
-//! log, so a lost disk also loses its id.
+//! Routers find each other through the configured DNS names: the name of any router, or one name that resolves to all of them. When several
+//! start together, their shared database decides which one bootstraps the cluster: the first to write its bootstrap marker there. A cluster
+//! is therefore bootstrapped only once, regardless of start order and lost disks. Only a router that the names resolve to may bootstrap,
+//! because the others must be able to find it. The other routers request admission. They present the token from the bootstrap marker, which
+//! proves that they use the same database, and receive a Raft id that has never been used. The id is stored with the Raft log, so a router
+//! that loses its disk also loses its id.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -392,7 +392,7 @@ impl Router {
             if !meta.read(|machine| machine.0.router_entries().any(has_matching_disk)) {
                 return match meta.is_leader_now() {
                     true => Admission::Refused(format!("node {node} is registered with a different data directory")),
-                    // The leader may have newer state.
+                    // The leader of `meta` may have newer membership data than this replica, so let it decide.
                     false => Admission::Redirect(self.meta_leader_address()),
                 };
             }

@@ -9,8 +9,8 @@
 //! | `current_address` | current addresses of the members of Raft groups |
 //! | [`readiness`] | whether this router is reachable and has caught up |
 //!
-//! The router that executes a step keeps no state of its own. A step in progress is in the replicated state, and the current leader of
-//! `meta` completes it. A shard's own Raft log defines its voters.
+//! The router that executes a placement step, such as moving a shard, keeps no state of its own. A step in progress is in the replicated
+//! state, and the current leader of `meta` completes it. A shard's own Raft log defines its voters.
 
 mod current_address;
 pub mod join;

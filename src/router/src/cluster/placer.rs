@@ -1,7 +1,7 @@
 //! The work of the leader of `meta`. It bootstraps the state, assigns the voters of `meta`, executes the plan, starts quorum recovery for
 //! leaderless shards, and removes routers that no longer hold replicas.
 //!
-//! Each step is recorded in the replicated state before it starts and is idempotent, so the next leader of `meta` can resume it.
+//! Each placement step is recorded in the replicated state before it starts and is idempotent, so the next leader of `meta` can resume it.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -29,7 +29,7 @@ const LEADER_CHANGE_COOLDOWN: Duration = Duration::from_secs(2);
 const REMOVAL_GRACE: Duration = Duration::from_secs(5);
 /// Interval between checks of which routers answer.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Delay before retrying a failed step.
+/// Delay before retrying a failed placement step.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Runs the placer whenever this router leads `meta`, until shutdown. `disk` is this router's disk id.
@@ -149,7 +149,7 @@ impl Placer {
                 changed = applied.changed() => if changed.is_err() { return },
                 Some(done) = self.tasks.join_next() => match done {
                     Ok(key) => drop(self.running_tasks.remove(&key)),
-                    // A task that panicked does not return its key.
+                    // A task that panicked does not return its `TaskKey`, so all keys are cleared.
                     Err(_) => self.running_tasks.clear(),
                 },
                 () = tokio::time::sleep(CHECK_INTERVAL) => {}
@@ -329,7 +329,7 @@ impl Placer {
         for (shard, generation) in overdue.into_iter().zip(generations).filter(|(shard, _)| !led_shards.contains(shard))
         {
             let load = |node: NodeId| state.placements().filter(|(_, it)| it.voters.contains(&node)).count();
-            // Prefer one of the shard's voters, which has its surviving state.
+            // Prefer to recover on one of the shard's voters, because a voter still has a copy of the shard's state.
             let is_voter = |node: NodeId| state.placement(shard).is_some_and(|it| it.voters.contains(&node));
             let candidates =
                 view.members.iter().filter(|it| !it.is_unreachable && (!it.is_leaving || is_voter(it.node)));

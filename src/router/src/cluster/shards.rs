@@ -109,7 +109,7 @@ fn load_surviving_state(host: &RaftHost, own_node: NodeId, placement: &Placement
 }
 
 /// Opens one replica. Returns `false` if that fails, in which case the router exits. `surviving` is this node's state from the shard's
-/// previous generation, if the node is to start a new one.
+/// previous Raft group, if the node is to start a new group in a quorum recovery.
 async fn open_shard(
     router: &Arc<Router>,
     host: &RaftHost,
@@ -163,7 +163,7 @@ async fn track_leadership(
             if quorum_recovery::restore_state(shard, &group, state).await {
                 surviving = None;
             } else {
-                // Also returns when the replica is closed.
+                // The wait also ends when the replica is closed.
                 let _ = tokio::time::timeout(RETRY_DELAY, leadership.changed()).await;
             }
             continue;

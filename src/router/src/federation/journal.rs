@@ -18,10 +18,11 @@ use super::window::{SendWindow, State, WindowEntry};
 use crate::clock;
 use crate::routing::RoutedStanza;
 
-/// The domain of the placeholder accounts. Each one stores its queue's address under the key `QUEUE_JID_KEY`.
+/// The domain of the placeholder accounts, whose offline messages are the peers' outbound queues. Each account stores its queue's address
+/// under the key `QUEUE_JID_KEY`.
 const PLACEHOLDER_DOMAIN: &str = "peer-queue.invalid";
 const QUEUE_JID_KEY: &str = "address";
-/// How many of the newest ids a new leader reads, to recognise retransmissions.
+/// How many of a queue's newest message ids a new leader reads, to recognise retransmissions.
 const RECENT_IDS_TO_LOAD: u32 = 8_192;
 const PAGE_SIZE: u32 = 256;
 
@@ -133,7 +134,7 @@ impl Journal {
         Ok(())
     }
 
-    /// Computes the usage of the messages that an earlier leader stored. Stops reading at the queue's byte limit.
+    /// Computes how much of the queue is taken by the messages that an earlier leader stored. Stops reading at the queue's byte limit.
     async fn read_usage(&self) -> Result<QueueUsage, StoreError> {
         let (limit, mut usage, mut after) = (
             self.leader.peer_queues().router.engine().limits().peer_queue_bytes_max,
@@ -156,7 +157,8 @@ impl Journal {
         self.leader.peer_queues().router.store.log_page(&self.placeholder_account, &query).await
     }
 
-    /// Loads the queue's state and creates its placeholder account. Must succeed before [`Journal::append`] is called.
+    /// Loads the queue's state, and creates the placeholder account under which its messages are stored. Must succeed before
+    /// [`Journal::append`] is called.
     pub(super) async fn load_and_create_account(&mut self) -> Result<(), StoreError> {
         self.load().await?;
         if !self.is_account_created {
@@ -212,7 +214,7 @@ impl Journal {
         }
         self.pending_writes += 1;
         let completions = self.completions.clone();
-        // If the task has ended, dropping the ack guard makes the sender retransmit.
+        // If the queue's task has ended, the stanza is dropped unacknowledged, so its sender retransmits it.
         let done =
             move |outcome| drop(completions.send(Box::new(CompletedWrite { routed_stanza, id, position, outcome })));
         self.leader.peer_queues().router.store.submit(
@@ -223,7 +225,7 @@ impl Journal {
         );
     }
 
-    /// Reads the next messages into the window, as far as they fit. Returns whether there were any.
+    /// Reads the next stored messages into the in-memory send window, as far as they fit. Returns whether there were any.
     pub(super) async fn fill_window(&mut self, window: &mut SendWindow) -> Result<bool, StoreError> {
         self.load().await?;
         let Some(after) = self.unread_after.filter(|_| window.has_capacity()) else { return Ok(false) };

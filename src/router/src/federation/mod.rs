@@ -40,10 +40,11 @@ use self::task::Event;
 use crate::routing::managers::ManagerHandle;
 use crate::routing::{RoutedStanza, RouterCore, account_overloaded_error};
 
-/// A batch of stanzas received from a peer, each with its ingress id.
+/// A batch of stanzas received from another server or a component, each with the ingress id that identifies its retransmissions.
 pub type Batch = Vec<(IngressId, Arc<Envelope>)>;
 
-/// The limit on queues per shard (P7). `share` is the limit for one sender, and for all subdomains of one domain together.
+/// The limit on outbound peer queues per shard (P7). `per_party_max` is the limit for one sender, and for all subdomains of one domain
+/// together.
 const QUEUE_BUDGET: Budget = Budget { capacity: 4_096, per_party_max: 512 };
 /// Capacity of the event channel of one queue's task.
 const PENDING_EVENTS_MAX: usize = 16_384;
@@ -97,11 +98,11 @@ pub trait PeerQueueLeader: Send + Sync {
     fn run_task(&self, task: BoxFuture<'static, ()>);
     /// Since when the leader has had a quorum.
     fn quorum_held_since(&self) -> Instant;
-    /// The deduplication key of an ingress id.
+    /// The key by which retransmissions of the inbound frame `ingress` are recognised.
     fn dedup_key_of(&self, ingress: IngressId) -> DedupHash;
-    /// Waits until no write of an earlier leader can still arrive.
-    fn await_earlier_writes<'a>(&'a self, owner: &'a BareJid) -> BoxFuture<'a, Result<(), StoreError>>;
     /// Waits until none of an earlier leader's writes can still reach the database.
+    fn await_earlier_writes<'a>(&'a self, owner: &'a BareJid) -> BoxFuture<'a, Result<(), StoreError>>;
+    /// Submits a stanza to its queue again after a delay, or forwards it to the next leader if this leadership ends first.
     fn retry_later(self: Arc<Self>, queue_jid: &BareJid, routed: RoutedStanza);
     /// Forwards a stanza to the next leader, because this leadership has ended.
     fn forward_to_next_leader(&self, routed: RoutedStanza);
@@ -204,7 +205,8 @@ impl dyn PeerQueueLeader {
     }
 
     pub fn send(self: &Arc<Self>, queue_jid: &BareJid, routed: RoutedStanza) {
-        // An older router would discard the queue if it became the leader.
+        // Refuse the stanza while any router runs a release without peer queues: that router would discard the queue if it became the
+        // leader.
         if self.peer_queues().router.feature_level() < FIRST_VERSION_WITH_PEER_CALLS {
             return self.peer_queues().router.fail_stanza(routed, &Condition::RemoteServerNotFound.into());
         }

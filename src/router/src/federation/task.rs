@@ -34,7 +34,7 @@ const RETRY_DELAY_MAX_WITH_TRAFFIC: Duration = Duration::from_secs(2);
 /// How long a component's instances have to reconnect, after the last one was lost or the leader has changed.
 const COMPONENT_GRACE: Duration = Duration::from_secs(3);
 const COMPONENT_INSTANCES_MAX: usize = 256;
-/// How long an unstored stanza may wait for a stream before it is bounced.
+/// How long a stanza that is queued only in memory may wait for a stream before it is bounced.
 const UNSTORED_STANZA_TIMEOUT_MS: u64 = 120_000;
 /// How many expired messages are bounced per tick, so that their errors do not overflow the senders' queues.
 const BOUNCES_PER_TICK_MAX: usize = 256;
@@ -257,7 +257,7 @@ impl QueueTask {
 
     fn handle_store_error(&self, routed: RoutedStanza, error: StoreError) {
         match error {
-            // Dropping the ack guard makes the lane retransmit the stanza to the next leader.
+            // The stanza is dropped unacknowledged, so the sending router retransmits it to the next leader.
             StoreError::Fenced if routed.guard.will_be_retransmitted() => {}
             StoreError::Fenced => self.leader.clone().retry_later(&self.queue_jid, routed),
             error => self.refuse(routed, &error.into()),
@@ -308,9 +308,11 @@ impl QueueTask {
                     (clock::monotonic_now(), caller.manager.clone(), Some(caller));
                 return;
             }
-            // The stream has ended, or a reply was lost. In the second case its stanzas are retransmitted under a new lease.
+            // The stream has ended, or a reply to one of its polls was lost. In the second case the stream gets a new lease on the queue,
+            // and its unacknowledged stanzas are sent again.
             let largest = self.drop_stream(at);
-            // RFC 6120 §13.12: every server accepts stanzas of 10,000 bytes. A larger stanza would end each new stream too.
+            // RFC 6120 §13.12: every server accepts stanzas of 10,000 bytes. If the peer has ended the stream over a larger stanza, sending
+            // that stanza again would end each new stream too.
             if let Some(oversized) = largest.filter(|it| poll.is_rejected && it.stanza.estimated_size() > 10_000) {
                 let error = StanzaError::new(Condition::PolicyViolation)
                     .with_text("The stanza exceeds the remote server's size limit.");
@@ -400,7 +402,8 @@ impl QueueTask {
             self.ticked_at = now;
             self.expire_stanzas();
         }
-        // Rendezvous hashing keeps a sender at one instance of a component while others come and go.
+        // Rendezvous hashing keeps a sender's stanzas going to the same instance of a component while other instances connect and
+        // disconnect.
         let ids: Vec<_> = self.streams.iter().map(|stream| stream.id).collect();
         let chosen = |queued: &QueuedStanza| {
             let sender = queued.stanza.from.as_ref().map_or("", |from| from.bare_str());
@@ -468,7 +471,8 @@ impl QueueTask {
         }
         let mut managers = self.leader.peer_queues().router.managers.links();
         managers.retain(|manager| manager.protocol_version >= FIRST_VERSION_WITH_PEER_CALLS && !manager.is_closed());
-        // Charge the dial permit to any sender with queued stanzas. If none has quota left, the next tick retries.
+        // Count the connection attempt against the quota of any one sender with queued stanzas. If none has quota left, the next tick
+        // retries.
         let senders = self.journal.usage.senders().chain(self.window.unstored_usage.senders()).cloned().map(Some);
         let mut quota_keys = self.wants_dial.then_some(None).into_iter().chain(senders).peekable();
         let permit = match quota_keys.peek() {

@@ -292,8 +292,8 @@ fn leader_or_redirect(
     leader
 }
 
-/// Handles a session's inbound frame. A frame for another leader or for an unknown session stays unaccepted, and the manager retransmits it
-/// or ends the session.
+/// Handles a session's inbound frame. A frame for another leader or for an unknown session is not acknowledged, and the connection manager
+/// retransmits it or ends the session.
 fn handle_inbound(
     router: &Arc<Router>,
     handle: &Arc<ManagerHandle>,
@@ -321,7 +321,8 @@ fn handle_inbound(
         // A resumption is in progress. If it fails, the session is detached.
         return handle_detached(router, session, epoch);
     }
-    // A manager ends a session with sequence number 1 if it never learned of the session, or has dropped it for hibernation.
+    // The frame that ends a session has sequence number 1 if the connection manager never learned of the session, or has dropped it for
+    // hibernation.
     let is_unknown_to_manager = is_unregistered_end && sequence == Sequence(1) && !leader.delivery.is_hibernating(key);
     if !matches!(arrival, Some(FrameArrival::Next | FrameArrival::NextMaybeProcessed)) && !is_unknown_to_manager {
         return;
@@ -349,7 +350,7 @@ fn handle_announce(
     let not_leader = || answer(AnnounceOutcome::NotLeader(router.leader(session.shard)));
     let Some(leader) = router.active_shard_leader(session.shard) else { return not_leader() };
     match term.cmp(&leader.state.term()) {
-        // The manager announces the session again when it learns of this term.
+        // The announcement is for an earlier term. The connection manager announces the session again when it learns of the current one.
         Ordering::Less => return,
         Ordering::Greater => return not_leader(),
         Ordering::Equal => {}

@@ -1,5 +1,5 @@
-//! The task that sends the queued stanzas of the [`Lanes`] to their shards' leaders. Refused and lost stanzas are retransmitted in order,
-//! and bounced after a timeout.
+//! The task that sends the stanzas in the per-shard queues ([`Lanes`]) to their shards' leaders. Refused and lost stanzas are retransmitted
+//! in order, and bounced after a timeout.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -218,7 +218,7 @@ impl Forwarder {
         self.peers.get_mut(&node)?.in_flight.remove(&number)
     }
 
-    /// Removes a frame that got its final reply from its lane, and wakes the lane if more stanzas are queued.
+    /// Removes an answered frame from its shard's forwarding queue once the reply is final, and wakes that queue if it has more stanzas.
     fn complete_frame(&mut self, node: NodeId, number: u64) -> Option<QueuedForward> {
         let shard = self.take_in_flight(node, number)?;
         let (pending, has_queued) = self.lanes.with_lane(shard, |lane| (lane.complete(number), lane.has_queued()));
@@ -244,7 +244,7 @@ impl Forwarder {
         let (released, expired) = self.lanes.with_lane(shard, |lane| {
             (queued::take_overdue_guards(lane, now), queued::take_expired(lane, now, is_congested))
         });
-        // Outside the lock, because completing a guard may touch a lane.
+        // Done outside the lock, because completing an ack guard may access the forwarding queues again.
         released.into_iter().for_each(AckGuard::mark_done);
         expired.into_iter().for_each(|pending| pending.forward.fail(&self.router, &timeout_error));
     }

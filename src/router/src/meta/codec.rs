@@ -52,7 +52,7 @@ struct PlacementMessage {
     generation: u64,
     #[prost(uint64, repeated, tag = "5")]
     superseded_targets: Vec<u64>,
-    // Routers that expect a single value read the last one.
+    // The shard's Raft groups from before quorum recovery. Routers that decode this field as a single value read the last group.
     #[prost(uint32, repeated, packed = "false", tag = "6")]
     earlier_groups: Vec<u32>,
 }
@@ -88,7 +88,7 @@ struct MetaMessage {
 
 const KIND_BOOTSTRAP: u32 = 1;
 const KIND_ADMIT: u32 = 2;
-// Kind 3 is retired. It placed all shards at once.
+// Message kind 3 is retired: it was a command that placed all shards at once.
 const KIND_SNAPSHOT: u32 = 4;
 const KIND_LEAVE: u32 = 5;
 const KIND_RESIZE: u32 = 6;

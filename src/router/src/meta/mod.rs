@@ -21,7 +21,7 @@ use crate::raft::{Machine, RestoreError};
 pub struct MetaMachine(pub MetaState);
 
 impl Machine for MetaMachine {
-    // The index of an entry becomes the id of the router that it admits.
+    // One command per log entry, because an entry's index becomes the id of the router that it admits.
     const COMMANDS_PER_ENTRY: usize = 1;
 
     fn apply(&mut self, index: u64, command: &[u8]) -> Bytes {

@@ -116,7 +116,8 @@ pub enum MetaOutcome {
     NameTaken(NodeId),
     /// The cluster has reached its size limit.
     ClusterFull,
-    /// The router's release is older than this feature level, and could not read the replicated data.
+    /// The router's protocol version is below this feature level (the oldest version in the cluster), so the router could not read the
+    /// replicated data.
     VersionTooOld(u32),
     /// The command is not allowed in the current state.
     Refused,
@@ -189,7 +190,8 @@ impl MetaState {
                 let group = GroupId(self.last_group_id + 1);
                 let outcome = self.update_placement(shard, |placement| {
                     let mut earlier_groups = match placement.voters == [recovering_node] {
-                        // The router may not have initialized the previous group yet.
+                        // Keep the earlier groups, because the recovering router may not have initialized the group of its previous
+                        // recovery yet.
                         true => std::mem::take(&mut placement.earlier_groups),
                         false => Vec::new(),
                     };
@@ -293,7 +295,8 @@ impl MetaState {
         self.cluster
     }
 
-    /// The generation in which the cluster was bootstrapped. Most shards are still in it.
+    /// The generation in which the cluster was bootstrapped. A shard stays in that generation until a quorum recovery gives it a new Raft
+    /// group.
     pub fn bootstrap_generation(&self) -> u64 {
         match self.bootstrap_generation {
             0 => self.placement.iter().map(|placement| placement.generation).min().unwrap_or(0),
@@ -512,7 +515,8 @@ pub(super) mod tests {
         assert_eq!(earlier_groups(&state), []);
     }
 
-    /// P4: the router may not have initialized one group when it is told to start the next.
+    /// A recovering router may not have initialized a shard's new Raft group yet when another quorum recovery tells it to start the next
+    /// (P4).
     #[test]
     fn repeated_quorum_recovery_remembers_every_group_that_may_hold_state() {
         let (mut state, shard) = (bootstrapped_state(), ShardId(0));

@@ -44,7 +44,8 @@ struct FailureLabel {
 #[derive(Debug, Default)]
 pub struct BroadcastCopyCounter {
     count: Counter,
-    /// A fingerprint of the last broadcast: its address in memory XOR its stored id, because the address alone may be reused.
+    /// A fingerprint of the last broadcast message: its memory address XOR its id in the message store, because a memory address alone may
+    /// be reused.
     last_fingerprint: AtomicU64,
 }
 
@@ -326,7 +327,7 @@ impl RouterMetrics {
         self.quorum_recoveries.inc();
     }
 
-    /// Counts an event that was refused because its account's queue was full.
+    /// Counts a stanza or other work for an account that was refused because the account's queue was full.
     pub fn count_refused_event(&self, reason: &'static str) {
         self.events_refused.get_or_create(&ReasonLabel { reason }).inc();
         queues::ACCOUNT_QUEUE.record_overflow();

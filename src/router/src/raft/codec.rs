@@ -139,7 +139,7 @@ pub(crate) fn decode_snapshot(record: &[u8]) -> Result<Snapshot, DecodeError> {
     })
 }
 
-/// Encodes a value of the node's identity as a record.
+/// Encodes one part of the node's identity, such as its disk id, as an on-disk record.
 pub(crate) fn encode_value(value: &[u8]) -> Vec<u8> {
     encode_record(|out| put_bytes(out, value))
 }

@@ -34,10 +34,10 @@ pub(crate) struct Database {
     snapshot_keyspace: Keyspace,
 }
 
-/// Identifies a record, which exists once per node, per group or per entry.
+/// Identifies a record in the Raft database. Each kind of record exists once per node, per Raft group or per log entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RecordId {
-    /// A value of the node's identity.
+    /// A named part of the node's identity, such as its disk id.
     Identity(String),
     /// A group's vote.
     Vote,
@@ -126,7 +126,7 @@ impl Database {
         if self.digest()? == newest.digest { Ok(newest) } else { Err(ReadError::DigestMismatch) }
     }
 
-    /// The digest of all records except the integrity mark.
+    /// The digest of all database records except the integrity mark, which stores this digest.
     fn digest(&self) -> Result<u64, fjall::Error> {
         let mut digest = 0;
         for keyspace_id in [KeyspaceId::Node, KeyspaceId::Log, KeyspaceId::Snapshots] {
@@ -189,7 +189,7 @@ impl Database {
         Ok(stored_group)
     }
 
-    /// A value of the node's identity.
+    /// Reads one part of the node's identity, such as its disk id.
     pub(crate) fn read_identity(&self, name: &str) -> Result<Option<Bytes>, ReadError> {
         self.read(&RecordId::Identity(name.to_owned()), GroupId::META, codec::decode_value)
     }

@@ -72,12 +72,12 @@ impl Disk {
         self.database()?.load(group).map_err(|error| error.into_open_error(&self.directory))
     }
 
-    /// Reads a value of the node's identity.
+    /// Reads one part of the node's identity, such as its disk id.
     pub(crate) fn read_identity(&self, name: &str) -> Result<Option<Bytes>, OpenError> {
         self.database()?.read_identity(name).map_err(|error| error.into_open_error(&self.directory))
     }
 
-    /// Stores a value of the node's identity, durably.
+    /// Durably stores one part of the node's identity, such as its disk id.
     pub(crate) async fn write_identity(&self, name: &str, value: &[u8]) -> io::Result<()> {
         let change = Change { record: RecordId::Identity(name.to_owned()), value: Some(codec::encode_value(value)) };
         self.for_group(GroupId::META).write_durably(vec![change]).await
@@ -300,7 +300,7 @@ impl Waiter {
         match self {
             Waiter::None => {}
             Waiter::Flushed(flushed) => flushed.io_completed(Ok(())),
-            // A task that no longer waits has been cancelled with its group.
+            // Sending fails only if the waiting task was cancelled together with its Raft group.
             Waiter::Task(sender) => drop(sender.send(())),
         }
     }

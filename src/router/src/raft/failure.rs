@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use vesta_wire::raft::GroupId;
 
-/// Called with the reason when the disk fails or a replica finds its own data corrupt. The handler should end the process ([`aborting_handler`]). If
-/// it returns, the replica is dead, its proposals are undecided, and other replicas may call it too.
+/// Called with the reason when the disk fails or a replica finds its own data corrupt. The handler should end the process
+/// ([`aborting_handler`]). If the handler returns, the replica is dead, the outcome of its proposals is unknown, and other replicas may
+/// call the handler too.
 pub type FailureHandler = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// Logs the reason and aborts the process. After a failed fsync the kernel may have dropped the unwritten pages, so this process can't

@@ -134,7 +134,8 @@ impl<M: Machine> Group<M> {
         tasks.spawn(stop.clone().run_until_cancelled_owned(proposer));
         let last_contact = LastLeaderContact::default();
         if followed_leader(&raft.metrics().borrow_watched().vote).is_some_and(|leader| leader != node.0) {
-            // An earlier process followed this leader. openraft forgets its acks at a restart, but the leader's lease relies on them.
+            // This node followed a leader before its restart, so count the start as contact with that leader. openraft forgets the acks
+            // that it sent before a restart, but the leader's lease relies on them.
             last_contact.record();
         }
         let timers = timers::run(id, raft.clone(), last_contact.clone(), settings.clone());
@@ -274,7 +275,7 @@ impl<M: Machine> Group<M> {
         }
     }
 
-    /// Stops the replica. Proposals in flight end as undecided, and other members get no more answers.
+    /// Stops the replica. Proposals in flight fail with an unknown outcome, and other members get no more answers.
     pub async fn stop(&self) {
         self.inner.stop.cancel();
         if let Err(error) = self.inner.raft.shutdown().await {
@@ -412,7 +413,7 @@ fn followed_leader(vote: &types::Vote) -> Option<u64> {
 
 /// Number of probes that check whether a process has exited after its link was lost.
 const EXIT_PROBES: usize = 5;
-/// Delay between those probes.
+/// Delay between the probes that check whether a process has exited.
 const EXIT_PROBE_INTERVAL: Duration = Duration::from_millis(50);
 
 fn to_stopped_refusal(error: impl std::fmt::Display) -> RaftRefusal {

@@ -49,10 +49,10 @@ pub(crate) trait Storage: Send + Sync {
     /// Waits until all earlier writes are durable.
     async fn sync(&self) -> std::io::Result<()>;
 
-    /// Reads a value of the node's identity.
+    /// Reads one part of the node's identity, such as its disk id.
     fn read_identity(&self, name: &str) -> Result<Option<Bytes>, OpenError>;
 
-    /// Stores a value of the node's identity, and returns when it is durable.
+    /// Stores one part of the node's identity, such as its disk id, and returns when it is durable.
     async fn write_identity(&self, name: &str, value: Bytes) -> std::io::Result<()>;
 
     /// Makes all writes durable and releases the storage.
@@ -227,7 +227,7 @@ impl RaftHost {
         self.inner.storage.read_identity(name)
     }
 
-    /// Stores a value of the node's identity; returns when it is durable.
+    /// Stores one part of the node's identity, such as its disk id, and returns when it is durable.
     pub async fn write_identity(&self, name: &str, value: Bytes) -> std::io::Result<()> {
         self.inner.storage.write_identity(name, value).await
     }
@@ -278,7 +278,7 @@ impl RaftAcceptor for RaftHost {
         self.replica(request.receiver)?.transfer_leadership(request).await
     }
 
-    /// One replica probes the leader on behalf of all its followers.
+    /// One replica probes the leader on behalf of all local replicas that follow that leader.
     async fn on_leader_link_lost(&self, leader: NodeId) {
         let followers = self.replicas_following(leader);
         if let Some(first) = followers.first()

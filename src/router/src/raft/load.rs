@@ -1,16 +1,16 @@
-//! Detects whether events arrive steadily at or above a given rate.
+//! Detects whether events, such as proposed Raft entries, arrive steadily at or above a given rate.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Events are counted in windows of this length.
+/// The load is measured in windows of this length.
 const MEASUREMENT_WINDOW: Duration = Duration::from_millis(50);
 
-/// Counts events in fixed windows, to tell whether they arrive at or above a given rate.
+/// Counts events, such as proposed Raft entries, in fixed windows, to tell whether they arrive at or above a given rate.
 #[derive(Debug)]
 pub(crate) struct LoadDetector {
-    /// Events per [`MEASUREMENT_WINDOW`].
+    /// The count per [`MEASUREMENT_WINDOW`] at which the load is considered busy.
     threshold: usize,
     window_start: Instant,
     events_in_window: usize,
@@ -24,7 +24,7 @@ impl LoadDetector {
         Self { threshold, window_start: now, events_in_window: 0, was_busy: false }
     }
 
-    /// Counts events.
+    /// Adds `events` to the current window's count.
     pub(crate) fn add(&mut self, events: usize, now: Instant) {
         self.advance_window(now);
         self.events_in_window += events;

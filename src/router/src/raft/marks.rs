@@ -29,7 +29,7 @@ pub(crate) struct IntegrityMark {
     pub(crate) batch_number: u64,
     /// The last batch that was durable when this one was written; 0 for none.
     pub(crate) last_durable_batch: u64,
-    /// Digest of all records after this batch: the XOR of their [`fingerprint`]s.
+    /// Digest of all records in the database once this batch is written: the XOR of their [`fingerprint`]s.
     pub(crate) digest: u64,
 }
 

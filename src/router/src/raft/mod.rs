@@ -10,7 +10,7 @@
 //! Group::leadership ◄─ leadership ◄─ openraft's metrics
 //! ```
 //!
-//! This module adds to openraft: batching of proposals (`proposals`); a `leading` flag that holds only during the lease (`leadership`);
+//! This module adds to openraft: batching of proposals (`proposals`); an `is_leader` flag that holds only during the lease (`leadership`);
 //! timers instead of ticks (`timers`); a log that refuses to run on damaged data (`marks`); and a leadership transfer with a timeout
 //! ([`Group::transfer_leadership`]).
 //!

@@ -1,4 +1,4 @@
-//! Group commit across the groups that a node leads.
+//! Aligns the proposals of all Raft groups that a node leads, so that they share messages and fsyncs (group commit).
 //!
 //! With 64 shards, even a login storm gives each group only about one command per entry. While the node is busy, all groups therefore
 //! propose their entries on common ticks. The entries then share one message to each follower, and one fsync on each node.
@@ -13,7 +13,7 @@ use super::load::LoadDetector;
 
 /// The interval between ticks, and so the longest time that an entry waits on a busy node.
 const TICK_INTERVAL: Duration = Duration::from_millis(20);
-/// The rate of overlapping entries, per second, at which a node counts as busy: two per tick.
+/// A node counts as busy if this many log entries per second (two per tick) are proposed while another entry is in flight.
 const BUSY_ENTRIES_PER_SECOND: usize = 100;
 
 /// Measures the node's proposal load, and aligns proposals to common ticks while it is busy. Clones share the state.
@@ -25,7 +25,7 @@ pub(crate) struct Pacer {
 struct State {
     first_tick: Instant,
     entries_in_flight: usize,
-    /// Counts only entries that overlap another one, so that a single group never makes the node busy.
+    /// Counts only log entries that are proposed while another is in flight, so that a single Raft group never makes the node busy.
     load: LoadDetector,
 }
 

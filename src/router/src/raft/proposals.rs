@@ -166,5 +166,5 @@ const ENTRY_BYTES_MAX: usize = 256 * 1024;
 const PROPOSAL_DEFERRAL_MAX: Duration = Duration::from_millis(250);
 
 /// A command that arrives this soon after a single-command entry probably has the same proposer, such as a room that many users are
-/// joining. It does not wait for the tick, which would limit that proposer to one command per tick.
+/// joining. The command does not wait for the node's next batching tick, which would limit that proposer to one command per tick.
 const FOLLOW_UP_PROPOSAL_WINDOW: Duration = Duration::from_millis(2);

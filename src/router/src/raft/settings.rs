@@ -13,7 +13,7 @@ pub struct RaftSettings {
     /// Range of the random election timeout, which starts when the leader's lease has expired. The upper bound is also the length of the
     /// lease. The lower bound must exceed the heartbeat interval. Default: 1 s and 2 s.
     pub election_timeout: (Duration, Duration),
-    /// After this time an uncommitted proposal fails as undecided. Default: 5 s.
+    /// After this time an uncommitted proposal fails with an unknown outcome. Default: 5 s.
     pub proposal_timeout: Duration,
     /// Timeout for sending a snapshot to another member. Default: 60 s.
     pub snapshot_timeout: Duration,

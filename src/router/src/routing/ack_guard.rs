@@ -18,16 +18,16 @@ use super::lanes::LaneTicket;
 #[derive(Debug)]
 pub struct RoutedStanza {
     pub stanza: Arc<Envelope>,
-    /// The stanza's ingress id, used for deduplication. `None` for stanzas that the server generates.
+    /// Identifies the frame that brought the stanza into the cluster, for deduplication. `None` for stanzas that the server generates.
     pub ingress: Option<IngressId>,
     pub guard: AckGuard,
 }
 
-/// Follows an inbound frame through all the work that it causes. The frame is accepted when every clone has called
+/// Follows an inbound frame through all the work that it causes. The frame is acked to its sender when every clone has called
 /// [`AckGuard::mark_done`].
 ///
-/// If a clone is dropped instead, the frame is not accepted, and its manager or router retransmits it to the next
-/// leader.
+/// If a clone is dropped without being marked as done, the frame is not acked, and the connection manager or router that sent it
+/// retransmits it to the next leader.
 #[derive(Clone, Debug, Default)]
 pub struct AckGuard(Option<Arc<PendingFrame>>);
 
@@ -42,11 +42,11 @@ struct PendingFrame {
     error: OnceLock<Condition>,
 }
 
-/// No clone has been dropped.
+/// No clone of the ack guard has been dropped without a call to `mark_done`.
 const OUTCOME_NONE_DROPPED: u8 = 0;
-/// A clone was dropped without a call to `done`.
+/// A clone of the ack guard was dropped without a call to `mark_done`.
 const OUTCOME_DROPPED: u8 = 1;
-/// The frame was abandoned, and counts as done even if a clone is dropped.
+/// The frame was abandoned, and counts as done even if a clone of its ack guard is dropped.
 const OUTCOME_ABANDONED: u8 = 2;
 
 /// The shard leader that received a client's frame.
@@ -71,12 +71,12 @@ enum FrameOrigin {
         frame_number: u64,
         shard: ShardId,
     },
-    /// A batch from another server or a component. `done` is dropped if the batch must be submitted again.
+    /// A batch from another server or a component. `done_sender` is dropped if the batch must be submitted again.
     Peer {
         leader: Weak<dyn FrameOwner>,
         done_sender: Option<tokio::sync::oneshot::Sender<()>>,
     },
-    /// A stanza that this router's lane has passed to a local shard leader.
+    /// A stanza that one of this router's forwarding queues (lanes) has passed to a local shard leader.
     Lane(LaneTicket),
     /// Several frames that wait for the same work.
     Joined(Vec<AckGuard>),
@@ -142,7 +142,8 @@ impl AckGuard {
         self.0.is_some()
     }
 
-    /// Whether the frame came from a router with so many unanswered frames that more would use up the capacity left for messages.
+    /// Whether the frame came from a router that already has many unanswered frames. Holding more of them would take the queue capacity
+    /// that it needs for messages.
     pub fn is_from_congested_router(&self) -> bool {
         matches!(self.0.as_deref(), Some(PendingFrame { origin: FrameOrigin::Router { replies, .. }, .. }) if replies.is_congested())
     }
@@ -156,8 +157,8 @@ impl AckGuard {
         }
     }
 
-    /// Clones the guard for a further stanza that this frame causes. The original stanza stops blocking its lane, which the new one may
-    /// need.
+    /// Clones the guard for a further stanza that this frame causes. The original stanza stops blocking its forwarding queue, which the new
+    /// stanza may have to pass through.
     pub fn clone_for_routing(&self) -> Self {
         self.unblock_lane();
         self.clone()
@@ -171,7 +172,7 @@ impl AckGuard {
         }
     }
 
-    /// Removes the stanza from this router's lane, and returns its original guard.
+    /// Removes the stanza from this router's forwarding queue, and returns the guard that it was queued with.
     pub fn remove_from_lane(self) -> Self {
         let original = match self.0.as_deref().map(|frame| &frame.origin) {
             Some(FrameOrigin::Lane(ticket)) => ticket.take_original_guard(),
@@ -181,7 +182,7 @@ impl AckGuard {
         original
     }
 
-    /// Whether a lane still holds the stanza and will retransmit it, in order.
+    /// Whether a forwarding queue still holds the stanza and will retransmit it, in order.
     pub fn will_be_retransmitted(&self) -> bool {
         match self.0.as_deref().map(|frame| &frame.origin) {
             Some(FrameOrigin::Router { .. } | FrameOrigin::Lane(_)) => true,

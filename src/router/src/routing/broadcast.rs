@@ -13,7 +13,7 @@ pub struct Broadcast {
     pub stanza: Arc<Envelope>,
     pub recipients: Arc<[Jid]>,
     pub guard: AckGuard,
-    /// The term of the sending entity's leader.
+    /// The term of the shard leader that sent the stanza, for example on behalf of a room.
     pub term: Term,
 }
 

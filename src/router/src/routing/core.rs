@@ -124,7 +124,7 @@ impl RouterCore {
         self.engine.load()
     }
 
-    /// Uses another engine for all events that begin from now on.
+    /// Replaces the stanza-processing engine. Work that has already begun keeps the old one.
     pub fn replace_engine(&self, engine: Arc<Engine>) {
         self.engine.store(engine);
     }
@@ -184,7 +184,7 @@ impl RouterCore {
         self.meta_group.get()?.read(|machine| machine.0.router(node).cloned())
     }
 
-    /// The oldest protocol version among the routers. Nothing newer may be written to a Raft log.
+    /// The oldest version of the inter-node protocol among the routers. Nothing newer may be written to a Raft log.
     pub fn feature_level(&self) -> u32 {
         self.meta_group().map_or(0, |meta| meta.read(|machine| machine.0.feature_level()))
     }
@@ -209,8 +209,8 @@ impl RouterCore {
         });
     }
 
-    /// Returns a session's login data if it can be replicated. Returns empty bytes if the feature level is too low or the data is too
-    /// large.
+    /// Returns a session's login data if it can be replicated. Returns empty bytes if some router is too old to read the data, or if the
+    /// data is too large.
     pub(crate) fn replicable_login(&self, login: Bytes) -> Bytes {
         if self.feature_level() >= FIRST_VERSION_WITH_LOGIN && login.len() <= Slot::BYTES_MAX {
             login

@@ -14,7 +14,7 @@ use super::lanes::PENDING_STANZAS_MAX;
 /// A link counts as congested when more of its stanzas than this are unanswered: a 64th of [`PENDING_STANZAS_MAX`].
 const CONGESTION_THRESHOLD: usize = PENDING_STANZAS_MAX / 64;
 
-/// The replies queued for one link. Their number is bounded by the capacity of the other router's lanes.
+/// The replies queued for one link. Their number is bounded by the capacity of the other router's forwarding queues.
 pub struct ForwardReplies {
     router: Arc<RouterCore>,
     state: Mutex<ReplyQueue>,
@@ -24,7 +24,7 @@ pub struct ForwardReplies {
 #[derive(Default)]
 struct ReplyQueue {
     queue: Vec<FromOwner>,
-    /// Shards with a refused frame. Their later frames are refused too, until the lane restarts.
+    /// Shards with a refused frame. Their later frames are refused too, until the sending router starts to retransmit.
     refused_shards: HashSet<ShardId>,
 }
 
@@ -55,7 +55,7 @@ impl ForwardReplies {
         self.send(FromOwner::Done { request_numbers: number..=number });
     }
 
-    /// Refuses a frame, and all later frames for its shard until the lane restarts.
+    /// Refuses a frame, and all later frames for its shard until the sending router starts to retransmit.
     pub fn refuse(&self, request_number: u64, shard: ShardId) {
         let leader = self.router.leader(shard);
         self.state.lock().refused_shards.insert(shard);

@@ -1,8 +1,8 @@
 //! The ordered queue of one shard's stanzas on their way to its leader (P3).
 //!
-//! All stanzas in flight go to the same leader in the same term. If that leader refuses one, the lane waits for the remaining replies, then
-//! retransmits in the original order. A local stanza that only waits for the stanzas that it has caused does not block the lane, because
-//! those stanzas may need this lane.
+//! All stanzas in flight go to the same leader in the same term. If that leader refuses one, the queue waits for the remaining replies,
+//! then retransmits in the original order. A stanza at this router's own leader stops blocking the queue once it only waits for the stanzas
+//! that it has caused, because those may have to pass through the same queue.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -128,7 +128,7 @@ impl<T> Lane<T> {
         self.in_flight.values_mut().filter(move |_| is_destination)
     }
 
-    /// Stops a local item from blocking the lane, because it now waits only for the stanzas that it has caused.
+    /// Stops an item at this router's own leader from blocking the queue, because it now waits only for the stanzas that it has caused.
     pub fn mark_non_blocking(&mut self, number: u64) {
         if let Some(item) = self.in_flight.remove(&number) {
             self.non_blocking_in_flight.insert(number, item);
@@ -197,7 +197,7 @@ mod tests {
         lane
     }
 
-    /// Sends every item that the lane allows, numbered from `number`.
+    /// Sends every item that the queue lets through, with frame numbers starting at `number`.
     fn send(lane: &mut Lane<u64>, to: NodeId, mut number: u64) -> Vec<(u64, bool)> {
         let mut sent = Vec::new();
         while lane.peek_next_for(remote(to)).is_some() {
@@ -270,7 +270,7 @@ mod tests {
         }
     }
 
-    /// The stanzas that an item has produced may be waiting in this same lane.
+    /// The stanzas that an item has produced may be waiting behind it in the same queue.
     #[test]
     fn item_waiting_on_stanzas_it_produced_does_not_block_the_queue() {
         let mut lane = lane_with_items(0);

@@ -17,7 +17,7 @@ use super::queued::{ForwardItem, QueuedForward};
 use super::{AckGuard, LocalLeader, RoutedStanza};
 use crate::metrics::queues;
 
-/// The maximum number of pending stanzas in all lanes together (P7). Further stanzas are bounced.
+/// The maximum number of pending stanzas in the forwarding queues of all shards together (P7). Further stanzas are bounced.
 pub const PENDING_STANZAS_MAX: usize = 65_536;
 /// The number of pending stanzas above which optional work is deferred or dropped.
 const CONGESTION_THRESHOLD: usize = PENDING_STANZAS_MAX / 4;
@@ -33,7 +33,7 @@ pub struct Lanes {
     pending_total: AtomicUsize,
     drained_signal: Notify,
     local_frames_sent: AtomicU64,
-    /// The shards whose lanes the forwarding task must check for stanzas to send.
+    /// The shards whose queues the forwarding task must check for stanzas to send.
     ready_shards: Mutex<Vec<ShardId>>,
     /// Deferred presence probes.
     deferred_probes: Mutex<BTreeSet<(Jid, Jid)>>,
@@ -78,7 +78,7 @@ impl Lanes {
         (0..self.lanes.read().len() as u32).map(ShardId)
     }
 
-    /// Whether a shard's lane has no pending stanzas, so that a new stanza can bypass it without reordering.
+    /// Whether a shard's forwarding queue has no pending stanzas, so that a new stanza can bypass it without reordering.
     pub fn is_idle(&self, shard: ShardId) -> bool {
         self.lanes.read().get(shard.0 as usize).is_none_or(|slot| slot.pending_count.load(Ordering::SeqCst) == 0)
     }
@@ -110,7 +110,7 @@ impl Lanes {
         }
     }
 
-    /// Removes and returns a batch of deferred probes. Returns none while the lanes are congested.
+    /// Removes and returns a batch of deferred presence probes. Returns none while the forwarding queues are congested.
     pub fn take_deferred_probes(&self) -> Vec<(Jid, Jid)> {
         if self.is_congested() {
             return Vec::new();
@@ -119,7 +119,7 @@ impl Lanes {
         std::iter::from_fn(|| deferred_probes.pop_first()).take(BATCH_SIZE).collect()
     }
 
-    /// Queues a stanza or broadcast, or returns it if the lanes are full.
+    /// Queues a stanza or broadcast, or returns it if the forwarding queues are full.
     pub fn push(&self, shard: ShardId, forward: ForwardItem) -> Result<(), ForwardItem> {
         if self.pending_total.load(Ordering::SeqCst) >= PENDING_STANZAS_MAX {
             queues::FORWARD_QUEUE.record_overflow();
@@ -136,8 +136,8 @@ impl Lanes {
         self.wake_shard(shard);
     }
 
-    /// Records a stanza or broadcast as sent to the local leader, and returns a copy whose guard makes the lane retransmit it if dropped.
-    /// Returns the original as the error if other stanzas must go first.
+    /// Records a stanza or broadcast as sent to the local leader, and returns a copy for that leader. If the copy's ack guard is dropped,
+    /// the stanza is retransmitted. Returns the original as the error if other stanzas must go first.
     pub fn try_send_local(
         self: &Arc<Self>,
         leader: &dyn LocalLeader,
@@ -202,7 +202,7 @@ impl Lanes {
         }
     }
 
-    /// Waits until some lanes may be able to send again, and returns their shards.
+    /// Waits until some forwarding queues may be able to send again, and returns their shards.
     pub async fn wait_for_ready_shards(&self) -> Vec<ShardId> {
         self.wake.notified().await;
         std::mem::take(&mut *self.ready_shards.lock())
@@ -228,10 +228,10 @@ fn local_destination(leader: &dyn LocalLeader) -> Destination {
     Destination { node: None, term: leader.shard_and_term().1 }
 }
 
-/// Identifies a stanza in its lane while a local leader processes it.
+/// Identifies a stanza in its forwarding queue (lane) while a leader on this router processes it.
 #[derive(Debug)]
 pub struct LaneTicket {
-    /// Weak to avoid a reference cycle: the lanes may hold the stanzas that this stanza causes.
+    /// Weak to avoid a reference cycle: the forwarding queues may hold the stanzas that this stanza causes.
     lanes: Weak<Lanes>,
     pub shard: ShardId,
     frame_number: u64,
@@ -239,7 +239,7 @@ pub struct LaneTicket {
 }
 
 impl LaneTicket {
-    /// Stops the stanza from blocking its lane, because it now waits only for the stanzas that it has caused.
+    /// Stops the stanza from blocking its forwarding queue, because it now waits only for the stanzas that it has caused.
     pub fn mark_non_blocking(&self) {
         if !self.is_non_blocking.swap(true, Ordering::Relaxed) {
             self.update_lane(|lane| lane.mark_non_blocking(self.frame_number));
@@ -252,7 +252,7 @@ impl LaneTicket {
         }
     }
 
-    /// Removes the stanza from the lane, and returns its original guard.
+    /// Removes the stanza from its forwarding queue, and returns the ack guard that it was queued with.
     pub fn take_original_guard(&self) -> AckGuard {
         let pending = self.update_lane(|lane| lane.complete(self.frame_number)).flatten();
         pending.map(|pending| pending.forward.into_guard()).unwrap_or_default()

@@ -42,7 +42,7 @@ pub trait LocalLeader: Any + Send + Sync {
 #[derive(Default)]
 struct LeaderSlot {
     local_leader: Option<Arc<dyn LocalLeader>>,
-    /// Whether `local` is currently allowed to act as leader.
+    /// Whether this router's own leader of the shard is currently allowed to act.
     is_active: bool,
     leader_node: Option<NodeId>,
     term: Term,
@@ -104,7 +104,7 @@ impl RouterCore {
     }
 }
 
-/// The leaders on all routers.
+/// Tracking which router leads each shard.
 impl RouterCore {
     /// Clears the known leader of each shard that `node` leads and `is_forgotten` selects.
     pub(crate) fn forget_leaderships_of(&self, node: NodeId, is_forgotten: impl Fn(ShardId) -> bool) {

@@ -39,7 +39,7 @@ pub struct ManagerHandle {
     /// Cancelled when one of the link's queues exceeds its limit, which closes the link.
     overflow_token: CancellationToken,
     closed: AtomicBool,
-    /// The stanzas that await a receipt. `None` in a single process.
+    /// The stanzas that await the connection manager's receipt. `None` if the manager runs in this process.
     in_flight: Option<Mutex<InFlightQueue>>,
     /// Notified of each receipt, and when the link closes.
     receipt_received: Notify,
@@ -125,7 +125,7 @@ impl ManagerHandle {
         std::mem::take(&mut in_flight.lock().stanzas).into_iter().map(|(_, stanza)| stanza).collect()
     }
 
-    /// Completes the stanzas up to `receipt`, and returns the `refused` ones.
+    /// Marks the in-flight stanzas numbered up to `receipt` as done, except the `refused` ones, which are returned.
     pub fn handle_receipt(&self, receipt: u64, refused: &[u64]) -> Vec<InFlightStanza> {
         let mut refused_stanzas = Vec::new();
         let Some(in_flight) = &self.in_flight else { return refused_stanzas };
@@ -274,7 +274,8 @@ impl ManagerHandle {
     /// Queues an `Accepted` frame, which acks a session's inbound frames up to `sequence`.
     pub fn queue_accepted_ack(&self, session: SessionId, epoch: Epoch, sequence: Sequence) {
         self.send_queue.lock().pending_acks.insert(session, (epoch, sequence));
-        // The reader clears the flag before it flushes: either it sees the entry, or this sees the flag cleared.
+        // `end_batch` clears `in_batch` before it flushes. So either that flush sees the ack just queued, or this check sees the flag
+        // cleared and wakes the writer.
         if !self.in_batch.load(Ordering::SeqCst) {
             self.wake.notify_one();
         }
@@ -567,7 +568,7 @@ mod tests {
         }
     }
 
-    /// P7: without this limit, only the senders' own windows would bound the number of unacked deliveries.
+    /// Without a limit on each link's unacked deliveries, only the senders' flow-control windows would bound their number (P7).
     #[tokio::test]
     async fn manager_that_never_acks_deliveries_is_disconnected() {
         let (link, _receiver) = new_manager_handle(IN_FLIGHT_STANZAS_MAX + 1);

@@ -11,7 +11,7 @@ pub enum MessageId {
     Stored(u64),
     /// The deduplication key of a message that is not stored.
     Unstored(DedupKey),
-    /// The message's id in the sending entity's message store.
+    /// The message's id in the message store of its sender, such as a room.
     Broadcast(BroadcastEntry),
 }
 

@@ -218,7 +218,7 @@ mod tests {
         assert!(matches!(forward, ForwardItem::Broadcast(Broadcast { term: Term(7), .. })), "{forward:?}");
     }
 
-    /// P7: room messages get the longer timeout only while they fit into the lanes and into a client's outbox.
+    /// Room messages get the longer timeout only while they fit into the forwarding queues and into a client's outbox (P7).
     #[test]
     fn room_messages_stay_queued_longer_than_other_stanzas() {
         let room_broadcast = |kind| {

@@ -32,7 +32,7 @@ impl RouterCore {
         self.route(RoutedStanza { stanza, ingress: None, guard: AckGuard::none() });
     }
 
-    /// Routes a stanza that needs no ack, or drops it if the lanes are congested.
+    /// Routes a stanza that needs no ack, or drops it if the forwarding queues are congested.
     pub fn route_best_effort(self: &Arc<Self>, stanza: Arc<Envelope>) {
         match self.lanes.is_congested() {
             true => self.metrics.count_best_effort_drop(),
@@ -41,11 +41,11 @@ impl RouterCore {
     }
 
     fn send_to_shard(self: &Arc<Self>, shard: ShardId, forward: ForwardItem) {
-        // Queued stanzas go first (P3). An ending leadership still accepts stanzas, so that they stay ordered after the events that it
-        // forwards to its successor.
+        // Queued stanzas go first (P3). A leader that is stepping down still accepts stanzas, so that they stay behind the queued work that
+        // it forwards to its successor.
         let leader = if self.lanes.is_idle(shard) { self.local_leader(shard, false) } else { None };
         let Some(leader) = leader else { return self.queue_forward(shard, forward) };
-        // A single process never has to forward.
+        // A single-process server has no other router to forward to.
         let forward =
             if self.config.is_single_node() { Ok(forward) } else { self.lanes.try_send_local(&*leader, forward) };
         match forward {
@@ -54,7 +54,8 @@ impl RouterCore {
         }
     }
 
-    /// Sends a stanza without `to` to these addresses, once per shard. `term` is the term of the sending entity's leader.
+    /// Sends a stanza that has no `to` attribute to the addresses in `to`, as one copy per shard. `term` is the term of the leader of the
+    /// sender's shard.
     pub fn broadcast(self: &Arc<Self>, stanza: &Arc<Envelope>, to: &[Jid], term: Term, guard: AckGuard) {
         self.metrics.count_broadcast(stanza);
         self.metrics.observe_fan_out(stanza.kind, to.len());
@@ -67,7 +68,7 @@ impl RouterCore {
         for to in to {
             if self.engine().routes().is_local(to.domain()) {
                 let shard = shard_of(to.bare_str(), self.shard_count());
-                // Last items and occupant lists have one recipient, and need no grouping.
+                // A single recipient, as for a node's last published item or a room's occupant list, needs no grouping by shard.
                 match is_single {
                     true => send(shard, Arc::<[Jid]>::from([to.clone()])),
                     false => by_shard.entry(shard).or_default().push(to.clone()),
@@ -88,7 +89,7 @@ impl RouterCore {
         (!self.config.is_single_node()).then(|| DedupKey { sender: sender(), sequence: sequence.0, origin: 0 })
     }
 
-    /// Sends a presence probe from `from` to `to` (RFC 6121 §4.3), or defers it if the lanes are congested.
+    /// Sends a presence probe from `from` to `to` (RFC 6121 §4.3), or defers it if the forwarding queues are congested.
     pub fn send_presence_probe(self: &Arc<Self>, from: impl Into<Jid>, to: impl Into<Jid>) {
         if self.lanes.is_congested() {
             return self.lanes.defer_probe(from.into(), to.into());
@@ -121,7 +122,7 @@ impl RouterCore {
         }
     }
 
-    /// Queues a stanza or broadcast in its shard's lane.
+    /// Queues a stanza or broadcast for forwarding to its shard's leader.
     pub fn queue_forward(self: &Arc<Self>, shard: ShardId, forward: ForwardItem) {
         if let Err(forward) = self.lanes.push(shard, forward) {
             let busy = StanzaError::new(Condition::ResourceConstraint)

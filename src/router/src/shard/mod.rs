@@ -1,4 +1,4 @@
-//! A shard: the sessions and entities whose bare JIDs hash to it, and the work of its leader.
+//! A shard: the sessions and service entities (such as rooms) whose bare JIDs hash to it, and the work of its leader.
 //!
 //! ```text
 //! leader     runs each account's events in order, through the engine; exists only on the router that leads the shard

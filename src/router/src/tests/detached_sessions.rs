@@ -103,7 +103,8 @@ async fn message_held_by_two_expired_sessions_reaches_a_newer_session_once() {
     manager.assert_only_presence(laptop).await;
 }
 
-/// P1, P2: the same holds for a message to a vanished resource, which went to all other sessions (RFC 6121 §8.5.3.2.1).
+/// A message to a vanished resource goes to all other sessions (RFC 6121 §8.5.3.2.1), and is neither lost nor duplicated when they end (P1,
+/// P2).
 #[tokio::test(start_paused = true)]
 async fn message_to_a_vanished_resource_reaches_each_other_device_once() {
     let (mut manager, juliet, sender_session, phone) = setup_unacked_phone(&[]).await;

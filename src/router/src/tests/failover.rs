@@ -285,7 +285,8 @@ async fn leader_regaining_quorum_in_the_same_term_continues_without_loss() {
 /// F7: a router behind a one-way or full partition starts no election that it can't win, and deposes no leader when it returns.
 #[tokio::test(start_paused = true)]
 async fn partitioned_router_causes_no_elections() {
-    /// Allows for the rebalancing of leaderships after it returns. Repeated elections would have used about twenty terms by then.
+    /// Allows for the rebalancing of leaderships after the partitioned router returns. Repeated elections would have used about twenty
+    /// terms by then.
     const EXTRA_TERMS_MAX: u64 = 5;
     let terms = |cluster: &TestCluster| -> Vec<u64> {
         let term = |shard| cluster.active_leaders(ShardId(shard)).first().expect("the shard has a leader").1.0;
@@ -314,7 +315,7 @@ async fn partitioned_router_causes_no_elections() {
     }
 }
 
-/// RFC 6120 §8.3.3.18: `wait`, `resource-constraint`.
+/// The stanza bounces with a `resource-constraint` error of type `wait` (RFC 6120 §8.3.3.18).
 #[tokio::test(start_paused = true)]
 async fn stanza_for_a_shard_without_quorum_eventually_bounces() {
     let cluster = TestCluster::three_routers().await;

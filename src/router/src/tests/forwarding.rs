@@ -18,7 +18,7 @@ use crate::routing::queued::ForwardItem;
 use crate::routing::{AckGuard, RoutedStanza};
 use crate::shard::leader::QUEUED_EVENTS_PER_SENDER_MAX;
 
-/// A fake router that forwards to Verona.
+/// A fake router that forwards stanzas to the test cluster's first router, Verona.
 struct FakeRouter {
     link: ForwardLink,
     recipient: BareJid,
@@ -97,7 +97,8 @@ impl FakeRouter {
     }
 }
 
-/// P3: the receiver leads again before it sees the second frame; that must not overtake the first.
+/// The receiving router refuses the first frame, and leads again before it sees the second. The second frame must not overtake the first
+/// (P3).
 #[tokio::test(start_paused = true)]
 async fn frames_after_a_refusal_are_refused_until_the_sender_retransmits() {
     let cluster = TestCluster::single_router().await;

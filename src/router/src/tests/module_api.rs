@@ -1,4 +1,5 @@
-//! Tests of the parts of the module API that the router provides: slots, activity events, timers and best-effort delivery.
+//! Tests of the parts of the module API that the router provides: per-session state (slots), session activity events, timers and
+//! best-effort delivery.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use super::manager::FakeManager;
 use super::resumption::SECRET_DIGEST;
 use super::test_cluster::{ROUTER_NAMES, TestCluster};
 
-/// Appends each activity event of a session to a slot, and sends the list to the account one second later.
+/// A module that records each change of a session's activity in the session's state, and sends the list to the account one second later.
 struct ActivityRecorder;
 const ACTIVITY_SLOT: Slot = Slot(1);
 

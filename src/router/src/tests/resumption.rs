@@ -180,7 +180,7 @@ async fn pending_resumption_gets_the_handled_count_when_the_session_ends() {
     let mut third = FakeManager::attach(&it.cluster, "cm-3").await;
     let leader =
         it.cluster.router(ROUTER_NAMES[0]).active_shard_leader(it.session.shard).expect("the router leads the shard");
-    // Her message to Romeo can't be forwarded for a while.
+    // Juliet's message to Romeo can't be forwarded for a while.
     let padua = it.cluster.router(ROUTER_NAMES[1]);
     let suspended = padua.active_shard_leader(it.contact_session.shard).expect("the router leads the shard");
     set_leader_active(&padua, &suspended, false);
@@ -211,7 +211,7 @@ async fn a_session_that_is_being_resumed_is_not_ended_by_its_old_stream() {
     } = ResumptionFixture::new().await;
     let leader =
         cluster.router(ROUTER_NAMES[0]).active_shard_leader(session.shard).expect("the router leads the shard");
-    // Her message to Romeo can't be forwarded for a while.
+    // Juliet's message to Romeo can't be forwarded for a while.
     let padua = cluster.router(ROUTER_NAMES[1]);
     let suspended = padua.active_shard_leader(contact.shard).expect("the router leads the shard");
     set_leader_active(&padua, &suspended, false);
@@ -229,8 +229,8 @@ async fn a_session_that_is_being_resumed_is_not_ended_by_its_old_stream() {
     second.assert_no_stanzas(contact).await;
 }
 
-/// P1: the old stream closes during a resumption that then fails. Her shard keeps the messages to her, and their senders do not wait for
-/// her return.
+/// The old stream closes during a resumption that then fails. The shard keeps the session's messages, and their senders do not wait for the
+/// client to return (P1).
 #[tokio::test(start_paused = true)]
 async fn failed_resumption_after_old_stream_closes_does_not_block_senders() {
     let ResumptionFixture {
@@ -243,7 +243,7 @@ async fn failed_resumption_after_old_stream_closes_does_not_block_senders() {
     } = ResumptionFixture::new().await;
     let leader =
         cluster.router(ROUTER_NAMES[0]).active_shard_leader(session.shard).expect("the router leads the shard");
-    // Her message does not become durable before the resumption times out.
+    // Juliet's message does not become durable before the resumption times out.
     cluster.store.pause_writes();
     first.send_xml(session, &chat_message_xml(&second.jid(contact).to_bare(), "log-1"));
     first.process_frames_until_idle(Duration::from_millis(100)).await;
@@ -254,7 +254,7 @@ async fn failed_resumption_after_old_stream_closes_does_not_block_senders() {
     assert_eq!(second.next_stanza_ids(contact, 1).await, ["log-1"]);
 
     second.send_xml(contact, &chat_message_xml(&juliet, "log-2"));
-    // Her resumption timeout is longer than this.
+    // Juliet's session stays resumable for longer than this wait.
     second.process_frames_until_idle(Duration::from_secs(60)).await;
     assert_eq!(second.unaccepted_count(contact), 0);
     // Senders wait no longer than for a session whose manager is lost.
@@ -364,7 +364,7 @@ async fn unresumed_session_expires_and_its_unacked_stanzas_are_rerouted() {
     it.first_manager.process_frames_until_idle(Duration::from_secs(200)).await;
     it.second_manager.assert_no_stanzas(it.contact_session).await;
     let other = it.second_manager.bind_available(&it.juliet, "chamber").await;
-    // She may resume for 300 seconds, and not much longer.
+    // Juliet may resume for 300 seconds, and not much longer.
     it.second_manager.process_frames_until_idle(Duration::from_secs(102)).await;
     let balcony = it.first_manager.jid(it.session).to_string();
     let is_unavailable = |stanza: &Envelope| {
@@ -423,7 +423,7 @@ async fn resumption_succeeds_when_the_leader_is_killed_before_answering() {
     second.assert_only_presence(session).await;
 }
 
-/// P4: first its manager is lost, and then its leader too, which is killed or stops.
+/// First the session's connection manager is lost, and then its shard's leader is killed or stops (P4).
 #[tokio::test(start_paused = true)]
 async fn session_resumes_after_losing_its_manager_and_then_its_leader() {
     for is_killed in [true, false] {

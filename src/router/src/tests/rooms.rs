@@ -402,7 +402,8 @@ async fn retransmitted_room_message_is_not_acked_while_first_copy_is_in_flight()
     assert_eq!(fixture.unaccepted_count(), 1);
 }
 
-/// P2, P5: the session's new manager can report the room's high-water mark to the next leader, even with no messages since the resumption.
+/// The session's new manager can tell the next leader which room message the session received last, even with no messages since the
+/// resumption (P2, P5).
 #[tokio::test(start_paused = true)]
 async fn resumed_occupant_misses_no_messages_when_its_leader_is_killed() {
     let mut fixture = RoomFixture::new().await;

@@ -234,7 +234,7 @@ async fn router_restart_during_quorum_recovery_loses_no_sessions() {
     for delay_ms in FAULT_DELAYS_MS.step_by(4) {
         let survivor = ROUTER_NAMES[delay_ms as usize % ROUTER_NAMES.len()];
         recover_shard(&cluster, ShardId(0), cluster.router(survivor).node_id()).await;
-        // A commit is persisted only with later entries, so append some. The router then sees the commit on restart.
+        // The commit index is persisted only with later Raft entries, so append some. The router then sees the commit on restart.
         for _ in 0..2 {
             commit_to_meta(&cluster, &MetaCommand::Resize(None)).await;
         }

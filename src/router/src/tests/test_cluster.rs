@@ -426,7 +426,7 @@ impl TestCluster {
         (0..SHARD_COUNT).all(is_led) && self.live_routers().iter().all(|router| self.has_router_converged(router))
     }
 
-    /// Waits until the cluster has settled.
+    /// Waits until every shard has an active leader, and the live routers have no changes pending.
     pub(super) async fn wait_until_converged(&self) {
         while !self.has_converged() {
             // Time is paused, and advances when all tasks are idle.
@@ -652,7 +652,7 @@ pub(super) fn decommission_command(name: &str) -> ClusterCommand {
     ClusterCommand::Decommission { router: name.into() }
 }
 
-/// A fence that belongs to no shard of the cluster.
+/// A fencing token for the tests' own writes to the store. It belongs to no shard of the cluster.
 pub(super) const TEST_FENCE: Fence = Fence { shard: u32::MAX, generation: 0, term: 0 };
 
 /// The shard of an account.

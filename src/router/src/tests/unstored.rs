@@ -1,4 +1,5 @@
-//! Tests P1 and P2 for messages that are not stored: they are acked once two nodes have them, and deduplicated per receiving session.
+//! Tests that messages which are not stored are neither lost (P1) nor duplicated (P2): they are acked once two nodes have them, and
+//! deduplicated per receiving session.
 
 use std::time::Duration;
 

@@ -20,7 +20,7 @@ impl ModelCluster {
         cluster
     }
 
-    /// Returns a pseudo-random number less than `below` (xorshift), so that the same seed gives the same run.
+    /// Returns a pseudo-random number less than `bound` (xorshift), so that the same seed gives the same run.
     fn random_below(&mut self, bound: usize) -> usize {
         self.seed ^= self.seed << 13;
         self.seed ^= self.seed >> 7;

@@ -155,7 +155,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// Nodes 1 to `size`, with a group of nodes 1 to `members`.
+    /// Starts nodes 1 to `size` in memory. Nodes 1 to `members` form the Raft group.
     pub(super) async fn in_memory(size: u64, members: u64, settings: RaftSettings) -> Self {
         Cluster::new(None, settings).with_nodes(size, members).await
     }

@@ -1,4 +1,4 @@
-//! openraft's own tests of a log store and a state machine, on both stores.
+//! Runs openraft's own tests of a log store and a state machine, on the in-memory and the on-disk store.
 
 use std::sync::Arc;
 

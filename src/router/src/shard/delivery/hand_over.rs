@@ -1,4 +1,4 @@
-//! Copies mailboxes from the old leader to the new one during a leadership transfer.
+//! Copies the sessions' queues (mailboxes) from the old leader to the new one during a leadership transfer.
 
 use std::sync::Arc;
 
@@ -98,7 +98,7 @@ impl ShardDelivery {
             mailbox.outbox.restore_missing(last, stanzas);
         }
         let inbox = mailbox.inbox.get_or_insert_with(|| Inbox::for_inherited_session(inbound_accepted_up_to, seen));
-        // The earlier leader finished these frames, but the manager may not have received their acceptance.
+        // The earlier leader finished these frames, but its ack may not have reached the connection manager.
         let finished = (inbox.received_up_to().0 + 1..=inbound_accepted_up_to.0)
             .map(|sequence| (sequence, InboundEvent::Rejected(None)));
         let unaccepted_frames = finished

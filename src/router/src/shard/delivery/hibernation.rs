@@ -22,7 +22,7 @@ const COMPACTION_UNIT_BYTES: usize = 4 * 1024;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Hibernation {
-    /// The number of stanzas added since the outbox was last thinned, weighted by size.
+    /// The number of stanzas added since nonessential ones were last dropped from the outbox, weighted by size.
     added_since_compaction: u8,
     /// Whether the hibernation began under an earlier leader, whose queue may be lost.
     pub(super) is_inherited: bool,
@@ -41,8 +41,8 @@ impl Hibernation {
 }
 
 impl ShardDelivery {
-    /// Starts hibernation by unlinking a session from its manager. Returns `false` if the session already hibernates, its counts are
-    /// unknown, or it has too many unacked stanzas that cannot be dropped.
+    /// Starts hibernation by unlinking a session from its manager. Returns `false` if the session already hibernates, its XEP-0198 stanza
+    /// counts are unknown, or it has too many unacked stanzas that cannot be dropped.
     pub fn hibernate(&self, key: SessionKey) -> bool {
         let released = self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| {
             let is_complete = mailbox.inbox.is_some() && !mailbox.outbox.is_incomplete();
@@ -98,7 +98,8 @@ impl ShardDelivery {
         self.read_mailbox(key, |mailbox| mailbox.checkpoint != CheckpointState::None)
     }
 
-    /// The counts and stanzas for a hibernating session's checkpoint. `None` while inbound frames are still being processed.
+    /// The sequence numbers and unacked stanzas for a hibernating session's checkpoint. `None` while inbound frames are still being
+    /// processed.
     pub fn hibernation_checkpoint(&self, key: SessionKey) -> Option<(SessionProgress, Vec<Arc<Envelope>>)> {
         self.read_mailbox(key, |mailbox| {
             let inbox = mailbox.inbox.as_ref().filter(|inbox| inbox.are_all_frames_finished())?;

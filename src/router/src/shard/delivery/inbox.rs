@@ -27,7 +27,7 @@ pub struct Inbox {
     accepted_up_to: u64,
     /// The last frame that may have been sent to an earlier leader.
     last_inherited_sequence: u64,
-    /// Finished frames after `accepted_up_to`, sorted. Bounded by the manager's window.
+    /// Finished frames after `accepted_up_to`, sorted. Bounded by the connection manager's limit on unacked frames.
     finished_out_of_order: Vec<u64>,
     /// Copies of all frames after `accepted_up_to`, for the next leader in a leadership transfer. Empty in a single process.
     frames: VecDeque<InboundEvent>,
@@ -124,7 +124,7 @@ impl Inbox {
         Sequence(self.received_up_to.max(self.last_inherited_sequence))
     }
 
-    /// The frames after the accepted prefix, which are kept for a hand-over.
+    /// The inbound frames that are not yet acked to the connection manager. They are kept for a leadership transfer.
     pub fn unfinished_frames(&self) -> impl Iterator<Item = &InboundEvent> {
         self.frames.iter()
     }

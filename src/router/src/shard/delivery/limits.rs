@@ -41,8 +41,8 @@ impl ShardDelivery {
         self.has_slow_readers() && self.read_mailbox(key, |mailbox| mailbox.slow_reader_marker.is_some())
     }
 
-    /// Whether a slow reader's outbox is nearly full, mostly with stanzas from `party`, a sender as
-    /// [`RouteTable::party`](vesta_engine::RouteTable::party) identifies it.
+    /// Whether a slow reader's outbox is nearly full, mostly with stanzas from one sender. `party` is that sender's key from
+    /// [`RouteTable::sender_quota_key`](vesta_engine::RouteTable::sender_quota_key).
     pub fn is_flooded_by(&self, key: SessionKey, party: &str) -> bool {
         self.read_mailbox(key, |mailbox| {
             mailbox.slow_reader_marker.is_some()

@@ -31,10 +31,11 @@ pub(super) enum CheckpointState {
 #[derive(Debug, Default)]
 pub(super) struct Mailbox {
     pub(super) epoch: Epoch,
-    /// `None` until the manager has announced the session.
+    /// `None` until the connection manager has announced the session's sequence numbers to this leader.
     pub(super) inbox: Option<Inbox>,
     pub(super) outbox: Outbox,
-    /// `None` until the session is announced, while the link is down, and after its stream has ended.
+    /// The link to the session's connection manager. `None` until the manager has announced the session, while the link is down, and after
+    /// the session's stream has ended.
     pub(super) link: Option<Arc<ManagerHandle>>,
     /// Whether the link's writer is draining the outbox. New stanzas then queue behind.
     pub(super) is_lagging: bool,
@@ -138,7 +139,7 @@ impl Mailbox {
                 None => {
                     let was_announced = match stanza.flags.has(Flags::MAYBE_DELIVERED) {
                         true => self.messages_received_at_announcement.contains(stanza.stored_id()),
-                        // An offline message may be older than many that have arrived.
+                        // Require this exact id, because an offline message may be older than many that the session has received.
                         false => self.messages_received_at_announcement.contains_explicitly(stanza.stored_id()),
                     };
                     let is_known = was_announced || self.outbox.has_seen_stored_message(stanza.stored_id());
@@ -201,8 +202,8 @@ impl Mailbox {
         self.link.as_ref().is_some_and(|it| Arc::ptr_eq(it, link))
     }
 
-    /// Adds a stanza that `others` sessions also get. Returns `false` if the outbox overflowed and the session must end. Further stanzas
-    /// are kept for rerouting, up to a hard limit.
+    /// Adds a stanza to the outbox. `others` is the number of other sessions that also get it. Returns `false` if the outbox overflowed and
+    /// the session must end. Further stanzas are kept for rerouting, up to a hard limit.
     pub(super) fn enqueue(&mut self, stanza: &Arc<Envelope>, others: usize) -> bool {
         if let Some(hibernation) = &mut self.hibernation {
             hibernation.compact_outbox_if_due(&mut self.outbox, stanza);

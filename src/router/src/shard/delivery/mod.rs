@@ -49,7 +49,7 @@ pub use outbox::OUTBOX_STANZAS_MAX;
 pub use outbox::{UnconfirmedStanza, is_rerouted_on_session_end};
 pub use resumption::DrainedSequences;
 
-/// The mailboxes of one leadership.
+/// The inbound and outbound queues (mailboxes) of a shard's sessions, for one leader's term.
 #[derive(Debug)]
 pub struct ShardDelivery {
     shard: ShardId,
@@ -103,7 +103,7 @@ pub struct SessionProgress {
     pub inbound_sent_up_to: Sequence,
     /// The stored messages that the manager has.
     pub received_messages: ReceivedMessages,
-    /// The manager's high-water mark for each broadcast source.
+    /// The id of the newest message that the manager has from each room or other broadcast source.
     pub high_water_marks: HighWaterMarks,
 }
 
@@ -336,7 +336,7 @@ impl ShardDelivery {
         shared
     }
 
-    /// Removes an ended session. Messages that the account's `others` sessions also hold are left for those sessions to deliver.
+    /// Removes an ended session. `others` lists the account's other sessions. Messages that they also hold are left for them to deliver.
     pub fn remove_session(&self, key: SessionKey, others: &[SessionKey]) -> EndedSession {
         let mut guard = self.mailboxes.lock();
         let Some(sessions) = guard.as_mut() else { return EndedSession::default() };
@@ -417,8 +417,8 @@ impl ShardDelivery {
 
 /// Puts a sent stanza's ack guard back into its sessions' outboxes, because the stanza may not have arrived.
 fn restore_guard(sessions: &mut HashMap<u64, Mailbox>, sent: &InFlightStanza) {
-    // A resumption replicates which stored messages are still to be delivered, and sends them again. The new manager may have
-    // confirmed them already, so no receipt would release their senders.
+    // Skip a stored message if its session has been resumed since. The resumption replicated the message's id and sent it again. The new
+    // manager may have confirmed it already, and then no receipt would release a restored guard.
     let is_settled = |mailbox: &Mailbox, target: &DeliveryTarget| {
         mailbox.epoch > target.epoch && sent.stanza.account_stored_id() > 0
     };
@@ -450,7 +450,7 @@ fn merge_messages(shared: &mut Vec<Arc<Envelope>>, mailbox: Vec<Arc<Envelope>>) 
     shared.append(&mut unique);
 }
 
-/// Leaves the delivery of an ended session's messages to the `others` sessions that also hold them.
+/// Leaves the delivery of an ended session's messages to those sessions in `others` that also hold them.
 fn transfer_reroute_responsibility(
     undelivered: &mut [UnconfirmedStanza],
     others: &[SessionKey],

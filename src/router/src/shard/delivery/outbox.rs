@@ -35,7 +35,7 @@ pub struct OutboxFull;
 #[derive(Clone, Debug)]
 pub struct UnconfirmedStanza {
     pub stanza: Arc<Envelope>,
-    /// Released when a manager has the stanza.
+    /// Holds back the ack to the sender until a connection manager has the stanza.
     pub guard: AckGuard,
     /// How many of the account's other sessions also have the stanza. If none has, it is rerouted when this session ends.
     pub other_recipient_count: usize,
@@ -133,7 +133,7 @@ impl Outbox {
         Self::default()
     }
 
-    /// Appends a stanza that `other_holders` other sessions also get.
+    /// Appends a stanza. `other_holders` is the number of other sessions that also get it.
     pub fn push(&mut self, stanza: Arc<Envelope>, other_holders: usize) -> Result<(), OutboxFull> {
         if self.is_full_for(&stanza) {
             return Err(OutboxFull);
@@ -220,7 +220,8 @@ impl Outbox {
         }
     }
 
-    /// Returns the messages that were sent only to the sessions counted in `holders`, and counts one more holder for each.
+    /// Returns the messages that only a given group of sessions holds, and counts one more recipient for each. `holders` says how many
+    /// sessions of that group hold each message.
     pub fn copy_messages_for_other_session(&mut self, holders: &MapByMessagePointer<usize>) -> Vec<Arc<Envelope>> {
         let mut shared = Vec::new();
         for it in &mut self.stanzas {
@@ -402,7 +403,8 @@ impl Outbox {
         self.first_sequence = Some(first - count);
         self.sent_count += stanzas.len();
         stanzas.iter().for_each(|stanza| self.usage.add(stanza));
-        // Their other recipients are unknown, so each session is responsible for them. Duplicates are skipped later.
+        // It is unknown which other sessions got the restored stanzas, so each session counts as their only recipient. Duplicates are
+        // skipped later.
         let restored = stanzas.into_iter().map(|stanza| UnconfirmedStanza {
             stanza,
             guard: AckGuard::none(),

@@ -42,7 +42,7 @@ impl ShardDelivery {
     /// Waits until a session's manager has all its stanzas. Returns `false` if some exist only on this leader.
     pub async fn confirm_received(&self, key: SessionKey) -> (SessionKey, bool) {
         let is_received = match self.link_if_all_sent(key) {
-            // A manager reports a session's end before it refuses the session's stanzas.
+            // Check the link again after the wait: a manager reports a session's end before it refuses the session's stanzas.
             Some(link) => link.wait_for_receipts().await && self.link_if_all_sent(key).is_some(),
             None => false,
         };

@@ -17,7 +17,7 @@ use super::{SessionProgress, ShardDelivery, complete_guards};
 use crate::routing::MessageId;
 use crate::routing::managers::ManagerHandle;
 
-/// The counts of a session that has no frame in progress.
+/// The sequence numbers of a session that has no inbound frame in progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DrainedSequences {
     /// The last frame accepted from the client.
@@ -86,7 +86,8 @@ impl ShardDelivery {
         self.read_mailbox(key, |mailbox| mailbox.outbox.delivered_messages(delivered))
     }
 
-    /// A session's broadcast high-water marks, given that its client has received all stanzas up to `delivered`.
+    /// The newest message id that a session's client has from each room or other broadcast source, given that it has received all stanzas
+    /// up to `delivered`.
     pub fn high_water_marks(&self, key: SessionKey, delivered: Sequence) -> HighWaterMarks {
         self.read_mailbox(key, |mailbox| mailbox.high_water_marks_up_to(delivered))
     }

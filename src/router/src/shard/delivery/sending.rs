@@ -38,7 +38,7 @@ impl ShardDelivery {
         stanza: &Arc<Envelope>,
         guard: &AckGuard,
     ) -> Option<DeliveryFollowUp> {
-        // A dead manager must not let presence fill other routers' lanes (P7).
+        // Presence that waits for a dead connection manager must not fill other routers' forwarding queues (P7).
         let guard = if stanza.is_ephemeral() && guard.is_from_congested_router() { &AckGuard::none() } else { guard };
         let outgoing = OutgoingStanza {
             stanza,

@@ -390,7 +390,7 @@ fn older_stored_message_is_delivered_after_a_newer_one() {
     assert_eq!(take_deliveries(&mut receiver), [(1, 5, "newer".into()), (1, 6, "older".into())]);
 }
 
-/// P4: an older entry is also delivered if yet another leader took over before it arrived.
+/// An older stored message is also delivered if yet another leader took over before it arrived (P4).
 #[test]
 fn older_stored_message_is_delivered_after_two_leader_changes() {
     let delivery = ShardDelivery::new(ShardId(0), Term(3), Arc::default());
@@ -431,7 +431,7 @@ fn offline_message_is_not_flushed_again_to_a_session_that_has_it() {
     flush_offline(&delivery);
     flush_offline(&delivery);
     assert_eq!(take_deliveries(&mut receiver), expected);
-    // The same holds if the flush happens before the manager has announced the session's progress.
+    // The message is not repeated either if the flush happens before the manager has announced the session's progress.
     let (second, _receiver) = link(8);
     let delivery = ShardDelivery::new(ShardId(0), Term(2), Arc::default());
     flush_offline(&delivery);

@@ -1,8 +1,8 @@
 //! Saves and restores checkpoints: replicated copies of a session's stream management (XEP-0198) state.
 //!
-//! A session's counts are known to its manager and to the shard's leader, and each tells the other after a loss. When
-//! the manager is lost, the leader replicates the frames in which the manager would announce its sessions. The next
-//! leader replays them when a client resumes, unless the manager is back.
+//! A session's stanza counts are known to its connection manager and to the shard's leader, so either can supply them if the other is lost.
+//! When the manager is lost, the leader replicates the frames in which the manager would announce its sessions. The next leader replays
+//! them when a client resumes, unless the manager is back.
 //!
 //! Each resumption also replicates a checkpoint, in case the leader is lost before the new manager gets the answer.
 
@@ -32,7 +32,7 @@ impl Failover {
                 return;
             }
             for Checkpoint { key, .. } in checkpoints {
-                // If the session's manager reconnected during the proposal, the checkpoint is stale. `Event::Attach` discards it.
+                // If the session's manager reconnected during the proposal, the checkpoint is stale. `FailoverEvent::Attach` discards it.
                 if !self.delivery.mark_checkpoint_saved(*key)
                     && let Some(account) = self.state.account_of(*key)
                 {
@@ -52,7 +52,8 @@ impl Failover {
                 _ => state.all_records().filter(|it| absent.contains(&&it.manager)).map(|it| it.session.key).collect(),
             }
         });
-        // A session's presence frame stays in progress until its echo is delivered, so release it. The next leader refreshes presence.
+        // A session's presence frame stays in progress until its echo is delivered, so release the echo's ack guard. The next leader
+        // refreshes presence.
         absent.iter().for_each(|key| self.delivery.release_guards(*key, |stanza| stanza.is_ephemeral()));
         self.save_checkpoints(&absent).await;
     }
@@ -158,7 +159,7 @@ impl Failover {
         else {
             return false;
         };
-        // A manager that is linked has dropped its hibernating sessions.
+        // No manager holds a hibernating session: even one that is still linked has dropped it.
         let is_dropped = self.delivery.is_hibernating(key) || self.router.managers.link(&manager).is_none();
         is_dropped && self.replay_checkpoint(key, resumption.checkpoint)
     }

@@ -21,7 +21,7 @@ use crate::shard::state::{Command, DedupWindowStart};
 pub struct DedupWindow {
     /// The deduplication keys of recent stanzas.
     pub dedup_table: Arc<DedupTable>,
-    /// When the window last advanced.
+    /// When the deduplication window last advanced.
     last_advanced_at: Mutex<Instant>,
     /// The earliest timestamp that the id of a newly stored message may have.
     min_timestamp: AtomicU64,

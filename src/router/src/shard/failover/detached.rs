@@ -118,7 +118,7 @@ impl Failover {
         });
         if !abandoned.is_empty() {
             self.detached_sessions.sessions_without_manager.lock().extend(&abandoned);
-            // An earlier leader may have detached them.
+            // Mark the sessions as detached here too, because it may have been an earlier leader that detached them.
             abandoned.iter().for_each(|key| self.delivery.on_detached(*key));
             let this = self.clone();
             self.spawn(async move {
@@ -216,7 +216,7 @@ impl Failover {
         let lost = self
             .state
             .read(|state| state.record(key).and_then(ReplicatedSession::resumption_if_detached_or_lost).cloned());
-        // The session may have begun to hibernate since.
+        // The session may have begun to hibernate since its manager announced it.
         let Some(lost) = lost.filter(|_| !self.delivery.is_hibernating(key)) else { return };
         let resumption = Resumption { detached_at: None, checkpoint: Vec::new(), ..lost };
         match self.state.propose(Command::MakeResumable { key, resumption }).await {

@@ -147,7 +147,7 @@ fn decode_snapshot(
 
 /// Receiving sessions, on the new leader.
 impl Failover {
-    /// Accepts sessions from the previous leader. Returns `false` if an intermediate leader has made their counts obsolete.
+    /// Accepts sessions from the previous leader. Returns `false` if an intermediate leader has made their stanza counts obsolete.
     pub fn accept_hand_over(&self, hand_over: SessionHandOver) -> bool {
         let follows = self.state.directly_follows_term(hand_over.term);
         if follows {

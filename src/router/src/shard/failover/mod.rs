@@ -43,10 +43,10 @@ use crate::shard::state::{ReplicatedState, ShardState};
 pub use detached::ExpiryAction;
 pub use resumption::{ResumeRequest, make_resumable_command};
 
-/// Failover work that has to be ordered with the other events of an account.
+/// Failover work that runs in an account's event queue, so that it is ordered with the account's stanzas.
 #[derive(Debug)]
 pub enum FailoverEvent {
-    /// A new stream takes over a settled session.
+    /// A new stream takes over a session whose old stream has no frames left in progress.
     Resume { key: SessionKey, resume: ResumeRequest },
     /// A resumable session has lost its connection.
     Detach(SessionKey),
@@ -79,7 +79,7 @@ pub trait Leader: Send + Sync {
     fn replay_frame(self: Arc<Self>, key: SessionKey, sequence: Sequence, frame: InboundEvent);
     /// Notifies the leader that one of the account's sessions is no longer detached.
     fn on_session_reattached(self: Arc<Self>, account: &BareJid);
-    /// Whether a stream that has authenticated in this credential generation may resume a session.
+    /// Whether a stream may resume a session, given the version (generation) of the account's credentials with which it authenticated.
     fn check_access(
         self: Arc<Self>,
         account: BareJid,

@@ -1,11 +1,11 @@
 //! Recovers a shard that has lost the majority of its voters permanently.
 //!
-//! The shard starts a new Raft group in a newer generation, on a surviving voter if there is one. The group starts with
-//! that replica's sessions and entities. Managers announce their sessions as to any new leader, and a session that none
-//! announces ends. If the router restarts before the new group has the state, it starts again from its disk.
+//! The shard starts a new Raft group in a newer generation, on a surviving voter if there is one. The group starts with that replica's
+//! sessions and service entities, such as rooms. Managers announce their sessions as to any new leader, and a session that none announces
+//! ends. If the router restarts before the new group has the state, it starts again from its disk.
 //!
-//! A session that the replica lacks is closed, and its client logs in again. Managers know a session's counts, but not its presence or
-//! slots. Its contacts are told that it is offline ([`Failover::lost_session_placeholder`]).
+//! A session that the surviving replica lacks is closed, and its client logs in again. Managers know a session's stanza counts, but not its
+//! presence or the state that modules keep for it. Its contacts are told that it is offline ([`Failover::lost_session_placeholder`]).
 
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! Bounces unarchived messages that were left on a partitioned leader while their manager was also lost.
 //!
-//! They were acknowledged (P1), but the next leader has continued without them. Delivering them later would break the
+//! The messages were acked to their senders (P1), but the next leader has continued without them. Delivering them later would break the
 //! order (P3), so those not known to have arrived are bounced (XEP-0198 §4).
 
 use std::sync::Arc;

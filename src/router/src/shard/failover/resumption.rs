@@ -55,7 +55,7 @@ pub struct ResumeRequest {
     pub handled_count: u32,
     /// The new stream.
     pub stream: StreamId,
-    /// The new stream's login details, for the session's login slot.
+    /// The new stream's login details, to be saved in the session's replicated state.
     pub login_data: bytes::Bytes,
     /// The account's credential generation when the new stream authenticated.
     pub credential_generation: Option<u64>,
@@ -68,7 +68,7 @@ enum RefusalReason {
     SessionEnded(u32),
     /// No session has this id, secret and account. It may have ended under an earlier leader.
     UnknownSession,
-    /// The session's manager and the leader that knew its counts were both lost.
+    /// The session's manager and the leader that knew its stanza counts were both lost.
     StateLost,
     /// The old stream's stanzas are still being processed. The client may try again.
     OldStreamNotDrained,
@@ -247,7 +247,8 @@ impl Failover {
             // Releases senders now, or two sessions that are being resumed could wait for each other.
             self.replicate_and_release_senders(&[key]).await;
             if !self.delivery.has_complete_state(key) {
-                // The previous leader has the stanzas that came after a hibernating session's checkpoint.
+                // Delay restoring a hibernating session's checkpoint while the previous leader may still hand the session over, because
+                // that leader also has the stanzas that came later.
                 let is_early = self.expects_hand_over(clock::monotonic_now());
                 if !(is_early && self.delivery.is_hibernating(key)) && self.restore_checkpoint(key) {
                     continue;
@@ -261,7 +262,7 @@ impl Failover {
         }
     }
 
-    /// Moves a settled session to the new stream, and answers the resumption request.
+    /// Moves a session to the new stream once the old stream's frames have finished, and answers the resumption request.
     pub async fn resume(self: &Arc<Self>, account: &BareJid, key: SessionKey, resume: ResumeRequest) {
         if !self.router.managers.is_newest_link(&resume.manager) {
             return; // The manager has repeated the request over a newer link, and may already be using that one.
@@ -272,7 +273,7 @@ impl Failover {
         if self.delivery.is_attempt_superseded(key, resume.attempt_number) {
             return resume.refuse(self, account, RefusalReason::Superseded);
         }
-        // Another stream has resumed it meanwhile, or a frame was still in progress.
+        // Another stream has resumed the session meanwhile, or a frame was still in progress.
         let Some(settled) = self.delivery.sequences_if_drained(key).filter(|_| newest == key) else {
             return self.resume_when_drained(account.clone(), resume);
         };

@@ -1,7 +1,7 @@
 //! Replicates unarchived messages while no connection manager has them (P1).
 //!
-//! That happens when a manager is lost, and briefly during a resumption. Archived messages in the same outbox are replicated too, so that
-//! the next leader knows their order (P3).
+//! A session's messages are at no manager after its manager is lost, and briefly during a resumption. Archived messages in the same outbox
+//! are replicated too, so that the next leader knows their order (P3).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -66,7 +66,7 @@ impl ShardLeader {
     /// Takes the link, the undelivered stanzas and the accepted count out of a departed session's mailbox.
     pub fn take_mailbox_contents(&self, account: &BareJid, key: SessionKey) -> EndedSession {
         let others: Vec<_> = self.state.read(|state| {
-            // Other departed sessions are still responsible for their messages.
+            // Include the account's other ended sessions, because they are still responsible for rerouting the messages that they hold.
             let departed = state.departed_by_account(account).map(|departed| &departed.record);
             state.records_of_account(account).chain(departed).map(|other| other.session.key).collect()
         });

@@ -1,4 +1,4 @@
-//! Runs the events of accounts, and connects `delivery` and `failover` to the leader.
+//! Runs each account's queued events, such as stanzas and binds, and connects `delivery` and `failover` to the leader.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -31,7 +31,7 @@ pub enum SubmitError {
 pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 impl ShardLeader {
-    /// Adds an event to an account's queue, and runs it inline if the account is idle. `account` may be a full JID.
+    /// Adds an event to an account's queue, and runs it at once on this thread if the account is idle. `account` may be a full JID.
     pub fn submit(self: &Arc<Self>, account: &Jid, work: AccountEvent) -> Result<(), SubmitError> {
         match self
             .queues
@@ -83,7 +83,7 @@ impl ShardLeader {
     pub fn submit_after(self: &Arc<Self>, delay: Duration, account: &BareJid, work: AccountEvent) {
         let (leader, account) = (self.clone(), account.clone());
         self.spawn(async move {
-            // If the leadership has ended, the event is forwarded.
+            // If the leadership has ended, the event is forwarded to the next leader.
             let _ = leader.state.leadership_ended.run_until_cancelled(tokio::time::sleep(delay)).await;
             leader.submit_or_refuse(&account, work);
         });
@@ -171,7 +171,8 @@ impl FrameOwner for ShardLeader {
         let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
         if let Some(mut answer) = answer {
             let must_wait = !self.delivery.can_deliver_now(key) && self.state.session(key).is_some();
-            // A deduplication key lets the shard replicate the answer. Losing an acknowledged message's error would lose the message (P1).
+            // A deduplication key lets the shard replicate the answer. If the error for an acked message were lost, the message would
+            // vanish without notice (P1).
             let is_kept = must_wait || matches!(answer.kind, StanzaType::Message(_));
             if let Some(dedup_key) = self.router.dedup_key(ingress).filter(|_| is_kept) {
                 Arc::make_mut(&mut answer).set_dedup_key(dedup_key);

@@ -1,7 +1,7 @@
 //! Fan-out: one stanza to many sessions.
 //!
-//! A broadcast goes once to each shard, and from there once to each connection manager. A session gets it directly if
-//! its account is idle and its filters allow that. Otherwise it becomes an event of the account.
+//! A broadcast goes once to each shard, and from there once to each connection manager. A session gets it directly if its account is idle
+//! and its filters allow that. Otherwise the stanza goes through the account's event queue.
 //!
 //! While a broadcast waits for a leaderless shard, the sending room's shard may get a new leader. Such delayed messages are recognised by
 //! their ids. Delayed presence may be out of date, so the room is probed instead. The response to a join is delivered anyway, because the
@@ -47,13 +47,14 @@ impl ShardLeader {
         let Some(sender) = self.stale_sender(stanza, *term) else {
             return self.deliver_broadcast(stanza, recipients, guard);
         };
-        // Without capacity for probes the presence is delivered, because it is usually still true.
+        // If there is no capacity to probe the sender, deliver its possibly stale presence, which is usually still correct.
         let is_presence = matches!(stanza.kind, StanzaType::Presence(_));
         let should_probe = is_presence && self.router.lanes.has_capacity_for_probes(recipients.len());
         if stanza.flags.has(Flags::JOIN_RESPONSE) {
             self.deliver_broadcast(&with_duplicate_flag(stanza.clone()), recipients, guard)?;
         } else if should_probe {
-            // Waits for earlier stanzas, or a join could be retransmitted without the leave that followed it.
+            // Hold this stanza's ack until the sessions' earlier stanzas have arrived. Otherwise a join could be retransmitted without the
+            // leave that followed it.
             let sessions = self.sessions_of(recipients).into_iter().flatten();
             sessions.for_each(|key| self.delivery.join_guard_to_last_stanza(key.number, guard));
         } else {
@@ -65,7 +66,7 @@ impl ShardLeader {
         Ok(())
     }
 
-    /// Makes a request, such as a login's presence probe, an event of each recipient's account.
+    /// Adds a request, such as a login's presence probe, to the event queue of each recipient's account.
     fn submit_requests(self: &Arc<Self>, Broadcast { stanza, recipients, guard, term }: &Broadcast) {
         let mut flags = stanza.flags.without(Flags::TO_ACCOUNTS);
         // The sender's next leader may have repeated the request, and sent further stanzas since.

@@ -1,4 +1,5 @@
-//! Forwards an ended leadership's events and unsent stanzas to the next leader, and refuses events at a full queue.
+//! Forwards the accounts' queued events and unsent stanzas to the next leader when a leadership ends. Also refuses events when an account's
+//! queue is full.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use crate::shard::failover::FailoverEvent;
 impl ShardLeader {
     pub fn forward_to_next_leader(&self, work: AccountEvent) {
         match work {
-            // Dropping the guard makes the lane retransmit it, in order.
+            // Dropping the ack guard makes the forwarding queue retransmit the stanza, in order.
             AccountEvent::Inbound(routed) if routed.guard.will_be_retransmitted() => {}
             AccountEvent::Inbound(routed) => self.forward_stanza(routed),
             AccountEvent::WriteCompleted(write) => {
@@ -127,9 +128,10 @@ impl ShardLeader {
                 StanzaType::Presence(_) => continue,
             }
             let stanza = Arc::new(Arc::unwrap_or_clone(stanza).with_to(session.jid.clone()));
-            // Otherwise the guard is dropped, so that the other router retransmits.
+            // Keep the ack guard only if this router leads the sender's session. Any other guard is dropped, so that the sending router
+            // retransmits.
             let guard = if guard.session_ingress_id().is_some() { guard } else { AckGuard::none() };
-            // The manager may have it already, if its link was lost.
+            // Flag the stanza as a possible duplicate, because it may have reached the manager before the link was lost.
             self.router
                 .lanes
                 .push_returned(self.shard, RoutedStanza { stanza: with_duplicate_flag(stanza), ingress: None, guard });
@@ -145,7 +147,7 @@ impl ShardLeader {
         self.router.lanes.discard_if(|RoutedStanza { stanza, guard, .. }| {
             let StanzaType::Presence(kind) = stanza.kind else { return false };
             let is_own = stanza.from.as_ref().is_some_and(|from| shard_of(from.bare_str(), shards) == self.shard);
-            // The next leader reports ended sessions itself.
+            // The next leader sends the unavailable presence of ended sessions itself.
             guard.has_origin_leader_ended() || (is_own && (guard.is_awaited() || kind == PresenceType::Unavailable))
         });
     }

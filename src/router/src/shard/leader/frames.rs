@@ -1,4 +1,4 @@
-//! Turns a client's frames into events of its account.
+//! Turns a client's frames into events in its account's queue.
 
 use std::sync::Arc;
 

@@ -1,7 +1,8 @@
 //! Holds stanzas outside their account's queue while a plug-in inspects them.
 //!
-//! A held stanza keeps its ack guard, so its sender retransmits it if the leadership ends. The sender's later stanzas to the same bare
-//! JID wait behind it (P3), and so does the end of its session. The managers' windows bound their number.
+//! A held stanza keeps its ack guard, so its sender retransmits it if the leadership ends. The sender's later stanzas to the same bare JID
+//! wait behind it (P3), and so does the end of its session. The connection managers' limit on unacked frames bounds the number of held
+//! stanzas.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -118,7 +119,7 @@ impl ShardLeader {
             }
             leader.inspections.release(&sender, &to, &token);
         };
-        // A rule decides without waiting, and needs no task.
+        // Poll once before spawning: a configured rule, unlike a plug-in, decides without waiting and needs no task.
         if let Some(rest) = run_inline(Box::pin(task)) {
             self.spawn(rest);
         }

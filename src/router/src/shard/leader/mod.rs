@@ -91,7 +91,7 @@ struct Lifecycle {
     tasks: TaskTracker,
     /// Ends the tasks when the router stops.
     cancel: CancellationToken,
-    /// Cancelled when the leadership has ended and its events have been forwarded.
+    /// Cancelled when the leadership has ended and the accounts' queued events have been forwarded to the next leader.
     events_forwarded: CancellationToken,
     /// Cancelled when the next leader has the sessions.
     sessions_handed_over: CancellationToken,
@@ -156,7 +156,8 @@ impl ShardLeader {
         });
     }
 
-    /// Suspends event processing, because the quorum is lost. After `SUSPENSION_TIMEOUT`, inbound stanzas go back to their lanes.
+    /// Suspends the accounts' event queues, because the quorum is lost. After `SUSPENSION_TIMEOUT`, inbound stanzas go back to the routers'
+    /// forwarding queues.
     pub fn suspend(self: &Arc<Self>) {
         self.queues.set_phase(LeadershipPhase::Suspended);
         let leader = self.clone();
@@ -217,7 +218,7 @@ impl ShardLeader {
         self.lifecycle.events_forwarded.cancel();
     }
 
-    /// Waits until the leadership has ended, and its events and sessions have been forwarded.
+    /// Waits until the leadership has ended, and its queued work and sessions have been forwarded to the next leader.
     pub async fn wait_until_forwarded(&self) {
         let Lifecycle { events_forwarded, sessions_handed_over, .. } = &self.lifecycle;
         let _ = tokio::time::timeout(

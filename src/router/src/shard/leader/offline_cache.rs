@@ -1,8 +1,8 @@
-//! Keeps the caches of accounts that have neither sessions nor events. A login reads the roster and the last items of every contact, and
-//! most contacts are offline.
+//! Keeps the caches of accounts that have neither sessions nor queued work. A login reads the roster and the last PEP items of every
+//! contact, and most contacts are offline.
 //!
-//! The cache is bounded in bytes, and evicts the least recently used account. Modules' values of unknown size, such as an empty room, stay
-//! only for the last [`ACCOUNTS_WITH_UNKNOWN_SIZE_MAX`] accounts that have any.
+//! The cache is bounded in bytes, and evicts the least recently used account. Cached module state of unknown size, such as an empty room,
+//! stays only for the last [`ACCOUNTS_WITH_UNKNOWN_SIZE_MAX`] accounts that have any.
 
 use hashlink::{LinkedHashMap, LinkedHashSet};
 use vesta_engine::Account;
@@ -10,7 +10,7 @@ use vesta_xmpp::BareJid;
 
 use crate::metrics::cache::CACHE_METRICS;
 
-/// How many accounts of a shard keep values of unknown size.
+/// How many offline accounts of a shard may keep cached module state whose size is unknown.
 const ACCOUNTS_WITH_UNKNOWN_SIZE_MAX: usize = 64;
 /// The memory that the table needs for each account.
 const ENTRY_OVERHEAD_BYTES: usize = 96;
@@ -20,14 +20,14 @@ const ENTRY_OVERHEAD_BYTES: usize = 96;
 pub(super) struct OfflineAccountCache {
     /// The accounts with their sizes, least recently used first.
     accounts: LinkedHashMap<BareJid, (Box<Account>, usize)>,
-    /// The accounts that may have values of unknown size, least recently used first.
+    /// The accounts that may have cached module state of unknown size, least recently used first.
     accounts_with_unknown_size: LinkedHashSet<BareJid>,
     total_bytes: usize,
     bytes_max: usize,
 }
 
 impl OfflineAccountCache {
-    /// Removes an account for its next event.
+    /// Takes an account out of the cache, because it has work to process again.
     pub(super) fn take(&mut self, jid: &str) -> Option<Box<Account>> {
         let (account, bytes) = self.accounts.remove(jid)?;
         self.total_bytes -= bytes;

@@ -26,9 +26,9 @@ use crate::routing::{AckGuard, MessageId, RoutedStanza};
 use crate::shard::state::{Command, LEGACY_FLAG_SLOT, Outcome, ReplicatedSession, split_into_chunks};
 
 impl ShardLeader {
-    /// The deduplication key of an ingress id. It omits the epoch, because a resumed session continues its numbers.
+    /// The deduplication key of an ingress id. It omits the session's epoch, because a resumed session continues its sequence numbers.
     pub(super) fn ingress_dedup_key(&self, IngressId { session, sequence, stanza_index, .. }: IngressId) -> DedupHash {
-        // Session numbers restart with each cluster bootstrap. A peer's ids do not.
+        // Session numbers restart with each cluster bootstrap. The ids of stanzas from other servers and components do not.
         let bootstrap_generation =
             if session.shard == vesta_wire::peers::PEER_SHARD { 0 } else { self.state.bootstrap_generation };
         DedupHash::ingress(bootstrap_generation, session.shard.0, session.number, sequence.0, stanza_index)
@@ -40,9 +40,10 @@ const CAPACITY_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a flush waits for a manager's receipt before the account's other events continue.
 const RECEIPT_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// The feature level at which every router can read opaque archive ids (`vesta_wire::attach::FORMAT_VERSION`).
+/// The protocol version that all routers must have before opaque archive ids are used (`vesta_wire::attach::FORMAT_VERSION`).
 const OPAQUE_IDS_FEATURE_LEVEL: u32 = 6;
-/// The feature level at which every router can read session slots. Below it they stay unset.
+/// The protocol version that all routers must have before modules' per-session state (slots) is replicated. Until then the slots stay
+/// unset.
 const SESSION_SLOTS_FEATURE_LEVEL: u32 = 6;
 /// The feature level at which every router knows [`Flags::TO_ACCOUNTS`]. An older router would skip the accounts that are offline.
 const SHARED_REQUESTS_FEATURE_LEVEL: u32 = 7;
@@ -50,7 +51,8 @@ const SHARED_REQUESTS_FEATURE_LEVEL: u32 = 7;
 pub struct ShardPorts<'a> {
     leader: &'a Arc<ShardLeader>,
     guard: AckGuard,
-    /// Set if the event is a client's frame. The stanzas that it routes are numbered as its parts.
+    /// The id of the client's frame that is being processed, if any. Each stanza routed for that frame gets this id with an index of its
+    /// own.
     client_frame_id: Option<IngressId>,
     routed_stanza_count: AtomicU32,
     /// The id of the frame with which the event's stanza entered the cluster.
@@ -59,7 +61,7 @@ pub struct ShardPorts<'a> {
     is_stored: AtomicBool,
     /// Whether the leadership ended during the event. The next leader must then process the event.
     has_lost_leadership: AtomicBool,
-    /// Whether the store has seen a newer leader. The event then sends nothing more.
+    /// Whether the store has seen a newer leader. Nothing more is then sent for the current event.
     has_newer_leader: AtomicBool,
 }
 
@@ -109,7 +111,7 @@ impl<'a> ShardPorts<'a> {
         }
     }
 
-    /// How many stanzas the event has routed.
+    /// How many stanzas have been routed while handling the current event.
     pub fn routed_stanza_count(&self) -> usize {
         self.routed_stanza_count.load(Ordering::Relaxed) as usize
     }
@@ -320,7 +322,7 @@ impl RoutingPorts for ShardPorts<'_> {
 
     fn await_entry(&self, account: &BareJid, entry: StoredId) {
         if entry != StoredId(0) && self.guard.is_awaited() {
-            // Counts as stored, so that a further duplicate waits too.
+            // Mark this duplicate as stored, so that a further duplicate also waits for the first copy's delivery.
             self.is_stored.store(true, Ordering::Relaxed);
             self.join_guard_to_message(account, MessageId::Stored(entry.0));
         }
@@ -359,7 +361,7 @@ impl OfflinePorts for ShardPorts<'_> {
         let received =
             tokio::time::timeout(RECEIPT_TIMEOUT, self.leader.delivery.confirm_all_received(sessions, recipients));
         let received = self.leader.state.leadership_ended.run_until_cancelled(received).await;
-        // Managers that know a newer leader have refused the stanzas.
+        // Also check that this node still leads, because managers that know a newer leader have refused the stanzas.
         matches!(received, Some(Ok(true))) && self.leader.state.group.is_leader_now()
     }
 

@@ -44,7 +44,7 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
         AccountEvent::Outbound { .. } | AccountEvent::Inbound(_) | AccountEvent::WriteCompleted(_) => {}
         AccountEvent::Rejected { session, answer, guard } => {
             let is_answered = |answer: &Arc<Envelope>| leader.deliver(&[session], answer, &guard);
-            // Otherwise the leadership has ended, and the frame is retransmitted.
+            // If the answer cannot be delivered, the leadership has ended, and the frame is retransmitted.
             if answer.as_ref().is_none_or(is_answered) {
                 guard.mark_done();
             }
@@ -94,7 +94,7 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
             }
         }
         AccountEvent::LostSessionAnnounced { session, manager } => {
-            // Until it is answered, the manager announces the session to every new leader.
+            // Notify the contacts first: until the manager gets an answer, it announces the session to every new leader.
             if notify_contacts_of_session_end(leader, account, &session).await {
                 let SessionKey { number, epoch } = session.key;
                 let session = SessionId { shard: leader.shard, number };
@@ -119,7 +119,7 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
         }
         AccountEvent::SessionDeparted { session, mut undelivered } => {
             let is_notified = notify_contacts_of_session_end(leader, account, &session).await;
-            // Stanzas may have raced with the departure.
+            // More stanzas may have reached the session's mailbox while the session was ending.
             undelivered.extend(leader.take_mailbox_contents(&account.jid, session.key).undelivered);
             reroute_undelivered(leader, account, &session, undelivered).await;
             if is_notified {
@@ -246,14 +246,14 @@ fn is_duplicate_or_superseded(
     newest > sequence || (newest == sequence && !is_presence_to_entity(leader, account, stanza))
 }
 
-/// Whether a stanza is presence to an entity such as a room. Such presence is never stored, even if its effects wait behind stored
+/// Whether a stanza is presence to a service entity, such as a room. Such presence is never stored, even if its effects wait behind stored
 /// messages.
 fn is_presence_to_entity(leader: &ShardLeader, account: &BareJid, stanza: &Envelope) -> bool {
     let is_presence = matches!(stanza.kind, StanzaType::Presence(_)) && stanza.is_ephemeral();
     is_presence && leader.router.engine().routes().kind(account.domain()) == Some(DomainKind::Service)
 }
 
-/// A stanza's deduplication key. It omits the epoch, because a resumed session continues its numbers.
+/// A stanza's deduplication key. It omits the session's epoch, because a resumed session continues its sequence numbers.
 fn dedup_key_of(leader: &ShardLeader, account: &BareJid, stanza: &Envelope, ingress: IngressId) -> KeyHash {
     let IngressId { session, sequence, stanza_index, .. } = ingress;
     match stanza.kind {
@@ -328,7 +328,8 @@ async fn process_stream_ended(
     reported_by: Option<(Arc<ManagerHandle>, Sequence)>,
 ) {
     let command = Command::End { key };
-    // The client is gone, so on a busy router its end can share the shard's next log entry. The account does not wait meanwhile.
+    // The client is gone, so a busy router can defer the `End` command and batch it into the shard's next Raft entry. The account's queue
+    // keeps running meanwhile.
     if reported_by.is_none() || !leader.state.group.is_busy() {
         let outcome = leader.state.propose(command).await;
         return finish_stream(leader, account, key, reason, reported_by, outcome);

@@ -3,8 +3,9 @@
 //! An event for an idle account runs inline on the submitter's thread, so a message between online users needs no task
 //! or wake-up. The queue moves to a task only when a handler waits for the database or Raft.
 //!
-//! Without a quorum the queues are *suspended*, and events wait. If that lasts too long, inbound stanzas go back to their lanes. When the
-//! leadership has *ended*, all events are forwarded. The account's runner also does the forwarding, to keep the order (P3).
+//! Without a quorum the queues are *suspended*, and their events wait. If that lasts too long, inbound stanzas go back to the routers'
+//! forwarding queues. When the leadership has *ended*, all events are forwarded to the next leader. The task that runs an account's events
+//! also forwards them, to keep the order (P3).
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -28,7 +29,7 @@ use crate::metrics::cache::CACHE_METRICS;
 /// can have twice as many.
 pub const QUEUED_EVENTS_PER_SENDER_MAX: usize = 4_096;
 
-/// How deep inline runs may nest, when one account's event causes another's.
+/// The maximum nesting depth when one account's event handler runs another account's directly, on the same stack.
 const INLINE_RUN_DEPTH_MAX: u32 = 4;
 
 thread_local! {
@@ -43,7 +44,7 @@ pub struct AccountQueues {
 #[derive(Debug, Default)]
 struct Inner {
     phase: LeadershipPhase,
-    /// The accounts that are connected or have events.
+    /// The queues of the accounts that have sessions or pending work.
     queues_by_account: HashMap<BareJid, AccountQueue>,
     offline_cache: OfflineAccountCache,
 }
@@ -51,14 +52,14 @@ struct Inner {
 /// Whether queued events run, wait or are forwarded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LeadershipPhase {
-    /// Events run.
+    /// The leader has a quorum, and processes the accounts' queued events.
     #[default]
     Active,
-    /// Events wait.
+    /// The leader cannot act at present, so the accounts' queued events wait.
     Suspended,
-    /// Events wait, but inbound stanzas are forwarded.
+    /// The suspension has timed out. Inbound stanzas are forwarded, and other queued events still wait.
     SuspendedTooLong,
-    /// All events are forwarded.
+    /// The leadership is over, and all queued events are forwarded to the next leader.
     Ended,
 }
 
@@ -82,7 +83,7 @@ pub enum PushOutcome {
     Queued,
     /// The queue is full.
     Full(Box<AccountEvent>),
-    /// The event must be forwarded.
+    /// The event must be forwarded to the shard's next leader.
     Forward(Box<AccountEvent>),
 }
 
@@ -94,13 +95,14 @@ pub enum NextStep {
 }
 
 impl AccountQueues {
-    /// [`AccountQueues::push_from_sender`], with each sending account as its own party.
+    /// [`AccountQueues::push_from_sender`], with a separate queue quota for each sending account.
     #[cfg(test)]
     pub fn push(&self, jid: &Jid, work: AccountEvent) -> PushOutcome {
         self.push_from_sender(jid, work, |sender| sender.bare_str().to_owned())
     }
 
-    /// Adds an event to an account's queue. `jid` may be a full JID. `party` maps a stanza's sender to the party whose share it uses.
+    /// Adds an event to an account's queue. `jid` may be a full JID. `party` maps a stanza's sender to the key of the queue quota that the
+    /// stanza counts against.
     pub fn push_from_sender(&self, jid: &Jid, work: AccountEvent, party: impl FnOnce(&Jid) -> String) -> PushOutcome {
         let mut inner = self.inner.lock();
         let Inner { phase, queues_by_account, offline_cache } = &mut *inner;
@@ -117,7 +119,7 @@ impl AccountQueues {
             }
         };
         if !slot.is_running && !phase.is_suspended() {
-            // The queue is empty: a runner drains it, and `set_phase` restarts suspended ones.
+            // No earlier event is waiting here: the task that runs a queue drains it, and `set_phase` restarts suspended queues.
             return PushOutcome::Run(slot.start_processing(jid), work);
         }
         if slot.queued_events.len() >= QUEUED_EVENTS_PER_SENDER_MAX
@@ -266,8 +268,8 @@ impl AccountQueue {
             && !self.account.as_ref().is_some_and(|it| it.has_pending_writes())
     }
 
-    /// Whether a sender (`party`) may queue another event. It may use half of the capacity that other parties leave free. The account's own
-    /// events count as one party.
+    /// Whether the sender with the quota key `party` may queue another event. It may use half of the capacity that other senders leave
+    /// free. The account's own events (`None`) count as one sender.
     fn has_capacity_for(&self, party: Option<String>) -> bool {
         let is_own = |work: &&AccountEvent| match (work.sender(), &party) {
             (Some(sender), Some(party)) => matches_quota_key(sender, party),
@@ -302,7 +304,7 @@ pub fn run_inline<F: Future<Output = ()> + Unpin>(mut future: F) -> Option<F> {
     }
 }
 
-/// Counts one level of inline nesting, and restores the depth on drop, also after a panic.
+/// Counts one level of nested `run_inline` calls, and restores the depth on drop, also after a panic.
 struct NestingGuard(u32);
 
 impl NestingGuard {
@@ -319,8 +321,7 @@ impl Drop for NestingGuard {
     }
 }
 
-/// Contains a panic within one event, so that it does not end a link's task. Not an `async fn`, which would hold the
-/// future twice.
+/// Catches a panic in one event's handler, so that it does not end a link's task. Not an `async fn`, which would hold the future twice.
 pub fn catch_panic<T>(what: &'static str, event: impl Future<Output = T>) -> impl Future<Output = Option<T>> {
     AssertUnwindSafe(event).catch_unwind().map(move |outcome| match outcome {
         Ok(value) => Some(value),

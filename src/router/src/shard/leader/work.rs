@@ -102,8 +102,8 @@ pub enum AccountEvent {
 }
 
 impl AccountEvent {
-    /// Whether a full queue may refuse this event. A session's own frames are bounded by its manager's window, and follow-up events by
-    /// their causes.
+    /// Whether a full queue may refuse this event. A session's own frames need no limit here, because its connection manager limits unacked
+    /// frames. Follow-up events are bounded by the events that cause them.
     pub fn may_be_refused(&self) -> bool {
         match self {
             AccountEvent::Inbound(_)
@@ -112,7 +112,7 @@ impl AccountEvent {
             | AccountEvent::Administer { .. }
             | AccountEvent::Register { .. } => true,
             AccountEvent::StreamEnded { reported_by, .. } => reported_by.is_none(),
-            // The client can retry, and activity events are best effort.
+            // The client can retry a resumption, and reports of a session's activity are best effort.
             AccountEvent::Failover(FailoverEvent::Resume { .. } | FailoverEvent::Activity(..)) => true,
             AccountEvent::Outbound { .. }
             | AccountEvent::Rejected { .. }

@@ -72,7 +72,7 @@ impl ShardLeader {
         // Weak, so that the store does not keep an ended leadership alive.
         let (sender, leader, runtime) = (sender.clone(), Arc::downgrade(self), Handle::current());
         let (owner, guard) = (account.clone(), guard.clone());
-        // Without changes, the store only keeps the order of earlier writes.
+        // An empty write gets no tracing span, because it only waits for the earlier writes to finish.
         let span = if changes.is_empty() { Span::default() } else { Span::child_of(guard.trace()) };
         let is_deferrable = continuation.is_deferrable();
         let done = move |outcome: Result<(), StoreError>| {

@@ -18,9 +18,9 @@ pub enum Command {
         /// A stream that binds again gets the same session.
         stream: StreamId,
         bound_at: Timestamp,
-        /// The new session's number is above this one, which earlier generations may have used.
+        /// The new session's number is above this one. Numbers up to it may have been used before a quorum recovery.
         session_number_floor: u64,
-        /// The value for the session's login slot. If it is empty, the slot stays unset.
+        /// The login details to save with the session. If empty, none are saved.
         login_data: Bytes,
     },
     MakeResumable {
@@ -57,7 +57,7 @@ pub enum Command {
         pending_redelivery_ids: Vec<StoredId>,
         /// The resumption's checkpoint, saved as [`Resumption::last_resume_checkpoint`].
         checkpoint: Bytes,
-        /// The value for the session's login slot. If it is empty, the slot is unchanged.
+        /// The new stream's login details, to save with the session. If empty, the session keeps its earlier ones.
         login_data: Bytes,
     },
     /// Ends a session. It stays in the state as [`DepartedSession`] until its contacts have been notified.
@@ -72,7 +72,7 @@ pub enum Command {
         key: SessionKey,
         change: SessionChange,
     },
-    /// Changes an entity's records atomically.
+    /// Atomically changes the replicated records of a service entity, such as a room's occupants.
     ChangeRecords {
         entity: BareJid,
         changes: Vec<RecordChange>,

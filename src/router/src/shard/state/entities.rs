@@ -1,4 +1,5 @@
-//! The replicated records of a shard's entities ([`vesta_engine::service`]). Their values are opaque to the shard.
+//! The replicated records of a shard's service entities ([`vesta_engine::service`]), such as the occupants of rooms. Their content is
+//! opaque to the shard.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,7 @@ use vesta_xmpp::BareJid;
 /// The size of one proposal, which must fit into a message between routers.
 const CHUNK_BYTES_MAX: usize = 256 * 1024;
 
-/// Splits record changes into chunks that each fit into one proposal.
+/// Splits changes to replicated records, such as a room's occupants, into chunks that each fit into one Raft proposal.
 pub fn split_into_chunks(changes: Vec<RecordChange>) -> Vec<Vec<RecordChange>> {
     let (mut chunks, mut chunk, mut bytes) = (Vec::new(), Vec::new(), 0);
     for change in changes {
@@ -26,12 +27,13 @@ pub fn split_into_chunks(changes: Vec<RecordChange>) -> Vec<Vec<RecordChange>> {
     chunks
 }
 
-/// Replicated records, keyed by entity and then by name. An entity without records has no entry.
+/// Replicated records (such as occupants), keyed by service entity (such as a room) and then by name. An entity without records has no
+/// entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EntityRecords(BTreeMap<BareJid, BTreeMap<String, Bytes>>);
 
 impl EntityRecords {
-    /// Sets or removes an entity's records. Idempotent.
+    /// Sets or removes records of a service entity, such as a room's occupants. Idempotent.
     pub fn apply(&mut self, entity: BareJid, changes: Vec<RecordChange>) {
         let records = self.0.entry(entity.clone()).or_default();
         for RecordChange { name, value } in changes {
@@ -45,7 +47,7 @@ impl EntityRecords {
         }
     }
 
-    /// The number of entities, and of their records.
+    /// The number of service entities (such as rooms) in `domain`, and of their records (such as occupants).
     pub fn entity_and_record_counts(&self, domain: &str) -> (usize, usize) {
         let of_domain = self.0.iter().filter(|(entity, _)| entity.domain() == domain);
         of_domain.fold((0, 0), |(entities, all), (_, records)| (entities + 1, all + records.len()))
@@ -55,13 +57,13 @@ impl EntityRecords {
         self.0.contains_key(entity)
     }
 
-    /// An entity's records, sorted by name.
+    /// The records of a service entity, such as a room's occupants, sorted by name.
     pub fn records(&self, entity: &BareJid) -> Vec<(String, Bytes)> {
         let records = self.0.get(entity).into_iter().flatten();
         records.map(|(name, value)| (name.clone(), value.clone())).collect()
     }
 
-    /// Each entity with the changes that recreate it, for snapshots.
+    /// Each service entity, such as a room, with the changes that recreate its replicated state, for snapshots.
     pub fn all_as_changes(&self) -> impl Iterator<Item = (&BareJid, Vec<RecordChange>)> {
         let change = |(name, value): (&String, &Bytes)| RecordChange { name: name.clone(), value: Some(value.clone()) };
         self.0.iter().map(move |(entity, records)| (entity, records.iter().map(change).collect()))

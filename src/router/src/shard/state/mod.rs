@@ -1,4 +1,4 @@
-//! The replicated state of a shard: its sessions, their managers and their presence, and its entities' records.
+//! The replicated state of a shard: its sessions, their managers and their presence, and services' records, such as room occupants.
 //!
 //! Every replica applies the same [`Command`]s in the same order. A command may be applied twice, because a proposal
 //! that timed out may have been committed.
@@ -31,8 +31,8 @@ pub use entities::{EntityRecords, split_into_chunks};
 pub use replicated::{ReplicatedState, ShardMachine, term_in_generation};
 pub use window::DedupWindowStart;
 
-/// The only session slot that protocol version 5 knows. It has no value, and is still encoded as a flag so that routers of that version can
-/// read it.
+/// The only item of per-session module state (slot) that version 5 of the inter-node protocol knows. It has no value, and is still encoded
+/// as a flag so that routers of that version can read it.
 pub const LEGACY_FLAG_SLOT: vesta_engine::Slot = vesta_engine::Slot(280);
 /// The most sessions per account. A further one is refused with `resource-constraint` (RFC 6120 §7.6.2.1).
 pub const SESSIONS_PER_ACCOUNT_MAX: usize = 64;
@@ -104,7 +104,7 @@ pub struct ShardState {
     dedup_window_start: DedupWindowStart,
 }
 
-/// Sets the session's login slot. The value is copied, so that it does not keep a log entry's buffer alive.
+/// Saves the login details in the session. They are copied, so that they do not keep a Raft entry's buffer alive.
 fn set_login_slot(session: &mut Session, login: &[u8]) {
     if !login.is_empty() {
         session.slots.set(vesta_engine::Slot::LOGIN, Some(Bytes::copy_from_slice(login)));

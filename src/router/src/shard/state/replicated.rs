@@ -13,7 +13,8 @@ use vesta_xmpp::BareJid;
 use super::{Command, Outcome, ShardState};
 use crate::raft::{Group, Machine, ProposeError, RestoreError};
 
-/// The range of session numbers reserved for each generation, far more than a shard ever binds.
+/// How many session numbers are reserved for each generation of a shard (quorum recovery starts a new one). Far more than a shard ever
+/// binds.
 const SESSIONS_PER_GENERATION: u64 = 1 << 32;
 
 #[derive(Debug, Default)]

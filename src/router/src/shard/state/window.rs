@@ -2,7 +2,7 @@
 
 use vesta_engine::Timestamp;
 
-/// The last two times at which the window advanced; 0 before the first.
+/// The last two times at which the deduplication window advanced; 0 before the first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DedupWindowStart {
     pub previous_advance_at: Timestamp,
@@ -10,7 +10,8 @@ pub struct DedupWindowStart {
 }
 
 impl DedupWindowStart {
-    /// Advances the window to `at`. An earlier time than `newest` means that the clock jumped back, and replaces `newest`.
+    /// Advances the deduplication window to `at`. A time before `latest_advance_at` means that the clock jumped back, and replaces
+    /// `latest_advance_at`.
     pub fn advance(&mut self, at: Timestamp) {
         match self.latest_advance_at {
             Timestamp(0) => *self = Self { previous_advance_at: at, latest_advance_at: at },

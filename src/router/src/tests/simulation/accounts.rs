@@ -1,5 +1,5 @@
-//! A seeded simulation of accounts (P1 to P4). They send messages to each other and to offline accounts while faults hit routers,
-//! connection managers and client connections.
+//! A seeded simulation of message delivery between accounts (P1 to P4). They send messages to each other and to offline accounts while
+//! faults hit routers, connection managers and client connections.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -14,7 +14,7 @@ pub(super) enum InjectedBug {
     NoFence,
     /// New leaders do not deduplicate retransmissions.
     NoDeduplication,
-    /// A session's frames are accepted whatever their epoch.
+    /// A session's frames are accepted even from a stream that a resumption has replaced (an old epoch).
     EpochNotChecked,
     /// Votes are answered before they are durable.
     VoteNotSynced,

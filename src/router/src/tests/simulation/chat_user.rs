@@ -38,7 +38,7 @@ fn is_archive_result(stanza: &Envelope) -> bool {
     stanza.to_element().is_ok_and(|it| it.child(ns::ARCHIVE, "result").is_some())
 }
 
-/// Parses a message's body as a `Line`. Fails if the body is not one.
+/// Parses a message's body as a `TestMessage`. Fails if the body is not one.
 pub(super) fn parse_test_message(stanza: &Envelope) -> Result<TestMessage, String> {
     let body = stanza.to_element().ok().and_then(|it| it.child(ns::CLIENT, "body").map(Element::text));
     TestMessage::from_text(RUN_NAME, &body.unwrap_or_default())

@@ -150,7 +150,7 @@ impl<P: SimulatedUser> Harness<P> {
         }
     }
 
-    /// Waits until all stanzas are acked, stanzas in flight have had time to arrive, and the routers have settled.
+    /// Waits until all stanzas are acked, stanzas in flight have had time to arrive, and every shard has a stable leader.
     pub(super) async fn wait_until_quiescent(&mut self) {
         self.wait_until_acked().await;
         self.advance(Duration::from_secs(10)).await;
@@ -171,7 +171,7 @@ impl<P: SimulatedUser> Harness<P> {
         self.cluster.store.stored_messages(of).into_iter().filter(|entry| entry.archived).map(row).collect()
     }
 
-    /// Returns the cluster's own rule violations. Call it after the cluster has settled.
+    /// Returns the invariant violations found in the routers themselves. Call it once every shard has a stable leader.
     pub(super) fn cluster_violations(&self) -> Vec<RuleViolation> {
         let mut violations = self.leader_checker.violations.clone();
         violations

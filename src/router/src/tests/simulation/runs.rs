@@ -21,7 +21,7 @@ const REPORT_PREFIX: &str = "the run's report:";
 /// A rule violation.
 #[derive(Clone, Debug)]
 pub(super) struct RuleViolation {
-    /// The name of a ledger rule or of one of the simulation's own rules.
+    /// The name of a delivery rule in `vesta_tests::ledger`, or of one of the simulation's own rules.
     pub(super) rule: String,
     /// A description of the violation.
     pub(super) details: String,

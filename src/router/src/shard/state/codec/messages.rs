@@ -106,7 +106,7 @@ pub(super) enum CommandKind {
     Slot(SessionSlotMessage),
 }
 
-/// An entity and some or all of its records.
+/// A service entity, such as a room, and some or all of its replicated records, such as occupants.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct EntityChangesMessage {
     #[prost(string, tag = "1")]
