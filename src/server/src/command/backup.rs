@@ -50,7 +50,8 @@ impl BackupArguments {
         build_runtime(1)?
             .block_on(vesta_storage::snapshot(&data.join(SQLITE_FILE_NAME), &partial.path().join(SQLITE_FILE_NAME)))?;
         File::open(partial.path().join(SQLITE_FILE_NAME)).and_then(|file| file.sync_all()).map_err(&failed)?;
-        // Files are copied after the database. A file is stored before its record, so every file that the snapshot records exists by now.
+        // Files are copied after the database. A file is stored before its database row, so every file that the snapshot lists exists by
+        // now.
         let files = settings.files.directory.clone().unwrap_or_else(|| data.join("files"));
         for (from, name) in [(files, "files"), (data.join("certificates"), "certificates")] {
             copy_recursively(&from, &partial.path().join(name)).map_err(io_failure(&from))?;

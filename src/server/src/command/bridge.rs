@@ -1,4 +1,4 @@
-//! `vesta bridge`: runs the bridges of one protocol in a process of their own.
+//! `vesta bridge`: runs the bridges to one kind of network (IRC, MQTT or Matrix) in a process of their own.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -66,7 +66,7 @@ async fn serve(settings: &Settings, bridges: Vec<BridgeFuture>) -> Result<(), Fa
     vesta_bridges::register_metrics(&mut registry);
     let registry = Arc::new(registry);
     let telemetry = telemetry.with_metrics(registry.clone());
-    // Listen only if the key is set explicitly, because a server on this machine may be using the default port.
+    // Listen only if `administration.http` is set explicitly, because a server on this machine may be using the default port.
     let address = settings.administration.http.filter(|_| settings.explicit.sets("administration.http"));
     let metrics = async {
         let Some(address) = address else { return std::future::pending().await };

@@ -149,7 +149,7 @@ impl SendArguments {
             }
             None => {}
         }
-        // The ping's response arrives after any error for the messages.
+        // Ping the recipient to wait for bounces: the response arrives after any error for the messages just sent.
         if let Err(error) = client.ping(Some(to.to_bare().into())).await
             && !matches!(error, Error::Refused(_))
         {

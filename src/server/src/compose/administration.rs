@@ -141,7 +141,8 @@ impl Configuration for RouterConfiguration {
                 tracing::error!(%collision, "a service is off, because its address has another owner; correct the run-time settings");
             }
             self.router.replace_engine(engine);
-            // Cached filter rules depend on the modules, and the data of a disabled service changes without its leader.
+            // Clear the caches if hosts or modules have changed: cached filter rules depend on the modules, and a disabled service's data
+            // can change without its shard's leader noticing.
             if effective.hosts != applied.1.hosts || effective.modules != applied.1.modules {
                 self.router.clear_caches();
             }

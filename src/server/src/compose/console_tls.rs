@@ -23,7 +23,7 @@ use crate::config::{ConfigError, LiveSettings, Settings};
 
 /// How often a router checks the database for a renewed ACME certificate.
 const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(60);
-/// The key under which the module `shared_state` stores an entity's value.
+/// The database key under which the module `shared_state` stores each shared value, such as an ACME certificate.
 const SHARED_STATE_KEY: &str = "value";
 
 type Error = Box<dyn std::error::Error + Send + Sync>;

@@ -131,7 +131,7 @@ fn check_address_collisions(settings: &Settings, engine: &Engine) -> Result<(), 
 /// The enabled plug-ins, webhooks and rules. A connection manager needs only the plug-ins' namespaces.
 ///
 /// # Errors
-/// An entry, or a file that it names, is unusable.
+/// The configuration of a plug-in, webhook or rule is unusable, or a file that it names is.
 pub fn plugins(settings: &Settings, roles: Roles, hub: Arc<PluginHub>) -> Result<Arc<Extensions>, ConfigError> {
     let (mut config, invalid) = (settings.plugins.clone(), |reason| ConfigError::Invalid { key: "plugins", reason });
     if roles == Roles::ConnectionManager {

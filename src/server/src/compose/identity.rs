@@ -56,7 +56,7 @@ pub async fn router_address(settings: &Settings, name: &str) -> String {
     let address = cluster.address.clone().unwrap_or_else(|| format!("{name}:{}", cluster.listen.port()));
     let (own_host_name, parts) = (host_name(), address.rsplit_once(':'));
     let Some((host, Ok(port))) = parts.map(|(host, port)| (host, port.parse::<u16>())) else { return address };
-    // A name with more labels than `pod.service.namespace[.svc…]` is not the pod's own. It may be a load balancer's.
+    // A name with more DNS labels than `pod.service.namespace[.svc…]` is not the pod's own. It may be a load balancer's.
     let labels: Vec<_> = host.split('.').collect();
     if !kubernetes::is_running_in_pod()
         || labels[0] != own_host_name

@@ -126,7 +126,7 @@ struct MetricTotals {
     messages: f64,
     logins: f64,
     errors: f64,
-    /// Cumulative counts of deliveries, by upper bound in microseconds.
+    /// Cumulative histogram of delivery latency: the count for each bucket's upper bound in microseconds.
     delivery_buckets: BTreeMap<u64, u64>,
 }
 

@@ -42,7 +42,7 @@ impl LiveSettings {
         *self.1.lock() = Some(directives.to_owned());
     }
 
-    /// The log level of the file, if it sets one, and otherwise the one chosen at run time.
+    /// The log level from the configuration file, if it sets one, and otherwise the level chosen at run time.
     pub fn log_level(&self) -> String {
         let settings = self.get();
         let chosen = self.1.lock().clone().filter(|_| !settings.explicit.sets("telemetry.log"));
@@ -62,8 +62,8 @@ impl LiveSettings {
         }
     }
 
-    /// Calls `apply` whenever `read` yields another value than `current`, checking after each reload and every few seconds. If
-    /// either fails, the old value stays in use. Never returns.
+    /// Calls `apply` whenever `read` returns a value that differs from `current`, checking after each reload and every few seconds. If
+    /// `read` or `apply` fails, the old value stays in use. Never returns.
     pub async fn watch_changes<T: PartialEq, E: Display>(
         self,
         description: &'static str,

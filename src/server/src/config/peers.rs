@@ -223,7 +223,7 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// The domains of a host's services that other servers talk to.
+/// The domains of a virtual host's MUC and pubsub services, which other servers can address.
 pub fn service_domains(modules: &vesta_modules::Config, host: &str) -> Vec<String> {
     let rooms = modules.muc.subdomains().into_iter().filter(|_| modules.muc.enabled);
     let pubsub = modules.pubsub.enabled.then(|| modules.pubsub.subdomain.clone());

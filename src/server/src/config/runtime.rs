@@ -23,7 +23,7 @@ const GLOBAL_KEYS: [&str; 8] = [
     "authentication.scram_iterations",
     "telemetry.log",
 ];
-/// Only the file may set a key that contains one of these substrings. Such keys hold secrets, or stored data depends on them.
+/// Only the configuration file may set a key that contains one of these substrings. Such keys hold secrets, or stored data depends on them.
 const FILE_ONLY_KEY_PARTS: [&str; 4] = ["secret", "_file", "subdomain", "shared_state"];
 
 /// Whether a domain can have its own value of a key.
@@ -91,7 +91,8 @@ fn set_if_missing(table: &mut Table, key: &str, value: &str) {
     }
 }
 
-/// Adds a stored plug-in, webhook or rule to its list in `[plugins]`, unless the file has an entry of that name.
+/// Adds a plug-in, webhook or rule from the run-time settings to its list in `[plugins]`, unless the configuration file has an entry of
+/// that name.
 fn append_plugin(table: &mut Table, entry: &Entry) -> Result<(), String> {
     let value: Value = serde_json::from_str(&entry.value).map_err(|error| format!("{}: {error}", entry.scope))?;
     if let Value::Table(plugins) = table.entry("plugins").or_insert(Value::Table(Table::new()))

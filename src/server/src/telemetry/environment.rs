@@ -183,7 +183,7 @@ impl OtelVariables {
             self.get(&format!("OTEL_EXPORTER_OTLP_{signal_uppercase}_ENDPOINT"), "an http or https URL", url);
         let general = self.get("OTEL_EXPORTER_OTLP_ENDPOINT", "an http or https URL", url);
         let has_path = per_signal.is_some();
-        // `telemetry.otlp` defaults to gRPC, and the specification's variables to HTTP.
+        // The default protocol is gRPC for an endpoint from `telemetry.otlp`, and HTTP for one from the `OTEL_*` variables.
         let (mut url, default_protocol) = match (exporter, per_signal.or(general), configured) {
             (Some(false), ..) | (None, None, None) => return None,
             (_, Some(url), _) => (url, Http),

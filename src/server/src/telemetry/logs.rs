@@ -20,8 +20,8 @@ use vesta_common::text::escape_as_json;
 
 use crate::config::settings::LogFormat;
 
-/// Builds the filter from `telemetry.log`. It silences the exporter's own logs, which would report every failed attempt, whereas
-/// [`super::signal`] reports the problem once.
+/// Builds the log filter from `telemetry.log`. The filter silences the OTLP exporter's own logs, which would report every failed attempt,
+/// whereas [`super::signal`] reports the problem once.
 pub(super) fn parse_filter(directives: &str) -> Result<EnvFilter, ParseError> {
     let mut filter = EnvFilter::builder().parse(directives)?.add_directive("opentelemetry=off".parse()?);
     // The Raft log's storage engine logs routine work at the info level. Hide that unless the directives name its crates.
@@ -43,7 +43,7 @@ pub(super) fn event_filter(
 ) -> Result<(impl Filter<Registry> + Send + Sync + use<>, FilterHandle), ParseError> {
     let is_wanted = filter_fn(move |metadata| metadata.is_event() && is_wanted(metadata));
     let (by_level, handle) = reload::Layer::new(parse_filter(directives)?);
-    // The hint keeps `is_wanted` from lowering the maximum level.
+    // Give `is_wanted` the level hint `TRACE`, so that `by_level` alone determines the combined filter's maximum level.
     Ok((FilterExt::<Registry>::and(by_level, is_wanted.with_max_level_hint(LevelFilter::TRACE)), handle))
 }
 

@@ -13,7 +13,7 @@
 //! | `metrics` | the registry behind `/metrics`, as OTLP data points |
 //! | `process` | process and runtime metrics |
 //!
-//! The server waits for telemetry only to write a line at the error level, and for at most 6 s when it exits.
+//! Telemetry blocks the server in only two cases: while an error-level log line is written, and for at most 6 s at exit.
 
 mod environment;
 mod logs;
@@ -62,7 +62,7 @@ pub enum TelemetryError {
         /// The configured value.
         receiver: String,
     },
-    /// The receiver's address or TLS files are unusable.
+    /// The OTLP receiver's address or TLS files are unusable.
     #[error("cannot set up the connection to the OTLP receiver: {0}")]
     Connection(String),
     /// `telemetry.headers_file` is unusable.

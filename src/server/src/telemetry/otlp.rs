@@ -121,7 +121,7 @@ impl OtlpExporters {
         Ok(Some((OpenTelemetryTracingBridge::new(logs).with_filter(filter).boxed(), handle)))
     }
 
-    /// The layer that exports the spans of node operations, whatever the log level.
+    /// The layer that exports Vesta's `tracing` spans, such as that of a database migration, whatever the log level.
     pub(super) fn span_layer(&self) -> Option<BoxedLayer> {
         let is_vesta_span = |metadata: &Metadata<'_>| {
             metadata.is_span() && *metadata.level() <= Level::INFO && metadata.target().starts_with("vesta")

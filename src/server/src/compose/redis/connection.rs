@@ -139,7 +139,7 @@ async fn connect_through_sentinel(
 }
 
 impl Connection {
-    /// The full name of a key. In a cluster, a hash tag keeps all keys in one slot, as scripts and transactions require.
+    /// The full name of a Redis key. In a Redis Cluster, a hash tag keeps all keys in one hash slot, as scripts and transactions require.
     pub(super) fn key(&self, name: &str) -> String {
         match self {
             Connection::Primary(_) => format!("vesta:{name}"),

@@ -8,7 +8,7 @@
 //! | `vesta:bans` | banned addresses, sorted by when the ban ends |
 //!
 //! All times come from Redis's clock, so the connection managers' clocks need not agree. In Redis Cluster, keys begin with `{vesta}`
-//! instead.
+//! instead of `vesta`.
 
 mod connection;
 mod url;
@@ -58,7 +58,8 @@ const BAN_SCRIPT: &str = "
 local time = redis.call('TIME')
 redis.call('ZADD', KEYS[1], time[1] * 1000 + math.floor(time[2] / 1000) + ARGV[2], ARGV[1])";
 
-/// Counts a failed login under both keys. The first failure sets the expiry.
+/// A script that counts a failed login in both counters of an IP address: the one for the account, and the total. The first failure sets
+/// the expiry.
 const COUNT_FAILURE_SCRIPT: &str = "
 local counts = {}
 for at, key in ipairs(KEYS) do
