@@ -1,4 +1,5 @@
-//! The SQL for an account's access: its credential generation, its lock, its links to providers and its roles.
+//! The SQL for an account's access rights: its credential generation (a counter that rises to end earlier logins), its lock, its links to
+//! identity providers and its roles.
 
 use vesta_engine::StoreError;
 use vesta_engine::login::{AccountAccess, CredentialGeneration};
@@ -11,7 +12,8 @@ use crate::fault::DatabaseFault;
 use crate::reader::Reader;
 use crate::store::read_account_jid;
 
-/// Selects one row for each provider link of the accounts `a`, and one row for each account without a link.
+/// SQL that selects one row for each identity provider that an account in `$accounts` is linked to, and one row for each account without a
+/// provider.
 macro_rules! select_access {
     ($accounts:literal, $end:literal) => {
         concat!(
@@ -53,8 +55,8 @@ pub(crate) async fn load(reader: &Reader, account: &BareJid) -> Result<Option<Ac
     Ok(read_access_rows(&rows)?.pop().map(|(_, access)| access))
 }
 
-/// Increments the credential generation, deletes the account's tokens, and writes the change's audit entry. The caller stores the verifiers
-/// and values. Returns `false` if the account does not exist.
+/// Increments the account's credential generation, which invalidates earlier logins. Also deletes its tokens and writes the audit entry of
+/// `change`, if any. The caller stores the change's password verifiers and key-value data. Returns `false` if the account does not exist.
 pub(crate) async fn increment_generation(
     connection: &mut Connection,
     account: &BareJid,
@@ -92,8 +94,8 @@ impl SqlStore {
         Ok(read_access_rows(&self.reader.fetch_rows(sql, &values).await?)?)
     }
 
-    /// Increments an account's credential generation, and deletes its console sessions and API tokens. Any router may call this, and
-    /// must then notify the leader of the account's shard.
+    /// Increments an account's credential generation, which invalidates earlier logins, and deletes its console sessions and API tokens.
+    /// Any router may call this, and must then notify the leader of the account's shard.
     pub async fn revoke_derived_credentials(&self, account: &BareJid) -> Result<(), StoreError> {
         for sql in [INCREMENT_GENERATION, DELETE_TOKENS] {
             self.reader.fetch_rows(sql, &[Value::Jid(account)]).await?;

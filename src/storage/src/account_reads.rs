@@ -14,7 +14,7 @@ use crate::database::{BulkStatement, Row};
 use crate::fault::DatabaseFault;
 use crate::operation::subscription_name;
 
-/// One statement, so that the version and the items come from one snapshot.
+/// Reads a roster in one SQL statement, so that its version and its items come from the same snapshot.
 pub(crate) static SELECT_ROSTER: LazyLock<BulkStatement> = LazyLock::new(|| {
     batched_read_statement(
         "COALESCE(a.roster_version, 0) AS roster_version, i.contact, i.name, i.item_groups, i.subscription, \
@@ -83,7 +83,7 @@ impl AccountReads {
         Ok(row.get::<Option<Vec<u8>>>("value")?.map(Bytes::from))
     }
 
-    /// The item with the highest position in a collection.
+    /// The item with the highest sort position in one of an account's ordered collections.
     pub(crate) async fn last_item(
         &self,
         account: &BareJid,

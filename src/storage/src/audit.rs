@@ -8,7 +8,7 @@ use crate::database::{Row, Value};
 use crate::fault::DatabaseFault;
 use crate::sql::Record;
 
-/// The number of entries that one statement of a search scans.
+/// The number of audit log entries that a search scans per SQL statement.
 const SCAN_BATCH_SIZE: u64 = 500;
 
 /// An entry of the audit log, without its id, its time and the interface through which the command was run.
@@ -119,7 +119,8 @@ impl SqlStore {
             .get_u64("id")?)
     }
 
-    /// Sets an entry's outcome to `outcome`, or to `if_erased` if an erasure has changed its `subjects` since it was appended.
+    /// Sets an audit entry's outcome to `outcome`. `subjects` lists the accounts that the entry mentioned when it was appended. If erasing
+    /// an account has changed that list since, `if_erased` is written instead.
     pub async fn set_audit_outcome(
         &self,
         id: u64,
@@ -133,8 +134,8 @@ impl SqlStore {
         Ok(())
     }
 
-    /// Scans one batch of the audit log after the id `after`. Returns the entries whose subjects include the account or were not recorded,
-    /// and the `after` of the next batch if there is one.
+    /// Scans one batch of the audit log after the id `after`. Returns the entries that mention `account` or have no list of mentioned
+    /// accounts, and the `after` of the next batch if there is one.
     pub async fn audit_entries_about(
         &self,
         account: &BareJid,
@@ -175,14 +176,16 @@ impl SqlStore {
         let values = [Value::from_u64(before), Value::from_u64(limit)];
         let deleted = self.reader.fetch_rows(sql, &values).await?.len() as u64;
         if deleted < limit {
-            // Also delete the pending erasures from before that time: the audit entries that they could not rewrite have now expired.
+            // Also forget the unfinished account erasures that were last tried before the cutoff: the audit entries that they could not
+            // rewrite have now expired.
             let sql = "DELETE FROM pending_erasures WHERE account IN (SELECT account FROM pending_erasures WHERE tried_at < $1 LIMIT $2)";
             self.reader.fetch_rows(sql, &values).await?;
         }
         Ok(deleted)
     }
 
-    /// Records that an erasure has begun, and returns its pseudonym: that of an incomplete earlier attempt, or else `new_pseudonym`.
+    /// Records that the erasure of an account's data has begun. Returns the account's pseudonym: that of an incomplete earlier attempt, or
+    /// else `new_pseudonym`.
     pub async fn begin_erasure(&self, account: &BareJid, new_pseudonym: &str, now: u64) -> Result<String, StoreError> {
         let sql = "INSERT INTO pending_erasures (account, pseudonym, tried_at) VALUES ($1, $2, $3) \
                    ON CONFLICT (account) DO UPDATE SET tried_at = excluded.tried_at RETURNING pseudonym";

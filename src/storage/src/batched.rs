@@ -1,8 +1,8 @@
 //! Combines concurrent reads of one kind into one statement. When many clients log in, the round trip to the database is most of a read's
 //! cost.
 //!
-//! Each kind has one statement in flight, and the next batch accumulates meanwhile. So a lone read never waits, and a login storm takes
-//! only one connection per kind.
+//! Each kind of read has at most one SQL statement in flight, and the next batch accumulates meanwhile. So a lone read never waits, and a
+//! login storm takes only one connection per kind.
 
 use std::sync::LazyLock;
 
@@ -22,8 +22,9 @@ const QUEUED_READS_MAX: usize = 8_192;
 /// The maximum number of reads per statement.
 const READS_PER_BATCH_MAX: usize = 32;
 
-/// Builds a statement that reads `columns` for each request. `joins` follows `FROM rows`, whose columns `account` and `argument` are those
-/// of [`BatchedRead::fetch_rows`]. Outer joins make both planners start from the requests, whatever their statistics say.
+/// Builds an SQL statement that reads `columns` for each request in a batch. The requests form the table `rows`, whose columns `account`
+/// and `argument` are the parameters of [`BatchedRead::fetch_rows`]. `joins` follows `FROM rows`. Outer joins make SQLite and PostgreSQL
+/// start from the requests, whatever their planner statistics say.
 pub(crate) fn batched_read_statement(columns: &str, joins: &str) -> BulkStatement {
     let request = [("request", ColumnType::Integer), ("account", ColumnType::Text), ("argument", ColumnType::Text)];
     BulkStatement::new(
@@ -54,7 +55,8 @@ impl BatchedRead {
         Self(sender)
     }
 
-    /// The statement's rows for one account. The caller decodes them, so an unreadable row fails only its own account.
+    /// Queues a read for one account, and returns its result rows. The caller decodes them, so an unreadable row does not fail the rest of
+    /// the batch.
     pub(crate) async fn fetch_rows(&self, account: &BareJid, argument: &str) -> Result<Vec<Row>, StoreError> {
         let closed = || StoreError::Unavailable("the store is closed".into());
         let (reply, answer) = oneshot::channel();

@@ -1,5 +1,5 @@
-//! The cache epoch: a counter that rises when accounts' data has changed without their leaders' knowledge, as in an import. Routers poll
-//! it, and drop their caches of offline accounts when it changes.
+//! The cache epoch: a counter that rises when account data is changed without going through the shard leaders, as in an import. Routers
+//! poll it, and drop their caches of offline accounts when it changes.
 
 use vesta_engine::StoreError;
 
@@ -9,7 +9,7 @@ pub(crate) const INCREMENT_EPOCH: &str = "INSERT INTO deployment_counters (name,
                                 ON CONFLICT (name) DO UPDATE SET value = deployment_counters.value + 1";
 
 impl SqlStore {
-    /// The current cache epoch.
+    /// The current cache epoch. Routers drop their caches of offline accounts when it changes.
     pub async fn cache_epoch(&self) -> Result<u64, StoreError> {
         let rows = self.query("SELECT value FROM deployment_counters WHERE name = 'cache_epoch'", &[]).await?;
         rows.first().map_or(Ok(0), |row| row.number("value"))

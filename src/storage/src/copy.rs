@@ -11,7 +11,8 @@ use crate::database::Database;
 use crate::fault::DatabaseFault;
 use crate::{OpenError, SqlStore};
 
-/// The tables to copy, in an order that satisfies their foreign keys. `fences` is left out, because it belongs to one cluster's leaders.
+/// The tables to copy, in an order that satisfies their foreign keys. `fences` is left out, because its fencing tokens apply only to the
+/// old cluster's shard leaders.
 const COPIED_TABLES: [&str; 24] = [
     "accounts",
     "credentials",
@@ -122,7 +123,8 @@ impl SqliteCopy {
             for table in COPIED_TABLES {
                 copy_table(&mut self.source, &mut target, table, progress).await?;
             }
-            // Temporary rooms record the generation that they were created in, so the cluster must continue with a higher one.
+            // Copy the counter of Raft group generations. Temporary rooms record the generation that they were created in, so the new
+            // cluster must continue with a higher one.
             let generation: i64 =
                 self.source.fetch_one("SELECT COALESCE(MAX(value), 0) FROM deployment_counters").await?.try_get(0)?;
             let sql = "INSERT INTO deployment_counters VALUES ('generation', $1) \
@@ -165,7 +167,8 @@ async fn copy_table(
     copy.finish().await.map(drop)
 }
 
-/// Appends a value in the text format of `COPY`. SQLite's 0 and 1 are valid booleans there, and its list of words is a valid `tsvector`.
+/// Appends a value in the text format of PostgreSQL's `COPY`. SQLite's 0 and 1 are valid booleans there, and the search index's word lists
+/// are valid `tsvector`s.
 fn write_value(out: &mut String, row: &SqliteRow, index: usize, kind: &str) -> Result<(), sqlx::Error> {
     match row.try_get_unchecked::<Option<&[u8]>, _>(index)? {
         None => out.push_str("\\N"),

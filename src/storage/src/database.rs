@@ -57,7 +57,7 @@ const SQLITE_CHECKPOINT_PAGES: &str = "16000";
 pub(crate) enum Value<'a> {
     Integer(i64),
     Boolean(bool),
-    /// Bound as text, without copying.
+    /// A JID, bound as text without copying.
     Jid(&'a Jid),
     Text(&'a str),
     OptionalText(Option<&'a str>),
@@ -125,7 +125,8 @@ impl Database {
             .filename(path)
             .create_if_missing(true)
             .journal_mode(SqliteJournalMode::Wal)
-            // WAL with NORMAL loses the last commits on power loss. P1 needs each commit on disk before it is acknowledged.
+            // In WAL mode, `synchronous = NORMAL` loses the last commits on power loss. Each commit must be on disk before it is
+            // acknowledged (P1).
             .synchronous(SqliteSynchronous::Full)
             .busy_timeout(SQLITE_BUSY_TIMEOUT)
             // Overwrites deleted rows, so that an erased account's data does not stay in free pages.

@@ -1,5 +1,5 @@
-//! Checks how durable the database's commits are, and thus how far guarantee P1 holds. A database can be configured so that it may lose
-//! acknowledged commits.
+//! Checks how durable the database's commits are. A database can be configured so that it may lose acknowledged commits, which weakens the
+//! guarantee that acknowledged messages are durable (P1).
 
 use vesta_engine::StoreError;
 
@@ -10,7 +10,7 @@ use crate::database::Database;
 pub struct Durability {
     /// Data survives a crash or power loss of the database's machine.
     pub crash: bool,
-    /// Data survives the loss of that machine, through failover to a synchronous standby.
+    /// Data survives the loss of the database's machine, through failover to a synchronous standby.
     pub failover: bool,
     /// A one-sentence summary for the log, the console and the documentation.
     pub note: String,

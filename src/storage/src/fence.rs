@@ -1,5 +1,5 @@
-//! Fencing, which ensures that only a shard's newest leader writes. Each transaction advances its shards' stored fences to those of its
-//! writes, and skips writes whose fence is older than the stored one.
+//! Fencing, which ensures that only a shard's newest leader writes. Each write carries a fence: its leader's (generation, term). A
+//! transaction advances each shard's stored fence to that of its writes, and skips writes whose fence is older than the stored one.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -10,7 +10,7 @@ use vesta_xmpp::hash::HashMap;
 use crate::database::{BulkStatement, ColumnType, Connection, Value};
 use crate::fault::DatabaseFault;
 
-/// A fence as input columns of a bulk statement.
+/// The input columns that pass a shard leader's fencing token to a bulk statement.
 pub(crate) const FENCE_COLUMNS: [(&str, ColumnType); 3] =
     [("shard", ColumnType::Integer), ("generation", ColumnType::Integer), ("term", ColumnType::Integer)];
 
@@ -32,7 +32,8 @@ pub(crate) struct FenceChecks {
 }
 
 impl FenceChecks {
-    /// Checks and advances the fence of each shard in `fences`, using the shard's first fence. Runs one statement, in shard order.
+    /// Checks the first fencing token that `fences` has for each shard, and advances the shard's stored token to it. Runs one SQL
+    /// statement, in shard order.
     pub(crate) async fn check(
         connection: &mut Connection,
         fences: impl Iterator<Item = Fence>,

@@ -1,4 +1,5 @@
-//! Finds the [grants](vesta_engine::grants) to an account: the roster items and values of other accounts that refer to it.
+//! Finds the [grants](vesta_engine::grants) to an account: other accounts' roster items for it, and their key-value entries whose keys end
+//! in its JID.
 
 use vesta_engine::StoreError;
 use vesta_engine::grants::is_granted_to;
@@ -10,7 +11,7 @@ use crate::database::Value;
 use crate::reader::Reader;
 use crate::store::read_account_jid;
 
-/// SQL that selects the values granted to `$1`, using the index `account_data_by_grantee`.
+/// SQL that selects the key-value entries whose keys end in the JID `$1`, using the index `account_data_by_grantee`.
 macro_rules! granted_values_sql {
     () => {
         "FROM account_data WHERE key LIKE '%:%@%' AND substr(key, length(rtrim(key, replace(key, ':', ''))) + 1) = $1"
@@ -31,7 +32,8 @@ pub(crate) async fn find_for_grantee(
     after: Option<&BareJid>,
     limit: u32,
 ) -> Result<Vec<Grant>, StoreError> {
-    // The index holds the text after a key's last colon. A bare JID contains colons only if its domain is an IPv6 address.
+    // The index `account_data_by_grantee` holds the text after a key's last colon, so cut the JID likewise. A bare JID contains colons only
+    // if its domain is an IPv6 address.
     let suffix = Value::Text(account.as_str().rsplit(':').next().unwrap_or_default());
     let (mut after, limit) = (after.map_or_else(String::new, BareJid::to_string), limit as usize);
     loop {
@@ -39,7 +41,8 @@ pub(crate) async fn find_for_grantee(
         let rosters =
             query_accounts(reader, SELECT_ACCOUNTS_WITH_CONTACT, &[Value::Text(account.as_str()), from, count]).await?;
         let values = query_accounts(reader, SELECT_GRANTING_ACCOUNTS, &[suffix, from, count]).await?;
-        // If a list reached `limit`, the page ends at its last holder. If both did, it ends at the smaller of the two.
+        // If `rosters` or `values` reached `limit`, the page ends at that list's last account. If both did, it ends at the smaller of the
+        // two JIDs.
         let ends = [&rosters, &values].into_iter().filter(|list| list.len() == limit).filter_map(|list| list.last());
         let last = || rosters.iter().chain(&values).map(|holder| holder.as_str()).max();
         let Some(end) = ends.map(|holder| holder.as_str()).min().or_else(last) else { return Ok(Vec::new()) };
@@ -64,7 +67,8 @@ async fn query_accounts(reader: &Reader, sql: &'static str, values: &[Value<'_>]
 }
 
 impl SqlStore {
-    /// Records a pending removal for a JID that has no account, so that other accounts' grants to that JID are revoked.
+    /// Records a pending removal for a JID that has no account, so that the rights that others have granted to that JID, such as presence
+    /// subscriptions, are revoked.
     pub async fn mark_removal_pending(&self, account: &BareJid) -> Result<(), StoreError> {
         let sql = "INSERT INTO pending_removals (account) SELECT $1 \
                    WHERE NOT EXISTS (SELECT 1 FROM accounts WHERE account = $1) ON CONFLICT DO NOTHING";

@@ -18,7 +18,7 @@ use crate::verifiers::encode_keys;
 
 pub use vesta_engine::store::UNFINISHED_IMPORT_KEY;
 
-/// One piece of imported data for an account or entity.
+/// One piece of imported data for an account or a service entity, such as a room.
 #[derive(Debug)]
 pub enum Row {
     /// Creates the account. Fails if it exists.
@@ -40,7 +40,7 @@ pub enum Row {
     Properties(String),
     /// Sets the time of the account's last session.
     Seen(Timestamp),
-    /// Adds a roster item, a message, a value or a collection's item. Other changes are refused.
+    /// Adds a roster item, a message, a key-value entry or a collection item. Other changes are refused.
     Change(Change),
 }
 
@@ -64,7 +64,7 @@ impl From<DatabaseFault> for WriteError {
     }
 }
 
-/// The statements, in the order in which they run. The first column is always `account`.
+/// The SQL statements of an import, in the order in which they run. The first input column of each is `account`.
 #[derive(Clone, Copy)]
 enum Statement {
     Delete,

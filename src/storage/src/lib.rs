@@ -28,9 +28,9 @@
 //!
 //! The tables are defined in `migrations/`, once for each dialect. Every other statement is written once and runs on both.
 //!
-//! **Fences.** Each transaction advances the row of each of its shards in `fences` to the writer's (generation, term), and fails with
-//! `StoreError::Fenced` if that is older than the stored value. The row stays locked until the commit, so that two leaders of one shard
-//! never interleave.
+//! **Fences.** The table `fences` holds the (generation, term) of each shard's newest leader. A transaction advances the row of each shard
+//! that it writes to, and a write from an older leader fails with `StoreError::Fenced`. The row stays locked until the commit, so that two
+//! leaders of one shard never interleave.
 //!
 //! **While the database is unavailable,** reads and writes wait for it, so that a restart or failover causes no errors. After
 //! [`PostgresOptions::patience`] they fail with `Unavailable`, and further ones fail immediately. Connections are re-established
@@ -142,7 +142,7 @@ pub struct SqlStore {
     verifiers: VerifierReader,
     account_reads: AccountReads,
     pruner: Pruner,
-    /// Whether new archive entries are indexed. The writers share it.
+    /// Whether new archive entries are added to the full-text search index. The writer tasks share this flag.
     has_search_index: Arc<AtomicBool>,
     writers: Vec<WriteQueue>,
     readiness: watch::Receiver<Readiness>,

@@ -21,7 +21,8 @@ pub(crate) enum Operation {
     Create { credentials: Credentials, now: Timestamp },
     /// Replaces the verifiers: `false` if there is no account.
     SetCredentials(Credentials),
-    /// Increments the credential generation and stores an access change: `false` if there is no account.
+    /// Stores a change to an account's access, and increments its credential generation to invalidate earlier logins: `false` if there is
+    /// no account.
     IncrementGeneration(Box<AccessChange>),
     /// Removes the account and all its data: `false` if there is no account.
     Remove,
@@ -31,8 +32,8 @@ pub(crate) enum Operation {
     FinishRemoval,
     /// Changes the account's data.
     Change(Vec<Change>),
-    /// Reads the message store state that is needed before writing, with this many recent deduplication keys. It runs as a write operation
-    /// so that it is fenced.
+    /// Reads the message store state that is needed before writing, with this many recent deduplication keys. It runs as a write operation,
+    /// so that fencing rejects a stale leader.
     ReadMessageStoreState(u32),
 }
 

@@ -1,7 +1,8 @@
 //! Removes deleted text from SQLite's files: from the full-text index, and from the write-ahead log.
 //!
-//! FTS5 records a deletion as a marker that repeats the words, and drops both only when it merges them into its last level. Its
-//! option `secure-delete` would slow down every deletion, and make the index unreadable for SQLite before 3.42.
+//! FTS5 records a deletion as a marker that repeats the deleted words. It drops the marker and the original entry only when it merges them
+//! into the index's last level. FTS5's option `secure-delete` would slow down every deletion, and make the index unreadable for SQLite
+//! before 3.42.
 
 use std::time::Duration;
 

@@ -143,7 +143,7 @@ mod tests {
         assert_eq!(retry_until_recovery(&retry, Instant::now() + Duration::from_secs(20)).await, Ok(()));
     }
 
-    /// P3: offline messages are not looked up while the database is considered unavailable.
+    /// A false outage could reorder messages, because offline messages are not looked up while the database is considered unavailable (P3).
     #[tokio::test(start_paused = true)]
     async fn timeout_while_other_requests_succeed_does_not_mark_the_database_unavailable() {
         let retry = retry_policy();

@@ -78,7 +78,7 @@ impl SqlStore {
             .collect::<Result<_, _>>()?)
     }
 
-    /// Replaces or revokes the role that [`SqlStore::role`] returns. `source` is the provider that manages it, or empty.
+    /// Replaces or revokes the role that [`SqlStore::role`] returns. `source` is the identity provider that manages the role, or empty.
     pub async fn set_role(&self, account: &BareJid, role: Option<&StoredRole>, source: &str) -> Result<(), StoreError> {
         let Some(StoredRole { role, domain }) = role else {
             return self
@@ -93,7 +93,7 @@ impl SqlStore {
         self.reader.fetch_rows(sql, &values).await.map(drop)
     }
 
-    /// The roles of a host's accounts, each with its source.
+    /// The roles of a host's accounts, each with the identity provider that manages it, or an empty string.
     pub async fn roles_of_host(&self, host: &str) -> Result<Vec<(BareJid, StoredRole, String)>, StoreError> {
         let sql = "SELECT r.account, r.role, r.domain, r.source FROM admin_roles r CROSS JOIN accounts a \
                    WHERE a.account = r.account AND a.domain = $1";

@@ -290,7 +290,7 @@ impl Store for SqlStore {
 }
 
 impl SqlStore {
-    /// Deletes a deployment secret, so that the next request for it creates a new one. Meant for operators' commands.
+    /// Deletes a secret that all nodes share, so that the next request for it creates a new one. Meant for operators' commands.
     ///
     /// # Errors
     /// The database is unavailable.
@@ -299,7 +299,7 @@ impl SqlStore {
         self.reader.fetch_rows(sql, &[Value::Text(name)]).await.map(drop)
     }
 
-    /// Reads a deployment secret without creating it.
+    /// Reads a secret that all nodes share, without creating it if it is missing.
     ///
     /// # Errors
     /// The database is unavailable.

@@ -19,9 +19,10 @@ pub struct StoredToken {
     pub kind: String,
     /// The token's name.
     pub name: String,
-    /// The account whose login created this token or one of its ancestors.
+    /// The account whose login created this token, directly or through a chain of parent tokens.
     pub account: Option<BareJid>,
-    /// The credential generation of `account` at that login. `None` for tokens from earlier releases.
+    /// The credential generation of `account` at the login that this token derives from. The generation rises to invalidate earlier logins.
+    /// `None` for tokens from earlier releases.
     pub generation: Option<CredentialGeneration>,
     /// The hash of the token that created this one.
     pub parent: Option<String>,

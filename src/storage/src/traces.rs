@@ -111,7 +111,8 @@ impl SqlStore {
         Ok(self.reader.fetch_rows(sql, &values).await?.iter().map(item).collect::<Result<_, DatabaseFault>>()?)
     }
 
-    /// Deletes a value directly, bypassing the leader of its owner's shard. This is safe only for a value that the leader never caches.
+    /// Deletes the value that `owner` stores under `key`, bypassing the shard's leader. This is safe only for a value that the leader never
+    /// caches.
     pub async fn delete_uncached_value(&self, owner: &BareJid, key: &str) -> Result<(), StoreError> {
         let sql = "DELETE FROM account_data WHERE account = $1 AND key = $2";
         self.reader.fetch_rows(sql, &[Value::Jid(owner), Value::Text(key)]).await.map(drop)
@@ -174,7 +175,8 @@ impl SqlStore {
             .is_some())
     }
 
-    /// Deletes the names of clients that had a single user from a host's statistics, unless they are still in use on the day `today`.
+    /// Deletes from a host's statistics the names of client applications that had only one user, unless they are still in use on the day
+    /// `today`.
     pub async fn delete_unused_client_names(&self, host: &str, today: u64) -> Result<(), StoreError> {
         let sql = "DELETE FROM statistics WHERE domain = $1 AND metric = 'client' AND (day, subject) IN ( \
             SELECT day, subject FROM statistics WHERE domain = $1 AND metric = 'client' AND value = 1 AND subject NOT IN \

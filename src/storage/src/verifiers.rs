@@ -14,8 +14,9 @@ use crate::database::{BulkStatement, Row};
 use crate::fault::DatabaseFault;
 use crate::operation::hash_name;
 
-/// Skips locked accounts. Also skips accounts that an external provider has taken over, whose verifiers release 0.1.1 did not delete: see
-/// [`Access::owner`](vesta_engine::login::Access::owner). The links to providers are read as one index range: `|| ''` prevents a lookup per key.
+/// Selects an account's SCRAM verifier. Skips locked accounts. Also skips accounts that an external identity provider has taken over, whose
+/// verifiers release 0.1.1 did not delete: see [`Access::owner`](vesta_engine::login::Access::owner). The account's `identity:` keys are
+/// read as one index range: `|| ''` prevents a lookup per key.
 pub(crate) static SELECT_VERIFIER: LazyLock<BulkStatement> = LazyLock::new(|| {
     batched_read_statement(
         "salt, iterations, stored_key, server_key, alternative_keys, \
@@ -64,7 +65,8 @@ fn read_verifier(row: &Row, hash: Hash) -> Result<Verifier, DatabaseFault> {
     })
 }
 
-/// Encodes the column `alternative_keys`: StoredKey and ServerKey of each alternative, concatenated. `None` without alternatives.
+/// Encodes the column `alternative_keys`: the SCRAM StoredKey and ServerKey of each pair in `alternatives`, concatenated. `None` if there
+/// are none.
 pub(crate) fn encode_keys(alternatives: &[Keys]) -> Option<Vec<u8>> {
     let keys = alternatives.iter().flat_map(|keys| [keys.stored_key.expose(), keys.server_key.expose()]);
     (!alternatives.is_empty()).then(|| keys.flatten().copied().collect())

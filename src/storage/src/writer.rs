@@ -1,9 +1,9 @@
 //! Writes to the database with group commit. A writer takes all queued writes, runs them in one transaction, and answers them once it is
 //! on disk. The next batch accumulates during the commit, so batches grow with the load.
 //!
-//! One write must neither fail nor delay the others. A fenced write is left out of the transaction. A refused transaction is retried once,
-//! without the writes for accounts that do not exist and tolerating entries that are already stored. If it is refused again, it is split
-//! by shard and then in halves until the refused write is alone.
+//! One write must neither fail nor delay the others. A write from a stale leader is left out of the transaction. A transaction that the
+//! database refuses is retried once: the retry omits writes for missing accounts, and tolerates messages that are already stored. If it is
+//! refused again, it is split by shard and then in halves until the refused write is alone.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -31,16 +31,17 @@ use crate::retry::RetryPolicy;
 
 /// The maximum number of writes per transaction.
 const WRITES_PER_BATCH_MAX: usize = 1024;
-/// A batch with this many writes that are not deferrable suggests that more writes are coming, so the next batch waits briefly to fill.
+/// A batch with this many urgent (not deferrable) writes suggests that more writes are coming, so the next batch waits briefly to fill.
 const BUSY_BATCH_WRITES_MIN: usize = 2;
 /// The minimum interval between transaction starts under load, which amortizes a transaction's fixed cost over more writes. Timers have
 /// millisecond resolution, so the actual wait is 1 ms longer.
 const BUSY_COMMIT_INTERVAL: Duration = Duration::from_millis(2);
-/// How long deferrable writes wait for a commit that is needed anyway. They are five sixths of a conversation's rows.
+/// How long deferrable writes (receipts, read markers and senders' copies of messages) wait to share the commit of an urgent write. They
+/// make up five sixths of a conversation's rows.
 const DEFERRAL_MAX: Duration = Duration::from_millis(25);
-/// Without an urgent write for this long, none is expected, and deferrable writes do not wait for one.
+/// If no urgent write has arrived for this long, deferrable writes are committed without waiting to share a commit with one.
 const URGENT_WRITE_INTERVAL_MAX: Duration = Duration::from_millis(100);
-/// This many deferrable writes are worth a commit of their own.
+/// Once this many deferrable writes are waiting, they are committed without waiting for an urgent write.
 const DEFERRED_WRITES_MAX: usize = 16;
 
 /// Owns one connection and runs the writes from its queue, in order within each shard.
@@ -52,7 +53,7 @@ pub(crate) struct Writer {
     stop: CancellationToken,
     /// The idle connection between transactions. `None` if the last transaction left it in an unknown state.
     connection: Option<Connection>,
-    /// Each shard's stored fence, as far as this writer knows.
+    /// The fencing token that the database holds for each shard, as far as this writer knows.
     stored_fences: vesta_xmpp::hash::HashMap<u32, Fence>,
     /// When the next transaction may begin.
     next_transaction_at: Instant,
@@ -226,7 +227,7 @@ impl Writer {
                 [Change::Log(entry)] if entry.archived && self.stored_fences.get(&fence.shard) == Some(fence) => {
                     entries.push((*fence, account, entry));
                 }
-                // An empty write needs only its fence checked.
+                // A write without changes needs only its fencing token checked, and the previous entry has the same token.
                 [] if entries.last().is_some_and(|(checked, ..)| checked == fence) => {}
                 _ => return None,
             }
@@ -296,7 +297,7 @@ impl BatchFailure {
     }
 }
 
-/// Adds writes to a batch of deferrable ones, until one cannot wait or [`DEFERRAL_MAX`] has passed.
+/// Adds queued writes to a batch of deferrable writes, until an urgent write arrives or [`DEFERRAL_MAX`] has passed.
 async fn wait_while_deferrable(queue: &mut mpsc::Receiver<QueuedWrite>, batch: &mut Vec<QueuedWrite>) {
     let deadline = Instant::now() + DEFERRAL_MAX;
     while batch.len() < DEFERRED_WRITES_MAX && batch.iter().all(|write| write.is_deferrable) {

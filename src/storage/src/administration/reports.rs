@@ -1,11 +1,11 @@
-//! Stores the last known states of bridges and directories. The contents are opaque to the store.
+//! Stores the last known state of each bridge and of each host's user directory synchronization. The contents are opaque to the store.
 
 use vesta_engine::StoreError;
 
 use crate::SqlStore;
 
 impl SqlStore {
-    /// Replaces a bridge's report.
+    /// Replaces a bridge's stored status report.
     pub async fn put_bridge_report(&self, domain: &str, report: &str, now: u64) -> Result<(), StoreError> {
         let sql = "INSERT INTO bridge_reports (domain, report, reported_at) VALUES ($1, $2, $3) \
                    ON CONFLICT (domain) DO UPDATE SET report = excluded.report, reported_at = excluded.reported_at";

@@ -12,7 +12,7 @@ const DAY_MS: u64 = 86_400_000;
 const ROWS_PER_STATEMENT: usize = 500;
 
 impl SqlStore {
-    /// Adds to a day's statistics. Each tuple is a host, a metric, a subject and the amount to add.
+    /// Adds to a day's statistics. Each tuple is a host, a metric, the metric's subject (such as a room) and the amount to add.
     pub async fn add_daily_counts(&self, day: u64, counts: &[(String, &str, String, u64)]) -> Result<(), StoreError> {
         let sql = self.for_dialect(
         "INSERT INTO statistics AS s (domain, metric, day, subject, value) SELECT e ->> 0, e ->> 1, $2, e ->> 2, (e ->> 3)::bigint \
@@ -68,8 +68,8 @@ impl SqlStore {
         Ok(())
     }
 
-    /// Measures the messages, values and items of a domain's next 100 accounts after `after`. Returns the last account's JID and the total
-    /// bytes, or `None` if no account follows.
+    /// Sums the sizes of the messages, key-value data and collection items of a domain's next 100 accounts after `after`. Returns the last
+    /// account's JID and the total bytes, or `None` if no account follows.
     pub async fn stored_bytes_after(&self, domain: &str, after: &str) -> Result<Option<(String, u64)>, StoreError> {
         let sql = "SELECT a.account, CAST( \
         COALESCE((SELECT SUM(length(e.stanza)) FROM log_entries e WHERE e.owner = (SELECT number FROM logs WHERE account = a.account)), 0) \
@@ -104,7 +104,7 @@ impl SqlStore {
         rows.iter().map(|row| Ok((row.text("subject")?, row.number("total")?))).collect()
     }
 
-    /// Each client's number of users at the last roll-up, the largest first.
+    /// The number of users of each client application when the statistics were last computed, largest first.
     pub async fn client_counts(&self, host: &str) -> Result<Vec<(String, u64)>, StoreError> {
         let sql = "SELECT subject, value FROM statistics WHERE domain = $1 AND metric = 'client' \
                AND day = (SELECT MAX(day) FROM statistics WHERE domain = $1 AND metric = 'client') ORDER BY value DESC, subject";

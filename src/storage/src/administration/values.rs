@@ -1,4 +1,5 @@
-//! Queries modules' values across many accounts and entities. The modules define the keys and formats.
+//! Queries the key-value data that modules store for accounts and for service entities, such as rooms. The modules define the keys and
+//! formats.
 
 use std::ops::Range;
 
@@ -31,7 +32,7 @@ fn read_account_value(row: &Record) -> Result<AccountValue, StoreError> {
 }
 
 impl SqlStore {
-    /// The values under `key` of at most `limit` accounts of a domain whose JIDs are in `range`, in JID order.
+    /// Lists at most `limit` accounts of a domain whose JIDs are in `range`, in JID order, each with the value that it stores under `key`.
     pub async fn account_values_in_range(
         &self,
         domain: &str,
@@ -45,7 +46,8 @@ impl SqlStore {
         self.query(sql, &params).await?.iter().map(read_account_value).collect()
     }
 
-    /// The next 10,000 accounts and entities of all domains after `after`, each with its value under `key`, which is empty if it has none.
+    /// The next 10,000 accounts and service entities (such as rooms) after `after`, across all domains. Each comes with the value that it
+    /// stores under `key`, or an empty value.
     pub async fn all_account_values_after(&self, key: &str, after: &str) -> Result<Vec<AccountValue>, StoreError> {
         let sql = "SELECT a.account, a.created_at, COALESCE((SELECT value FROM account_data d WHERE d.account = a.account AND d.key = $2), $3) AS value \
                FROM accounts a WHERE a.account > $1 ORDER BY a.account LIMIT 10000";
@@ -81,7 +83,7 @@ impl SqlStore {
         rows.iter().map(|row| Ok((row.text("account")?, row.bytes("head")?))).collect()
     }
 
-    /// The items of all of an owner's collections, in order.
+    /// The items of all ordered collections that are stored for `owner`, in order.
     pub async fn all_items(&self, owner: &BareJid) -> Result<Vec<StoredItem>, StoreError> {
         let sql =
             "SELECT collection, key, place, value FROM collection_items WHERE account = $1 ORDER BY collection, place";
@@ -96,7 +98,8 @@ impl SqlStore {
         self.query(sql, &[owner.as_str().into()]).await?.iter().map(item).collect()
     }
 
-    /// Writes or deletes a value without going through the account's leader, whose cache is not updated. Only for imports.
+    /// Writes or deletes the value that `owner` stores under `key`. It bypasses the shard's leader, whose cache is not updated. Only for
+    /// imports.
     pub async fn put_value_unfenced(&self, owner: &BareJid, key: &str, value: Option<&[u8]>) -> Result<(), StoreError> {
         let Some(value) = value else {
             let sql = "DELETE FROM account_data WHERE account = $1 AND key = $2";

@@ -25,7 +25,7 @@ pub struct StoredDelivery {
     pub response: String,
 }
 
-/// A delivery that this router must attempt.
+/// A webhook delivery that this router has claimed and must attempt.
 #[derive(Clone, Debug)]
 pub struct ClaimedDelivery {
     /// The delivery's id.
@@ -115,7 +115,7 @@ impl SqlStore {
         self.query(sql, &[webhook.into(), last.into(), limit.into()]).await?.iter().map(delivery).collect()
     }
 
-    /// Makes all undelivered events due, and returns their number.
+    /// Schedules all of a webhook's undelivered events for an immediate retry, and returns their number.
     pub async fn retry_deliveries(&self, webhook: &str, now: u64) -> Result<usize, StoreError> {
         let sql = "UPDATE webhook_deliveries SET status = 'pending', due_at = $2 WHERE webhook = $1 AND status <> 'delivered' RETURNING id";
         Ok(self.query(sql, &[webhook.into(), now.into()]).await?.len())

@@ -15,7 +15,7 @@ use crate::fault::DatabaseFault;
 /// The row counts of the SQLite statements. Rows fill the largest size first, and the remainder uses the smallest size that fits.
 const SQLITE_CHUNK_ROWS: [usize; 7] = [1, 2, 4, 8, 16, 32, 64];
 
-/// The type of a column of `rows`.
+/// The type of a column in a bulk statement's input rows.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ColumnType {
     Integer,
@@ -25,7 +25,7 @@ pub(crate) enum ColumnType {
     OptionalBytes,
 }
 
-/// A bulk statement and the column types of its `rows`.
+/// An SQL statement that processes many input rows in one round trip, with the column types of those rows.
 pub(crate) struct BulkStatement {
     column_types: Vec<ColumnType>,
     postgres_sql: String,
@@ -33,7 +33,7 @@ pub(crate) struct BulkStatement {
 }
 
 impl BulkStatement {
-    /// The most rows that run as a single statement on both databases.
+    /// The maximum number of input rows that fit in a single SQL statement on both SQLite and PostgreSQL.
     pub(crate) const ATOMIC_ROWS_MAX: usize = SQLITE_CHUNK_ROWS[SQLITE_CHUNK_ROWS.len() - 1];
 
     /// Builds a bulk statement. `statement` follows `WITH rows (columns) AS (…)` and must skip rows whose first column is NULL. If it
@@ -59,7 +59,7 @@ impl BulkStatement {
         }
     }
 
-    /// The text for PostgreSQL, and the texts for SQLite.
+    /// The SQL for PostgreSQL, and the SQL for each supported row count on SQLite.
     #[cfg(test)]
     pub(crate) fn sql_texts(&self) -> (&str, &[String]) {
         (&self.postgres_sql, &self.sqlite_sql)

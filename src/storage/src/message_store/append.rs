@@ -12,8 +12,8 @@ use crate::fault::DatabaseFault;
 
 /// Inserts entries known to be new. Fails if one already exists.
 static APPEND_STATEMENT: LazyLock<BulkStatement> = LazyLock::new(|| insert_statement(""));
-/// Inserts entries that may already exist. This costs more: PostgreSQL looks up each entry first, locks its slot, and writes an extra
-/// record for it.
+/// Inserts message entries that may already exist. This costs more than a plain insert: PostgreSQL looks up each entry first, takes an
+/// insertion lock, and writes an extra WAL record.
 static APPEND_IF_MISSING: LazyLock<BulkStatement> = LazyLock::new(|| insert_statement("ON CONFLICT DO NOTHING"));
 
 /// The input columns of an insert. [`entry_values`] gives their values.
@@ -33,8 +33,8 @@ fn insert_statement(on_conflict: &str) -> BulkStatement {
     BulkStatement::new(&ENTRY_COLUMNS, &format!("{} {on_conflict}", insert_sql("TRUE")))
 }
 
-/// Builds the text of an insert. A row gets no owner number if its account does not exist or `condition` is false. The database then
-/// rejects the statement.
+/// Builds the SQL that inserts message entries. A row's `owner` becomes NULL if its account does not exist or `condition` is false, which
+/// makes the database reject the statement.
 pub(super) fn insert_sql(condition: &str) -> String {
     format!(
         "INSERT INTO log_entries (owner, id, peer_hash, peer, ingress, origin, archived, waiting, stanza) \
@@ -43,7 +43,7 @@ pub(super) fn insert_sql(condition: &str) -> String {
     )
 }
 
-/// Unwritten entries of many accounts, batched into few statements.
+/// Message store entries of many accounts that are not written yet, so that they can share a few SQL statements.
 pub(crate) struct PendingEntries<'a> {
     entries: Vec<(&'a BareJid, &'a MessageEntry)>,
     /// Whether any of the entries may already be stored.
@@ -103,7 +103,7 @@ async fn insert_entries(
     connection.execute_bulk(statement, &values).await
 }
 
-/// The columns `ingress` and `origin`.
+/// A message's two deduplication keys, encoded for the columns `ingress` and `origin`.
 type EncodedDedupKeys = [Option<[u8; 16]>; 2];
 
 pub(super) fn encode_dedup_keys(entry: &MessageEntry) -> EncodedDedupKeys {

@@ -56,9 +56,9 @@ static STATEMENTS: LazyLock<Vec<(QueryShape, String)>> = LazyLock::new(|| {
 });
 
 impl QueryShape {
-    /// Builds the SQL. The parameters are, in order: the account; after, before and (except for a count) the limit, unless there are ids;
-    /// the peer's hash and JID; the ids. Each id is looked up separately, because the planners scan the account's whole store when given a
-    /// list.
+    /// Builds the SQL. The parameters are, in order: the account; `after`, `before` and (except for a count) the limit, unless the query
+    /// lists ids; the peer's hash and JID; the ids. Each id is looked up separately, because both databases scan all of the account's
+    /// messages when given a list.
     fn statement(self) -> String {
         let mut sql = match self.selection {
             Selection::Count => "SELECT COUNT(*) AS count FROM log_entries".to_owned(),
@@ -77,7 +77,8 @@ impl QueryShape {
         if let Some(kind) = self.peer {
             let (hash, jid) = (parameter, parameter + 1);
             parameter += 2;
-            // Offline messages are few and ids are exact, so the peer index is the wrong one for both. The unary plus disables it.
+            // Queries for offline messages or for given ids match few rows, so they should not use the index on `peer_hash`. A unary plus
+            // disables that index.
             let sign = if self.view == View::Waiting || self.id_batch_size_index.is_some() { "+" } else { "" };
             sql += &format!(" AND {sign}peer_hash = ${hash}");
             sql += &match kind {

@@ -1,4 +1,5 @@
-//! Contract tests for credential generations, account owners, and the index of grants.
+//! Contract tests for account access: credential generations, which identity provider owns an account, and finding the rights granted to an
+//! account.
 
 use vesta_engine::Store;
 use vesta_engine::login::identity_key;

@@ -1,4 +1,4 @@
-//! Contract tests for ordered collections, and for queries over the keys of values.
+//! Contract tests for ordered collections, and for queries by key on accounts' key-value data.
 
 use futures_util::future::join_all;
 use vesta_engine::Store;

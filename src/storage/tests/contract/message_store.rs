@@ -179,7 +179,7 @@ pub async fn bulk_lookup_finds_the_accounts_with_offline_messages(database: &Tes
     append(&store, &nurse, [offline_only_entry(1)]).await;
     assert_eq!(store.log_waits(&[]).await, Ok(Vec::new()));
     assert_eq!(store.log_waits(std::slice::from_ref(&benvolio)).await, Ok(Vec::new()));
-    // More accounts than one statement queries.
+    // Use more accounts than fit in one SQL statement.
     let others = (0..150).map(|number| jid(&format!("servant{number}@capulet.example")));
     let queried_accounts: Vec<_> = [romeo.clone(), benvolio].into_iter().chain(others).chain([nurse.clone()]).collect();
     assert_eq!(store.log_waits(&queried_accounts).await, Ok(vec![romeo, nurse]));
@@ -423,7 +423,7 @@ pub async fn legacy_account_gets_a_message_store_when_its_state_is_read(database
     store.close().await;
 }
 
-/// The old leader appends without a pause, so the new leader's read races with its statements.
+/// The old leader appends messages without a pause, so the new leader's read races with those appends.
 pub async fn single_messages_are_fenced_by_a_leader_on_another_connection(database: &TestDatabase) {
     let (old, new) = (database.open().await, database.open().await);
     let (romeo, mut last) = (create_account(&old, "romeo@montague.example").await, 0);

@@ -135,7 +135,7 @@ async fn writes_succeed_across_a_short_outage() {
     database.remove().await;
 }
 
-/// F11: requests survive a failover of a few seconds.
+/// Requests survive a database failover of a few seconds (F11).
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn requests_made_during_an_outage_complete_after_recovery() {
     let database = TestDatabase::postgres().await;
@@ -162,7 +162,8 @@ async fn requests_made_during_an_outage_complete_after_recovery() {
     database.remove().await;
 }
 
-/// F12: after a fail-over, the address may lead to a standby that is not yet the primary and has not applied everything that it received.
+/// After a failover, the database's address may lead to a standby that is not yet the primary and has not applied everything that it
+/// received (F12).
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn read_only_standby_is_treated_as_unavailable() {
     let database = TestDatabase::postgres().await;

@@ -278,7 +278,7 @@ pub async fn data_and_fences_survive_a_restart(database: &TestDatabase) {
 
 pub async fn stores_can_be_opened_concurrently(database: &TestDatabase) {
     if let TestDatabase::Sqlite(_) = database {
-        // Only one process opens an SQLite file. A cluster's nodes share a PostgreSQL server.
+        // Skip the rest on SQLite, whose file only one process opens. Only PostgreSQL is shared between nodes.
         return;
     }
     let (a, b, c, d) = tokio::join!(database.open(), database.open(), database.open(), database.open());

@@ -105,12 +105,12 @@ pub fn jid(text: &str) -> BareJid {
     BareJid::parse(text).expect("a bare JID")
 }
 
-/// The fence of a leader of shard 1.
+/// The fencing token of a leader of shard 1.
 pub fn leader_fence(generation: u64, term: u64) -> Fence {
     Fence { shard: 1, generation, term }
 }
 
-/// The fence for tests that do not involve leader changes.
+/// The fencing token for tests that do not involve leader changes.
 pub const LEADER_FENCE: Fence = Fence { shard: 1, generation: 1, term: 1 };
 
 pub const NOW: Timestamp = Timestamp(1_767_225_600_000);
