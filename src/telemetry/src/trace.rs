@@ -1,6 +1,6 @@
 //! The trace context that travels with a message or a login.
 //!
-//! Every message has one, sampled or not. Its start time gives the latency histograms, and lets each node export its spans of a
+//! Every message has a trace context, sampled or not. Its start time feeds the latency histograms, and lets each node export its spans of a
 //! trace that turns out to be slow.
 
 use std::time::Duration;
@@ -15,14 +15,14 @@ pub enum Sampling {
     No,
     /// Sampled at random, according to the configured ratio.
     Ratio,
-    /// Sampled because an operator is tracing an account that it involves.
+    /// Sampled because an operator is tracing an account that the message or login involves.
     OnDemand,
 }
 
 /// A trace context: the trace's id and the parent span of new spans. The default is [`Trace::NONE`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Trace {
-    /// When the trace began, in microseconds since 1970, and the first half of its id. Zero if there is no trace.
+    /// When the trace began, in microseconds since 1970. This is also the first half of the trace's id. Zero if there is no trace.
     pub start_micros: u64,
     /// The random second half of the trace's id.
     pub random_id_bits: u64,

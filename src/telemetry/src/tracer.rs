@@ -101,7 +101,7 @@ impl Tracer {
             && self.on_demand_rate_limit.try_acquire(now, self.config.rate_limit_per_second)
     }
 
-    /// Whether a trace of this age is exported.
+    /// Whether a trace of this age is exported, and can therefore serve as a histogram exemplar.
     pub(crate) fn is_exemplar(&self, trace: Trace, age: Duration) -> bool {
         trace.sampling != Sampling::No
             || age >= self.config.slow_threshold
