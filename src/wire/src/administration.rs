@@ -38,7 +38,7 @@ pub enum AccountAction {
         /// The resourcepart, `None` for all.
         resource: Option<String>,
     },
-    /// Send an IQ from a service's own address to one of its entities, such as a room.
+    /// Send an IQ to a room or other service entity, with the service's domain as the sender.
     SendIq {
         /// Whether the IQ has type `set` rather than `get`.
         is_set: bool,
@@ -66,7 +66,7 @@ impl AccountAction {
     }
 }
 
-/// A command to the cluster, executed by the leader of `meta`.
+/// A command to the cluster, executed by the leader of the `meta` Raft group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClusterCommand {
     /// Move a router's shards to other routers and remove it from the cluster.
@@ -147,7 +147,7 @@ pub struct ClusterStatus {
     pub routers: Vec<RouterStatus>,
     /// All connection managers that the answering node has a link to.
     pub managers: Vec<ManagerStatus>,
-    /// `meta` (as shard `None`) and all shards.
+    /// All Raft groups: the cluster metadata group `meta` (as shard `None`), and one per shard.
     pub groups: Vec<GroupStatus>,
     /// The database's status as the answering node sees it.
     pub database: DatabaseStatus,
@@ -197,7 +197,7 @@ pub struct ManagerStatus {
 /// A Raft group in [`ClusterStatus`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupStatus {
-    /// The shard, `None` for `meta`.
+    /// The group's shard, or `None` for the cluster metadata group `meta`.
     pub shard: Option<ShardId>,
     /// The group's leader.
     pub leader: Option<NodeId>,
@@ -236,7 +236,7 @@ pub trait Administration: Send + Sync + 'static {
     async fn sessions(&self, host: Option<&str>, limit: u32) -> Result<Vec<SessionRecord>, AdministrationError>;
     /// Reports the cluster's status.
     async fn cluster_status(&self) -> Result<ClusterStatus, AdministrationError>;
-    /// Runs a cluster command on the leader of `meta`.
+    /// Runs a cluster command on the leader of the `meta` Raft group.
     async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome, AdministrationError>;
 
     /// Runs a command from the admin command registry. Request and response are JSON.

@@ -38,8 +38,8 @@ use crate::high_water::{HighWaterMarks, ReceivedMessages};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term};
 
 /// The version of the protocol between nodes and of the Raft log format. A node omits whatever a peer's older version does not support.
-/// Raft logs and snapshots must be readable by all routers, so they use a version only once `meta` records that no router is older (the
-/// feature level).
+/// Raft logs and snapshots must be readable by all routers, so they use a version only once the `meta` Raft group records that no router is
+/// older (the feature level).
 ///
 /// | version | additions |
 /// |---|---|
@@ -61,9 +61,10 @@ pub const FIRST_VERSION_WITH_LOGIN: u32 = 6;
 pub struct StreamDetails {
     /// The SASL mechanism, TLS version, key exchange and device id, separated by spaces.
     pub login_description: bytes::Bytes,
-    /// The session state slots to set, one for each feature that the client has enabled inline (Bind 2).
+    /// The numbers of the session state flags to set, one for each feature that the client has enabled in its Bind 2 request.
     pub inline_feature_slots: Vec<u16>,
-    /// The credential generation in which the stream has authenticated. Nodes before release 0.1.2 send none.
+    /// The account's credential generation when the stream authenticated. This counter rises to invalidate earlier logins. Nodes before
+    /// release 0.1.2 send none.
     pub credential_generation: Option<u64>,
 }
 
@@ -109,9 +110,9 @@ pub enum ToRouter {
         account: BareJid,
         /// The resource that the client requested, normalized.
         resource: Option<String>,
-        /// The stream, for the session's record.
+        /// The id of the client's stream, which the router stores with the session.
         stream: StreamId,
-        /// The login's details, for the session's record.
+        /// The login's details, which the router stores with the session.
         details: StreamDetails,
         /// The login's trace.
         trace: Trace,
@@ -128,15 +129,15 @@ pub enum ToRouter {
         secret_digest: ResumptionDigest,
         /// The number of stanzas that the client reports as handled, modulo 2³².
         handled_count: u32,
-        /// The stream, for the session's record.
+        /// The id of the client's new stream, which the router stores with the session.
         stream: StreamId,
         /// The login's description, as in [`StreamDetails::login_description`].
         login_description: bytes::Bytes,
         /// The credential generation, as in [`StreamDetails::credential_generation`].
         credential_generation: Option<u64>,
     },
-    /// In-band registration before authentication (XEP-0077), or the manager's own request to a service's entity. Answered by
-    /// [`ToManager::Registered`].
+    /// In-band registration before authentication (XEP-0077), or an IQ that the connection manager itself sends to an address in a
+    /// service's domain. Answered by [`ToManager::Registered`].
     Register {
         /// The request id, echoed in the answer.
         request: RequestId,
@@ -145,15 +146,15 @@ pub enum ToRouter {
         /// The IQ.
         stanza: Arc<Envelope>,
     },
-    /// Announces one of this manager's sessions to a router that has become its leader, or whose link was down. Answered by
-    /// [`ToManager::Announced`].
+    /// Announces one of this connection manager's sessions to the leader of the session's shard, after a leader change or after the link to
+    /// that router was down. Answered by [`ToManager::Announced`].
     Announce {
         /// The term of the addressed leader. The same router must ignore the frame in any other term, because the session may have
         /// received more stanzas since.
         term: Term,
         /// The session.
         session: SessionId,
-        /// The session's epoch at the manager.
+        /// The session's epoch, which rises with each resumption, as the connection manager knows it.
         epoch: Epoch,
         /// The session's full JID.
         jid: FullJid,
@@ -163,22 +164,22 @@ pub enum ToRouter {
         last_received: Sequence,
         /// The last delivery that reached the client, as in [`ToRouter::Delivered`].
         last_delivered: Sequence,
-        /// The last [`ToRouter::Inbound`] that was accepted.
+        /// The last [`ToRouter::Inbound`] that a leader has confirmed as processed.
         last_accepted: Sequence,
-        /// The last inbound frame that may have been sent to a leader. Frames after `accepted` may be partly processed.
+        /// The last inbound frame that may have been sent to a leader. Frames after `last_accepted` may be partly processed.
         last_sent: Sequence,
         /// The messages that the manager has received for the session, for deduplication.
         received_messages: ReceivedMessages,
-        /// The high-water mark of the received stanzas for each room that the session is in.
+        /// For each room that the session is in, the id of the newest message received from it.
         high_water_marks: HighWaterMarks,
     },
-    /// Confirms that the manager has received every [`ToManager::Deliver`] up to `receipt`. Both the manager and the router now have a
-    /// copy of the stanzas that must be retained.
+    /// Confirms that the connection manager has received every [`ToManager::Deliver`] up to `last_receipt`. Both the manager and the router
+    /// now have a copy of the stanzas that must be retained.
     Taken {
         /// The highest receipt number received.
         last_receipt: u64,
-        /// The receipts up to that number whose frames the manager refused and discarded, because the shard has a newer leader or the
-        /// sessions have ended.
+        /// The receipt numbers up to `last_receipt` whose frames the manager refused and discarded, because the shard has a newer leader or
+        /// the sessions have ended.
         refused_receipts: Vec<u64>,
     },
     /// Sends a session's unacked stanzas to a leader that lacks them ([`AnnounceOutcome::Continues`]). The chunks are sent newest first, each
@@ -193,15 +194,15 @@ pub enum ToRouter {
         /// The stanzas, oldest first.
         stanzas: Vec<Arc<Envelope>>,
     },
-    /// A resumable session has lost its connection and waits for its client. Repeated after each announcement. All of the client's earlier
-    /// frames precede this one.
+    /// A resumable session has lost its connection and waits for its client. Sent again after each `Announce` of the session. All of the
+    /// client's earlier frames precede this one.
     Detached {
         /// The session.
         session: SessionId,
         /// The session's epoch.
         epoch: Epoch,
     },
-    /// A session's client has become active or inactive (XEP-0352). The inactive state is repeated after each announcement.
+    /// A session's client has become active or inactive (XEP-0352). The inactive state is sent again after each `Announce` of the session.
     State {
         /// The session.
         session: SessionId,
@@ -209,10 +210,11 @@ pub enum ToRouter {
         epoch: Epoch,
         /// The client's state.
         state: ClientState,
-        /// Whether the client was already in this state. A leader that did not know the state lacks the previous leader's CSI buffer.
+        /// Whether this frame only repeats the client's current state. If a repeated state is new to the leader, then the leader lacks the
+        /// stanzas that its predecessor buffered for the inactive client.
         is_repeated: bool,
     },
-    /// An event from a session's client.
+    /// A stanza or stream event from a session's client.
     Inbound {
         /// The session.
         session: SessionId,
@@ -220,7 +222,7 @@ pub enum ToRouter {
         epoch: Epoch,
         /// The event's sequence number.
         sequence: Sequence,
-        /// The event.
+        /// The stanza or stream event.
         event: InboundEvent,
     },
     /// All stanzas up to `sequence` have reached the client: acked with XEP-0198, otherwise written to its socket.
@@ -238,7 +240,7 @@ pub enum ToRouter {
     PeerCall {
         /// The request id, echoed in the answer.
         request: RequestId,
-        /// The address of the peer's outbound [queue](crate::peers).
+        /// The address of the outbound [queue](crate::peers) for the remote server or component.
         queue_jid: BareJid,
         /// The requested operation.
         call: Box<crate::peers::PeerCall>,
@@ -250,7 +252,8 @@ pub enum ToRouter {
 /// A message between two connection managers, which have no link to each other. Delivery is best effort.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Relay {
-    /// The other manager's [`ManagerName::incarnation`]: the recipient on the way to the router, the sender on the way from it.
+    /// The other connection manager's [`ManagerName::incarnation`]. It names the recipient in a frame to the router, and the sender in a
+    /// frame from the router.
     pub peer_incarnation: u64,
     /// The request id, chosen by the requester and repeated in the response.
     pub id: u64,
@@ -272,13 +275,13 @@ pub enum RelayKind {
     Request,
     /// The response to a request.
     Response,
-    /// Checks that the recipient of a pending request is still linked. The router does not forward it.
+    /// Asks the router whether the recipient of a pending request is still connected to it. The router does not forward the probe.
     Probe,
-    /// From the router: the recipient of a request or probe is not linked to it.
+    /// The router's reply if it has no link to the recipient of a request or probe.
     Unreachable,
 }
 
-/// An event from a session's client. Events are ordered.
+/// A stanza or stream event from a session's client. A session's events are ordered.
 #[derive(Clone, Debug)]
 pub enum InboundEvent {
     /// A stanza whose `from` the manager has set, and its trace if it is a message.
@@ -310,7 +313,7 @@ pub struct ResumptionParameters {
     pub secret_digest: ResumptionDigest,
     /// How long the session stays resumable after losing its connection, in seconds.
     pub timeout_seconds: u32,
-    /// The last [`ToManager::Deliver`] before stanza counting starts.
+    /// The sequence number of the last [`ToManager::Deliver`] before the client enabled stream management (XEP-0198).
     pub sent_before_enable: Sequence,
 }
 
@@ -504,28 +507,28 @@ pub struct BoundSession {
 /// A session that was resumed on a new stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResumedSession {
-    /// The session in its new epoch. Frames of the old epoch are refused from now on.
+    /// The session with its new epoch, which rises with each resumption. Frames of the old epoch are refused from now on.
     pub bound_session: BoundSession,
     /// How long the session stays resumable after its next disconnect, in seconds.
     pub resumption_timeout_seconds: u32,
     /// The last [`ToRouter::Inbound`]. All frames up to it have been processed.
     pub last_accepted: Sequence,
-    /// The last inbound frame before stanza counting starts.
+    /// The sequence number of the last inbound frame before XEP-0198 stanza counting starts.
     pub received_before_enable: Sequence,
     /// The last [`ToManager::Deliver`] that reached the client. Numbering continues from here.
     pub last_delivered: Sequence,
-    /// The last delivery before stanza counting starts.
+    /// The sequence number of the last delivery before XEP-0198 stanza counting starts.
     pub sent_before_enable: Sequence,
     /// The messages that have reached the client, for deduplication.
     pub received_messages: ReceivedMessages,
-    /// The high-water mark of the delivered messages for each room that the session is in.
+    /// For each room that the session is in, the id of the newest message delivered from it.
     pub high_water_marks: HighWaterMarks,
 }
 
-/// The result of announcing a session.
+/// The result of announcing an existing session to its shard's leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AnnounceOutcome {
-    /// The session continues. The manager must retransmit every inbound frame after `accepted`.
+    /// The session continues. The connection manager must retransmit every inbound frame after `last_accepted`.
     Continues {
         /// The term of the answering leader. The manager must ignore this answer once it knows of a newer term.
         term: Term,
@@ -534,7 +537,8 @@ pub enum AnnounceOutcome {
         /// Whether the router lacks the session's unacked stanzas, in which case the manager restores them.
         needs_restore: bool,
     },
-    /// The shard does not know the session, or knows a newer epoch. The manager must close the stream.
+    /// The shard does not know the session, or the session has since been resumed on another stream. The connection manager must close this
+    /// stream.
     Unknown,
     /// This router does not lead the shard: announce to its leader.
     NotLeader(Leader),

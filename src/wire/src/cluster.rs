@@ -55,7 +55,7 @@ pub enum Admission {
         /// The router's new Raft node id.
         node: NodeId,
     },
-    /// The receiver does not lead `meta`, so ask the leader at this address. `None` if the leader is unknown: retry later.
+    /// The receiver does not lead the `meta` Raft group, so ask the leader at this address. `None` if the leader is unknown: retry later.
     Redirect(Option<String>),
     /// The router is not admitted. Contains the reason.
     Refused(String),
@@ -92,7 +92,8 @@ pub struct SessionHandOver {
 pub struct HandedOverSession {
     /// The session's number.
     pub session_number: u64,
-    /// The session's announcement, its unacked stanzas and its client's unfinished frames, as [`ToRouter::to_bytes`] writes them.
+    /// The session's `Announce` frame, its unacked stanzas, and its client's frames that are not fully processed, as [`ToRouter::to_bytes`]
+    /// writes them.
     ///
     /// [`ToRouter::to_bytes`]: crate::attach::ToRouter::to_bytes
     pub frames: Vec<bytes::Bytes>,
@@ -117,7 +118,7 @@ pub trait ClusterDialer: Send + Sync + 'static {
         address: &str,
         change: ShardChange,
     ) -> Result<Result<CommandOutcome, AdministrationError>, LinkError>;
-    /// Forwards an administrator's cluster command to the leader of `meta`.
+    /// Forwards an administrator's cluster command to the leader of the `meta` Raft group.
     async fn run_cluster_command(
         &self,
         address: &str,
@@ -163,13 +164,13 @@ pub trait ClusterDialer: Send + Sync + 'static {
 pub trait ClusterAcceptor: Send + Sync + 'static {
     /// Returns this router's identity.
     async fn identify(&self) -> RouterIdentity;
-    /// Admits a router, if this node leads `meta`.
+    /// Admits a router to the cluster, if this node leads the `meta` Raft group.
     async fn admit(&self, request: AdmitRequest) -> Admission;
     /// Records the shards that another router leads, and returns those that this node leads.
     async fn exchange_leaders(&self, leaders: Vec<Leader>) -> Vec<Leader>;
     /// Changes a shard's voters or leader, if this node leads the shard.
     async fn change_shard(&self, change: ShardChange) -> Result<CommandOutcome, AdministrationError>;
-    /// Runs a cluster command, if this node leads `meta`.
+    /// Runs a cluster command, if this node leads the `meta` Raft group.
     async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome, AdministrationError>;
     /// Runs an account command, if this node leads the account's shard.
     async fn run_account_command(&self, command: AccountCommand) -> Result<CommandOutcome, AdministrationError>;

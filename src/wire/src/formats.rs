@@ -10,12 +10,12 @@ use std::path::{Path, PathBuf};
 
 const UPDATE_HINT: &str = "if the change is intended, run the test with VESTA_UPDATE=1 and review the diff";
 
-/// Decodes every version's records under `name` and compares them with their recorded meaning. `written` is this version's encoding.
-/// `read` describes each record in one line.
+/// Decodes each version's sample encodings in the file `name`, and compares the results with the descriptions stored beside them. `written`
+/// holds this version's encodings. `read` describes each sample in one line.
 ///
 /// # Panics
-/// A record's meaning has changed, a record cannot be decoded, or the encoding differs from the recorded one. With `VESTA_UPDATE` set, the
-/// files are updated instead. The bytes of earlier versions are never changed.
+/// A stored sample decodes to a different description or cannot be decoded, or `written` differs from the stored bytes. With `VESTA_UPDATE`
+/// set, the files are updated instead. The bytes of earlier versions are never changed.
 pub fn assert_compatible(folder: &str, name: &str, written: &[Vec<u8>], read: impl Fn(&[Vec<u8>]) -> Vec<String>) {
     let should_update = std::env::var_os("VESTA_UPDATE").is_some();
     let current = Path::new(folder).join(env!("CARGO_PKG_VERSION")).join(name);

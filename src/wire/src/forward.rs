@@ -37,13 +37,13 @@ pub enum ToOwner {
         /// [`crate::attach::PROTOCOL_VERSION`] of the sender.
         version: u32,
     },
-    /// A stanza for an account or entity, such as a room, in the shard.
+    /// A stanza for an account or a service entity, such as a room, in the shard.
     Stanza {
         /// The request number, which increases within the link.
         request_number: u64,
         /// The recipient's shard.
         shard: ShardId,
-        /// The ingress id. `None` for stanzas that the server generated.
+        /// Identifies where the stanza entered the cluster, for deduplication. `None` for stanzas that the server generated.
         ingress: Option<IngressId>,
         /// Whether this is the first frame for the shard after the receiver refused one. All refused stanzas are then resent in order.
         starts_retransmission: bool,
@@ -66,7 +66,7 @@ pub enum FromOwner {
         /// The numbers of one or more consecutive requests.
         request_numbers: RangeInclusive<u64>,
     },
-    /// The receiver does not lead the shard, or has refused an earlier frame of it.
+    /// The receiver does not lead the shard, or has refused an earlier frame for that shard.
     NotLeader {
         /// The request's number.
         request_number: u64,

@@ -17,8 +17,8 @@ use crate::dedup_keys::DedupKeys;
 
 /// How many of the newest message store ids are remembered individually per session.
 const NEWER_IDS_MAX: usize = 32;
-/// How many of the most recently received offline messages are remembered in addition. A leader flushes no more than this before the store
-/// records them as delivered. The next leader therefore knows for each remaining offline message whether the session has received it.
+/// How many ids of the most recently received offline messages are remembered per session. A leader sends no more than this many before the
+/// store records them as delivered. The next leader therefore knows for each remaining offline message whether the session has received it.
 pub const OFFLINE_IDS_MAX: usize = 32;
 
 /// The messages that a session has received: entries of its account's message store, and messages that are not stored. An empty set takes
@@ -30,7 +30,7 @@ pub struct ReceivedMessages(Option<Box<ReceivedIds>>);
 struct ReceivedIds {
     /// All ids up to and including this one count as received.
     received_up_to: u64,
-    /// The received ids above `up_to`, in ascending order.
+    /// The received ids above `received_up_to`, in ascending order.
     newer_ids: VecDeque<u64>,
     /// The ids of offline messages, in order of arrival. They are tracked separately because all other ids may be newer.
     offline_ids: VecDeque<u64>,
@@ -119,7 +119,8 @@ impl ReceivedMessages {
         id <= self.received_up_to() || self.contains_explicitly(id)
     }
 
-    /// Whether an entry is individually recorded as received. An undelivered offline message may be older than many received entries.
+    /// Whether this message id is individually recorded as received. Ignores `received_up_to`, because an undelivered offline message may
+    /// be older than many received messages.
     pub fn contains_explicitly(&self, id: u64) -> bool {
         self.0
             .as_ref()
@@ -131,7 +132,7 @@ impl ReceivedMessages {
         self.0.as_ref().map_or(0, |received| received.received_up_to)
     }
 
-    /// The received ids above `up_to`, oldest first.
+    /// The received ids above `received_up_to`, oldest first.
     pub fn newer_ids(&self) -> impl Iterator<Item = u64> {
         self.0.iter().flat_map(|received| received.newer_ids.iter().copied())
     }
@@ -166,7 +167,7 @@ const TRACKED_ROOMS_MAX: usize = 256;
 /// Identifies a broadcast message by its source, such as a room, and its id in that source's message store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BroadcastEntry {
-    /// A hash of the sending entity's address.
+    /// A hash of the address of the message's source, such as a room.
     pub sender_hash: u64,
     /// The message's id in the source's message store.
     pub stored_id: u64,
@@ -183,7 +184,7 @@ impl BroadcastEntry {
     }
 }
 
-/// A session's per-room high-water marks. The most recently active room comes last.
+/// The id of the newest message that a session has received from each room. The most recently active room comes last.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HighWaterMarks(pub Vec<BroadcastEntry>);
 
@@ -212,8 +213,8 @@ impl HighWaterMarks {
         self.0.push(BroadcastEntry { stored_id, ..entry });
     }
 
-    /// Whether a retransmitted message was already received. True for a room without a high-water mark, because occupants are told the
-    /// room's position when they join.
+    /// Whether a room's retransmitted message was already received. True for a room without a high-water mark, because every occupant gets
+    /// a mark (the room's newest message id) on joining.
     pub fn covers(&self, entry: BroadcastEntry) -> bool {
         self.0.iter().find(|it| it.sender_hash == entry.sender_hash).is_none_or(|it| entry.stored_id <= it.stored_id)
     }
@@ -256,7 +257,7 @@ mod tests {
         assert_eq!(merged, ReceivedMessages::new(8, [9, 10, 110, 120]));
     }
 
-    /// P2: offline messages are older than the messages received since, but are still recognized.
+    /// Offline messages are older than the messages received since, but their retransmissions are still recognized as duplicates (P2).
     #[test]
     fn offline_message_ids_are_not_evicted_by_newer_messages() {
         let stanza = |stored_id, flags| Envelope {

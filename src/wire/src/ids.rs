@@ -7,7 +7,7 @@ use std::sync::Arc;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ShardId(pub u32);
 
-/// A router's Raft id: the index of the `meta` entry that admitted it. Never reused.
+/// A router's Raft id: the index of the entry that admitted it, in the log of the `meta` Raft group. Never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct NodeId(pub u64);
 
@@ -36,8 +36,8 @@ pub struct Sequence(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct StreamId(pub u64);
 
-/// Identifies a connection manager by its configured name and a random number chosen at each start. Sessions of an earlier run with the
-/// same name end as soon as its link ends.
+/// Identifies a connection manager by its configured name and a random number chosen at each start. The sessions of an earlier run with the
+/// same name end as soon as that run's link to the router ends.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ManagerName {
     /// The configured name.

@@ -1,5 +1,5 @@
-//! The frames for streams to other servers and to components. A connection manager holds each stream, and polls the router that leads
-//! the stream's outbound queue.
+//! The frames for streams to other servers and to components. A connection manager holds each stream, and polls the stream's outbound queue
+//! at the leader of the queue's shard.
 //!
 //! A component's queue has the component's domain as its address. A remote server has one queue per local domain, `LOCAL@REMOTE`,
 //! because a stream is authenticated for one pair of domains.
@@ -11,13 +11,14 @@ use vesta_xmpp::Envelope;
 use crate::forward::IngressId;
 use crate::{Epoch, Sequence, SessionId, ShardId};
 
-/// The first protocol version with these frames.
+/// The first protocol version with the `PeerCall` and `PeerReply` frames.
 pub const FIRST_VERSION_WITH_PEER_CALLS: u32 = 6;
 
-/// The placeholder shard in the ingress id of a stanza from another server or a component.
+/// The placeholder shard in the `IngressId` (the id for deduplication) of a stanza from another server or a component.
 pub const PEER_SHARD: ShardId = ShardId(u32::MAX);
 
-/// Builds the ingress id of a peer's stanza. `source` identifies the stream, or is derived from the message's own id.
+/// Builds the id that deduplicates a stanza from another server or a component. `source` identifies the stream, or is derived from the
+/// message's own id.
 pub fn peer_ingress_id(source: u64, sequence: u64) -> IngressId {
     IngressId {
         session: SessionId { shard: PEER_SHARD, number: source },
@@ -27,10 +28,10 @@ pub fn peer_ingress_id(source: u64, sequence: u64) -> IngressId {
     }
 }
 
-/// A connection manager's request to the router that leads a peer's outbound queue.
+/// A connection manager's request to the router that holds the outbound queue for a peer (a remote server or component).
 #[derive(Clone, Debug)]
 pub enum PeerCall {
-    /// Acknowledges batches, and waits for the next one.
+    /// Acknowledges batches of outbound stanzas, and waits for the next batch.
     Poll(QueuePoll),
     /// An attempt to connect has failed.
     Failed {
@@ -55,7 +56,7 @@ pub enum PeerCall {
 pub struct QueuePoll {
     /// Identifies the stream.
     pub stream_id: u64,
-    /// The lease from the last reply, or 0 in the first poll. Batch numbers restart with each lease.
+    /// The stream's lease on the queue, from the last reply, or 0 in the first poll. Batch numbers restart with each lease.
     pub lease: u64,
     /// The last batch that the manager has received.
     pub last_received_batch: u64,

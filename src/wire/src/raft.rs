@@ -8,8 +8,8 @@ use crate::NodeId;
 use crate::attach::RouterInfo;
 use crate::link::LinkError;
 
-/// Maximum size of a group's state in a snapshot, on disk and in transit. Lengths on disk are 32 bits wide, including those in the
-/// database, whose values hold slightly more than the state.
+/// Maximum size of a Raft group's state in a snapshot, on disk and in transit. Lengths on disk are 32 bits wide, and the database entry
+/// that holds a snapshot is slightly larger than the state.
 pub const SNAPSHOT_STATE_BYTES_MAX: usize = 2 * 1024 * 1024 * 1024;
 
 /// A Raft group: 0 is `meta`, `n + 1` is shard `n`.
@@ -158,9 +158,9 @@ pub struct SnapshotRequest {
     pub vote: Vote,
     /// The last entry that the snapshot covers.
     pub last_log_id: Option<LogId>,
-    /// The log position of the membership in force at `last`.
+    /// The log position of the membership in force at `last_log_id`.
     pub membership_id: Option<LogId>,
-    /// The membership in force at `last`.
+    /// The membership in force at `last_log_id`.
     pub membership: Membership,
     /// The snapshot's name.
     pub id: String,

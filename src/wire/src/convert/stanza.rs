@@ -59,7 +59,7 @@ mod tag {
     pub(super) const NAME: u32 = 2;
 }
 
-/// The fields to encode. Fields without explicit presence are omitted when empty.
+/// The envelope's fields to encode. Fields that are not `optional` in protobuf are omitted when empty.
 #[derive(PartialEq, Hash)]
 struct EnvelopeFields<'a> {
     kind: i32,

@@ -83,7 +83,7 @@ impl<T: AsyncRead + AsyncWrite + Send> Duplex for T {}
 pub(super) struct Connection {
     stream: Pin<Box<dyn Duplex>>,
     peer: Peer,
-    /// The connection's slot in the listener's limit, released on drop.
+    /// The permit that counts this connection against the listener's limit, released on drop.
     _permit: OwnedSemaphorePermit,
 }
 

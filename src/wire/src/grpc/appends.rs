@@ -71,14 +71,15 @@ async fn run_append_link(dialer: GrpcDialer, to: RouterInfo, mut queue: mpsc::Re
     }
 }
 
-/// Sends requests and dispatches their outcomes. When the link breaks, pending callers see their reply channel dropped.
+/// Sends AppendEntries requests over the link, and passes each reply to its caller. When the link breaks, pending callers see their reply
+/// channel dropped.
 async fn send_requests(mut link: Link<NumberedAppend, AppendOutcome>, mut queue: mpsc::Receiver<QueuedAppend>) {
     let mut in_flight: HashMap<u64, oneshot::Sender<AppendResult>> = HashMap::new();
     let mut number = 0;
     loop {
         tokio::select! {
-            // This task is the link's only sender, so `try_send` finds the capacity checked here. If the link is full, the next outcome
-            // wakes the loop to check again.
+            // This task is the link's only sender, so the capacity checked here is still free at `try_send`. If the link is full, the next
+            // reply wakes the loop to check again.
             Some(QueuedAppend { request, reply }) = queue.recv(), if link.sender.capacity() > 0 => {
                 number += 1;
                 in_flight.insert(number, reply);

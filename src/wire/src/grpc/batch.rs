@@ -93,7 +93,7 @@ pub(super) fn next_batch<B: Batch>(outbox: &mut VecDeque<B::Frame>, credits: u32
     B::new(frames, credits)
 }
 
-/// Splits a batch and restores the stanzas that were omitted from its frames.
+/// Splits a batch into frames and credits. A stanza that consecutive frames share was sent only once, and is put back into each of them.
 pub(super) fn unpack<B: Batch>(batch: B) -> (Vec<B::Frame>, u32) {
     let (mut frames, credits) = batch.into_parts();
     let mut last = None;

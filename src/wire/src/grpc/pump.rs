@@ -1,9 +1,9 @@
 //! Moves frames between a [`Link`] and a gRPC stream of batches, in both directions, in one task. A link's *owner* is the
 //! local code that sends and receives its frames.
 //!
-//! Flow control uses credits: the peer may send only as many frames as this side has reserved slots for in the channel to the link's
-//! owner. Slots are reserved in steps of [`CREDITS_PER_GRANT`], and each step is granted to the peer once its slots are free. An owner that does
-//! not read therefore stops the peer after [`QUEUED_FRAMES_MAX`] frames, and no buffer in between grows.
+//! Flow control uses credits: the peer may send one frame for each slot that this side has reserved in the link's local receive channel.
+//! Slots are reserved in steps of [`CREDITS_PER_GRANT`], and each step is granted to the peer once its slots are free. If the local code
+//! does not read, the peer therefore stops after [`QUEUED_FRAMES_MAX`] frames, and no buffer in between grows.
 //!
 //! ```text
 //! owner → Link channel (FRAMES_MAX) → outbox (BATCH_FRAMES_MAX) → one batch → HTTP/2 → …   as long as there are credits
@@ -13,9 +13,9 @@
 //! More than half of all frames are only acks ([`Batch::is_ack`]), and a batch of acks costs both nodes as much as a batch with a
 //! stanza. Acks therefore wait up to [`ACK_DELAY`] for another frame to share a batch with. Frames are never reordered.
 //!
-//! The link ends when an owner drops its half, the stream ends or breaks, or the peer violates the protocol. Both halves then close, and
-//! each owner notices. Frames that an owner sent before dropping its half are still delivered if the peer takes them within
-//! [`CALL_TIMEOUT`]. When the process stops, they are discarded.
+//! The link ends when either side drops its half, the gRPC stream ends or breaks, or the peer sends a malformed frame or exceeds its
+//! credits. Both halves then close, and each side notices. Frames that a side sent before dropping its half are still delivered if the peer
+//! takes them within [`CALL_TIMEOUT`]. When the process stops, they are discarded.
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -34,13 +34,13 @@ use super::batch::{BATCH_FRAMES_MAX, Batch, next_batch, unpack};
 use crate::convert::MalformedMessage;
 use crate::link::{Link, QUEUED_FRAMES_MAX};
 
-/// How many credits are granted to the peer at once.
+/// How many flow-control credits are granted to the peer at once. Each credit allows one frame.
 const CREDITS_PER_GRANT: usize = QUEUED_FRAMES_MAX / 4;
 /// How long an ack waits for another frame to share a batch with. Timers are coarse, so the wait may be twice as long. A client's `<a/>`
 /// depends on three consecutive acks (`Taken`, `Done`, `Accepted`), and on a fourth for a message to a room.
 const ACK_DELAY: Duration = Duration::from_millis(1);
 
-/// Why a link ended without either owner closing it.
+/// Why a link ended without either side closing it.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LinkBroken {
     /// The connection broke.
@@ -54,11 +54,11 @@ pub(super) enum LinkBroken {
     NoCredit,
 }
 
-/// Moves frames in both directions until the link ends. `transport_end` is the link's end that yields the frames that the owner sends.
-/// `outgoing` takes the batches to send, and `incoming` yields the received ones.
+/// Moves frames in both directions until the link ends. `transport_end` yields the frames that the local code sends on the link. `outgoing`
+/// takes the batches to send, and `incoming` yields the received ones.
 ///
 /// # Errors
-/// The link ended without either owner closing it.
+/// The link ended without either side closing it.
 pub(super) async fn pump<S, R, Out, In>(
     transport_end: Link<R, S>,
     outgoing: mpsc::Sender<Out>,
@@ -106,7 +106,7 @@ where
                     if was_empty {
                         break;
                     }
-                    // The owner has dropped the link, so no further frame can join the batch.
+                    // The local code has dropped the link, so no further frame can join the batch.
                     outbox.is_flush_due = true;
                     continue;
                 }
@@ -163,7 +163,7 @@ impl<B: Batch> Default for Outbox<B> {
 }
 
 impl<B: Batch> Outbox<B> {
-    /// How many frames may be added. Zero once the outbox is due, so that nothing delays sending it.
+    /// How many frames may be added. Zero once a flush is due, so that nothing delays the flush.
     fn free_capacity(&self, credits: usize) -> usize {
         if self.is_flush_due { 0 } else { credits.min(BATCH_FRAMES_MAX - self.frames.len()) }
     }
@@ -187,10 +187,10 @@ impl<B: Batch> Outbox<B> {
     }
 }
 
-/// Slots in the owner's channel that are reserved for the peer's frames.
+/// Capacity in the link's local receive channel that is reserved for the peer's frames.
 struct ReservedSlots<'a, R> {
     permits: VecDeque<PermitIterator<'a, R>>,
-    /// How many slots have not yet been granted to the peer as credits.
+    /// How many reserved channel slots have not yet been granted to the peer as flow-control credits.
     ungranted_credits: u32,
 }
 
@@ -206,7 +206,7 @@ impl<'a, R> ReservedSlots<'a, R> {
         self.ungranted_credits += CREDITS_PER_GRANT as u32;
     }
 
-    /// Passes frames to the owner, using one reserved slot for each.
+    /// Puts the peer's frames into the link's local receive channel, using one reserved channel slot for each.
     fn deliver<F>(&mut self, frames: Vec<F>) -> Result<(), LinkBroken>
     where
         R: TryFrom<F, Error = MalformedMessage>,
@@ -291,7 +291,7 @@ mod tests {
         }
         assert_eq!(grant_and_count_sent(3, &mut test_link).await, 3);
         assert_eq!(grant_and_count_sent(2, &mut test_link).await, 2);
-        // The owner drops the link. Its queued frames still wait for credits.
+        // The local side drops the link. Its queued frames still wait for credits.
         let (owner, _) = link::pair();
         drop(std::mem::replace(&mut test_link.manager_link, owner));
         assert_eq!(grant_and_count_sent(100, &mut test_link).await, 5);
@@ -329,7 +329,7 @@ mod tests {
         test_link.manager_link.sender.send(delivered(2)).await.expect("the link is up");
         assert_eq!(test_link.sent_batches.recv().await.expect("a batch").frames.len(), 1);
         assert!(started.elapsed() >= ACK_DELAY);
-        // The owner drops the link, so no further frame can follow.
+        // The local side drops the link, so no further frame can follow.
         let started = Instant::now();
         test_link.manager_link.sender.send(delivered(3)).await.expect("the link is up");
         let (owner, _) = link::pair();

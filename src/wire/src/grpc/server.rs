@@ -48,7 +48,7 @@ pub struct Services {
     pub forward: Option<Arc<dyn ForwardAcceptor>>,
     /// Handles Raft calls from other routers.
     pub raft: Option<Arc<dyn RaftAcceptor>>,
-    /// Handles the remaining calls from other routers.
+    /// Handles cluster management calls from other routers.
     pub cluster: Option<Arc<dyn ClusterAcceptor>>,
     /// Handles requests from administrators.
     pub administration: Option<Arc<dyn Administration>>,

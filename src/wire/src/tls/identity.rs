@@ -23,9 +23,9 @@ const NAME_BYTES_MAX: usize = 63;
 /// What a node may do in the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Role {
-    /// Holds clients' connections; may attach to routers, and nothing else.
+    /// Holds clients' connections; may only open links to routers (the attach service).
     ConnectionManager,
-    /// Leads shards; serves everything, may call everything but the attach service.
+    /// Leads shards. Offers all gRPC services, and may call all except the attach service, which is for connection managers.
     SessionRouter,
     /// A person or a tool; may call only the administration service.
     Administrator,
@@ -44,7 +44,7 @@ impl Role {
         }
     }
 
-    /// The DNS name that marks a role certificate.
+    /// The DNS name that marks a certificate as issued for this role rather than for one node.
     pub fn dns_name(self) -> String {
         format!("{self}.{SERVER_NAME}")
     }

@@ -71,7 +71,7 @@ pub enum TlsError {
     Identity {
         /// The certificate's path.
         path: PathBuf,
-        /// The reason that the certificate or key was rejected.
+        /// Why the certificate does not identify a node.
         reason: IdentityError,
     },
     /// The certificate, the key and the CA certificate do not match.
