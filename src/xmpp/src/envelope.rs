@@ -184,7 +184,7 @@ impl Flags {
     pub const PRIVATE: Flags = Flags(1 << 10);
     /// XEP-0203: a delay stamp.
     pub const DELAY: Flags = Flags(1 << 11);
-    /// Child elements in other namespaces than those above and the content namespace.
+    /// A child element that is outside the content namespace and in none of the namespaces that the preceding flags cover.
     pub const OTHER: Flags = Flags(1 << 12);
     /// A child that only a server may assert, regardless of who added it. See [`Envelope::strip_server_asserted`].
     pub const SERVER_ASSERTED: Flags = Flags(1 << 13);
@@ -201,8 +201,8 @@ impl Flags {
     /// A copy for one session (a carbon, a page of an archive, a room's subject for a joining occupant). It can be dropped if that session
     /// has ended. Set by servers, never by the scanner.
     pub const SESSION_COPY: Flags = Flags(1 << 18);
-    /// An earlier leader may have stored the stanza's change without sending the notifications, so they must be sent even if nothing
-    /// changes now. Set by servers, never by the scanner.
+    /// An earlier shard leader may have stored the change that this stanza requests without sending the resulting notifications, so they
+    /// must be sent even if nothing changes now. Set by servers, never by the scanner.
     pub const MAYBE_APPLIED: Flags = Flags(1 << 19);
     /// Part of a room's response to a join (XEP-0045 §7.1). A client waits for the whole response, in order, so duplicate or late delivery
     /// is preferred to partial delivery. Set by servers, never by the scanner.

@@ -145,7 +145,7 @@ pub fn element_length(bytes: &[u8]) -> Option<usize> {
         let rest = &bytes[at..];
         match rest {
             [b'<', b'!', b'[', ..] if depth > 0 => at += memmem::find(rest, b"]]>")? + 3,
-            // The scanner refuses comments and processing instructions.
+            // Skip comments and processing instructions here, because the scanner rejects them later.
             [b'<', b'!' | b'?', ..] if depth > 0 => at += memchr(b'>', rest)? + 1,
             [b'<', b'/', ..] => {
                 depth = depth.checked_sub(1)?;

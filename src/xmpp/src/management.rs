@@ -151,7 +151,7 @@ pub struct HandledCountTooHigh {
 pub enum Refusal {
     /// `<failed/>`: the client may bind a new resource.
     Failed {
-        /// The error condition that the peer sent.
+        /// The error condition in `<failed/>`.
         condition: Condition,
         /// How many of the client's stanzas were handled, if still known.
         handled: Option<u32>,
@@ -170,7 +170,7 @@ impl From<HandledCountTooHigh> for StreamError {
     }
 }
 
-/// Maps a stream's `h` counts to the sequence numbers of the session's frames, which continue from stream to stream. On the wire, a count
+/// Maps a stream's XEP-0198 `h` counts to the session's internal sequence numbers, which continue across resumptions. On the wire, a count
 /// is the offset from the start of stream management, modulo 2³².
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Counters {

@@ -1,8 +1,8 @@
 //! Serializes an [`Element`] as XML.
 //!
 //! Elements are normally written without prefixes, a form that all clients can read. But an input can declare a long namespace once and use
-//! it many times, and that form would repeat the declaration each time. Such a tree is written again, with one prefix per declaration of
-//! the input.
+//! it many times, and that form would repeat the declaration each time. For such a tree, the writer starts over with one prefix per
+//! declaration of the input.
 
 use std::collections::BTreeMap;
 

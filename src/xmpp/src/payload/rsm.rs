@@ -31,11 +31,11 @@ pub enum Position {
 /// Describes the page that a response contains.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Page {
-    /// The identifier of its first item; `None` for an empty page.
+    /// The identifier of the page's first item; `None` for an empty page.
     pub first: Option<String>,
-    /// The zero-based index of its first item in the whole list.
+    /// The zero-based index of the page's first item in the whole list.
     pub first_index: Option<u32>,
-    /// The identifier of its last item; `None` for an empty page.
+    /// The identifier of the page's last item; `None` for an empty page.
     pub last: Option<String>,
     /// How many items the whole list has.
     pub count: Option<u32>,

@@ -197,7 +197,7 @@ impl Exchange {
                 self.salted_password = Some(salted);
                 Ok(format!("{without_proof},p={proof}").into_bytes())
             }
-            // Servers that don't use additional data with success send the signature as a last challenge.
+            // Some servers send their signature as a last challenge, instead of inside `<success/>`.
             State::AwaitingServerFinal { hash, salted_password, auth_message } => {
                 verify_server_final(hash, &salted_password, &auth_message, challenge)?;
                 self.state = State::Verified;

@@ -104,7 +104,7 @@ pub struct Attempt {
     pub agent: Option<UserAgent>,
     /// The mechanism that the client wants a new token for.
     pub token_request: Option<HashedToken>,
-    /// The hash functions that the client can upgrade to.
+    /// The hash functions for which the client offers to supply a new SCRAM verifier (XEP-0480).
     pub upgrades: Vec<Hash>,
 }
 
@@ -129,7 +129,7 @@ pub struct Grant {
 }
 
 impl Grant {
-    /// A grant without a token or upgrades.
+    /// Creates a successful login result without a new FAST token or SCRAM upgrades.
     pub fn new(account: BareJid, signature: Vec<u8>) -> Self {
         Self { account, signature, token: None, upgrades: Vec::new() }
     }

@@ -1,8 +1,8 @@
 //! SASL (RFC 6120 §6): client and server state machines for PLAIN (RFC 4616) and SCRAM (RFC 5802, 7677) with channel binding.
 //!
-//! The server side never holds a verifier. It sends [`CredentialQuery`]s to the session-routing tier, which holds them, and continues with the
-//! [`CredentialAnswer`]s. The connection manager, which faces the Internet, therefore learns neither StoredKey nor ServerKey. [`login`] extends
-//! those questions to [`bearer`] tokens, [`fast`] tokens, certificates and guests.
+//! The server's state machine never holds a SCRAM verifier. It sends [`CredentialQuery`]s to the session routers, which hold the verifiers,
+//! and continues with the [`CredentialAnswer`]s. The connection manager, which faces the Internet, therefore learns neither StoredKey nor
+//! ServerKey. [`login`] extends those queries to [`bearer`] tokens, [`fast`] tokens, certificates and guests.
 
 pub mod bearer;
 pub mod client;
@@ -139,7 +139,7 @@ impl ChannelBindings {
     }
 }
 
-/// A request from the server side to the holder of the verifiers. The account's JID is already prepared.
+/// A request from the server's SASL state machine to the node that holds the SCRAM verifiers. The account's JID is already prepared.
 #[derive(Clone, Debug)]
 pub enum CredentialQuery {
     /// Requests the salt and iteration count for a SCRAM exchange. An unknown account is answered like a known one (threat T14).

@@ -37,7 +37,7 @@ pub struct Context {
 pub enum Step {
     /// Send this challenge, then pass the client's response to [`Exchange::respond`].
     Challenge(Vec<u8>),
-    /// Send this question to the holder of the verifiers, then call [`Exchange::handle_answer`].
+    /// Send this query to the node that holds the SCRAM verifiers, then call [`Exchange::handle_answer`].
     Ask(CredentialQuery),
     /// The client has authenticated as `account`.
     Success {
@@ -103,7 +103,7 @@ impl Exchange {
         Self { mechanism, context, other_mechanisms: Vec::new(), state: State::AwaitingClientFirst }
     }
 
-    /// Names the offered mechanisms that are not in [`Context::offered`]. XEP-0474 covers them too.
+    /// Names the offered mechanisms that are not in [`Context::offered`]. The downgrade protection hash (XEP-0474) covers them too.
     #[must_use]
     pub fn with_other_mechanisms(self, other_mechanisms: Vec<&'static str>) -> Self {
         Self { other_mechanisms, ..self }
@@ -130,7 +130,7 @@ impl Exchange {
         outcome.unwrap_or_else(Step::Failure)
     }
 
-    /// Continues the exchange with the answer to the question of [`Step::Ask`].
+    /// Continues the exchange with the answer to the credential query of [`Step::Ask`].
     pub fn handle_answer(&mut self, answer: CredentialAnswer) -> Step {
         match (std::mem::replace(&mut self.state, State::Finished), answer) {
             (_, CredentialAnswer::Denied(condition)) => Step::Failure(condition.into()),
@@ -148,7 +148,7 @@ impl Exchange {
             (State::CheckingProof { account }, CredentialAnswer::Accepted { server_signature }) => {
                 Step::Success { account, data: format!("v={}", encode_base64(&server_signature)).into_bytes() }
             }
-            // The answer belongs to another question, which is a server bug.
+            // The answer does not match the pending credential query, which is a server bug.
             _ => Step::Failure(SaslCondition::TemporaryAuthFailure.into()),
         }
     }

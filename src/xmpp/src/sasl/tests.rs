@@ -10,7 +10,7 @@ use super::*;
 const SALT: &[u8] = b"sixteen bytes ok";
 const ITERATIONS: u32 = 4096;
 
-/// Answers a question like a credential store with the single account `juliet`, password "r0m30myr0m30".
+/// Answers a query like a credential store with the single account `juliet`, password "r0m30myr0m30".
 pub(crate) fn stub_answer(question: &CredentialQuery) -> CredentialAnswer {
     let password = Secret::from("r0m30myr0m30");
     let denied = CredentialAnswer::Denied(SaslCondition::NotAuthorized);
@@ -104,7 +104,7 @@ fn run_with_cached_password(
 
 type Outcome = Result<(BareJid, Result<(), ClientError>), SaslFailure>;
 
-/// Feeds messages to a server, answers its questions, and returns its last step.
+/// Feeds messages to a server, answers its credential queries, and returns its last step.
 fn feed_server(mechanism: Mechanism, context: Context, messages: &[&[u8]]) -> Step {
     let mut server = server::Exchange::new(mechanism, context);
     let mut last = server.respond(Some(messages[0]));
@@ -227,7 +227,7 @@ fn client_without_channel_binding_may_use_non_plus_scram() {
 
 #[test]
 fn client_detects_mechanism_or_channel_binding_downgrade() {
-    // XEP-0474: fewer mechanisms, or fewer types of channel binding, than the server has offered.
+    // XEP-0474: the client sees fewer mechanisms, or fewer types of channel binding, than the server has offered.
     let end_point = ChannelBindings { tls_exporter: None, ..both_bindings() };
     for seen in [context_offering(SHA256_PLUS, both_bindings()), server_context(end_point)] {
         let choice = choose_mechanism(&both_bindings(), &seen);
@@ -244,7 +244,7 @@ fn client_detects_mechanism_or_channel_binding_downgrade() {
 
 #[test]
 fn the_authorization_identity_must_be_the_account_itself() {
-    // Threat T12: covers PLAIN's authzid and SCRAM's `a=`.
+    // The authorization identity, in PLAIN or in SCRAM's `a=`, must name the authenticating account (threat T12).
     for (authzid, allowed) in [
         ("", true),
         ("juliet", true),

@@ -9,8 +9,8 @@ use super::tag::Tag;
 use crate::envelope::Flags;
 use crate::{Envelope, Jid, ns};
 
-/// Whether the child with this namespace and start tag is one that only a server may add. If the child names the asserting entity,
-/// `is_ours` decides, given that address as written.
+/// Whether the child with this namespace and start tag is one that only a server may add. If the child names its author in `by` or `from`,
+/// the result is `is_ours` of that attribute's raw value.
 pub(super) fn is_server_asserted(namespace: &str, tag: &Tag, bytes: &[u8], is_ours: impl Fn(&[u8]) -> bool) -> bool {
     let address = |name: &[u8]| {
         let attribute = tag.attributes.iter().find(|it| it.name.span.slice(bytes) == name);

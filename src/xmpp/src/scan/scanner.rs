@@ -238,7 +238,7 @@ impl ItemState {
         });
         let summary = match content {
             None => None,
-            // XEP-0114's one element in the content namespace that is not a stanza.
+            // `<handshake/>` (XEP-0114) is the only first-level element in the content namespace that is not a stanza.
             Some(ContentNamespace::Component) if self.walker.tag().name.local(bytes) == b"handshake" => None,
             Some(content) => {
                 let kind =

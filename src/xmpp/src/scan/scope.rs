@@ -1,6 +1,7 @@
 //! Tracks the namespaces in scope at the current position in an item (Namespaces in XML 1.0).
 //!
-//! Only a few are ever in scope ([`Limits::declarations`]), so a list searched from its end is both the simplest and the fastest structure.
+//! Only a few namespace declarations are ever in scope ([`Limits::declarations`]), so a list searched from its end is both the simplest and
+//! the fastest structure.
 
 use smallvec::SmallVec;
 

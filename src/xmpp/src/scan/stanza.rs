@@ -177,8 +177,8 @@ impl<'a> StanzaAttributes<'a> {
     }
 }
 
-/// The attributes that do not become fields, as written, followed by declarations of the used prefixes that only the stream header
-/// declares.
+/// The attributes that do not become fields of the envelope, as written. They are followed by a declaration for each prefix that the stanza
+/// uses but only the stream header declares.
 fn other_attributes(tag: &Tag, bytes: &[u8], scope: &Scope, stream: &Stream) -> Bytes {
     let mut others = Vec::new();
     for attribute in &tag.attributes {

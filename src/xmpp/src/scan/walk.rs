@@ -1,7 +1,7 @@
 //! Walks one first-level element token by token, and checks that it is well-formed.
 //!
-//! A [`ElementWalker`] holds no bytes. Each call passes all of the element's available bytes, from its first `<` on, and the walk resumes where it
-//! stopped.
+//! An [`ElementWalker`] holds no bytes. Each call passes all of the element's available bytes, from its first `<` on, and the walk resumes
+//! where it stopped.
 
 use smallvec::SmallVec;
 

@@ -86,7 +86,8 @@ fn check_standalone(envelope: &Envelope) {
     let mut standalone = Vec::new();
     envelope.write_standalone(&mut standalone);
     let read = Envelope::read_standalone(&standalone).unwrap_or_else(|error| panic!("{error}: {envelope:?}"));
-    // The flags depend on the content namespace if a child declares one explicitly.
+    // Ignore `flags` and `payload` in the comparison. If a child declares a content namespace explicitly, they depend on the stream's
+    // content namespace.
     assert_eq!(Envelope { flags: envelope.flags, payload: envelope.payload.clone(), ..read }, *envelope);
     let by_quick_xml = Element::parse(&standalone).expect("quick-xml parses the accepted stanza");
     if rxml_can_parse(&standalone) {

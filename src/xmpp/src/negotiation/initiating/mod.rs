@@ -58,7 +58,7 @@ pub enum Event {
     Item(Item),
 }
 
-/// An action for the driver to perform. Actions must be performed in order.
+/// An action for the driver, the caller that owns the socket, to perform. Actions must be performed in order.
 #[derive(Debug)]
 pub enum Action {
     /// Write these bytes.
@@ -84,7 +84,7 @@ pub enum Action {
     },
     /// Resumption failed. A resource is bound instead, and [`Action::Established`] will follow.
     NotResumed(Failed),
-    /// Send the end tag if anything was sent, and close.
+    /// Negotiation has failed. Send the stream's end tag if anything was sent, and close the connection.
     Fail(Failure),
 }
 

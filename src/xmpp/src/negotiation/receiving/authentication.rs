@@ -35,7 +35,7 @@ enum LoginKind {
     Token(HashedToken),
 }
 
-/// The base64 data of a SASL element. Some encoders wrap lines or end with a line feed.
+/// Decodes the base64 data of a SASL element. White space is ignored, because some encoders wrap lines or end with a line feed.
 pub(super) fn sasl_data(element: &Element) -> Result<Option<Vec<u8>>, SaslCondition> {
     let mut text = element.text();
     text.retain(|character| !character.is_ascii_whitespace());

@@ -6,7 +6,7 @@
 //! | inside TLS | SASL, SASL2 (XEP-0388), channel bindings (XEP-0440), registration (XEP-0077) |
 //! | authenticated | resource binding, the no-op session of RFC 3921, stream management (XEP-0198), client state (XEP-0352), the modules' features |
 //!
-//! Each list has the limits (XEP-0478) that apply at that point. Stream compression is never offered (T4).
+//! Each list of features includes the stream limits (XEP-0478) of its phase. Stream compression is never offered (threat T4).
 
 use super::Receiving;
 use super::inline::UPGRADE_HASHES;
@@ -75,7 +75,7 @@ impl Receiving {
             )
     }
 
-    /// Appends the features of an authenticated stream, without those that it has negotiated inline.
+    /// Appends the features of an authenticated stream, except those already negotiated inside a SASL2 login.
     pub(super) fn write_authenticated_features(&self, out: &mut Vec<u8>, is_bound: bool, is_managed: bool) {
         out.extend_from_slice(b"<stream:features>");
         if !is_bound {

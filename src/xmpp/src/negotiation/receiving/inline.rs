@@ -13,7 +13,7 @@ use crate::scan::Item;
 use crate::stanza_error::Condition;
 use crate::{Element, FullJid, Secret, StanzaError, ns};
 
-/// The hash functions that an account can be upgraded to.
+/// The hash functions for which a SCRAM upgrade task (XEP-0480) can add a verifier to an account.
 pub(super) const UPGRADE_HASHES: [Hash; 2] = [Hash::Sha512, Hash::Sha256];
 /// The maximum number of characters of a client's Bind 2 tag that are used in its resource.
 const BIND_TAG_CHARS_MAX: usize = 64;

@@ -64,7 +64,7 @@ pub struct Resumed {
     pub handled: u32,
 }
 
-/// An action for the driver to perform. Actions must be performed in order.
+/// An action for the driver, the caller that owns the socket, to perform. Actions must be performed in order.
 #[derive(Debug)]
 pub enum Action {
     /// Write these bytes.
@@ -97,7 +97,7 @@ pub enum Action {
     Register(Envelope),
     /// The stream is established, and negotiation is complete. An earlier action has sent the result of binding or resuming.
     Established(FullJid),
-    /// Send this error with the end tag, and close. Our stream header has already been sent.
+    /// Send this error and the stream's end tag, then close the connection. Our stream header has already been sent.
     Fail(StreamError),
     /// The peer ended its stream: send the end tag and close.
     Close,
@@ -111,7 +111,7 @@ pub enum Input {
     Event(Event),
     /// The answer to [`Output::Verify`].
     Verdict(Verdict),
-    /// The outcome of [`Output::Bind`]: the address, and the responses to the inline requests.
+    /// The outcome of [`Output::Bind`]: the bound JID, and the responses to the requests inside the Bind 2 `<bind/>`.
     Bound(Result<(FullJid, Vec<Element>), StanzaError>),
 }
 
@@ -128,7 +128,7 @@ pub enum Output {
         account: BareJid,
         /// The resource, prepared.
         resource: String,
-        /// The client's inline requests.
+        /// The requests to enable features, which the client sent inside `<bind/>`.
         requests: Vec<Element>,
     },
 }

@@ -30,7 +30,8 @@ pub struct LoginPolicy {
     pub require_tls13: bool,
     /// Refuses connections without a post-quantum key exchange.
     pub require_post_quantum: bool,
-    /// Some accounts lack verifiers for some hash functions. See [`Receiving::exclude_scram_hashes`](super::Receiving::exclude_scram_hashes).
+    /// Whether some accounts lack SCRAM verifiers for some hash functions. See
+    /// [`Receiving::exclude_scram_hashes`](super::Receiving::exclude_scram_hashes).
     pub partial_verifiers: bool,
 }
 

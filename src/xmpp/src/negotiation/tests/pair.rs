@@ -100,7 +100,7 @@ impl ClientServerPair {
             let answer = (self.tamper)(self.server.feed_xml(&client_output));
             self.transcript += &client_output;
             self.transcript += &answer;
-            // Text in square brackets is for the server's driver, not for the client.
+            // Square brackets mark the test server's requests to its driver, such as to start TLS. Remove them from the client's input.
             let client_input = answer.split(['[', ']']).step_by(2).collect::<String>();
             client_output = self.client.feed_xml(&client_input);
             if std::mem::take(&mut self.client.wants_tls) {
@@ -185,7 +185,7 @@ fn sasl_mechanism_and_channel_binding_downgrades_are_detected() {
     let Err(Failure::Authentication(failure)) = pair.run() else { panic!("it must fail") };
     assert_eq!(failure.condition.name(), "not-authorized");
 
-    // XEP-0474: the list is edited to leave only weaker mechanisms.
+    // XEP-0474: a man in the middle edits the offered mechanisms to leave only weaker ones.
     let mut pair = ClientServerPair::new(test_offer(), config());
     pair.tamper = Box::new(|text| text.replace("SCRAM-SHA-512-PLUS", "X-OTHER"));
     assert_eq!(pair.run(), Err(Failure::Challenge(ClientError::Downgrade)));
