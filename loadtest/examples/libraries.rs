@@ -91,7 +91,7 @@ async fn send_messages(port: u16, count: u64, tasks: &mut JoinSet<()>) -> Result
         (connect(0, port, tasks).await?, Jid::parse("user1@localhost/benchmark")?, "x".repeat(100));
     for number in 1..=count {
         client.chat(to.clone(), &body).await?;
-        // Any answer shows that the receiver has caught up.
+        // Any answer to the ping, even an error, shows that the receiver has processed the earlier messages.
         if number.is_multiple_of(200)
             && let Err(error @ vesta_client::Error::TimedOut(_)) = client.ping(Some(to.clone())).await
         {

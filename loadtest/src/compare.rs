@@ -58,11 +58,12 @@ fn compare(before: &[Run], after: &[Run]) -> String {
     out
 }
 
-/// How labels are matched between the two files.
+/// How the runs' labels, which name the system under test, are matched between the two result files.
 enum LabelMatching {
-    /// Equal labels match.
+    /// Runs with the same label are compared.
     ByName,
-    /// Each file has one label, so the two match regardless of their names (such as `main` and `faster-scan`).
+    /// In each result file, all runs have the same label. The two files are compared even if their labels differ (such as `main` and
+    /// `faster-scan`).
     SingleLabel,
 }
 

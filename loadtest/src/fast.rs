@@ -32,7 +32,7 @@ async fn wait_for_success(stream: &mut Stream) -> Result<Element, Error> {
     }
 }
 
-/// Gets a token for one of the account's devices, on a connection of its own.
+/// Gets a FAST token for one of the account's devices, on a separate connection.
 ///
 /// # Errors
 /// The server does not support FAST, or the connection does not use TLS.

@@ -1,5 +1,5 @@
-//! A pair of connections, one of which sends probes to the other. It runs in a closed loop (as many in flight as the window allows) or an
-//! open loop (on a schedule, regardless of responses).
+//! A pair of connections, one of which sends numbered, timestamped messages to the other. The pair runs in a closed loop (as many messages
+//! in flight as the window allows) or an open loop (on a schedule, regardless of responses).
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -28,7 +28,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// the generator does not keep an overloaded server from responding.
 const BATCH_MESSAGES_MAX: u64 = 8;
 
-/// The name of the latency from sending a message to its ack.
+/// The name under which reports list the latency from sending a message to its ack.
 pub const ACK_LATENCY_NAME: &str = "acknowledged";
 
 /// Decides when a pair may send its next message.
@@ -40,7 +40,7 @@ pub enum Pacing {
     Schedule(PairSchedule),
 }
 
-/// Two connections, one of which sends probes to the other.
+/// Two connections, one of which sends numbered, timestamped messages to the other.
 pub struct Pair {
     sender: Stream,
     incoming: ReceivingEnd,
@@ -83,7 +83,7 @@ struct ReceivingEnd {
 /// The state that all pairs of a process share.
 #[derive(Clone, Debug)]
 pub struct SharedState {
-    /// Records the pairs' events and latencies.
+    /// Records the number and the latencies of the received messages.
     pub recorder: Arc<Recorder>,
     /// Counts the received messages for the progress display.
     pub progress: Arc<Progress>,

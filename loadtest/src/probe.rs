@@ -10,7 +10,7 @@ use memchr::memrchr;
 /// The marker that starts a probe's text in a message body or a presence status.
 static BODY_MARKER: LazyLock<Vec<u8>> = LazyLock::new(|| build_marker("body"));
 static STATUS_MARKER: LazyLock<Vec<u8>> = LazyLock::new(|| build_marker("status"));
-/// The length of the number and the time together, each followed by a colon.
+/// The length in bytes of a probe's sequence number and send time together, each followed by a colon.
 const ENCODED_PROBE_BYTES: usize = 2 * (DIGITS_PER_NUMBER + 1);
 const DIGITS_PER_NUMBER: usize = 16;
 
@@ -29,7 +29,7 @@ fn build_marker(element: &str) -> Vec<u8> {
     format!("<{element}>probe:{:08x}:", std::process::id()).into_bytes()
 }
 
-/// Writes probes of one kind.
+/// Writes one kind of latency probe: a stanza that carries a sequence number and its send time.
 #[derive(Debug)]
 pub struct ProbeWriter {
     prefix: Vec<u8>,
@@ -43,12 +43,12 @@ impl ProbeWriter {
         Self::for_message_type("chat", to, bytes)
     }
 
-    /// Like `messages`, but groupchat messages to a room.
+    /// Like `for_chat_messages`, but writes groupchat messages to a room.
     pub fn for_room_messages(room: &str, bytes: usize) -> Self {
         Self::for_message_type("groupchat", room, bytes)
     }
 
-    /// Like `messages`, but requests that publish an item to a pubsub node.
+    /// Like `for_chat_messages`, but writes requests that publish an item to a pubsub node.
     pub fn for_pubsub_items(service: &str, node: &str, bytes: usize) -> Self {
         let open = format!(
             "<pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='{node}'><item><probe xmlns='urn:vesta:loadtest'>"
@@ -108,7 +108,7 @@ impl ProbeReader {
         Self::with_marker(&BODY_MARKER)
     }
 
-    /// A reader for presence probes.
+    /// A reader for the latency probes in presence stanzas.
     pub fn for_presence() -> Self {
         Self::with_marker(&STATUS_MARKER)
     }

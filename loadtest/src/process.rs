@@ -34,7 +34,7 @@ pub struct ResourceUsage {
     pub system_cpu_seconds: f64,
     /// Context switches.
     pub context_switches: u64,
-    /// SQL statements, or 0 without `--metrics`.
+    /// The number of SQL statements sent, or 0 without `--metrics`.
     pub sql_statement_count: u64,
 }
 
@@ -132,8 +132,8 @@ fn child_pids(pid: u32) -> Vec<u32> {
 
 fn read_process_usage(pid: u32) -> Result<ResourceUsage, Error> {
     let stat = read_proc_file(&format!("/proc/{pid}/stat"))?;
-    // The name in parentheses may contain spaces. `state` is the first field after it. `utime`, `stime`, `cutime` and `cstime` (the last
-    // two for exited children) are the 12th to 15th.
+    // In `/proc/PID/stat`, the process name in parentheses may contain spaces. `state` is the first field after the name. `utime`, `stime`,
+    // `cutime` and `cstime` (the last two for exited children) are the 12th to 15th.
     let fields: Vec<&str> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();
     let seconds = |at: usize| fields.get(at).and_then(|field| field.parse().ok()).unwrap_or(0.0) / TICKS_PER_SECOND;
     Ok(ResourceUsage {

@@ -1,4 +1,4 @@
-//! Records the events per second and the latencies of a process's tasks during the measurement window.
+//! Records the throughput and the latencies of a process's tasks during the measurement window.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -64,9 +64,9 @@ impl Recorder {
         Some(self.window_end_us.load(Ordering::Relaxed)).filter(|until_us| *until_us != u64::MAX)
     }
 
-    /// Records events that completed at `now_us`, each given by its scheduled start time. An event is counted if it completes within the
-    /// measurement window. Its latency is recorded if it was scheduled within the window, however late it completes. Otherwise the figures
-    /// would omit the requests that the server answers too late.
+    /// Records operations, such as deliveries or logins, that completed at `now_us`, each given by its scheduled start time. An operation
+    /// is counted if it completes within the measurement window. Its latency is recorded if it was scheduled within the window, however
+    /// late it completes. Otherwise the figures would omit the requests that the server answers too late.
     pub fn record(&self, now_us: u64, scheduled_us: impl IntoIterator<Item = u64>) {
         let window = self.window_start_us.load(Ordering::Relaxed)..self.window_end_us.load(Ordering::Relaxed);
         if now_us < window.start {
@@ -89,7 +89,8 @@ impl Recorder {
         }
     }
 
-    /// Records latencies under `name` without counting events. Only those scheduled within the measurement window are recorded.
+    /// Records latencies under `name` without adding to the throughput. Only operations scheduled within the measurement window are
+    /// recorded.
     pub fn record_named(&self, name: &'static str, now_us: u64, scheduled_us: impl IntoIterator<Item = u64>) {
         let window = self.window_start_us.load(Ordering::Relaxed)..self.window_end_us.load(Ordering::Relaxed);
         let mut recorded = self.measurements.lock().unwrap_or_else(PoisonError::into_inner);

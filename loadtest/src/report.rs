@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use crate::process::ResourceUsage;
 use crate::tally::{Latencies, Tally};
 
-/// The results of a run, in output order. Each name ends in its unit.
+/// The named figures of a run, in output order. Each figure's name ends in its unit.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
     figures: Map<String, Value>,
@@ -34,7 +34,8 @@ impl Report {
         self.with(name, (value * digits).round() / digits)
     }
 
-    /// Adds the event count, the event rate, and the resource cost for the server and the load generator.
+    /// Adds the count and rate of the measured operations, and the resource cost for the server and the load generator. `events` names the
+    /// operations, such as `logins`.
     #[must_use]
     pub fn with_cost(self, events: &'static str, count: u64, cost: &ResourceCost) -> Self {
         let per_100_000 = |amount: f64| amount * 100_000.0 / count.max(1) as f64;
@@ -82,7 +83,7 @@ impl Report {
             .with(&figure("latency_histogram"), json!(latencies.buckets_ms()))
     }
 
-    /// Adds the number of measured events in each second: pairs of a second and a count.
+    /// Adds the number of measured operations, such as deliveries, in each second: pairs of a second and a count.
     #[must_use]
     pub fn with_timeline(self, tally: &Tally) -> Self {
         let seconds: Vec<_> = tally.timeline.iter().enumerate().collect();

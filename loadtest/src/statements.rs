@@ -7,7 +7,7 @@ use std::time::Duration;
 const STATEMENTS_METRIC_PREFIX: &str = "vesta_database_statements_total ";
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The statements that the node has sent since it started.
+/// Fetches the number of SQL statements that the Vesta node at `address` has sent since it started.
 pub fn fetch_statement_count(address: SocketAddr) -> io::Result<u64> {
     let (mut connection, mut response) = (TcpStream::connect_timeout(&address, SCRAPE_TIMEOUT)?, String::new());
     connection.set_read_timeout(Some(SCRAPE_TIMEOUT))?;

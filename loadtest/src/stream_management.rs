@@ -67,11 +67,11 @@ pub struct AckCounter {
     handled_count: u32,
     acked_count: u32,
     is_ack_requested: bool,
-    /// The end of the previous chunk, if it may be the start of a match.
+    /// The end of the previous chunk, if it may be the start of an ack, an ack request or a message's end tag.
     partial_match: Vec<u8>,
 }
 
-/// The result of matching at a `<`.
+/// The kind of tag that starts at a `<` in the received bytes.
 enum TagMatch {
     /// The end tag of a message.
     Message,

@@ -14,7 +14,7 @@ pub struct Tally {
     pub latencies: Latencies,
     /// Further latency histograms, by their names in reports.
     pub named: BTreeMap<String, Latencies>,
-    /// The number of measured events in each second, starting at the first measured second.
+    /// The number of measured operations, such as deliveries, in each second, starting at the first measured second.
     pub timeline: Vec<u64>,
     /// Lines for the accounts file, if the run created accounts.
     pub accounts: Vec<String>,
@@ -31,7 +31,7 @@ impl Tally {
         self.counts.get(name).copied().unwrap_or_default()
     }
 
-    /// The total number of measured events.
+    /// The total number of measured operations, such as deliveries or logins.
     pub fn event_count(&self) -> u64 {
         self.timeline.iter().sum()
     }

@@ -44,7 +44,7 @@ const CONCURRENT_WRITERS: usize = 8;
 const IN_FLIGHT_MESSAGES_MAX: u64 = 100;
 /// The page size for reading a whole archive. A server may return fewer messages.
 const SCAN_PAGE_SIZE: u32 = 250;
-/// The names of the measured positions in reports.
+/// The names that reports give to the three measured positions in an archive.
 const POSITION_NAMES: [&str; 3] = ["start", "middle", "end"];
 
 /// Arguments of the `archive` command.
@@ -75,7 +75,7 @@ pub struct ArchiveScenario {
 /// An archive's size and page boundaries.
 struct ArchiveIndex {
     message_count: u64,
-    /// For each page read, the number of messages before it and its position. Never empty.
+    /// For each page read: the number of messages before the page, and the paging position that requests it. Never empty.
     page_starts: Vec<(u64, Position)>,
 }
 
@@ -183,7 +183,7 @@ impl ArchiveScenario {
         }
         let mut writing = pin!(try_join_all(pairs));
         let tallies = tokio::select! {
-            // A pair ends early only on an error, or if the server has lost its messages in flight.
+            // A sender and receiver pair ends early only on an error, or if the server has lost the pair's messages in flight.
             tallies = &mut writing => tallies?,
             () = progress.wait_until_finished() => {
                 shared.recorder.end_measurement();

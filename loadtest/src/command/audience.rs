@@ -23,7 +23,8 @@ use crate::tally::Tally;
 /// After this long without data, outstanding messages count as lost, and a request has timed out.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Adds one audience's lost and duplicate messages to `tally`, and counts the participants who saw another order than the first one.
+/// Adds the participants' lost and duplicate messages to `tally`, and counts those participants who received the messages in a different
+/// order than the first participant.
 pub(super) fn tally_audience(audience: &[Participant], tally: &mut Tally) {
     for participant in audience {
         participant.add_to_tally(tally);
@@ -51,7 +52,8 @@ pub(super) async fn wait_for_stanza(
     }
 }
 
-/// Sends `messages` more messages to each audience, and waits until every participant has received them.
+/// Sends `messages` more messages to each audience (a room's occupants or a node's subscribers), and waits until every participant has
+/// received them.
 pub(super) async fn exchange_messages(
     participants: Vec<Participant>,
     messages: u64,
@@ -76,7 +78,7 @@ pub(super) async fn exchange_messages(
 pub(super) struct Participant {
     /// The participant's index in the audience.
     index: u64,
-    /// The number of speakers. They have the lowest indexes.
+    /// The number of participants that send messages. They have the lowest indexes.
     speaker_count: u64,
     send_window: u64,
     /// The number of messages scheduled so far, across all speakers.

@@ -1,12 +1,12 @@
 //! The `chat` command: measures one-to-one messages between pairs.
 //!
-//! In the closed loop, one user of each pair sends, with at most one window of messages in flight. Each received message frees a slot. In
-//! the open loop (`--rate`), messages are sent at a fixed rate, and latency is measured from each message's scheduled time.
+//! In the closed loop, one user of each pair sends, with at most `--window` messages in flight. Each received message lets the sender send
+//! another. In the open loop (`--rate`), messages are sent at a fixed rate, and latency is measured from each message's scheduled time.
 //!
 //! With `--acknowledge`, both users enable XEP-0198. The sender requests an ack after every message (in the closed loop, after every
 //! batch), like a client that marks each message as sent. The time until the covering ack is also measured.
 //!
-//! With `--relay`, the same connections and bytes go through a bare relay.
+//! With `--relay`, the same connections and bytes go through a relay that only copies bytes, instead of the server.
 
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -94,7 +94,7 @@ enum AddressKind {
     Full,
 }
 
-/// A pair's connections and the recipient's address.
+/// The connections of a sender and its recipient, and the recipient's address.
 struct PairStreams {
     sender: Stream,
     receiver: Stream,
@@ -158,7 +158,7 @@ impl ChatScenario {
         }
         tokio::select! {
             measured = self.measure(worker, &shared.recorder) => measured?,
-            // A pair ends early only on an error, or if the server has lost all its messages in flight.
+            // A sender and receiver pair ends early only on an error, or if the server has lost all the pair's messages in flight.
             Some(ended) = tasks.join_next() => {
                 task_result(ended)?;
                 return Err(Error::TimedOut("a message"));
@@ -174,7 +174,7 @@ impl ChatScenario {
         Ok(tally)
     }
 
-    /// The open-loop schedule for a process with this many pairs.
+    /// The fixed-rate send schedule for a process with `pair_count` sender and receiver pairs.
     fn schedule(&self, worker: &Worker, pair_count: u64) -> Option<Schedule> {
         // Each process sends at least one message per second, even if the total rate is lower.
         let messages_per_second = worker.share.item_count(self.rate?).max(1);

@@ -141,7 +141,8 @@ struct SimulatedUser {
     behavior: UserBehavior,
     random: Random,
     recorder: Arc<Recorder>,
-    /// The time of the last login. Probes sent before it are not measured, because they were delayed while the user was offline.
+    /// The time of the last login. The latency of stanzas sent before that time is not measured, because they were delayed while the user
+    /// was offline.
     logged_in_at_us: u64,
     message_reader: ProbeReader,
     presence_reader: ProbeReader,
@@ -234,7 +235,8 @@ impl SimulatedUser {
         self.send(&ProbeWriter::for_presence(), due).await
     }
 
-    /// Sends a probe with the time at which it was `due` and its sender's number, which lets users ignore their own probes.
+    /// Sends a latency probe: a stanza that carries the time at which it was `due`, and its sender's index, which lets users ignore their
+    /// own probes.
     async fn send(&mut self, writer: &ProbeWriter, due: Instant) -> Result<(), Error> {
         let mut out = Vec::new();
         let sent_us = self.recorder.now_us().saturating_sub(due.elapsed().as_micros() as u64);

@@ -14,7 +14,7 @@ use crate::report::Report;
 use crate::tally::Tally;
 use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
-/// The time between two conversation turns of one process's bystanders.
+/// The time between two conversation turns of one process's bystanders: the phones that chat while the others log in.
 const BYSTANDER_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Arguments of the `morning` command.

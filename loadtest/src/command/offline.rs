@@ -90,7 +90,7 @@ impl Scenario for OfflineScenario {
         let senders = for_each_concurrently(pair_accounts.chunks_exact(2), self.at_once, &progress, connect).await?;
         worker.wait_at_barrier(Barrier::Connected).await?;
         context.recorder.start_measurement();
-        // The progress display counts messages, so `for_each` gets a separate, hidden counter for pairs.
+        // The progress display counts messages, so `for_each_concurrently` gets a separate, hidden counter for sender and recipient pairs.
         let (concurrency, messages, hidden_progress) =
             (senders.len(), senders.len() as u64 * self.messages_each, Progress::default());
         progress.begin_stage("writing", messages);
@@ -144,7 +144,7 @@ impl OfflineScenario {
         Ok(Sender { stream, to: recipient })
     }
 
-    /// Writes all messages of a pair, and returns when they are acknowledged.
+    /// Sends all of one sender's messages to its offline recipient, and returns when the server has acknowledged them.
     async fn send_messages<'a>(&self, context: &TaskContext<'_>, sender: Sender<'a>) -> Result<Recipient<'a>, Error> {
         let TaskContext { target, recorder, progress } = context;
         let Sender { mut stream, to } = sender;

@@ -37,9 +37,10 @@ impl Scenario for PopulateScenario {
         let population = Population::new(&self.size, self.common.load()?, self.common.mechanism)?;
         let (numbers, progress, domain) =
             (worker.share.item_range(self.size.users), worker.progress.clone(), population.target.domain());
-        // All requests are stored before the first is approved.
+        // Use two rounds, so that all subscription requests are stored before the first is approved.
         for kind in ["subscribe", "subscribed"].into_iter().filter(|_| !self.rooms_only) {
-            // Only the second round's refusals count, because ejabberd sometimes refuses the publication that creates a node.
+            // Reset the counts, so that only the second round's error replies count: ejabberd sometimes refuses the publish request that
+            // creates a node.
             population.start_measurement();
             let send_to_contacts = async |number| {
                 let mut phone = Phone::connect(&population, number).await?;

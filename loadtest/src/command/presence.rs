@@ -23,7 +23,7 @@ use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// Presence in flight counts as lost after this long without incoming data.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
-/// The number of low bits of a probe's number that hold the round. The higher bits identify the sender.
+/// The number of low bits of a presence update's sequence number that hold the round. The higher bits identify the sender.
 const ROUND_BITS: u32 = 24;
 
 /// Arguments of the `presence` command.

@@ -1,7 +1,7 @@
 //! The `resume` command: sessions with stream management (XEP-0198) all lose their connections at once, and then resume. Times are
 //! measured from the disconnection, so they include any wait for login admission.
 //!
-//! With several endpoints, each session resumes at the endpoint after its original one.
+//! With several server addresses, each session resumes at the address that follows its original one in the list.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -156,7 +156,7 @@ impl ResumeScenario {
         Ok((Session { index: number, id, sent_count: 1, handled_count, token }, stream))
     }
 
-    /// Resumes the session at the next endpoint.
+    /// Resumes the session at the next server address in the list.
     async fn resume(&self, context: &ResumeContext, session: &Session) -> Result<Stream, Error> {
         let Session { index, id, sent_count: sent, handled_count, token } = session;
         let account = &context.accounts[index % context.accounts.len()];
@@ -205,7 +205,7 @@ async fn count_stanzas_until_presence(stream: &mut Stream, jid: &FullJid) -> Res
                 }
             }
             Item::Close => return Err(vesta_client::Error::Closed.into()),
-            // Ack requests are ignored, because the resumption reports the count.
+            // Ack requests are ignored, because `<resume/>` later reports the number of received stanzas.
             _ => {}
         }
     }

@@ -132,7 +132,7 @@ impl Scenario for RoomsScenario {
 }
 
 impl RoomsScenario {
-    /// The number of speakers in each room. They are the first occupants.
+    /// The number of occupants of each room that send messages. They are the first occupants.
     fn speaker_count(&self) -> usize {
         self.speakers.map_or(self.occupants, |speakers| speakers.get().min(self.occupants))
     }

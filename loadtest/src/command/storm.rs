@@ -25,7 +25,7 @@ use crate::workers::{Barrier, RunResults, Scenario, Worker};
 
 /// How long a user waits for contacts' presence without receiving anything.
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
-/// The resource of all users in the storm: presence of other sessions does not count.
+/// The resource that every user binds during the login storm. Presence from other resources does not count.
 const RESOURCE: &str = "storm";
 
 /// Arguments of the `storm` command.

@@ -24,7 +24,7 @@ pub struct BarChart {
 pub struct Bar {
     /// The label of the series.
     pub label: String,
-    /// The label's index among all labels of the page.
+    /// Selects the colour: the index of the bar's label among all series labels of the page.
     pub colour_index: usize,
     /// The bar's value, with its minimum and maximum.
     pub value: MedianAndRange,
@@ -79,7 +79,7 @@ mod tests {
         };
         let bars = vec![bar("vesta", &[1.0]), bar("R&D", &[3.0, 4.0, 5.0])];
         let svg = BarChart { caption: "CPU".into(), bars }.to_string();
-        // The value 5 corresponds to the full length of 330.
+        // A bar for the value 5 would have the full width of 330 SVG units.
         assert!(svg.contains(r#"width="66.0""#) && svg.contains(r#"width="264.0""#), "{svg}");
         assert_eq!(svg.matches("whisker").count(), 1, "one run has no spread: {svg}");
         assert!(svg.contains("<title>CPU. vesta: 1, R&amp;D: 4</title>"), "{svg}");

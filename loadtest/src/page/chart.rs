@@ -41,7 +41,7 @@ pub struct Axis {
 pub struct Line {
     /// The label of the series.
     pub label: String,
-    /// The label's index among all labels of the page, so that it has the same colour in every chart.
+    /// The index of the line's label among all series labels of the page, so that a series has the same colour in every chart.
     pub colour_index: usize,
     /// The data points.
     pub points: Vec<(f64, f64)>,

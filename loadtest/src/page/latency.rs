@@ -1,7 +1,7 @@
 //! Converts latency histograms to percentile curves.
 
-/// A percentile and its latency. The percentile is the negative decimal logarithm of the fraction of events above it: 1 is the 90th
-/// percentile, and 2 is the 99th.
+/// A percentile and its latency. The percentile is stored as the negative decimal logarithm of the fraction of slower samples: 1 is the
+/// 90th percentile, and 2 is the 99th.
 pub type Point = (f64, f64);
 
 /// The percentiles that the axis shows, with their positions.
@@ -16,7 +16,7 @@ pub fn percentile_curve(histograms: impl IntoIterator<Item = Vec<(f64, f64)>>) -
     let mut buckets: Vec<(f64, f64)> = histograms.into_iter().flatten().filter(|(_, count)| *count > 0.0).collect();
     buckets.sort_by(|one, other| one.0.total_cmp(&other.0));
     let total: f64 = buckets.iter().map(|(_, count)| count).sum();
-    // The curve cannot resolve a fraction smaller than one event.
+    // The curve ends at the percentile above which only one sample lies.
     let end = total.max(1.0).log10();
     let mut points: Vec<Point> = Vec::new();
     let mut counted = 0.0;

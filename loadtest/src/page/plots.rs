@@ -9,7 +9,8 @@ use crate::runs::{RunGroup, Series, figure};
 /// Rates that differ by more than this factor are drawn on a logarithmic axis.
 const LOG_SCALE_RATIO: f64 = 20.0;
 
-/// A bar chart of the server's cost per event or session, by label. Returns `None` if no run measured it.
+/// A bar chart of the server's CPU time per 100,000 measured operations, or else its memory per session, with one bar per system under
+/// test. Returns `None` if no run measured either.
 pub fn cost_chart(group: &RunGroup, labels: &[&str]) -> Option<BarChart> {
     const COST_FIGURES: [(&str, &str); 2] = [
         (figure::SERVER_CPU_FIGURE, "CPU seconds of the server per 100,000 events"),
@@ -28,7 +29,7 @@ fn bar_chart(group: &RunGroup, labels: &[&str], figure: &str, caption: &str) -> 
     (!bars.is_empty()).then(|| BarChart { caption: caption.to_owned(), bars })
 }
 
-/// A chart of latency by percentile, which combines all runs of each label.
+/// A chart of latency by percentile, with one curve per system under test, which combines all its runs.
 pub fn latency_chart(group: &RunGroup, labels: &[&str]) -> Option<Chart> {
     percentile_chart(group, labels, "", "Latency")
 }
@@ -62,7 +63,7 @@ fn percentile_chart(group: &RunGroup, labels: &[&str], prefix: &str, subject: &s
     })
 }
 
-/// A chart of events per second over time, with one line per run.
+/// A chart of throughput (such as messages or logins per second) over time, with one line per run.
 pub fn timeline_chart(group: &RunGroup, labels: &[&str]) -> Option<Chart> {
     let lines_for = |series: &Series| {
         let (label, colour) = (series.label.to_owned(), colour_index(series, labels));
@@ -111,7 +112,7 @@ fn max_coordinates(lines: &[Line]) -> Option<(f64, f64)> {
     points.reduce(|(x, y), (other_x, other_y)| (x.max(other_x), y.max(other_y)))
 }
 
-/// Describes each label's median in words.
+/// Describes in words the median of the figure `name` for each system under test.
 fn describe_medians(group: &RunGroup, name: &str, before: &str, unit: &str) -> String {
     let describe_series = |series: &Series| {
         let median = figure::format(series.median_and_range(name)?.median);

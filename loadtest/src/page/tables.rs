@@ -3,7 +3,7 @@
 use super::html::{Cell, Table};
 use crate::runs::{MedianAndRange, RunGroup, Series, figure};
 
-/// The machines and software versions of the runs, by label.
+/// A table of the runs' machines and software versions, for each system under test.
 pub fn environment_table(groups: &[RunGroup]) -> Table {
     const ENVIRONMENT_FIELDS: [&str; 3] = ["server", "version", "machine"];
     const COLUMN_TITLES: [&str; 5] = ["label", "server", "load generator", "machine", "started"];
@@ -22,7 +22,8 @@ pub fn environment_table(groups: &[RunGroup]) -> Table {
     }
 }
 
-/// CPU per 100,000 events: a row for each scenario, a column for each label. `None` if no run measured it.
+/// A table of CPU time per 100,000 operations, such as messages or logins: a row for each scenario, a column for each system under test.
+/// `None` if no run measured CPU time.
 pub fn overview_table(groups: &[RunGroup]) -> Option<Table> {
     let labels = labels(groups);
     let row = |group: &RunGroup| {
@@ -45,7 +46,7 @@ pub fn overview_table(groups: &[RunGroup]) -> Option<Table> {
     })
 }
 
-/// The headline figures of one scenario: a row for each label.
+/// A table of one scenario's main figures, with a row for each system under test.
 pub fn headline_figures_table(group: &RunGroup) -> Table {
     let has_any =
         |name: &str| group.series.iter().filter_map(|it| it.median_and_range(name)).any(|spread| spread.max > 0.0);
@@ -65,7 +66,7 @@ pub fn headline_figures_table(group: &RunGroup) -> Table {
     }
 }
 
-/// All figures of one scenario: a row for each figure, a column for each label.
+/// A table of all figures of one scenario: a row for each figure, a column for each system under test.
 pub fn all_figures_table(group: &RunGroup) -> Table {
     let row = |name: &str| {
         let cells = group.series.iter().map(|series| median_cell(series.median_and_range(name)));
@@ -80,7 +81,7 @@ pub fn all_figures_table(group: &RunGroup) -> Table {
     }
 }
 
-/// The labels of all runs, in the order in which they first appear.
+/// The runs' labels, which name the systems under test, in order of first appearance.
 pub fn labels<'a>(groups: &[RunGroup<'a>]) -> Vec<&'a str> {
     let mut labels = Vec::new();
     for label in groups.iter().flat_map(|group| &group.series).map(|series| series.label) {

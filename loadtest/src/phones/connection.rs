@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::login;
 use crate::random::Random;
 
-/// How often a login or a resumption is attempted.
+/// The maximum number of attempts at a login or a resumption.
 const CONNECT_ATTEMPTS_MAX: u32 = 30;
 /// How long a phone waits for an answer without receiving anything.
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
@@ -94,7 +94,7 @@ impl Connection {
             }
             Ok(Item::Element(request)) if request.is(STREAM_MANAGEMENT, "r") => self.write(&self.ack_xml()).await?,
             Ok(Item::Element(ack)) if ack.is(STREAM_MANAGEMENT, "a") => self.drop_acked(&ack),
-            // The end of the stream follows.
+            // Ignore a stream error: the end of the stream follows, and triggers the resumption.
             Ok(Item::Element(error)) if error.is(ns::STREAM, "error") => {}
             Ok(Item::Close) | Err(_) => Box::pin(self.resume()).await?,
             Ok(other) => return Err(Error::unexpected("a stanza", &other)),

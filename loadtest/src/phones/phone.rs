@@ -47,7 +47,7 @@ impl Phone {
         self.0.send(stanzas, false).await
     }
 
-    /// Sends IQ requests together, and waits for their answers. An error counts as `refused`.
+    /// Sends IQ requests together, and waits for their answers. An error response is counted in the report's `refused` figure.
     pub async fn request(&mut self, requests: Vec<String>) -> Result<(), Error> {
         let count = requests.len();
         self.send(requests).await?;

@@ -1,4 +1,4 @@
-//! The phones' contacts and rooms, which follow from their numbers, and the counts that one process's phones share.
+//! Derives each simulated phone's contacts and rooms from its index, and holds the counters that one process's phones share.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -36,7 +36,7 @@ pub struct PopulationArguments {
 
 impl PopulationArguments {
     /// # Errors
-    /// The numbers do not fit together.
+    /// `--contacts` is odd, or not less than `--users`.
     pub fn validate(&self) -> Result<(), Error> {
         match self.contacts.is_multiple_of(2) && self.contacts < self.users {
             true => Ok(()),
@@ -44,7 +44,7 @@ impl PopulationArguments {
         }
     }
 
-    /// A phone's contacts: its nearest neighbours on a ring.
+    /// The indexes of a phone's contacts: its nearest neighbours when all phones are arranged in a ring.
     pub fn contacts_of(&self, number: usize) -> impl Iterator<Item = usize> {
         (1..=self.contacts / 2)
             .flat_map(move |distance| [number + distance, number + self.users - distance].map(|it| it % self.users))

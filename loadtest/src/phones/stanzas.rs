@@ -49,7 +49,7 @@ pub fn own_disco_info() -> String {
     )
 }
 
-/// An IQ request. An empty `to` addresses the own account.
+/// An IQ request. An empty `to` addresses the phone's own account.
 fn iq(kind: &str, to: &str, id: &str, payload: &str) -> String {
     let to = if to.is_empty() { String::new() } else { format!(" to='{to}'") };
     format!("<iq type='{kind}' id='{id}'{to}>{payload}</iq>")
@@ -155,7 +155,7 @@ pub fn typing_and_chat_message(to: &str, due_us: u64) -> Vec<String> {
     ]
 }
 
-/// The recipient's half: a receipt and a read marker, which are both archived.
+/// The recipient's response to a chat message: a receipt and a read marker, which are both archived.
 pub fn receipt_and_marker(to: &str, id: u64) -> [String; 2] {
     [("received", ns::RECEIPTS), ("displayed", ns::MARKERS)].map(|(name, namespace)| {
         format!(

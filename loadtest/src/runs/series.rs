@@ -1,4 +1,4 @@
-//! Groups comparable runs: first by scenario and parameters, then by label.
+//! Groups comparable runs: first by scenario and parameters, then by the label of the system under test.
 
 use super::{MedianAndRange, Run};
 
@@ -9,7 +9,7 @@ pub struct RunGroup<'a> {
     pub scenario: &'a str,
     /// The parameters in human-readable form.
     pub parameters: String,
-    /// One series per label, in order of first appearance.
+    /// One series of runs per system under test, in order of first appearance.
     pub series: Vec<Series<'a>>,
 }
 

@@ -12,11 +12,11 @@ use crate::tally::Tally;
 /// A barrier in a run. A scenario passes the barriers that it needs, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Barrier {
-    /// Before the scenario starts. Memory is read.
+    /// Before the scenario starts. The server's memory use is measured here.
     Start,
     /// All sessions are connected.
     Connected,
-    /// The activity caused by the logins has subsided. Memory is read.
+    /// The activity caused by the logins has subsided. The server's memory use is measured here.
     Settled,
     /// The measurement begins.
     Begin,
@@ -35,7 +35,8 @@ pub struct UsageReading {
 }
 
 impl UsageReading {
-    /// Takes a reading. Memory is read only at the barriers that need it, because reading it briefly stalls a large process.
+    /// Reads the current resource usage. Memory use is read only at the barriers that need it, because reading it briefly stalls a large
+    /// process.
     ///
     /// # Errors
     /// A measured process has exited.
@@ -55,7 +56,7 @@ impl UsageReading {
     }
 }
 
-/// A whole run: the readings at the barriers, and the combined tally.
+/// The results of a whole run: the resource usage at each barrier, and the combined counters and latencies of all workers.
 #[derive(Debug, Default)]
 pub struct RunResults {
     pub(super) readings: Vec<(Barrier, UsageReading)>,

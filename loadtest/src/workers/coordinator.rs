@@ -1,4 +1,5 @@
-//! The coordinator process. It starts the workers, takes a reading when all of them reach a barrier, and sums their tallies.
+//! The coordinator process. It starts the workers, reads the resource usage when all of them reach a barrier, and sums their counters and
+//! latencies.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
@@ -84,7 +85,7 @@ impl CoordinatorState {
         Ok(if is_done { Action::Finish } else { Action::Wait })
     }
 
-    /// Sums the tallies in the order of the workers' shares.
+    /// Sums the workers' counters and latencies, in worker order.
     fn finish(mut self) -> RunResults {
         for tally in self.tallies.into_iter().flatten() {
             self.results.tally.merge(tally);

@@ -21,11 +21,11 @@ pub struct Worker {
     /// The counters through which the scenario reports progress.
     pub progress: Arc<Progress>,
     mode: Mode,
-    /// The readings that this process took itself.
+    /// The resource usage that this process has itself measured at each barrier.
     readings: Vec<(Barrier, UsageReading)>,
 }
 
-/// Which process takes the readings at a barrier.
+/// Which process measures the resource usage at a barrier.
 #[derive(Debug)]
 enum Mode {
     /// This process, which measures the given processes.
@@ -39,7 +39,7 @@ impl Worker {
         Self { share, progress: Arc::default(), mode, readings: Vec::new() }
     }
 
-    /// Waits at a barrier until all processes have reached it and the reading is taken.
+    /// Waits at a barrier until all processes have reached it and the resource usage has been measured.
     ///
     /// # Errors
     /// A server process or the coordinator has exited.
@@ -47,7 +47,7 @@ impl Worker {
         match &mut self.mode {
             Mode::Standalone(processes) => {
                 let processes = processes.clone();
-                // Read on another thread, so that traffic can continue.
+                // Read the resource usage on another thread, so that traffic can continue.
                 let reading = tokio::task::spawn_blocking(move || UsageReading::measure(barrier, &processes));
                 self.readings.push((barrier, reading.await.map_err(Error::from_join_error)??));
                 Ok(())
@@ -68,7 +68,7 @@ pub(super) fn run_standalone(scenario: &impl Scenario) -> Result<RunResults, Err
     Ok(RunResults { readings: worker.readings, tally })
 }
 
-/// Runs one share, and sends the result to the coordinator.
+/// Runs this worker's share of the load, and sends the result to the coordinator.
 pub(super) fn run_coordinated(scenario: &impl Scenario, share: WorkShare) -> Result<(), Error> {
     let mut worker = Worker::new(share, Mode::Coordinated(listen_to_coordinator()));
     let on_progress = |snapshot| println!("{}", WorkerMessage::Progress(snapshot).to_json());
