@@ -83,7 +83,7 @@ impl HelmRelease {
             .await;
     }
 
-    /// Changes values, and waits until the workloads are rolled out.
+    /// Changes the chart's values, and waits until the workloads are rolled out.
     pub async fn upgrade(&self, values: &str) {
         self.helm(&format!("upgrade vesta {CHART_PATH} --reuse-values --set {values}")).await;
         self.wait_for_rollout().await;

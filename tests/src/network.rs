@@ -50,7 +50,8 @@ ip -n \"$1\" addr add \"$2\"/24 dev wire
 ip -n \"$1\" link set wire up
 ip -n \"$1\" link set lo up";
 
-/// The nftables rules. `silenced` holds the senders whose packets are all dropped, and `weather` drops packets from any sender.
+/// The nftables rules. The set `silenced` holds the senders whose packets are all dropped, and the chain `weather` drops packets from any
+/// sender.
 const NFTABLES_RULES: &str = "
 table inet faults {
     set silenced {

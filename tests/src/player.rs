@@ -309,7 +309,7 @@ async fn subscribe_one_way(subscriber: &mut TestClient, contact: &mut TestClient
     sync_with_marker(contact, subscriber).await;
 }
 
-/// Waits until all of `sender`'s stanzas have reached `recipient`'s account, by sending a marker after them.
+/// Waits until all of `sender`'s stanzas have reached `recipient`'s account, by sending a marker stanza after them.
 async fn sync_with_marker(sender: &mut TestClient, recipient: &mut TestClient) {
     let id = sender.fresh_id();
     let to = recipient.address().to_owned();

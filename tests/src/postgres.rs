@@ -220,14 +220,14 @@ impl Server {
         spawn_psql(url, "BEGIN; LOCK TABLE log_entries IN EXCLUSIVE MODE; SELECT pg_sleep(4)")
     }
 
-    /// Suspends the PostgreSQL backend of a router's writer on the database at `url`, until the result is dropped. All other writers are
-    /// also blocked for two seconds.
+    /// Suspends a PostgreSQL backend through which a router writes to the database at `url`, until the result is dropped. The routers'
+    /// other writes are also blocked for two seconds.
     ///
     /// # Panics
     /// No router writes.
     pub async fn suspend_writer(url: &str) -> SuspendedProcess {
-        // A backend that waits for a table lock holds none of the short-lived locks that every backend needs. Suspending any other backend
-        // might stall all of PostgreSQL.
+        // Lock a table, and suspend a backend that waits for that lock: it holds none of the short-lived locks that every backend needs.
+        // Suspending any other backend might stall all of PostgreSQL.
         let _lock = spawn_psql(url, "BEGIN; LOCK TABLE fences IN EXCLUSIVE MODE; SELECT pg_sleep(2)");
         let blocked_backend_query =
             "SELECT pid FROM pg_stat_activity WHERE application_name = 'vesta' AND wait_event_type = 'Lock' LIMIT 1";

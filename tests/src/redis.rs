@@ -81,7 +81,7 @@ fn launch(address: SocketAddr, host: Option<Host>, directory: &Path) -> Process 
     let (ip, port) = (address.ip().to_string(), address.port().to_string());
     let path = directory.to_str().expect("a plain path");
     let storage_arguments = ["--dir", path, "--save", "", "--appendonly", "no"];
-    // Clients on other hosts of the test network have no password either.
+    // Turn off protected mode, so that clients on other hosts of the test network can connect without a password.
     let network_arguments = ["--bind", &ip, "--port", &port, "--protected-mode", "no"];
     Process::start_program(
         "Redis (Debian: redis-server)",

@@ -215,10 +215,10 @@ impl Cluster {
         }
     }
 
-    /// Waits until the cluster has as many routers as are running, and shard placement has settled.
+    /// Waits until the cluster's status lists as many routers as are running, and no shard is moving between them.
     ///
     /// # Panics
-    /// The cluster does not settle.
+    /// The shard placement does not become stable.
     pub async fn wait_for_stable_placement(&mut self) {
         poll_until("shard placement to settle", async || {
             let running: Vec<_> =

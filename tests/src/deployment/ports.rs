@@ -42,7 +42,7 @@ pub fn free_address(host: Option<&Host>) -> SocketAddr {
     let mut reserved = PORT_RESERVATIONS.lock().expect("no earlier allocation panicked");
     loop {
         let address = SocketAddr::from((host.map_or(Ipv4Addr::LOCALHOST, |host| host.address), reserved.next_port()));
-        // A host belongs to one test, so its ports are free.
+        // A host of a virtual network belongs to one test, so its ports are free.
         if host.is_some() || TcpListener::bind(address).is_ok() {
             return address;
         }

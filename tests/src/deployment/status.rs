@@ -12,9 +12,9 @@ pub struct Status {
     pub routers: BTreeMap<u64, Router>,
     /// The routers that hold each shard.
     pub shard_replicas: Vec<Vec<u64>>,
-    /// The latest term of `meta`, then of each shard. Every election starts a new term.
+    /// The latest Raft term of the metadata group `meta`, then of each shard. Every election starts a new term.
     pub terms: Vec<u64>,
-    /// Whether shard placement has settled.
+    /// Whether the shards have finished moving between routers.
     pub is_placement_stable: bool,
 }
 

@@ -76,7 +76,7 @@ struct OnlineAccount {
     recorder: Arc<EventRecorder>,
 }
 
-/// The events that one client has recorded so far.
+/// The sends, acks, deliveries and connection changes that one client has recorded so far.
 #[derive(Default)]
 struct EventRecorder {
     events: Mutex<Vec<history::Event>>,
@@ -88,7 +88,7 @@ struct EventRecorder {
     bounced_count: AtomicUsize,
     disconnections: AtomicUsize,
     new_sessions: AtomicUsize,
-    /// Whether its contact's available presence has arrived.
+    /// Whether the client has received its contact's available presence.
     has_contact_presence: AtomicBool,
 }
 
@@ -309,8 +309,8 @@ impl WorkloadClients {
             (self.acked_count() >= self.submitted_count()).then_some(())
         })
         .await;
-        // Each client sends a final message to itself. Once that returns, the client has no messages of its own in flight, and those of
-        // other senders were handled before they were acknowledged.
+        // Each client sends a final message to itself. Once that message arrives, the client has no messages of its own in flight. Other
+        // senders' messages were already handled before the server acknowledged them.
         for member in &self.online_accounts {
             let before = member.recorder.received_count.load(Ordering::Relaxed);
             let own_jid = account_jid(member.account_number);
@@ -447,7 +447,7 @@ struct RecipientSelector {
 }
 
 impl RecipientSelector {
-    /// The recipient's account and address for `message_number`, counted from 1. Half of the members write to their contact's bare
+    /// The recipient's account and address for `message_number`, counted from 1. Half of the online accounts write to their contact's bare
     /// JID, and half to its full JID.
     fn recipient(&self, message_number: usize) -> (u32, Jid) {
         let stalled_account = self.stalled_account.load(Ordering::Relaxed);
@@ -576,7 +576,7 @@ async fn record_events(
                 let test_messages =
                     resent.iter().filter_map(|stanza| stanza.id.as_deref().and_then(TestMessage::from_id));
                 test_messages.for_each(|test_message| record.add(history::Event::Resent(test_message)));
-                // If this session is already lost too, the next one triggers this event again.
+                // Ignore errors: if the new session is already lost too, the next `NewSession` event sends the presence again.
                 let _ = client.set_available().await;
             }
             Event::Ended { reason, unacknowledged } => {

@@ -36,7 +36,7 @@ pub fn number_from_env(name: &str, default: u64) -> u64 {
     }
 }
 
-/// Polls `probe` for evidence of an event that the run needs in order to be valid.
+/// Polls `probe` for evidence of something that must happen for the test run to be valid, such as a fault taking effect.
 ///
 /// # Panics
 /// The evidence does not appear, so the run is invalid.

@@ -68,7 +68,7 @@ impl Fault {
 
 /// The number of messages that are sent while the database is unavailable.
 const MESSAGES_DURING_DATABASE_FAULT: usize = 100;
-/// The minimum number of messages sent before a client that reads nothing is too far behind.
+/// The minimum number of messages sent before the server's queue for a client that reads nothing overflows.
 const MESSAGES_BEFORE_OUTBOX_OVERFLOW: usize = 1_000;
 
 /// Schedules each of `faults` once per round, in an order derived from the seed.
@@ -98,9 +98,9 @@ impl Rng {
     }
 }
 
-/// Counts the routers' elections from its creation on.
+/// Counts the Raft elections among the routers since the monitor was started.
 pub struct ElectionMonitor {
-    /// The newest term of each group at the start.
+    /// The latest term of each Raft group when the monitor was started.
     initial_terms: Vec<u64>,
     started_at: Instant,
 }
@@ -200,8 +200,8 @@ impl Testbed {
             Fault::KillLeaderWithoutDatabase => self.kill_leader_without_database().await,
         }
         self.cluster.wait_until_ready().await;
-        // Most faults cause a rebalancing of leaderships. A fault during it would be a double fault, which loses state that only an old
-        // leader had.
+        // After most faults, shard leadership is rebalanced among the routers. Wait for that to end: another fault meanwhile would be a
+        // double fault, which loses state that only an old leader had.
         self.cluster.wait_for_stable_placement().await;
     }
 
@@ -225,7 +225,8 @@ impl Testbed {
         .await;
         self.wait_for_leader_failover(router).await;
         self.clients.wait_for_progress(0).await;
-        // A session's handled count is lost only if both its manager and its leader die.
+        // Allow the failed resumptions so far. A session's count of handled stanzas (XEP-0198) is lost only if both its connection manager
+        // and its shard's leader die, as they did here.
         self.allowed_new_sessions = self.clients.new_sessions();
         self.cluster.managers[manager].restart();
         self.cluster.routers[router].restart();
@@ -262,7 +263,7 @@ impl Testbed {
         let slow = postgres::Server::block_writes(&self.database_url);
         let (mut submitted, mut acked) = (self.clients.submitted_count(), self.clients.acked_count());
         wait_for_required_event("messages wait for the database", async || {
-            // The slowdown takes a moment to start.
+            // Blocking the writes takes a moment, so restart the count while messages are still being acknowledged.
             if self.clients.acked_count() - acked >= MESSAGES_DURING_DATABASE_FAULT {
                 (submitted, acked) = (self.clients.submitted_count(), self.clients.acked_count());
             }

@@ -90,7 +90,8 @@ impl Testbed {
             }
             Partition::Link => {
                 let manager = require_host(&self.cluster.managers[self.busiest_manager()].process_options.host);
-                // Both nodes are healthy. The clients that the manager can't serve move to another manager.
+                // The connection manager and the router both stay healthy. The clients that the manager can't serve move to another
+                // manager.
                 self.expect_disconnection(async |_| network.cut_link(&manager, &router_host)).await;
                 self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
             }
@@ -149,7 +150,8 @@ impl Testbed {
         self.expect_disconnection(async |testbed| testbed.relays[manager].redirect_to(to)).await;
         self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
         self.relays[manager].redirect_to(from);
-        // As when both are killed, no other node knows the handled counts of their clients.
+        // Some sessions cannot be resumed: only the isolated connection manager and router know their counts of handled stanzas (XEP-0198).
+        // The same happens when both are killed.
         self.clients.wait_for_progress(0).await;
         self.allowed_new_sessions = self.clients.new_sessions();
     }
@@ -159,8 +161,8 @@ impl Testbed {
         for (number, one) in ring.iter().enumerate() {
             network.cut_link(one, &ring[(number + 2) % ring.len()]);
         }
-        // Wait twice, because messages already in flight satisfy the first wait under any leader. A message that can't reach its
-        // recipient's router bounces after a while, and is acknowledged too.
+        // Wait twice, because messages already in flight can satisfy the first wait, whichever routers lead the shards. A message that
+        // can't reach its recipient's router bounces after a while, and is acknowledged too.
         for _ in 0..2 {
             self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
         }
@@ -185,7 +187,7 @@ impl Testbed {
         self.clients.wait_for_progress(MESSAGES_DURING_FAULT).await;
     }
 
-    /// Waits until every connection manager reports that its limits are shared, or not shared, as `are_shared` says.
+    /// Waits until every connection manager reports that its limits are shared through Redis, or not shared, as `are_shared` says.
     async fn wait_for_shared_limits_state(&self, are_shared: bool) {
         for manager in &self.cluster.managers {
             poll_until(&format!("{} to know whether it shares its limits: {are_shared}", manager.name), async || {

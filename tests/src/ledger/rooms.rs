@@ -54,7 +54,7 @@ struct Occupant {
 #[derive(Default)]
 struct EventRecorder {
     events: Mutex<Vec<history::Event>>,
-    /// Join and leave events, which must not occur while no occupant leaves.
+    /// The joins and leaves that the occupant saw after all had joined. There must be none, because no occupant leaves.
     membership_changes: Mutex<Vec<String>>,
     /// Whether all occupants have joined and none should join or leave. Before that, every occupant sees every join, which is too much to
     /// record.
@@ -101,7 +101,7 @@ impl RoomWorkload {
             stop: CancellationToken::new(),
             send_tasks: JoinSet::new(),
         };
-        // After this probe, every occupant has seen every join. Any later join or leave is unexpected.
+        // Once this probe message has reached every occupant, each has seen every join. Any later join or leave is unexpected.
         all.probe_all_rooms().await;
         for occupant in all.occupants_by_room.iter().flatten() {
             occupant.recorder.membership_changes.lock().expect("the mutex is not poisoned").clear();
@@ -296,7 +296,8 @@ async fn log_in_and_join(
     let account = format!("occupant-{number}@{DOMAIN}");
     let management = Some(StreamManagementConfig { resend: true, ..StreamManagementConfig::default() });
     let config = failover_config(access, &format!("{account}/ledger"), number as usize);
-    // No server hangs in this test. When thousands reconnect at once, each must wait for login admission instead of starting again.
+    // Use a long login timeout, since no server hangs in this test. When thousands of clients reconnect at once, each must wait until the
+    // server admits its login, instead of timing out and starting again.
     let timeouts = Timeouts { negotiate: WAIT_TIMEOUT, ..config.timeouts };
     let config = Config { management, timeouts, known: login_cache.clone(), ..config };
     let (client, events) =

@@ -21,7 +21,7 @@ pub struct LoginProbes {
 pub struct LoginStats {
     /// The number of logins whose roster request was answered.
     pub success_count: usize,
-    /// The number of times that a draining connection manager made a probe move to another.
+    /// The number of times that a draining connection manager turned a client away, so that it tried another.
     pub redirect_count: usize,
     /// The duration of the slowest login, including all its attempts.
     pub slowest_login: Duration,
@@ -30,8 +30,8 @@ pub struct LoginStats {
 }
 
 impl LoginProbes {
-    /// Starts `count` probes, which pause between logins. `access` lists the addresses to connect to. A probe that is turned away
-    /// tries the next address.
+    /// Starts `count` clients that log in repeatedly, with `pause` between logins. `access` lists the addresses to connect to. A client
+    /// that is turned away tries the next address.
     pub async fn start(count: usize, pause: Duration, admin_access: &Endpoints, access: &Endpoints) -> Self {
         let (stop, mut tasks) = (CancellationToken::new(), JoinSet::new());
         for number in 0..count {
@@ -53,10 +53,10 @@ impl LoginProbes {
         Self { stop, tasks }
     }
 
-    /// Lets every probe finish its current login, and sums the results.
+    /// Lets every client finish its current login, and sums the results.
     ///
     /// # Panics
-    /// A probe has panicked.
+    /// A client's task has panicked.
     pub async fn finish(mut self) -> LoginStats {
         self.stop.cancel();
         let mut sum = LoginStats::default();

@@ -44,7 +44,7 @@ impl PlaceholderValues {
 pub(super) struct ElementMatcher<'a> {
     /// Whether the element may contain more than expected.
     pub allows_extra_content: bool,
-    /// The recipient's full JID, which need not be written out.
+    /// The recipient's full JID. An expected element may omit a `to` with this value.
     pub own_jid: Option<&'a str>,
 }
 

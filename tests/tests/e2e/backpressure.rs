@@ -7,10 +7,12 @@ use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, SingleServer};
 use vesta_tests::player::TestClient;
 use vesta_tests::run_async_test;
 
-/// How long the client takes to answer an ack request. Without backpressure the server fills the outbox meanwhile.
+/// How long the client takes to answer an ack request. Without backpressure, the server's queue of stanzas for the client would fill up
+/// meanwhile.
 const ACK_DELAY: Duration = Duration::from_millis(50);
 
-/// Sends `count` copies of a stanza at once and reads as many answers, in order. `enable` turns stream management on.
+/// Sends `count` copies of a stanza at once and reads as many answers, in order. If `enable` is set, stream management is turned on with
+/// these attributes on `<enable/>`.
 async fn check_pipelined_requests(access: &Endpoints, enable: Option<&str>, count: usize, stanza: &str) {
     let mut player = TestClient::new_logged_in("romeo", access.client_config(&format!("romeo@{DOMAIN}/bot"), 0)).await;
     if let Some(attributes) = enable {
@@ -48,7 +50,7 @@ async fn assert_every_request_is_answered(access: &Endpoints) {
         check_pipelined_requests(access, enable, 600, &vcard("romeo")).await;
         check_pipelined_requests(access, enable, 100, &vcard("juliet")).await;
     }
-    // Request more answers than fit in the outbox.
+    // Request more answers than fit in the server's outbound queue for the session.
     check_pipelined_requests(
         access,
         Some("resume='true'"),

@@ -78,7 +78,7 @@ async fn subscribe_and_confirm(player: &mut TestClient, index: usize, distances:
                 let is_confirmed = |kind| state == Some(kind) || (state == Some("both") && kind != "presence");
                 pending.retain(|(kind, jid)| contact != Some(jid) || !is_confirmed(*kind));
             }
-            // Leadership may have moved while the roster was being requested.
+            // Ignore a late roster result: the shard's leader may have changed during the roster request.
             ("iq", Some("result")) => {}
             _ => panic!("{} has received {stanza:?}", player.name),
         }

@@ -254,7 +254,7 @@ fn f11_requests_wait_out_a_short_database_outage() {
 /// Guarantee P7: messages to other accounts do not wait for the whole flood to be processed.
 #[test]
 fn message_flood_to_one_account_does_not_block_other_accounts() {
-    /// The number of senders to the one account, and how many unacked messages each may have.
+    /// The number of clients that flood one account, and how many unacked messages each may have.
     const FLOOD_SENDERS: usize = 8;
     const UNACKED_PER_SENDER_MAX: usize = 256;
     run_async_test(async {

@@ -57,7 +57,7 @@ fn limits_apply_to_the_client_behind_haproxy() {
         let certificate = server.endpoints.certificate.certificate_path.to_str().unwrap();
         assert!(!server.process.read_log().contains("PROXY"), "health checks were logged as errors");
 
-        // All of the smoke test's connections come from one address.
+        // All of the smoke test's connections come from one IP address, so they count towards the same connection limit.
         let arguments: Vec<_> = smoke.iter().map(String::as_str).chain([certificate]).collect();
         drop(open);
         let passes = async || server.endpoints.run_ctl(&arguments, "").await.stdout.contains("passed").then_some(());

@@ -18,7 +18,8 @@ use vesta_tests::{http, run_async_test};
 fn trial_install_needs_only_a_domain_and_keeps_accounts_across_an_upgrade() {
     run_async_test(async {
         let release = HelmRelease::create_namespace("trial").await;
-        // With service links, the Service named `vesta` sets VESTA_PORT.
+        // With `enableServiceLinks`, Kubernetes sets the environment variable `VESTA_PORT` for the Service named `vesta`. The server must
+        // still start.
         release.install("overrides.StatefulSet/vesta-trial.merge.spec.template.spec.enableServiceLinks=true").await;
         assert!(release.helm("test vesta --logs").await.contains("The smoke test passed"));
         release.kubectl(&format!("exec -i vesta-trial-0 -- vesta ctl user add romeo@{DOMAIN} <<<secret")).await;

@@ -118,7 +118,7 @@ pub async fn start_testbed(
     Testbed { cluster, database, database_url, redis: None, relays, clients: workload, allowed_new_sessions: 0 }
 }
 
-/// Runs client traffic while injecting the faults one at a time, then checks the ledger's rules.
+/// Runs client traffic while injecting the faults one at a time, then checks the clients' history against the delivery guarantees.
 pub async fn run_with_faults<F: Copy + Debug>(
     testbed: Testbed,
     faults: &[F],
@@ -164,8 +164,8 @@ fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
     run_async_test(async {
         let faults = plan_faults(&Fault::ALL);
         let (database, url) = postgres::Server::start().await;
-        // Raise the quota so that all messages sent to a client that reads nothing become offline messages again. Otherwise the rest would
-        // only be in its archive.
+        // Raise the offline message quota, so that all messages sent to a client that reads nothing become offline messages when its
+        // session ends. Those over the quota would only be in its archive.
         let large_quota = Options::with_overrides("modules.offline.messages_max = 100_000");
         let cluster = Cluster::start_on_database(&large_quota, &url).await;
         let stats =
@@ -179,7 +179,7 @@ fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
     });
 }
 
-/// A short version of the test above, for the default test run.
+/// A short version of `nothing_acknowledged_is_lost_when_processes_of_a_cluster_die`, for the default test run.
 #[test]
 fn short_run_loses_no_message_when_nodes_are_killed() {
     run_async_test(async {
@@ -217,19 +217,21 @@ fn nothing_acknowledged_is_lost_when_the_network_fails() {
     });
 }
 
-/// A short version of the test above, for the default test run.
+/// A short version of `nothing_acknowledged_is_lost_when_the_network_fails`, for the default test run.
 #[test]
 fn short_run_loses_no_message_during_a_partition() {
     sandbox::run(run_with_partitions(3, &[Partition::Minority]));
 }
 
-/// Fault F7: of any three routers that hold a shard, two can reach each other, so all clients are served.
+/// Five routers in a ring reach only their neighbours (fault F7). Of any three that hold a shard, two can reach each other, so all clients
+/// are served.
 #[test]
 fn nothing_acknowledged_is_lost_when_routers_reach_only_their_neighbours() {
     sandbox::run(run_with_partitions(5, &[Partition::Ring]));
 }
 
-/// Runs client traffic while partitioning the network of a cluster with `routers` routers, then checks the ledger's rules.
+/// Runs client traffic while partitioning the network of a cluster with `routers` routers, then checks the clients' history against the
+/// delivery guarantees.
 async fn run_with_partitions(routers: usize, partitions: &[Partition]) {
     let mut network = Network::build();
     let (database, url) = postgres::Server::start_on(network.add_host("database")).await;

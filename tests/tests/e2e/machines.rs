@@ -1,5 +1,5 @@
-//! Tests a cluster under machine faults while clients send messages: clock jumps, CPU starvation and power loss. The ledger checks the
-//! outcome. Also tests overload: a burst of logins, and memory exhaustion.
+//! Tests a cluster under machine faults while clients send messages: clock jumps, CPU starvation and power loss. The clients' history is
+//! then checked against the delivery guarantees. Also tests overload: a burst of logins, and memory exhaustion.
 
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
@@ -50,7 +50,7 @@ fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
         }
         cluster.wait_until_ready().await;
         cluster.wait_for_stable_placement().await;
-        // Offsets each clock by `seconds` and makes it run `percent` too fast. Every second clock is skewed in the opposite direction.
+        // Offsets each node's clock by `seconds` and makes it run `percent` too fast. The direction of both alternates from node to node.
         let skew_clocks = async |testbed: &mut Testbed, (seconds, percent): (i64, i64)| {
             let before = (testbed.clients.disconnections(), testbed.cluster.status().await.terms);
             let directions = || [1, -1].into_iter().cycle();
@@ -105,7 +105,7 @@ fn f23_cpu_starved_router_does_not_block_clients_permanently() {
             let starving = starve_of_cpu(process);
             testbed.clients.wait_for_progress(MESSAGES_WHILE_STARVED).await;
             drop(starving);
-            // The last signal may have been SIGSTOP.
+            // Resume the router, because the CPU throttling may have ended on a SIGSTOP.
             testbed.cluster.routers[router].process.signal("CONT").await;
             testbed.cluster.wait_until_ready().await;
             elections.assert_no_election_storm(&testbed.cluster).await;

@@ -10,7 +10,7 @@ fn account_jid(name: &str) -> String {
     format!("{name}@{DOMAIN}")
 }
 
-/// Waits until a connection manager's metrics report the expected state of limit sharing.
+/// Waits until a connection manager's metrics report that its limits are shared through Redis, or not shared, as `is_shared` says.
 async fn wait_for_shared_limits_state(node: &Node, is_shared: bool) {
     let wanted = format!("\nxmpp_server_limits_shared {}\n", u8::from(is_shared));
     poll_until(&format!("{} to say{wanted}", node.name), async || {

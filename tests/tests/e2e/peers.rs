@@ -70,7 +70,7 @@ impl Prosody {
 
 impl Drop for Prosody {
     fn drop(&mut self) {
-        // Nothing more can be done if it does not stop.
+        // Nothing more can be done if Prosody does not stop.
         let _ = std::process::Command::new(prosody_script_path()).arg("stop").arg(self.directory.path()).status();
     }
 }
@@ -79,7 +79,7 @@ impl Drop for Prosody {
 struct ConnectedClient {
     client: Client,
     events: Events,
-    /// The number of times that its session was resumed.
+    /// The number of times that the client's session was resumed.
     resumptions: u32,
 }
 

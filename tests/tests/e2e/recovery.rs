@@ -1,7 +1,7 @@
-//! Benchmarks how quickly a cluster recovers from a failure. They are not tests, because timings differ between machines. Each failure is
-//! repeated five times, and the median is compared with the target.
+//! Benchmarks of how quickly a cluster recovers from a failure. They are not tests, because timings differ between machines. Each failure
+//! is repeated five times, and the median is compared with the target.
 //!
-//! `tests/run --full large` runs them.
+//! `tests/run --full large` runs these benchmarks.
 
 use std::time::Duration;
 

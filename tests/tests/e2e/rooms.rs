@@ -41,8 +41,8 @@ fn rooms_survive_the_loss_of_server_processes() {
             println!("without router {router} after {} ms", rooms.probe_all_rooms().await.as_millis());
             cluster.routers[router].restart();
             cluster.wait_until_ready().await;
-            // Wait until the router leads its shards again and every session is announced to its leader. If a connection manager dies
-            // before that, no node knows which stanzas its clients have sent.
+            // Wait until the router leads its shards again and the connection managers have announced every session to its shard's leader.
+            // If a manager dies before that, no node knows which stanzas its clients have sent.
             cluster.wait_for_stable_placement().await;
             rooms.probe_all_rooms().await;
         }

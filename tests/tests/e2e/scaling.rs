@@ -137,7 +137,8 @@ fn a_router_that_lost_its_disk_rejoins_the_cluster() {
     });
 }
 
-/// The other routers learn a router's address from its latest start. Each shard's membership still has the address with which it joined.
+/// The other routers must use the address that a router announced at its latest start. Each shard's Raft membership still has the address
+/// with which that router joined.
 #[test]
 fn routers_survive_a_rolling_change_of_addresses() {
     run_async_test(async {
@@ -160,8 +161,8 @@ fn routers_survive_a_rolling_change_of_addresses() {
     });
 }
 
-/// `meta` keeps its quorum, but some shards have only one voter left. Quorum recovery continues them from that voter's state, and clients
-/// wait meanwhile.
+/// The metadata Raft group, `meta`, keeps its quorum, but some shards have only one voter left. Quorum recovery rebuilds those shards from
+/// that voter's state, and clients wait meanwhile.
 #[test]
 fn two_of_five_routers_fail_permanently_and_sessions_survive() {
     run_async_test(async {

@@ -234,7 +234,7 @@ fn t11_login_attempts_per_stream_are_limited() {
                 Incoming::ConnectionEnd => break,
             }
         }
-        // RFC 6120 §6.4.5: at least 2 and at most 5.
+        // RFC 6120 §6.4.5: a server allows at least 2 and at most 5 authentication retries.
         assert!((2..=5).contains(&failures), "{failures} failures");
         juliet.ping().await;
     });

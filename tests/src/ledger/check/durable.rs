@@ -25,7 +25,7 @@ pub(super) fn lost_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     lost
 }
 
-/// Rule C1: acked messages that never reached the recipient. A recipient that lost a session is exempt, because it finds them in its
+/// Finds acked messages that never reached the recipient (rule C1). A recipient that lost a session is exempt, because it finds them in its
 /// archive.
 pub(super) fn undelivered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     let missing =

@@ -27,7 +27,7 @@ pub(super) fn altered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     altered
 }
 
-/// Rule C9: no id occurs twice, and paging forwards and backwards finds the same rows.
+/// Finds archives in which an id occurs twice, or whose rows differ between paging forwards and backwards (rule C9).
 pub(super) fn inconsistent_archives(index: &HistoryIndex<'_>) -> Vec<String> {
     let mut violations = Vec::new();
     for (owner, account) in index.accounts() {

@@ -107,7 +107,7 @@ pub fn find_violations_with(archives: ArchiveMode, history: &History) -> Vec<Vio
     violations
 }
 
-/// A history, with the events of all accounts aggregated.
+/// The history of a test run, with the client events (sends, acks and so on) of all accounts aggregated.
 struct HistoryIndex<'a> {
     history: &'a History,
     sent_messages: BTreeSet<TestMessage>,
@@ -163,7 +163,7 @@ impl<'a> HistoryIndex<'a> {
     }
 }
 
-/// Event totals for a history.
+/// The totals of messages, disconnections and sessions in a test run's history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
     /// Messages sent.

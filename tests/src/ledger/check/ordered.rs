@@ -26,7 +26,7 @@ pub(super) fn reordered_messages(index: &HistoryIndex<'_>) -> Vec<String> {
     violations
 }
 
-/// The messages that follow a newer message of the same conversation, each with that message's sequence number.
+/// The messages that follow a newer message of the same conversation, each with the newer message's sequence number.
 fn find_out_of_order(test_messages: impl Iterator<Item = TestMessage>) -> Vec<(TestMessage, u32)> {
     let (mut seen, mut newest) = (HashSet::new(), HashMap::<(u32, u32), u32>::new());
     let mut late = Vec::new();

@@ -176,7 +176,7 @@ fn service_domain_with_stored_data_cannot_move_to_another_host() {
         run_ctl(access, &format!("setting reset modules.muc.enabled --domain {eu}")).await;
         run_ctl(access, &format!("room close den@rooms.{eu}")).await;
 
-        // A disabled module claims the service domain, and would take it over once the other host is removed.
+        // The parent domain's disabled MUC module claims the pubsub domain of the host `eu`, and would take it over once `eu` is removed.
         run_ctl(access, &format!("setting set modules.muc.enabled false --domain {DOMAIN}")).await;
         assert_eq!(claim("pubsub.eu").await, 200);
         assert!(refusal(format!("domain remove {eu}")).await.contains("holds data of"));

@@ -191,7 +191,8 @@ fn nothing_acknowledged_is_lost_when_any_side_restarts() {
         let (mut bridge, mut watcher) = (start_bridge("mqtt", &file), broker.subscribe("watcher", "-t out").await);
         wait_until_connected(&single.endpoints).await;
 
-        // The node is missing, so its message stays unacknowledged and outlives the bridge.
+        // The target pubsub node does not exist yet, so this MQTT message stays unacknowledged at the broker and survives the bridge's
+        // restart.
         broker.publish("", "-t home/early -m kept").await;
         wait_for_bridge_status(&single.endpoints, "the refusal", |it| {
             it["description"].as_str().is_some_and(|it| it.contains("delivery to XMPP"))

@@ -69,7 +69,7 @@ impl FederatedDomain {
         Self { domain, certificate: ca.issue(domain, &[]), address: free_address(None) }
     }
 
-    /// The server options for this site. `federation` is extra TOML for the `[federation]` table.
+    /// The server options for this domain. `federation` is extra TOML for the `[federation]` table.
     fn server_options(&self, trusted: &TestCa, federation: &str) -> Options {
         let Self { domain, certificate: Certificate { certificate_path: certificate, key_path: key, .. }, address } =
             self;
@@ -80,7 +80,7 @@ impl FederatedDomain {
         ))
     }
 
-    /// The TOML line that gives another site a static route to this one.
+    /// The TOML line that gives another server a static route to this domain.
     fn route_setting(&self) -> String {
         format!("routes.'{}' = '{}'\n", self.domain, self.address)
     }

@@ -110,7 +110,7 @@ fn queued_messages_survive_a_crash_and_the_peers_outage_in_order() {
             (peer_status(&verona.endpoints, "mantua.test").await["queued"] == 300).then_some(())
         })
         .await;
-        // This write commits after the queue's writes, so its response shows that the queue is on disk.
+        // This write commits after those of the outgoing federation queue, so its response shows that the queue is on disk.
         romeo.send_iq("type='set'", "<query xmlns='jabber:iq:private'><a xmlns='urn:example'/></query>").await;
         verona.process.kill().await;
         verona.restart().await;
@@ -197,7 +197,8 @@ fn peer_over_its_rate_limit_is_throttled_without_losing_stanzas() {
     });
 }
 
-/// Threats T54 and T55. The test acts as the server of `mantua.test`, at first without a client certificate.
+/// A remote server must not be able to forge dialback answers or sender addresses (threats T54, T55). The test acts as the server of
+/// `mantua.test`, at first without a client certificate.
 #[test]
 fn forged_senders_and_unrequested_dialback_answers_end_the_stream() {
     run_async_test(async {

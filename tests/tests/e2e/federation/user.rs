@@ -16,7 +16,7 @@ pub struct User {
     pub bare_jid: String,
     outgoing_xml: mpsc::UnboundedSender<String>,
     inbox: mpsc::UnboundedReceiver<Element>,
-    /// Received stanzas that no call of `expect` has matched yet.
+    /// Received stanzas that no call of `expect_stanza` has matched yet.
     pub unmatched_stanzas: Vec<Element>,
     _task: JoinSet<()>,
 }
@@ -147,7 +147,7 @@ pub async fn exercise_features(first: Config, second: Config) -> [User; 2] {
         one.expect_stanza(&[&format!("from='{}'", other.bare_jid), ">calm<"]).await;
         other.publish_mood("merry").await;
         one.expect_stanza(&[&format!("from='{}'", other.bare_jid), ">merry<"]).await;
-        // A new session gets the contact's presence and last item.
+        // A new session gets the contact's presence and last published PEP item.
         let mut late = User::new_online(config).await;
         late.expect_stanza(&["<presence", &format!("from='{}'", other.full_jid)]).await;
         late.expect_stanza(&[&format!("from='{}'", other.bare_jid), ">merry<"]).await;

@@ -223,7 +223,7 @@ async fn check_settings(server: &Server, romeo: &User) -> CheckResult {
 async fn check_accounts(server: &Server, romeo: &User) -> CheckResult {
     const ADD_USER_NODE: &str = "http://jabber.org/protocol/admin#add-user";
     assert!(is_refused(account::register(&server.config("romeo")).await, Condition::Conflict));
-    // A new role resets the account's stream, and the client logs in again.
+    // Granting the administrator role resets the account's stream, so this client is configured to reconnect.
     let mut prince = None;
     if let Some(vesta) = &server.vesta_server {
         vesta.endpoints.add_user(server.jid("prince@").as_str()).await;

@@ -146,7 +146,7 @@ fn each_exceeded_limit_returns_a_clear_error_while_other_clients_are_served() {
                     continue;
                 }
                 current.set(name);
-                // A probe that gets no answer panics, and the other rows are still tried.
+                // `exceed_limit` panics if it gets no answer. Catch the panic, so that the remaining limits are still tested.
                 let probe = AssertUnwindSafe(exceed_limit(&server, [web, proxy], name, format!("user{number}")));
                 let refusal = probe.catch_unwind().await.unwrap_or_else(|_| "the probe has panicked".into());
                 if !refusal.contains(outcome.split('`').nth(1).unwrap_or("closed")) {

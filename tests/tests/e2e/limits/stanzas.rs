@@ -180,7 +180,7 @@ async fn exceed_offline_quota(server: &SingleServer, flooder: &mut TestClient) -
     refusal
 }
 
-/// Opens queues to 2,049 domains, which takes at least one of the four shards over its share of the limit.
+/// Opens outgoing federation queues to 2,049 domains, so that at least one of the four shards exceeds its share of the limit on queues.
 async fn exceed_federation_queue_limit(player: &mut TestClient) -> String {
     for number in 0..2_049 {
         player.send(&format!("<message type='headline' to='a@{number}.far.example'/>")).await;
@@ -278,7 +278,7 @@ async fn exceed_pubsub_limit(server: &SingleServer, player: &mut TestClient, lim
     send_all_and_get_last_answer(player, stanzas).await
 }
 
-/// Creates nodes until the service refuses one. The nodes remain, because the next limit's probe uses them.
+/// Creates pubsub nodes until the service refuses one. The nodes remain, because the check of the next limit uses them.
 async fn fill_pubsub_service(server: &SingleServer) -> String {
     let create = |node: usize| pubsub_iq(&format!("pubsub.{DOMAIN}"), format!("<create node='full-{node}'/>"));
     for owner in 0..6 {

@@ -44,7 +44,8 @@ impl Release {
 
     fn server_options(self, data: Option<&str>) -> Options {
         let (base_config, data_archive) = (self.read_file("vesta.toml"), data.map(|name| self.file_path(name)));
-        // The harness sets this key by its original name, which every release accepts.
+        // The test harness sets `drain_timeout` by its original name, `drain`, which every release accepts. Use the same name in the base
+        // configuration.
         let base_config = base_config.replace("\ndrain_timeout =", "\ndrain =");
         let overrides = if self == FIRST_RELEASE { "" } else { administration::WEB_SETTINGS }.into();
         Options { base_config, data_archive, overrides, ..Options::with_hosts([self.host()]) }

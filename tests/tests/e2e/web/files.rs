@@ -123,7 +123,7 @@ fn slots_and_files_expire() {
     });
 }
 
-/// The account's buffer quota allows ten of the 24 uploads at a time.
+/// The account's quota of upload buffer memory allows only ten of this test's 24 uploads at a time, so the rest are queued.
 #[test]
 fn queued_uploads_do_not_block_others_on_the_same_connection() {
     run_async_test(async {
