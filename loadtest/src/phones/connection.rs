@@ -140,7 +140,7 @@ impl Connection {
             self.population.increment_counter("not_resumed");
             return Err(Error::unexpected("<resumed/>", &Item::Element(answer)));
         }
-        self.population.increment_counter("resumed");
+        self.population.record_resumption(self.phone_index);
         self.drop_acked(&answer);
         Ok(self.stream.send_raw(self.unacked.make_contiguous().concat().as_bytes()).await?)
     }

@@ -143,7 +143,10 @@ impl Phone {
         let (Some(from), Some(due_us)) = (&message.from, due_us) else { return Ok(()) };
         let (recorder, latency_us) = (&self.0.population.recorder, stanzas::wall_clock_us().saturating_sub(due_us));
         let now_us = recorder.now_us();
-        recorder.record_named("message", now_us, now_us.checked_sub(latency_us));
+        let was_interrupted =
+            message.to.iter().chain([from]).any(|jid| self.0.population.has_resumed_since(jid, due_us));
+        let name = if was_interrupted { "interrupted_message" } else { "message" };
+        recorder.record_named(name, now_us, now_us.checked_sub(latency_us));
         if message.flags.has(Flags::RECEIPT) {
             for confirmation in stanzas::receipt_and_marker(from.as_str(), due_us) {
                 self.send(vec![confirmation]).await?;

@@ -5,8 +5,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use clap::Args;
+use vesta_xmpp::Jid;
 use vesta_xmpp::sasl::Mechanism;
 
+use super::stanzas::wall_clock_us;
 use crate::account::Account;
 use crate::error::Error;
 use crate::recorder::Recorder;
@@ -70,6 +72,8 @@ pub struct Population {
     pub mechanism: Mechanism,
     pub recorder: Recorder,
     counts: Mutex<BTreeMap<&'static str, u64>>,
+    /// When each phone last resumed its session, in microseconds of the wall clock, by bare JID.
+    resumed_at_us: Mutex<BTreeMap<String, u64>>,
 }
 
 impl Population {
@@ -95,6 +99,7 @@ impl Population {
             mechanism,
             recorder: Recorder::default(),
             counts: Mutex::default(),
+            resumed_at_us: Mutex::default(),
         }))
     }
 
@@ -104,6 +109,20 @@ impl Population {
 
     pub fn increment_counter(&self, name: &'static str) {
         *self.counts().entry(name).or_default() += 1;
+    }
+
+    pub(super) fn record_resumption(&self, number: usize) {
+        self.increment_counter("resumed");
+        self.resumed_at_us.lock().unwrap_or_else(PoisonError::into_inner).insert(self.jid(number), wall_clock_us());
+    }
+
+    /// Whether a phone of this process has resumed its session since that time.
+    pub(super) fn has_resumed_since(&self, jid: &Jid, time_us: u64) -> bool {
+        self.resumed_at_us
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .get(jid.bare_str())
+            .is_some_and(|at| *at >= time_us)
     }
 
     /// Waits until stanzas have stopped arriving.
@@ -136,6 +155,10 @@ impl Population {
 
 /// Adds the messages' latencies, and the counts that show whether the server has done all the work.
 pub fn with_phone_figures(report: Report, run: &RunResults) -> Report {
+    let report = match run.tally.count("resumed") {
+        0 => report,
+        _ => report.with_named_latencies("interrupted_message", &run.tally),
+    };
     ["sent", "presences", "notifications", "refused", "login_retries", "resumed", "not_resumed"]
         .into_iter()
         .fold(report.with_named_latencies("message", &run.tally), |report, name| {
