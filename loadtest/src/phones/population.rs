@@ -155,10 +155,7 @@ impl Population {
 
 /// Adds the messages' latencies, and the counts that show whether the server has done all the work.
 pub fn with_phone_figures(report: Report, run: &RunResults) -> Report {
-    let report = match run.tally.count("resumed") {
-        0 => report,
-        _ => report.with_named_latencies("interrupted_message", &run.tally),
-    };
+    let report = report.with_named_latencies("interrupted_message", &run.tally);
     ["sent", "presences", "notifications", "refused", "login_retries", "resumed", "not_resumed"]
         .into_iter()
         .fold(report.with_named_latencies("message", &run.tally), |report, name| {

@@ -57,7 +57,7 @@ pub(crate) const QUEUED_EVENTS_MAX: usize = 256;
 /// The maximum number of unanswered incoming requests. Further ones are refused with `resource-constraint`.
 pub(crate) const UNANSWERED_REQUESTS_MAX: usize = 256;
 
-/// The state that outlives an individual connection.
+/// The client's state that is kept across reconnections.
 pub(crate) struct Connection {
     pub config: Config,
     pub registry: Arc<crate::extension::Registry>,

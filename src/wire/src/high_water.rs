@@ -219,8 +219,8 @@ impl HighWaterMarks {
         self.0.iter().find(|it| it.sender_hash == entry.sender_hash).is_none_or(|it| entry.stored_id <= it.stored_id)
     }
 
-    /// Whether a message that is not flagged as a retransmission is a duplicate or arrives after newer ones, because the room's new leader
-    /// has already sent it. False for a room without a high-water mark, and for the stanza that sets the mark on a join.
+    /// Whether a message that is not flagged as a retransmission is at or below its room's high-water mark. The room's new leader
+    /// has then already sent it. False for a room without a high-water mark, and for the stanza that sets the mark on a join.
     pub fn is_stale(&self, stanza: &Envelope, entry: BroadcastEntry) -> bool {
         let known = self.0.iter().rev().find(|it| it.sender_hash == entry.sender_hash);
         !stanza.flags.has(Flags::SESSION_COPY) && known.is_some_and(|it| entry.stored_id <= it.stored_id)

@@ -109,7 +109,7 @@ fn render(status: StatusCode, template: &impl Template) -> Response {
 struct PageView {
     layout: Layout,
     parent: Option<Link>,
-    /// The choices of the domain selector. An empty one means all domains.
+    /// The choices of the domain selector. The empty string stands for all domains.
     domains: Vec<String>,
     domain: String,
     actions: Vec<Link>,

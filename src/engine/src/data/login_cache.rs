@@ -37,7 +37,7 @@ impl LoginVerifier {
 pub(crate) struct LoginCache {
     state: Mutex<State>,
     /// The deployment's key for FAST tokens, once it has been read.
-    pub(crate) token_key: OnceLock<Secret>,
+    pub(crate) fast_token_hmac_key: OnceLock<Secret>,
 }
 
 #[derive(Debug, Default)]

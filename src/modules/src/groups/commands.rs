@@ -228,7 +228,7 @@ async fn get(call: CommandContext, group: Group) -> Result<Details> {
 struct EditableFields {
     /// Its name in rosters. Empty for the group's name.
     label: Option<String>,
-    /// Leaves it out of rosters, so that its members do not see each other.
+    /// Hides the group from rosters, so that its members do not see each other.
     hidden: Option<bool>,
 }
 

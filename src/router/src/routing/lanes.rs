@@ -183,7 +183,7 @@ impl Lanes {
         });
     }
 
-    /// Drops the matching queued stanzas without completing their guards.
+    /// Drops the matching queued stanzas without marking their ack guards done, so the frames that caused them are not acked.
     pub fn discard_if(&self, predicate: impl Fn(&RoutedStanza) -> bool) {
         let predicate =
             |pending: &QueuedForward| matches!(&pending.forward, ForwardItem::Single(routed) if predicate(routed));

@@ -195,12 +195,12 @@ pub(crate) async fn revoke_all_tokens(context: &mut Context<'_>) -> Result<(), S
     }
 }
 
-async fn token_key(context: &Context<'_>) -> Result<Secret, StoreError> {
-    if let Some(key) = context.login_cache.token_key.get() {
+async fn fast_token_hmac_key(context: &Context<'_>) -> Result<Secret, StoreError> {
+    if let Some(key) = context.login_cache.fast_token_hmac_key.get() {
         return Ok(key.clone());
     }
     let key = context.deployment_secret("fast-tokens").await?;
-    Ok(context.login_cache.token_key.get_or_init(|| key).clone())
+    Ok(context.login_cache.fast_token_hmac_key.get_or_init(|| key).clone())
 }
 
 fn token_secret(key: &Secret, token: &StoredToken) -> Secret {
@@ -255,7 +255,7 @@ pub(super) async fn record_login(
         device.tokens.clear();
         token = Some(issue_token(
             context,
-            &token_key(context).await?,
+            &fast_token_hmac_key(context).await?,
             &mut device,
             mechanism,
             expiry_time(context, lifetime),
@@ -277,7 +277,7 @@ pub(super) async fn log_in_with_token(
 ) -> Result<Verdict, StoreError> {
     let refused = Ok(Verdict::Denied(SaslCondition::NotAuthorized));
     let (mut devices, key, now, policy) =
-        (context.devices().await?, token_key(context).await?, context.now(), context.login_policy());
+        (context.devices().await?, fast_token_hmac_key(context).await?, context.now(), context.login_policy());
     let id = attempt.agent.as_ref().map(|agent| agent.public_id(&attempt.account));
     let Some(device) =
         devices.iter_mut().find(|device| Some(&device.id) == id.as_ref() && policy.has(&device.provider))

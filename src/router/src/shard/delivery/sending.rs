@@ -55,7 +55,7 @@ impl ShardDelivery {
             let mailbox = sessions.entry(key.number).or_insert_with(|| Mailbox::for_inherited_session(*key));
             if self.should_skip(key.number, mailbox, outgoing) {
                 if guard.is_awaited() {
-                    self.join_guard_to_first_copy(mailbox, outgoing, &mut searched_links);
+                    self.defer_ack_until_first_copy_arrives(mailbox, outgoing, &mut searched_links);
                 }
                 continue;
             }
@@ -132,7 +132,7 @@ impl ShardDelivery {
 
     /// Makes a skipped duplicate wait for the first copy to reach the manager. Otherwise later stanzas could overtake it at the next
     /// leader. `searched_links` lists the links that were already searched for the first copy.
-    fn join_guard_to_first_copy(
+    fn defer_ack_until_first_copy_arrives(
         &self,
         mailbox: &mut Mailbox,
         outgoing: OutgoingStanza<'_>,

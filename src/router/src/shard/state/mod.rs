@@ -62,7 +62,7 @@ pub struct Resumption {
     pub detached_at: Option<Timestamp>,
     /// The ids of the stored messages that a new leader must redeliver, in case no manager has them. Oldest first.
     pub pending_redelivery_ids: Vec<StoredId>,
-    /// The encoded unstored messages that a new leader must redeliver, in case no manager has them. Oldest first.
+    /// Unacked messages that are not in the message store, encoded, oldest first. A new leader redelivers them if no manager has a copy.
     pub unacked_messages: Vec<Bytes>,
     /// The stream management checkpoint. Empty while the manager is linked.
     pub checkpoint: Vec<Bytes>,
