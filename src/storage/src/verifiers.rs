@@ -15,7 +15,7 @@ use crate::fault::DatabaseFault;
 use crate::operation::hash_name;
 
 /// Selects an account's SCRAM verifier. Skips locked accounts. Also skips accounts that an external identity provider has taken over, whose
-/// verifiers release 0.1.1 did not delete: see [`Access::owner`](vesta_engine::login::Access::owner). The account's `identity:` keys are
+/// verifiers release 0.1.1 did not delete: see [`AccountAccess::owning_provider`](vesta_engine::login::AccountAccess::owning_provider). The account's `identity:` keys are
 /// read as one index range: `|| ''` prevents a lookup per key.
 pub(crate) static SELECT_VERIFIER: LazyLock<BulkStatement> = LazyLock::new(|| {
     batched_read_statement(
