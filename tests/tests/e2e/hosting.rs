@@ -97,6 +97,16 @@ fn low_limit_on_open_files_is_raised_and_health_checks_keep_a_reserve() {
 }
 
 #[test]
+fn sigterm_at_the_end_of_start_up_stops_the_server() {
+    run_async_test(async {
+        // The race lasts for one database query, so it takes several starts to meet it.
+        for _ in 0..8 {
+            assert!(SingleServer::start().await.process.terminate().await.success());
+        }
+    });
+}
+
+#[test]
 fn sighup_reloads_the_log_level_and_survives_an_invalid_file() {
     run_async_test(async {
         let mut server = SingleServer::start_with(&Options::with_overrides("telemetry.log = 'warn'")).await;

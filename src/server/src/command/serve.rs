@@ -32,16 +32,18 @@ async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Re
     reloading.spawn(reload_on_sighup(hangups, arguments.config.clone(), live.clone()));
     let is_first_start = !arguments.data.exists();
     tracing::info!(version = env!("CARGO_PKG_VERSION"), ?roles, data = %arguments.data.display(), "Vesta is starting");
-    // Startup may block on other routers, so a stop signal must be able to interrupt it.
+    // Startup may block on other routers, so a stop signal must be able to interrupt it. The same future listens
+    // afterwards, because a signal that arrives while none listens is lost.
+    let mut stop_signal = std::pin::pin!(signals::wait_for_stop());
     let started = tokio::select! {
         started = Box::pin(Node::start(live, &arguments.data, roles)) => started.map(Some),
-        () = signals::wait_for_stop() => Ok(None),
+        () = &mut stop_signal => Ok(None),
     };
     let outcome = match started {
         Ok(Some(node)) => {
             telemetry = telemetry.with_metrics(node.registry());
             print_startup_info(&settings, arguments, roles, &node, is_first_start).await;
-            run_until_stopped(node).await
+            run_until_stopped(node, stop_signal).await
         }
         Ok(None) => Ok(()),
         Err(error) => Err(error.into()),
@@ -74,10 +76,10 @@ async fn reload_on_sighup(mut hangups: Signal, file: Option<std::path::PathBuf>,
     }
 }
 
-async fn run_until_stopped(node: Node) -> Result<(), Failure> {
+async fn run_until_stopped(node: Node, stop_signal: impl Future<Output = ()>) -> Result<(), Failure> {
     let failed = node.self_shutdown_token();
     let outcome = tokio::select! {
-        () = signals::wait_for_stop() => Ok(()),
+        () = stop_signal => Ok(()),
         () = failed.cancelled() => if node.has_left_cluster() { Ok(()) } else { Err(Failure::Ended) },
     };
     tokio::select! {
