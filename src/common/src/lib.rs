@@ -5,7 +5,7 @@
 //! | [`quantity`] | durations and sizes in the configuration |
 //! | [`secret`] | secrets in the configuration, and files that hold them |
 //! | [`address`] | address ranges, and which addresses are public |
-//! | [`read_client_address`], [`proxy_protocol`] | how listeners identify a client's address, also behind a proxy |
+//! | [`client_address`], [`proxy_protocol`] | how listeners identify a client's address, also behind a proxy |
 //! | [`rate`], [`per_address`] | token buckets, and per-address connection limits |
 //! | [`pool`] | resource pools with a quota per address, account or server |
 //! | [`text`] | sanitizing and escaping untrusted text |

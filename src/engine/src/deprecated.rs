@@ -226,8 +226,8 @@ impl Engine {
 }
 
 impl Hooks {
-    /// The former name of [`Hooks::archive_retention_ms`].
-    #[deprecated(note = "renamed to `archive_retention_ms`")]
+    /// The former name of [`Hooks::set_archive_retention`].
+    #[deprecated(note = "renamed to `set_archive_retention`")]
     pub fn log_retention(&mut self, milliseconds: u64) {
         self.set_archive_retention(milliseconds)
     }

@@ -2,7 +2,7 @@
 //!
 //! | module | subject |
 //! |---|---|
-//! | [`openfire_secret`] | the import from Openfire's database |
+//! | [`openfire`] | the import from Openfire's database |
 //! | [`xep0227`] | the portable format of XEP-0227, in both directions |
 //! | [`users`] | users from a CSV file |
 //! | [`personal`] | one account's data and files as a ZIP archive |

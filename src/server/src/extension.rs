@@ -34,7 +34,7 @@ pub trait Extension: Send + Sync + 'static {
     /// Declares the module's commands, periodic jobs and personal data, as a built-in module does.
     fn declare(&self, _declarations: &mut Declarations) {}
 
-    /// Adds low-level admin commands, whose handlers take a `vesta_admin` `CommandInvocation` directly. Prefer [`Extension::declare`].
+    /// Adds low-level admin commands, whose handlers take a `vesta_admin` `Call` directly. Prefer [`Extension::declare`].
     fn commands(&self, _commands: &mut Commands) {}
 
     /// Adds metrics to the routers' `/metrics`.

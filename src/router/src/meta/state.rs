@@ -19,7 +19,7 @@ pub struct RouterEntry {
     pub zone: Arc<str>,
     /// Whether the router is a regular member, is leaving or was replaced.
     pub status: MemberStatus,
-    /// The protocol version of the router's release ([`vesta_wire::attach::FORMAT_VERSION`]).
+    /// The protocol version of the router's release ([`vesta_wire::attach::PROTOCOL_VERSION`]).
     pub protocol_version: u32,
 }
 

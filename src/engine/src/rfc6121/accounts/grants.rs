@@ -3,7 +3,7 @@
 //!
 //! **A value whose key ends in `:` and a bare JID is a grant to that account**, and so is a roster item. The store finds the holders by an
 //! index. In each holder's event, modules get [`GranteeRemoved`], and the engine then deletes the grants that are left. So a module
-//! needs no code for this, and the rule also holds while the module is disabled. Only [bans](crate::hooks::Hooks::ban_predicates) stay.
+//! needs no code for this, and the rule also holds while the module is disabled. Only [bans](crate::hooks::Hooks::add_ban_predicate) stay.
 
 use std::collections::BTreeSet;
 

@@ -40,7 +40,7 @@ const CAPACITY_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a flush waits for a manager's receipt before the account's other events continue.
 const RECEIPT_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// The protocol version that all routers must have before opaque archive ids are used (`vesta_wire::attach::FORMAT_VERSION`).
+/// The protocol version that all routers must have before opaque archive ids are used (`vesta_wire::attach::PROTOCOL_VERSION`).
 const OPAQUE_IDS_FEATURE_LEVEL: u32 = 6;
 /// The protocol version that all routers must have before modules' per-session state (slots) is replicated. Until then the slots stay
 /// unset.
