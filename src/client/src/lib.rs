@@ -14,7 +14,7 @@
 //!         match event {
 //!             ClientEvent::Message(message) => {
 //!                 let Some(body) = &message.body else { continue };
-//!                 if let Err(error) = client.send(message.answer(body)).await {
+//!                 if let Err(error) = client.send(message.automatic_reply(body)).await {
 //!                     eprintln!("cannot answer {}: {error}", message.from);
 //!                 }
 //!             }

@@ -11,7 +11,7 @@ use body::Body;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|input: &[u8]| {
-    let sid = Body::session_id(input);
+    let sid = Body::peek_session_id(input);
     if let Some(body) = Body::parse(&input.to_vec().into()) {
         assert!(body.payload.len() < input.len());
         assert_eq!(body.attribute("sid"), sid.as_deref());

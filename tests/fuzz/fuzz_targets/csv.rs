@@ -20,9 +20,9 @@ type Result<T> = std::result::Result<T, Error>;
 struct Report;
 
 impl Report {
-    fn changed(&mut self, _kind: &str, _subject: impl Display, _reason: impl Into<String>) {}
+    fn record_changed(&mut self, _kind: &str, _subject: impl Display, _reason: impl Into<String>) {}
 
-    fn skipped(&mut self, _kind: &str, _subject: impl Display, _reason: impl Into<String>) {}
+    fn record_skipped(&mut self, _kind: &str, _subject: impl Display, _reason: impl Into<String>) {}
 }
 
 fuzz_target!(|input: &[u8]| {

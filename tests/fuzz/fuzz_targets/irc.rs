@@ -16,9 +16,9 @@ use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|input: &[u8]| {
     let parsed = line::Line::parse(input);
-    line::plain_text(parsed.last_parameter());
+    line::strip_formatting(parsed.last_parameter());
     let text = String::from_utf8_lossy(input);
-    for part in line::split(&text, 100).into_iter().chain([line::one_line(&text)]) {
+    for part in line::split_into_lines(&text, 100).into_iter().chain([line::strip_control_characters(&text)]) {
         assert!(!part.contains(['\r', '\n', '\0']), "{part:?}");
     }
 });

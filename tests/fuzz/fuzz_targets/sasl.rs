@@ -17,7 +17,9 @@ fn fuzz_server<'a>(mechanism: Mechanism, messages: impl Iterator<Item = &'a [u8]
     let mut exchange = Exchange::new(mechanism, context);
     for message in messages {
         let step = match exchange.respond(Some(message)) {
-            Step::Ask(Question::Salt { .. }) => exchange.answer(Answer::Salt { salt: vec![1; 16], iterations: 4_096 }),
+            Step::Ask(Question::Salt { .. }) => {
+                exchange.handle_answer(Answer::Salt { salt: vec![1; 16], iterations: 4_096 })
+            }
             step => step,
         };
         match step {
@@ -39,7 +41,7 @@ fn fuzz_client(mechanism: Mechanism, challenge: &[u8], success: &[u8]) {
     let (mut exchange, _) = client::Exchange::start(&choice, &credentials, &bindings, NONCE.into());
     // Skip iteration counts of five or more digits, because the key derivation could take seconds.
     let is_slow = challenge.windows(7).any(|it| it.starts_with(b"i=") && it[2..].iter().all(u8::is_ascii_digit));
-    assert!(is_slow || exchange.challenge(challenge).and_then(|_| exchange.success(success)).is_err());
+    assert!(is_slow || exchange.handle_challenge(challenge).and_then(|_| exchange.verify_success(success)).is_err());
 }
 
 fuzz_target!(|input: &[u8]| {

@@ -15,8 +15,8 @@ fuzz_target!(|input: &[u8]| {
     let (cuts, text) = rest.split_at(usize::from(first & 7).min(rest.len()));
     let cuts: Vec<usize> = cuts.iter().map(|&cut| usize::from(cut) * 8).collect();
     if first & 8 == 0 {
-        oracle::check(&[oracle::HEADER.as_bytes(), text].concat(), &cuts);
+        oracle::check_invariants(&[oracle::HEADER.as_bytes(), text].concat(), &cuts);
     } else {
-        oracle::check(text, &cuts);
+        oracle::check_invariants(text, &cuts);
     }
 });

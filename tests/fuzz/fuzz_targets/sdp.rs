@@ -20,21 +20,21 @@ mod random {
         "0".repeat(32)
     }
 
-    pub fn number() -> u64 {
+    pub fn next_u64() -> u64 {
         0
     }
 }
 
 mod jingle {
-    pub const JINGLE: &str = "urn:xmpp:jingle:1";
+    pub const JINGLE_NS: &str = "urn:xmpp:jingle:1";
 
     pub fn contents(jingle: &vesta_xmpp::Element) -> impl Iterator<Item = &vesta_xmpp::Element> {
-        jingle.children().filter(|it| it.is(JINGLE, "content"))
+        jingle.children().filter(|it| it.is(JINGLE_NS, "content"))
     }
 }
 
 fuzz_target!(|input: &[u8]| {
-    let converted = |children| Element::new(jingle::JINGLE, "jingle").with_children(children);
+    let converted = |children| Element::new(jingle::JINGLE_NS, "jingle").with_children(children);
     let from_sdp = || sdp::to_jingle(&String::from_utf8_lossy(input), true).ok().map(converted);
     match Element::parse(input).ok().or_else(from_sdp).map(|jingle| sdp::from_jingle(&jingle, true)) {
         Some(Ok(text)) => assert!(text.split("\r\n").all(|line| !line.contains(['\r', '\n'])), "{text:?}"),

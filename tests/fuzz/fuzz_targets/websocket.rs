@@ -13,7 +13,7 @@ fuzz_target!(|input: &[u8]| {
     let [whole, split] = [usize::MAX, usize::from(size) + 1].map(|size| {
         let mut codec = codec::Codec::new(1_000);
         frames.to_vec().chunks_mut(size).for_each(|chunk| codec.receive(chunk));
-        (codec.decoded, codec.encoded, codec.close_code)
+        (codec.decoded_input, codec.encoded_output, codec.close_code)
     });
     assert!(whole.0.len() + whole.1.len() <= 8 * frames.len());
     assert_eq!(whole, split);
