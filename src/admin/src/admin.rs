@@ -152,6 +152,12 @@ impl Admin {
         }
     }
 
+    /// The former name of `send_iq`.
+    #[deprecated(note = "renamed to `send_iq`")]
+    pub async fn ask(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
+        self.send_iq(to, is_set, payload).await
+    }
+
     /// Sends an IQ to an account on behalf of the account's own user.
     pub(crate) async fn send_iq_as_owner(&self, account: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
         self.send_iq(account, is_set, Element::new(admin_requests::NAMESPACE, "as-owner").with_child(payload)).await
