@@ -24,7 +24,6 @@ use crate::metrics::{LimitLabel, Metrics};
 
 /// A login step, such as a TLS handshake, may hold its concurrency slot for at least this long.
 const SLOT_HOLD_TIME_MIN: Duration = Duration::from_secs(1);
-const STALL_TIMEOUT_MIN: Duration = Duration::from_millis(100);
 const OVER_QUOTA_SLOT_HOLD_TIME: Duration = Duration::from_millis(50);
 /// How long a login step may hold its concurrency slot, as a multiple of the step's recent average duration. Under load all steps take
 /// longer and must keep their slots, or concurrency would be unbounded.
@@ -196,14 +195,6 @@ impl LoginQueue {
     fn expected_wait(&self, state: &State, step: LoginStep) -> Duration {
         let queue = &state.queues[step as usize];
         if queue.waiters.len() < self.limits.concurrent_logins_max { Duration::ZERO } else { queue.expected_wait() }
-    }
-
-    /// How long a request to a router may make no progress before it counts as stalled. It follows the duration of authentication, which
-    /// grows with the load on the routers and the database.
-    pub(super) fn stall_timeout(&self) -> Duration {
-        let average_duration_s = self.state.lock().queues[LoginStep::Authenticate as usize].average_duration_s;
-        Duration::from_secs_f64(average_duration_s * SLOT_HOLD_TIME_MULTIPLIER)
-            .clamp(STALL_TIMEOUT_MIN, SLOT_HOLD_TIME_MIN)
     }
 
     pub(super) fn record_overload(&self) -> Overloaded {

@@ -152,30 +152,26 @@ impl ManagerState {
             .await
     }
 
-    /// Runs a bind or a resumption once two limits allow it: that on concurrent login steps, and that on the stanzas caused by new
-    /// sessions.
-    async fn admit_session<T>(
+    /// Runs a SASL step at a router once the login queue and the login budget allow it.
+    async fn admit_authentication<T>(&self, work: impl Future<Output = T>) -> Result<T, login_queue::Overloaded> {
+        let work = std::pin::pin!(work);
+        let admitted = self.login_budget.run_authentication(work);
+        self.login_queue.run(LoginStep::Authenticate, admitted).await?.ok_or_else(|| self.login_queue.record_overload())
+    }
+
+    /// Runs a bind or a resumption once the login queue and the login budget allow it.
+    async fn admit_session<T, E>(
         &self,
         request: SessionRequest,
-        work: impl Future<Output = T>,
-    ) -> Result<T, login_queue::Overloaded> {
-        let mut work = std::pin::pin!(work);
-        let admitted = async {
-            // Hold the permit only until the stall timeout, so that a request that waits for a leaderless shard does not block other
-            // logins.
-            if let Some(_permit) =
-                self.login_budget.admit_session(request).await.ok_or_else(|| self.login_queue.record_overload())?
-                && let Ok(bound) = tokio::time::timeout(self.login_queue.stall_timeout(), &mut work).await
-            {
-                return Ok(bound);
-            }
-            Ok(work.await)
-        };
+        work: impl Future<Output = Result<T, E>>,
+    ) -> Result<Result<T, E>, login_queue::Overloaded> {
+        let work = std::pin::pin!(work);
+        let admitted = self.login_budget.run_session_request(request, work);
         let step = match request {
             SessionRequest::Bind => LoginStep::Bind,
             SessionRequest::Resume => LoginStep::Resume,
         };
-        self.login_queue.run(step, admitted).await?
+        self.login_queue.run(step, admitted).await?.ok_or_else(|| self.login_queue.record_overload())
     }
 
     pub(crate) fn is_trusted_proxy(&self, address: std::net::IpAddr) -> bool {

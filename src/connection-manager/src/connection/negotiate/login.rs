@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rustls::{NamedGroup, ProtocolVersion};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 use vesta_telemetry::{Sampling, Span, Trace};
 use vesta_wire::attach::StreamDetails;
 use vesta_xmpp::client_state::ClientState;
@@ -73,7 +73,7 @@ impl Negotiation {
                 true,
                 self.login.trace,
             );
-            match self.shared.login_queue.run(LoginStep::Authenticate, verdict).await {
+            match self.shared.admit_authentication(verdict).await {
                 Ok((Verdict::Denied(SaslCondition::InvalidMechanism), _)) => missing.push(hash),
                 Ok((Verdict::Salt { .. }, _)) => {}
                 _ => return Vec::new(),
@@ -101,7 +101,7 @@ impl Negotiation {
                 // that frame only if all accounts have all their verifiers.
                 let is_internal = self.state_machine.policy().scram && !self.state_machine.policy().partial_verifiers;
                 let verdict = self.shared.uplink.verify_credentials(attempt, is_internal, self.login.trace);
-                self.shared.login_queue.run(LoginStep::Authenticate, verdict).await
+                self.shared.admit_authentication(verdict).await
             }
             Err(overloaded) => Err(overloaded),
         };
@@ -138,11 +138,7 @@ impl Negotiation {
         self.flush().await?;
         let (shared, stream_id, details, trace) =
             (&self.shared, self.stream_id, self.stream_details(flags), self.login.trace);
-        let bound = async {
-            let started = Instant::now();
-            let bound = shared.uplink.bind(account, resource, stream_id, details, trace).await;
-            bound.inspect(|_| shared.login_budget.record_bind_duration(started.elapsed()))
-        };
+        let bound = shared.uplink.bind(account, resource, stream_id, details, trace);
         let bound = self.abort_on_disconnect(shared.admit_session(SessionRequest::Bind, bound)).await?;
         let bound = bound.map_err(|Overloaded| AbortReason::Failed(overload_error()))?;
         match bound {
