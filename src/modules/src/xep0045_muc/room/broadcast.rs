@@ -110,7 +110,7 @@ impl Room {
     /// Sends the existing occupants' presence to a joining session (§7.2.2).
     pub(super) fn send_occupant_list(&mut self, newcomer: &Occupant, session: &Jid, effects: &mut Effects) {
         let with_real_jid = self.sees_real_jids(newcomer);
-        let others = || self.occupants().filter(|it| it.address != newcomer.address && self.is_visible(it));
+        let others = || self.occupants().filter(|it| self.is_visible(it) && it.address != newcomer.address);
         let moderators = others().filter(|it| it.role >= Role::Moderator);
         let mut all = moderators.chain(others().filter(|it| it.role < Role::Moderator));
         let mut bytes = 0;
