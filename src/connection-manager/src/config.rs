@@ -150,7 +150,7 @@ pub struct LimitsConfig {
     pub handshake_timeout: Duration,
     /// Maximum number of concurrent login steps, such as handshakes and router requests (T8). Further steps are queued.
     pub concurrent_logins_max: usize,
-    /// Maximum number of in-flight stanzas caused by new sessions' initial presence and room joins, per worker thread.
+    /// The work that logins may have in flight at the routers, in stanzas per worker thread.
     pub login_stanza_budget_per_thread: u32,
     /// How long a login may be queued. A login that would wait longer is refused immediately.
     pub login_wait_max: Duration,

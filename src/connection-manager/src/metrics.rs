@@ -189,7 +189,7 @@ pub struct Metrics {
     pub logins_waiting: Gauge,
     /// The recent peak of logins waiting for admission.
     pub logins_waiting_peak: Gauge,
-    /// The number of new sessions whose initial presence or room join is delayed by login throttling.
+    /// The number of new sessions whose first query, initial presence or room join is delayed by login throttling.
     pub session_starts_waiting: Gauge,
     /// 1 while limits are shared with the other connection managers.
     pub shared_limits_available: Gauge,
@@ -349,7 +349,7 @@ pub fn register(metrics: &Metrics, registry: &mut Registry) {
         ),
         (
             "xmpp_server_session_starts_waiting",
-            "New sessions whose initial presence or room join waits because of limits.login_stanzas",
+            "New sessions whose first query, initial presence or room join waits because of limits.login_stanzas",
             m.session_starts_waiting,
         ),
         (

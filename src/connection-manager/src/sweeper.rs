@@ -52,7 +52,7 @@ fn sweep(shared: &ManagerState, config: &LivenessConfig, now_s: u32) {
     shared.metrics.sessions_detached.set(total.detached_sessions as i64);
     CLIENT_WINDOW_QUEUE.report_level(windows);
     CLIENT_OUTPUT_QUEUE.report_level(outputs);
-    shared.login_queue.report_metrics();
+    shared.login_queue.report_metrics(shared.login_budget.waiting_step_count());
     shared.metrics.session_starts_waiting.set(shared.login_budget.waiter_count() as i64);
     shared.uplink.report_metrics();
 }

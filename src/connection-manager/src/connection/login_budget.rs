@@ -82,6 +82,8 @@ pub(crate) struct LoginBudget {
     bind_gate: Semaphore,
     wait_max: Duration,
     waiter_count: AtomicUsize,
+    /// Each authentication, bind or resumption holds a clone while it waits, so that the reference count gives their number.
+    waiting_steps: Arc<()>,
     load_estimate: Mutex<LoadEstimate>,
 }
 
@@ -119,6 +121,7 @@ impl LoginBudget {
             bind_gate: Semaphore::new(1),
             wait_max,
             waiter_count: AtomicUsize::new(0),
+            waiting_steps: Arc::default(),
             load_estimate: Mutex::new(LoadEstimate {
                 stanzas_per_request: INITIAL_STANZAS_PER_REQUEST,
                 queries_per_request: INITIAL_QUERIES_PER_REQUEST,
@@ -145,7 +148,7 @@ impl LoginBudget {
 
     /// Runs one SASL step at a router once the budget allows it. Returns `None` if that takes longer than `wait_max`.
     pub(super) async fn run_authentication<T>(&self, work: Pin<&mut impl Future<Output = T>>) -> Option<T> {
-        let permit = timeout(self.wait_max, self.acquire(self.scaled_cost(AUTHENTICATION_COST))).await.ok()?;
+        let permit = self.wait_for_step(self.acquire(self.scaled_cost(AUTHENTICATION_COST))).await?;
         let started = Instant::now();
         // The shortest timeout, because waiting for a slow directory server causes no load.
         let verdict = hold_at_most(permit, STALL_TIMEOUT_MIN, work).await;
@@ -160,10 +163,20 @@ impl LoginBudget {
         request: SessionRequest,
         work: Pin<&mut impl Future<Output = Result<T, E>>>,
     ) -> Option<Result<T, E>> {
-        let permit = timeout(self.wait_max, self.admit_session(request)).await.ok()?;
+        let permit = self.wait_for_step(self.admit_session(request)).await?;
         let started = Instant::now();
         let outcome = hold_at_most(permit, self.stall_timeout(), work).await;
         Some(outcome.inspect(|_| self.record_duration(request, started.elapsed())))
+    }
+
+    async fn wait_for_step<T>(&self, permit: impl Future<Output = T>) -> Option<T> {
+        let _waiting = self.waiting_steps.clone();
+        timeout(self.wait_max, permit).await.ok()
+    }
+
+    /// The number of authentications, binds and resumptions that wait for a permit.
+    pub(crate) fn waiting_step_count(&self) -> usize {
+        Arc::strong_count(&self.waiting_steps) - 1
     }
 
     async fn admit_session(&self, request: SessionRequest) -> Option<Permit> {
@@ -376,7 +389,11 @@ mod tests {
     async fn every_login_step_is_refused_while_the_budget_stays_exhausted() {
         let budget = LoginBudget::new(128, WAIT_MAX);
         let _permits = exhaust(&budget);
-        assert_eq!(budget.run_authentication(pin!(ready(()))).await, None);
+        let work = pin!(ready(()));
+        let mut authentication = pin!(budget.run_authentication(work));
+        assert!(poll!(&mut authentication).is_pending());
+        assert_eq!(budget.waiting_step_count(), 1);
+        assert_eq!((authentication.await, budget.waiting_step_count()), (None, 0));
         for request in [SessionRequest::Bind, SessionRequest::Resume] {
             assert_eq!(budget.run_session_request(request, pin!(ready(Ok::<(), ()>(())))).await, None);
         }

@@ -215,8 +215,9 @@ impl LoginQueue {
         state.free_slots += 1;
     }
 
-    /// Reports the current queue length, and its peak since the last report.
-    pub(crate) fn report_metrics(&self) {
+    /// Reports the current queue length, and its peak since the last report. Both include the steps that have a slot but wait for the
+    /// login budget.
+    pub(crate) fn report_metrics(&self, awaiting_budget: usize) {
         let mut state = self.state.lock();
         let waiting = state.waiter_count();
         let peak = std::mem::replace(&mut state.peak_waiters, waiting);
@@ -227,6 +228,7 @@ impl LoginQueue {
             .map(StepQueue::expected_wait)
             .max();
         drop(state);
+        let (waiting, peak) = (waiting + awaiting_budget, peak + awaiting_budget);
         let utilization =
             longest.unwrap_or_default().as_secs_f64() / self.limits.login_wait_max.as_secs_f64().max(0.001);
         crate::metrics::LOGIN_QUEUE.report_level(vesta_telemetry::QueueLevel { item_count: waiting, utilization });
@@ -305,14 +307,14 @@ mod tests {
             tasks.spawn(async move { login_queue.run(step, async { done.lock().push(step) }).await });
             yield_now().await;
         }
-        login_queue.report_metrics();
-        assert_eq!(login_queue.metrics.logins_waiting.get(), 4);
+        login_queue.report_metrics(2);
+        assert_eq!(login_queue.metrics.logins_waiting.get(), 4 + 2);
         drop(slot);
         while let Some(outcome) = tasks.join_next().await {
             assert_eq!(outcome.expect("it does not panic"), Ok(()));
         }
         assert_eq!(*done.lock(), [LoginStep::Resume, LoginStep::Bind, LoginStep::Authenticate, LoginStep::Handshake]);
-        login_queue.report_metrics();
+        login_queue.report_metrics(0);
         assert_eq!((login_queue.metrics.logins_waiting.get(), login_queue.metrics.logins_waiting_peak.get()), (0, 4));
     }
 

@@ -264,8 +264,8 @@ pub struct Limits {
     pub handshake_timeout: Period,
     /// Logins that one connection manager processes at a time. Further logins queue, and resumptions go first.
     pub concurrent_logins: usize,
-    /// Stanzas that new sessions' initial presence and room joins may have in flight, per thread of a connection manager. Further logins
-    /// queue. A lower value protects the latency of users who are online, and a higher one lets more clients log in per second.
+    /// The work that logins may have in flight at the routers, in stanzas per thread of a connection manager. Further logins queue. A
+    /// lower value protects the latency of users who are online, and a higher one lets more clients log in per second.
     pub login_stanzas: u32,
     /// Longest wait in the login queue. A client that would wait longer is told immediately to retry later.
     pub login_queue_timeout: Period,
