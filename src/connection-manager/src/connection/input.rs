@@ -99,8 +99,25 @@ impl Input {
         session: &Arc<Session>,
         shared: &ManagerState,
     ) -> Poll<Option<StreamEnd>> {
-        ready!(self.login_throttle.poll(cx, session, shared));
-        if !session.may_read(shared.limits.outgoing_bytes_max) {
+        while self.login_throttle.poll(cx, session, shared).is_ready()
+            && let Some(item) = self.login_throttle.next_queued()
+        {
+            if let Some(end) = handle_item(item, Some(&mut self.login_throttle), session, shared) {
+                return Poll::Ready(Some(end));
+            }
+        }
+        let end = ready!(self.poll_socket(cx, transport, session, shared));
+        Poll::Ready(end.map(|end| self.flush_throttled(session, shared).unwrap_or(end)))
+    }
+
+    fn poll_socket(
+        &mut self,
+        cx: &mut Context<'_>,
+        transport: &mut Transport,
+        session: &Arc<Session>,
+        shared: &ManagerState,
+    ) -> Poll<Option<StreamEnd>> {
+        if self.login_throttle.is_queue_full() || !session.may_read(shared.limits.outgoing_bytes_max) {
             return Poll::Pending;
         }
         if let Some(pause) = &mut self.throttle_timer {
@@ -133,7 +150,10 @@ impl Input {
         shared: &ManagerState,
     ) -> StreamEnd {
         const READS_MAX: usize = 16;
-        if self.login_throttle.stop_waiting(session) {
+        if self.login_throttle.end_login_phase() {
+            if let Some(end) = self.flush_throttled(session, shared) {
+                return end;
+            }
             for _ in 0..READS_MAX {
                 match self.poll(cx, transport, session, shared) {
                     Poll::Ready(Some(end)) => return end,
@@ -145,6 +165,17 @@ impl Input {
         StreamEnd::Lost
     }
 
+    /// Handles all input that waits for the login budget.
+    fn flush_throttled(&mut self, session: &Arc<Session>, shared: &ManagerState) -> Option<StreamEnd> {
+        let mut queue = self.login_throttle.stop_waiting(session);
+        std::iter::from_fn(|| queue.pop()).find_map(|item| handle_item(item, None, session, shared))
+    }
+
+    fn handle_while_waiting(&mut self, item: Item, session: &Arc<Session>, shared: &ManagerState) -> Option<StreamEnd> {
+        let urgent = self.login_throttle.offer(item)?;
+        self.flush_throttled(session, shared).or_else(|| handle_item(urgent, None, session, shared))
+    }
+
     fn scan_and_handle(&mut self, bytes: &[u8], session: &Arc<Session>, shared: &ManagerState) -> Option<StreamEnd> {
         let mut rest = bytes;
         let mut stanzas = 0;
@@ -153,13 +184,18 @@ impl Input {
                 Ok(None) => break,
                 Ok(Some(item)) => {
                     stanzas += 1;
-                    if let Some(end) = handle_item(item, &mut self.login_throttle, session, shared) {
-                        return Some(end);
+                    let end = if self.login_throttle.is_waiting() {
+                        self.handle_while_waiting(item, session, shared)
+                    } else {
+                        handle_item(item, Some(&mut self.login_throttle), session, shared)
+                    };
+                    if end.is_some() {
+                        return end;
                     }
                 }
                 Err(error) => return Some(StreamEnd::failed(error)),
             }
-            if self.login_throttle.is_waiting() {
+            if self.login_throttle.is_queue_full() {
                 self.unscanned_bytes = rest.to_vec();
                 break;
             }
@@ -187,7 +223,7 @@ impl Input {
 
 fn handle_item(
     item: Item,
-    start: &mut LoginThrottle,
+    login_throttle: Option<&mut LoginThrottle>,
     session: &Arc<Session>,
     shared: &ManagerState,
 ) -> Option<StreamEnd> {
@@ -202,7 +238,12 @@ fn handle_item(
             // RFC 6120 §8.1.2.1: overwrite any `from` that the client set (T21).
             stanza.from = Some(session.jid.clone().into());
             let trace = begin_trace(&stanza, &session.jid);
-            start.submit(InboundEvent::Stanza(Arc::new(stanza), trace), session, shared);
+            let event = InboundEvent::Stanza(Arc::new(stanza), trace);
+            if let Some(throttle) = login_throttle {
+                throttle.submit(event, session, shared);
+            } else {
+                session.submit(event);
+            }
             None
         }
         Item::Rejected(rejected) => {

@@ -24,6 +24,7 @@ mod login_queue;
 pub(crate) mod memory;
 mod negotiate;
 mod output;
+mod read_ahead;
 mod registrations;
 mod session_start;
 mod transport;

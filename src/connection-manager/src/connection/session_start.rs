@@ -1,7 +1,7 @@
 //! Passes a new session's first queries, initial presence and room joins through the [login budget](super::login_budget).
 //!
-//! While such a request waits, the connection reads nothing further, so the client's stanzas keep their order. Resumed
-//! sessions, and sessions older than [`LOGIN_PHASE_SECONDS`], never wait.
+//! While such a request waits, further input [queues](super::read_ahead) behind it, so the client's stanzas keep their order. A user's
+//! message or the end of the stream ends the wait. Resumed sessions, and sessions older than [`LOGIN_PHASE_SECONDS`], never wait.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -13,10 +13,12 @@ use futures_util::future::BoxFuture;
 use tokio::time::{Instant, Sleep, sleep};
 use vesta_wire::attach::InboundEvent;
 use vesta_wire::{Epoch, Sequence};
+use vesta_xmpp::scan::Item;
 use vesta_xmpp::{IqType, PresenceType, StanzaType, ns};
 
 use super::ManagerState;
 use super::login_budget::{Permit, StartRequest};
+use super::read_ahead::ReadAheadQueue;
 use crate::uplink::session::Session;
 
 /// For this long after binding, a session's initial presence and room joins are throttled as part of its login.
@@ -43,6 +45,8 @@ pub(super) struct LoginThrottle {
 struct ThrottledRequests {
     /// The stanza that waits for the login budget, and the future that yields its permit.
     awaiting_permit: Option<(InboundEvent, StartRequest, BoxFuture<'static, Option<Permit>>)>,
+    /// The input that followed that stanza.
+    read_ahead: ReadAheadQueue,
     in_flight: VecDeque<RequestInFlight>,
     /// The last frame that the session had received when the previous request ended. Later frames count as caused by the oldest request in
     /// flight.
@@ -95,15 +99,36 @@ impl LoginThrottle {
         self.requests.as_ref().is_some_and(|requests| requests.awaiting_permit.is_some())
     }
 
-    /// Stops throttling the session, and submits a waiting stanza without a permit. Returns whether any throttled stanza was waiting or in
-    /// flight.
-    pub(super) fn stop_waiting(&mut self, session: &Arc<Session>) -> bool {
-        self.login_phase_end_s = 0;
-        let Some(requests) = self.requests.take() else { return false };
-        if let Some((event, ..)) = requests.awaiting_permit {
+    /// Queues an item behind the waiting stanza. Returns the item if it must not wait.
+    pub(super) fn offer(&mut self, item: Item) -> Option<Item> {
+        match &mut self.requests {
+            Some(requests) => requests.read_ahead.offer(item),
+            None => Some(item),
+        }
+    }
+
+    /// Takes the oldest item that was queued behind a waiting stanza.
+    pub(super) fn next_queued(&mut self) -> Option<Item> {
+        self.requests.as_mut()?.read_ahead.pop()
+    }
+
+    pub(super) fn is_queue_full(&self) -> bool {
+        self.requests.as_ref().is_some_and(|requests| requests.read_ahead.is_full())
+    }
+
+    /// Submits the waiting stanza without a permit. Returns the input behind it, which the caller must handle next.
+    pub(super) fn stop_waiting(&mut self, session: &Arc<Session>) -> ReadAheadQueue {
+        let Some(requests) = &mut self.requests else { return ReadAheadQueue::default() };
+        if let Some((event, ..)) = requests.awaiting_permit.take() {
             session.submit(event);
         }
-        true
+        std::mem::take(&mut requests.read_ahead)
+    }
+
+    /// Exempts further requests from throttling. Returns whether any throttled request is waiting or in flight.
+    pub(super) fn end_login_phase(&mut self) -> bool {
+        self.login_phase_end_s = 0;
+        self.requests.is_some()
     }
 
     /// Releases the permits of finished requests, and sends the waiting request once it has a permit. Returns `Ready` if no request waits.
@@ -121,13 +146,15 @@ impl LoginThrottle {
                 requests.release_finished(cx, session, shared);
             }
         }
-        self.requests.take_if(|requests| requests.in_flight.is_empty());
+        self.requests.take_if(|requests| requests.in_flight.is_empty() && requests.read_ahead.is_empty());
         Poll::Ready(())
     }
 
     /// Returns the kind of permit that `event` needs, if any, and counts it as sent.
     fn classify(&mut self, event: &InboundEvent, shared: &ManagerState) -> Option<StartRequest> {
         let InboundEvent::Stanza(stanza, _) = event else { return None };
+        // Other directed presence is cheap, and would lower the estimated cost of logins.
+        let is_join = || stanza.content.windows(ns::MUC.len()).any(|text| text == ns::MUC.as_bytes());
         let is_ping = || stanza.payload.as_ref().is_some_and(|payload| &*payload.namespace == ns::PING);
         let kind = match (stanza.kind, &stanza.to) {
             (StanzaType::Iq(IqType::Get | IqType::Set), _)
@@ -140,7 +167,9 @@ impl LoginThrottle {
                 self.has_sent_presence = true;
                 StartRequest::Presence
             }
-            (StanzaType::Presence(PresenceType::Available), Some(to)) if to.is_full() => StartRequest::Presence,
+            (StanzaType::Presence(PresenceType::Available), Some(to)) if to.is_full() && is_join() => {
+                StartRequest::Presence
+            }
             _ => return None,
         };
         (shared.clock.now_seconds() < self.login_phase_end_s).then_some(kind)
@@ -154,6 +183,7 @@ impl ThrottledRequests {
         let stall_check_timer = Box::pin(sleep(shared.login_budget.stall_timeout()));
         Self {
             awaiting_permit,
+            read_ahead: ReadAheadQueue::default(),
             in_flight,
             cost_counted_up_to,
             stall_check_timer,

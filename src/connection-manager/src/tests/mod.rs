@@ -7,6 +7,7 @@ mod client;
 mod drain;
 mod hostile;
 mod login;
+mod login_throttle;
 mod management;
 mod registration;
 mod resumption;
