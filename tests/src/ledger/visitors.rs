@@ -104,9 +104,9 @@ async fn log_in_and_out(config: Config) -> Result<(), Error> {
     let (client, mut events) = Client::connect(config).await?;
     let answered = client.roster(None).await.map(drop);
     if let Err(Error::NotConnected) = answered {
-        // The disconnect event has the cause.
+        // These clients do not reconnect, so their last event has the cause.
         while let Some(event) = events.next().await {
-            if let Event::Disconnected(reason) = event {
+            if let Event::Ended { reason, .. } = event {
                 return Err(reason);
             }
         }
