@@ -532,8 +532,8 @@ async fn record_events(
             Event::Message(message) if message.kind == StanzaType::Message(MessageType::Error) => {
                 if let Some(test_message) = message.id.as_deref().and_then(TestMessage::from_id) {
                     if record.bounced_count.fetch_add(1, Ordering::Relaxed) == 0 {
-                        let condition = stanza::error(&message).map(|error| error.condition);
-                        println!("{} is its sender's first bounced message: {condition:?}", test_message.id());
+                        let error = stanza::error(&message);
+                        println!("{} is its sender's first bounced message: {error:?}", test_message.id());
                     }
                     record.add(history::Event::Bounced(test_message));
                 }

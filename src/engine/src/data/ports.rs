@@ -126,6 +126,11 @@ pub trait RoutingPorts {
     /// The deduplication key of the event's stanza. `None` for stanzas that the server generates.
     fn ingress(&self) -> Option<DedupHash>;
 
+    /// The deduplication keys of the stanzas that the same client may have sent while the event's stanza was unacknowledged.
+    fn later_ingress_keys(&self) -> Vec<DedupHash> {
+        Vec::new()
+    }
+
     /// Marks the event's stanza as a duplicate of the stored message `entry`. The sender's ack is delayed until the original has
     /// reached the managers of the account's sessions.
     fn await_entry(&self, account: &BareJid, entry: StoredId);

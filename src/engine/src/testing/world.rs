@@ -396,7 +396,9 @@ impl Actor<'_> {
     #[track_caller]
     pub fn sends(&self, xml: &str) {
         self.world.ports.state().frames_sent += 1;
-        self.send_frame(parse_stanza(xml));
+        let key = self.frame_key(0);
+        self.world.ports.state().frame_keys.push((self.key.number, key));
+        self.send_frame(parse_stanza(xml), key);
     }
 
     /// Retransmits the last stanza, as if the router had not acknowledged it.
@@ -405,17 +407,29 @@ impl Actor<'_> {
     /// If the session has ended.
     #[track_caller]
     pub fn sends_again(&self, xml: &str) {
+        self.sends_earlier_again(0, xml);
+    }
+
+    /// Retransmits the stanza that was sent `distance` stanzas before the last one.
+    ///
+    /// # Panics
+    /// If the session has ended.
+    #[track_caller]
+    pub fn sends_earlier_again(&self, distance: u64, xml: &str) {
         let mut stanza = parse_stanza(xml);
         stanza.flags.set(Flags::MAYBE_APPLIED);
-        self.send_frame(stanza);
+        self.send_frame(stanza, self.frame_key(distance));
+    }
+
+    fn frame_key(&self, distance: u64) -> DedupHash {
+        DedupHash::ingress(1, 0, self.key.number, self.world.ports.state().frames_sent - distance, 0)
     }
 
     #[track_caller]
-    fn send_frame(&self, stanza: Envelope) {
+    fn send_frame(&self, stanza: Envelope, key: DedupHash) {
         let session = self.session().expect("the session has not ended");
         let stanza = Arc::new(stanza.with_from(session.jid.clone()));
-        let frame = self.world.ports.state().frames_sent;
-        self.world.ports.state().ingress_id_hash = Some(DedupHash::ingress(1, 0, self.key.number, frame, 0));
+        self.world.ports.state().ingress_id_hash = Some(key);
         self.world.ports.state().is_client_frame = true;
         self.world.with_account(&session.jid.to_bare(), |engine, account, ports| {
             expect_ready(engine.handle_outbound(account, &session, stanza, ports));

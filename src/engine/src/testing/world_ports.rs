@@ -70,6 +70,8 @@ pub(super) struct State {
     pub(super) is_client_frame: bool,
     /// The number of stanzas that clients have sent. A retransmission does not increase it.
     pub(super) frames_sent: u64,
+    /// The session number and the deduplication key of each of those stanzas.
+    pub(super) frame_keys: Vec<(u64, DedupHash)>,
     /// The number of key derivations.
     pub(super) key_derivation_count: u64,
     /// Whether clients must have read everything before they have capacity for offline messages.
@@ -288,6 +290,13 @@ impl RoutingPorts for WorldPorts {
 
     fn ingress(&self) -> Option<DedupHash> {
         self.state().ingress_id_hash
+    }
+
+    fn later_ingress_keys(&self) -> Vec<DedupHash> {
+        let state = self.state();
+        let mut frames = state.frame_keys.iter().skip_while(|(_, key)| Some(*key) != state.ingress_id_hash);
+        let sender = frames.next().map(|(session, _)| *session);
+        frames.filter(|(session, _)| Some(*session) == sender).map(|(_, key)| *key).collect()
     }
 
     fn await_entry(&self, _account: &BareJid, _entry: StoredId) {}

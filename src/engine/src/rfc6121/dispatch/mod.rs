@@ -123,7 +123,7 @@ pub(crate) async fn continue_after_write(
     if outcome.is_err() && offline_state == OfflineState::Offline {
         context.account.message_store.adjust_offline_count(false);
     }
-    match (step, outcome) {
+    match (step, context.ports.yield_if_fenced(outcome)) {
         // A message that an ended session left unacked was already copied to other sessions on its first delivery.
         (AfterWriteStep::Received { stanza, was_unacked_at_session_end: true, .. }, Ok(()))
             if offline_state != OfflineState::NotOffline =>

@@ -6,7 +6,7 @@ use vesta_xmpp::{Envelope, Jid, StanzaError};
 
 use super::deliver::bounce;
 use super::keys::entity_message_dedup_keys;
-use super::store::{NewEntry, account_dedup_table, append, enqueue};
+use super::store::{NewEntry, account_dedup_table, append, check_retransmission_order, enqueue};
 use crate::api::hooks::Context;
 use crate::data::delivery_class::DeliveryClass;
 use crate::data::entity::Outgoing;
@@ -31,6 +31,7 @@ pub(crate) async fn store_and_send(
         }
         return Ok(None);
     }
+    check_retransmission_order(context, cause)?;
     let mut posted = None;
     let new = NewEntry { direction: MessageDirection::In, dedup_hashes, is_archived: true, is_offline: false };
     let (owner, ids) = (context.account.jid.clone(), context.ports.archive_ids());

@@ -144,6 +144,9 @@ async fn store_or_deliver(
         // it, where a new leader finds it.
         dedup_hashes.ingress_id_hash = Some(shared_key);
     }
+    if is_archived {
+        store::check_retransmission_order(context, &stanza)?;
+    }
     // The order check also flushes older offline messages to a resource without presence, which must happen right before delivery. So
     // postpone the check if this message must first wait for a write.
     let defer_order_check =

@@ -49,8 +49,23 @@ async fn try_store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) -
         }
         return Ok(());
     }
+    check_retransmission_order(context, stanza)?;
     let new = NewEntry { direction: MessageDirection::Out, dedup_hashes, is_archived: true, is_offline: false };
     append(context, stanza, new, |entry| AfterWriteStep::Sent { stanza: stanza.clone(), entry })
+}
+
+/// Refuses a retransmitted message that is missing from the archive although a later one from its client is there (P3). Its first copy was
+/// bounced, which leaves no deduplication key. The store's state must be loaded.
+pub(super) fn check_retransmission_order(context: &Context<'_>, stanza: &Envelope) -> Result<(), StanzaError> {
+    let is_stored = |key| {
+        let keys = DedupHashes { ingress_id_hash: Some(key), origin_id_hash: None };
+        account_dedup_table(context).find(keys).is_some_and(|id| id != StoredId(0))
+    };
+    if stanza.flags.has(Flags::MAYBE_APPLIED) && context.ports.later_ingress_keys().into_iter().any(is_stored) {
+        let text = "This message could not be stored before your later ones. Send it again.";
+        return Err(StanzaError::new(Condition::ResourceConstraint).with_text(text));
+    }
+    Ok(())
 }
 
 /// Lets the modules copy an unarchived message to the account's other sessions, after the copies of the sender's earlier messages.

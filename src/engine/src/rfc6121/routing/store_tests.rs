@@ -475,3 +475,31 @@ fn a_reused_origin_id_drops_only_an_identical_message() {
         }
     }
 }
+
+#[test]
+fn bounced_message_is_not_stored_behind_later_ones_when_it_is_retransmitted() {
+    for is_sent_copy_stored in [false, true] {
+        let world = world();
+        world.ensure_account(JULIET);
+        let romeo = world.connect_available(ROMEO_FULL_JID);
+        send_chat(&romeo, JULIET, "<body>1</body>");
+        let second = format!("<message type='chat' to='{JULIET}'><body>2</body></message>");
+        world.pause_store_writes();
+        romeo.sends(&second);
+        if is_sent_copy_stored {
+            world.complete_next_write();
+        }
+        world.store().set_unavailable(true);
+        world.resume_store_writes();
+        world.store().set_unavailable(false);
+        expect_error(&romeo, JULIET, "<body>2</body>", "resource-constraint");
+        send_chat(&romeo, JULIET, "<body>3</body>");
+        world.forget_received();
+
+        world.forget_caches();
+        romeo.sends_earlier_again(1, &second);
+        assert_eq!(archived_and_offline_flags(&world, JULIET).len(), 2);
+        assert_eq!(archived_and_offline_flags(&world, "romeo@example.net").len(), 2 + usize::from(is_sent_copy_stored));
+        expect_error(&romeo, JULIET, "<body>2</body>", "resource-constraint");
+    }
+}

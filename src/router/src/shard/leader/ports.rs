@@ -14,9 +14,9 @@ use vesta_engine::ports::{ClockPorts, OfflinePorts, OutcomeUnknown, RoutingPorts
 use vesta_engine::service::RecordChange;
 use vesta_engine::store::{Change, Fence, Store, StoreError};
 use vesta_engine::{DeliveryClass, DomainKind, Session, SessionChange, SessionKey, Timestamp, WriteContinuation};
-use vesta_wire::Epoch;
 use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, CommandOutcome as AdminOutcome};
 use vesta_wire::forward::IngressId;
+use vesta_wire::{Epoch, Sequence};
 use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Flags, Jid, StreamError};
 
 use super::events::RETRY_DELAY;
@@ -318,6 +318,15 @@ impl RoutingPorts for ShardPorts<'_> {
 
     fn ingress(&self) -> Option<DedupHash> {
         self.ingress.map(|ingress| self.leader.ingress_dedup_key(ingress))
+    }
+
+    fn later_ingress_keys(&self) -> Vec<DedupHash> {
+        // A peer's stream carries the stanzas of many senders, which need not stay in order among each other.
+        let Some(ingress) = self.ingress.filter(|it| it.session.shard != vesta_wire::peers::PEER_SHARD) else {
+            return Vec::new();
+        };
+        let later = (1..vesta_wire::dedup_keys::WINDOW_SIZE).map(|distance| Sequence(ingress.sequence.0 + distance));
+        later.map(|sequence| self.leader.ingress_dedup_key(IngressId { sequence, ..ingress })).collect()
     }
 
     fn await_entry(&self, account: &BareJid, entry: StoredId) {
