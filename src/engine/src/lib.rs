@@ -59,7 +59,8 @@ pub mod login {
 /// Rosters (RFC 6121 §2), and the groups that are merged into them.
 pub mod roster {
     pub use crate::api::contacts::Contacts;
-    pub use crate::api::groups::{Group, GroupSource};
+    pub use crate::api::groups::{Group, GroupSource, GroupView};
+    pub use crate::data::audience::Audience;
     pub use crate::data::roster::{Roster, RosterItem, Subscription};
 }
 

@@ -114,6 +114,10 @@ impl Filter for Guests {
 }
 
 impl Rules for LocalOnlyRules {
+    fn named_accounts(&self) -> Option<Vec<Jid>> {
+        Some(Vec::new())
+    }
+
     fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> FilterDecision {
         if self.0.kind(peer.domain()) != Some(DomainKind::Remote) {
             return FilterDecision::Pass;

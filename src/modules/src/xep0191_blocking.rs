@@ -119,6 +119,10 @@ impl Filter for Blocking {
 }
 
 impl Rules for BlockList {
+    fn named_accounts(&self) -> Option<Vec<Jid>> {
+        Some(self.0.iter().filter_map(|jid| Jid::from_prepared(jid).ok()).filter(|jid| !jid.is_full()).collect())
+    }
+
     fn size_bytes(&self) -> usize {
         self.0.iter().map(|jid| 2 * size_of::<String>() + jid.len()).sum()
     }

@@ -146,6 +146,7 @@ impl Router {
     /// Drops the caches of offline accounts now, and those of other accounts when they go offline. Call this after accounts' stored data
     /// has changed without their shard leaders' knowledge.
     pub fn clear_caches(&self) {
+        self.engine().invalidate_groups();
         self.all_shard_leaders().iter().for_each(|leader| leader.clear_cache());
     }
 

@@ -45,7 +45,7 @@ use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, 
 /// |---|---|
 /// | 5 | release 0.1.0 |
 /// | 6 | new archive ids are opaque; frames carry trace contexts; sessions have slots; managers relay requests, call services and hold peers' streams; logins with any credential |
-/// | 7 | a broadcast can be a request to accounts without sessions |
+/// | 7 | a broadcast can be a request to accounts without sessions, or go to a whole domain; routers are told of changes to groups |
 pub const PROTOCOL_VERSION: u32 = 7;
 /// The oldest supported version, which is that of the previous release. Nodes with an older version are refused.
 pub const OLDEST_SUPPORTED_VERSION: u32 = 5;

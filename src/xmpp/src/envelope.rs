@@ -216,6 +216,8 @@ impl Flags {
     pub const TO_BARE: Flags = Flags(1 << 23);
     /// A request that each recipient's account processes, even if it has no session. Set by servers on a stanza without `to`.
     pub const TO_ACCOUNTS: Flags = Flags(1 << 24);
+    /// A broadcast to all online accounts of a domain. Its recipient list is the domain, followed by the accounts to leave out.
+    pub const TO_DOMAIN: Flags = Flags(1 << 25);
 
     /// Whether a message carries a chat state and no other significant content.
     pub fn is_chat_state_alone(self) -> bool {

@@ -20,12 +20,14 @@ pub struct Contacts<'a> {
 impl Contacts<'_> {
     /// Whether `entity` is subscribed to the account's presence.
     pub fn is_presence_subscriber(&self, entity: &Jid) -> bool {
-        self.roster.is_subscriber(entity) || self.groups.contains(entity)
+        self.roster.is_subscriber(entity) || self.groups.is_viewer(entity)
     }
 
-    /// Whether the roster shows `entity`, with or without a subscription.
+    /// Whether the roster shows `entity`, with or without a subscription, or `entity` sees the account in a group.
     pub fn contains(&self, entity: &Jid) -> bool {
-        self.roster.items.get(entity.bare_str()).is_some_and(|item| item.listed) || self.groups.contains(entity)
+        self.roster.items.get(entity.bare_str()).is_some_and(|item| item.listed)
+            || self.groups.shows(entity)
+            || self.groups.is_viewer(entity)
     }
 
     /// Whether the roster shows `entity` in one of these groups.
@@ -34,15 +36,25 @@ impl Contacts<'_> {
         personal.chain(self.groups.names_containing(entity)).any(|name| names.contains(name))
     }
 
-    /// Everyone who is subscribed to the account's presence, each once.
+    /// Whether all accounts of its domain see the account in a group.
+    pub fn is_visible_to_domain(&self) -> bool {
+        self.groups.is_public()
+    }
+
+    /// Everyone who is subscribed to the account's presence, each once. If it [is visible to its whole
+    /// domain](Contacts::is_visible_to_domain), accounts that its roster does not show may be missing.
     pub fn subscribers(&self) -> Vec<Jid> {
-        let personal = self.roster.subscribers().filter(|contact| !self.groups.contains(contact)).cloned();
-        personal.chain(self.groups.other_members(&self.account)).collect()
+        let viewers = self.groups.listed_viewers(&self.account);
+        let personal = self.roster.items.keys().filter(|it| viewers.binary_search(it).is_err());
+        let mut subscribers =
+            Vec::from_iter(personal.filter(|it| !it.is_full() && self.is_presence_subscriber(it)).cloned());
+        subscribers.extend(viewers);
+        subscribers
     }
 
     /// The contacts whose presence the account is subscribed to, in two lists: through the roster, and only through shared groups.
     pub fn subscriptions(&self) -> (Vec<Jid>, Vec<Jid>) {
-        let mut members = self.groups.other_members(&self.account);
+        let mut members = self.groups.shown_members(&self.account);
         members.retain(|member| !self.roster.is_subscribed_to(member));
         (self.roster.subscriptions().cloned().collect(), members)
     }
@@ -55,7 +67,7 @@ impl Context<'_> {
         Ok(Contacts { account, groups, roster: Cow::Borrowed(self.account.roster(self.ports).await?) })
     }
 
-    /// Like [`Context::contacts`], but without the shared groups, which cost a query while the account is offline.
+    /// Like [`Context::contacts`], but without the shared groups.
     pub async fn personal_contacts(&mut self) -> Result<Contacts<'_>, StoreError> {
         let account = self.account.jid.clone();
         Ok(Contacts {

@@ -132,6 +132,31 @@ impl<'a> Context<'a> {
         self.ports.fence().generation
     }
 
+    /// Identifies the leadership of the account's shard.
+    pub fn fence(&self) -> crate::Fence {
+        self.ports.fence()
+    }
+
+    /// One address at a service's `domain` for each shard, in the order of the shards' numbers.
+    pub fn shard_addresses(&self, domain: &str) -> Vec<BareJid> {
+        self.ports.shard_addresses(domain)
+    }
+
+    /// The numbers of the shards that this router leads.
+    pub fn led_shards(&self) -> Vec<u32> {
+        self.ports.led_shards()
+    }
+
+    /// Whether a rolling upgrade from a release before protocol version 7 is unfinished.
+    pub fn has_routers_before_version_7(&self) -> bool {
+        self.ports.has_routers_before_version_7()
+    }
+
+    /// Whether a session is connected, and its client has read enough to be sent another burst of stanzas.
+    pub fn has_capacity(&self, session: SessionKey) -> bool {
+        self.ports.has_capacity(&[session])
+    }
+
     /// A random key that all routers share, created in the database on first use. It never changes, so it can be cached.
     pub async fn deployment_secret(&self, name: &str) -> Result<Secret, StoreError> {
         secrets::deployment_secret(self.ports, name).await
@@ -201,7 +226,7 @@ impl<'a> Context<'a> {
         self.ports.sessions(&self.account.jid)
     }
 
-    /// Whether `entity` may see the account's presence: it is a subscriber, shares a group with the account, or has the same bare JID.
+    /// Whether `entity` may see the account's presence: it is a subscriber, sees one of its groups, or has the same bare JID.
     ///
     /// # Errors
     /// The roster or the groups are not cached and cannot be read from the store.
@@ -210,7 +235,7 @@ impl<'a> Context<'a> {
             return Ok(true);
         }
         Ok(self.account.roster(self.ports).await?.is_subscriber(entity)
-            || groups::get_or_load(self).await?.contains(entity))
+            || groups::get_or_load(self).await?.is_viewer(entity))
     }
 
     /// Writes changes to the account's durable data atomically. Only the engine may change the roster.

@@ -38,6 +38,12 @@ pub trait Rules: Debug + Send + Sync {
     /// Decides on a stanza from or to `peer`. A broadcast has no `to`.
     fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> FilterDecision;
 
+    /// The local accounts that the rules may treat differently from the rest of their domain. With `None`, a broadcast to a whole domain
+    /// has to read and check each of its accounts.
+    fn named_accounts(&self) -> Option<Vec<Jid>> {
+        None
+    }
+
     /// The approximate memory use, which counts against `storage.cache_size` while the account is offline. Must be cheap to call.
     fn size_bytes(&self) -> usize {
         1024
@@ -62,6 +68,10 @@ impl RuleSet {
         let mut decisions =
             self.0.iter().filter_map(|rules| Some(rules.check(direction, peer.as_ref().filter(is_foreign)?, stanza)));
         decisions.find(|decision| !matches!(decision, FilterDecision::Pass)).unwrap_or(FilterDecision::Pass)
+    }
+
+    pub(crate) fn named_accounts(&self) -> Option<Vec<Jid>> {
+        self.0.iter().map(|rules| rules.named_accounts()).collect::<Option<Vec<_>>>().map(|lists| lists.concat())
     }
 
     pub(crate) fn allows(&self, account: &BareJid, direction: Direction, stanza: &Envelope) -> bool {

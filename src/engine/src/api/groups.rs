@@ -1,4 +1,4 @@
-//! Groups whose members are in each other's rosters, with a mutual subscription.
+//! Groups that appear in rosters. A user who sees a group, its *viewer*, is subscribed to the presence of its members.
 //!
 //! A membership is stored once, by the [`GroupSource`], and a group's members are shared in memory. The engine merges them into the
 //! roster when it is read or pushed, and sends presence to them by fan-out, which skips those who are offline.
@@ -7,14 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use vesta_xmpp::hash::digest128;
 use vesta_xmpp::payload::roster::{Item, Subscription};
 use vesta_xmpp::{BareJid, Jid};
 
 use super::hooks::Context;
+use crate::data::audience::Audience;
 use crate::data::store::StoreError;
 
 /// A shared roster group.
-#[derive(Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Group {
     /// The roster group that its members are shown in.
     pub name: String,
@@ -34,54 +36,152 @@ pub struct Group {
 pub trait GroupSource: Send + Sync {
     /// The groups that `account` is a member of, as they are now.
     async fn groups_of(&self, context: &Context<'_>, account: &BareJid) -> Result<Vec<Arc<Group>>, StoreError>;
+
+    /// The groups that `account` sees, and those that see it. By default, the members of a group see each other.
+    async fn view_of(&self, context: &Context<'_>, account: &BareJid) -> Result<Arc<GroupView>, StoreError> {
+        let groups = self.groups_of(context, account).await?;
+        Ok(Arc::new(GroupView::new(groups.clone(), groups, None)))
+    }
+
+    /// Whether [`GroupSource::view_of`] answers from memory. The engine then asks at each use.
+    fn is_cached(&self) -> bool {
+        false
+    }
+
+    /// Called after the database was changed without the routers, as by an import.
+    fn invalidate(&self) {}
 }
 
-/// The shared roster groups that one account is a member of.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Groups(Box<[Arc<Group>]>);
+/// The groups that concern one account. Accounts with the same memberships can share a view.
+#[derive(Debug, Default)]
+pub struct GroupView {
+    shown: Vec<Arc<Group>>,
+    viewers: Vec<Arc<Group>>,
+    viewer_domain: Option<String>,
+    version: u64,
+}
 
-impl Groups {
-    pub(crate) fn contains(&self, entity: &Jid) -> bool {
+static EMPTY_VIEW: GroupView = GroupView { shown: Vec::new(), viewers: Vec::new(), viewer_domain: None, version: 0 };
+
+impl GroupView {
+    /// The account's roster shows the groups in `shown`. The members of `viewers` see the account, and so do all accounts of
+    /// `viewer_domain`.
+    pub fn new(shown: Vec<Arc<Group>>, viewers: Vec<Arc<Group>>, viewer_domain: Option<String>) -> Self {
+        let mut parts = Vec::from_iter(shown.iter().map(|group| group.version.as_bytes()));
+        parts.push(viewer_domain.as_deref().unwrap_or("-").as_bytes());
+        parts.extend(viewers.iter().map(|group| group.version.as_bytes()));
+        Self { version: digest128(&parts) as u64, shown, viewers, viewer_domain }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.shown.is_empty()
+    }
+
+    /// Whether the account sees `entity` in a group.
+    pub fn shows(&self, entity: &Jid) -> bool {
         self.names_containing(entity).next().is_some()
     }
 
-    /// The names of the account's groups that also contain `entity`.
-    pub(crate) fn names_containing(&self, entity: &Jid) -> impl Iterator<Item = &String> {
-        self.0.iter().filter(move |group| group.members.contains(entity.bare_str())).map(|group| &group.name)
+    /// Whether `entity` sees the account in a group.
+    pub fn is_viewer(&self, entity: &Jid) -> bool {
+        (entity.local().is_some() && self.viewer_domain.as_deref() == Some(entity.domain()))
+            || self.viewers.iter().any(|group| group.members.contains(entity.bare_str()))
     }
 
-    /// The members of all the groups except `account`, without duplicates.
-    pub(crate) fn other_members(&self, account: &BareJid) -> Vec<Jid> {
-        let mut members: Vec<_> = self
-            .0
-            .iter()
-            .flat_map(|group| &group.members)
-            .filter(|it| it.as_str() != account.as_str())
-            .cloned()
-            .collect();
-        members.sort();
-        members.dedup();
-        members
+    pub(crate) fn is_public(&self) -> bool {
+        self.viewer_domain.is_some()
+    }
+
+    /// Everybody who sees `account` in a group, except itself.
+    pub(crate) fn audience(&self, account: &BareJid) -> Audience {
+        let mut audience = Audience { domain: self.viewer_domain.clone(), ..Audience::default() };
+        audience.extend(self.viewers.iter().flat_map(|group| &group.members));
+        audience.set(account, false);
+        audience
+    }
+
+    /// The viewers who are in one of the view's groups. That is all of them, unless the whole domain sees the account.
+    pub(crate) fn listed_viewers(&self, account: &BareJid) -> Vec<Jid> {
+        let mut viewers =
+            other_members(self.viewers.iter().chain(self.shown.iter().filter(|_| self.is_public())), account);
+        viewers.retain(|it| !self.is_public() || self.is_viewer(it));
+        viewers
+    }
+
+    /// The names of the groups in which the account sees `entity`.
+    pub(crate) fn names_containing(&self, entity: &Jid) -> impl Iterator<Item = &String> {
+        self.shown.iter().filter(move |group| group.members.contains(entity.bare_str())).map(|group| &group.name)
+    }
+
+    /// Everybody whom `account` sees in a group, except itself.
+    pub(crate) fn shown_members(&self, account: &BareJid) -> Vec<Jid> {
+        other_members(self.shown.iter(), account)
     }
 
     /// The roster version that clients see: the `personal` roster's version combined with those of the shared groups.
     pub(crate) fn roster_version(&self, personal: u64) -> String {
-        self.0.iter().fold(personal.to_string(), |version, group| format!("{version}-{}", group.version))
+        if self.is_empty() { personal.to_string() } else { format!("{personal}-{:x}", self.version) }
     }
 
-    /// Merges the user's own roster item for `contact` with the shared groups, and returns the item that the client sees.
-    pub(crate) fn merge_roster_item(&self, contact: &Jid, personal: Option<Item>) -> Option<Item> {
-        if contact.is_full() || !self.contains(contact) {
-            return personal;
+    /// Merges the user's own roster item for `contact` with the shared groups, and returns the item that the client sees. A viewer
+    /// whom the account does not see gets no item for that.
+    pub(crate) fn merge_roster_item(&self, contact: &Jid, mut item: Option<Item>) -> Option<Item> {
+        for group in self.shown.iter().filter(|group| group.members.contains(contact)) {
+            show_in_group(item.get_or_insert_with(|| Item::new(contact.clone())), group);
         }
-        let mut item = personal.unwrap_or_else(|| Item::new(contact.clone()));
-        item.name = item.name.or_else(|| self.0.iter().find_map(|group| group.names.get(contact).cloned()));
-        for name in self.names_containing(contact) {
-            if !item.groups.contains(name) {
-                item.groups.push(name.clone());
+        item.map(|item| if !contact.is_full() && self.is_viewer(contact) { as_subscriber(item) } else { item })
+    }
+
+    /// Like [`GroupView::merge_roster_item`] for a whole roster, in time proportional to its size.
+    pub(crate) fn merge_roster(&self, account: &BareJid, personal: impl Iterator<Item = Item>) -> Vec<Item> {
+        if self.is_empty() {
+            return personal.collect();
+        }
+        let mut items: BTreeMap<_, _> = personal.map(|item| (item.jid.clone(), item)).collect();
+        for group in &self.shown {
+            for member in group.members.iter().filter(|it| it.as_str() != account.as_str()) {
+                show_in_group(items.entry(member.clone()).or_insert_with(|| Item::new(member.clone())), group);
             }
         }
-        Some(Item { subscription: Subscription::Both, ask: false, approved: false, ..item })
+        let audience = self.audience(account);
+        items
+            .into_values()
+            .map(|it| if !it.jid.is_full() && audience.contains(&it.jid) { as_subscriber(it) } else { it })
+            .collect()
+    }
+}
+
+fn other_members<'a>(groups: impl Iterator<Item = &'a Arc<Group>>, account: &BareJid) -> Vec<Jid> {
+    let mut members =
+        Vec::from_iter(groups.flat_map(|group| &group.members).filter(|it| it.as_str() != account.as_str()).cloned());
+    members.sort();
+    members.dedup();
+    members
+}
+
+fn show_in_group(item: &mut Item, group: &Group) {
+    item.name = item.name.take().or_else(|| group.names.get(&item.jid).cloned());
+    if !item.groups.contains(&group.name) {
+        item.groups.push(group.name.clone());
+    }
+    let is_mutual = matches!(item.subscription, Subscription::From | Subscription::Both);
+    (item.subscription, item.ask) = (if is_mutual { Subscription::Both } else { Subscription::To }, false);
+}
+
+fn as_subscriber(item: Item) -> Item {
+    let is_mutual = matches!(item.subscription, Subscription::To | Subscription::Both);
+    Item { subscription: if is_mutual { Subscription::Both } else { Subscription::From }, approved: false, ..item }
+}
+
+/// An account's [`GroupView`], which needs no allocation if it is empty.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Groups(Option<Arc<GroupView>>);
+
+impl std::ops::Deref for Groups {
+    type Target = GroupView;
+
+    fn deref(&self) -> &GroupView {
+        self.0.as_deref().unwrap_or(&EMPTY_VIEW)
     }
 }
 
@@ -92,25 +192,28 @@ pub(crate) fn cached_groups(context: &Context<'_>) -> Groups {
 
 /// Caches the account's groups, if it has sessions.
 pub(crate) async fn load(context: &mut Context<'_>) -> Result<(), StoreError> {
-    if context.account.groups.is_none() && context.session_count() > 0 {
-        context.account.groups = Some(load_for_account(context, &context.account.jid).await?);
+    if context.session_count() > 0 {
+        get_or_load(context).await?;
     }
     Ok(())
 }
 
 /// The account's groups, whether or not it has sessions.
 pub(crate) async fn get_or_load(context: &mut Context<'_>) -> Result<Groups, StoreError> {
-    load(context).await?;
-    match &context.account.groups {
-        Some(groups) => Ok(groups.clone()),
-        None => load_for_account(context, &context.account.jid).await,
+    let is_cheap = context.hooks.group_source.as_ref().is_some_and(|source| source.is_cached());
+    // Presence does not wait for an unavailable database.
+    if let Some(groups) = context.account.groups.as_ref().filter(|_| !is_cheap || context.store().is_away()) {
+        return Ok(groups.clone());
     }
+    let groups = load_for_account(context, &context.account.jid).await?;
+    context.account.groups = (context.session_count() > 0).then(|| groups.clone());
+    Ok(groups)
 }
 
-/// Any local account's groups, from the store.
+/// Any local account's groups, from their source.
 pub(crate) async fn load_for_account(context: &Context<'_>, account: &BareJid) -> Result<Groups, StoreError> {
-    match &context.hooks.group_source {
-        Some(source) => Ok(Groups(source.groups_of(context, account).await?.into())),
+    match context.deployment.hooks_by_host.get(account.domain()).and_then(|hooks| hooks.group_source.as_ref()) {
+        Some(source) => Ok(Groups(Some(source.view_of(context, account).await?).filter(|view| !view.is_empty()))),
         None => Ok(Groups::default()),
     }
 }

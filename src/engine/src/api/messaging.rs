@@ -7,14 +7,17 @@ use vesta_xmpp::envelope::Name;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid};
 
 use super::hooks::{Context, Direction, Signal};
+use crate::data::audience::Audience;
 use crate::data::delivery_class::DeliveryClass;
 use crate::data::host::DomainKind;
 use crate::data::ports::OutcomeUnknown;
 use crate::data::session::SessionKey;
+use crate::data::store::StoreError;
 
 /// A signal (a message between modules) travels as an IQ result between two bare JIDs. No client can send such a stanza, and routers of
 /// release 0.1.0 ignore it.
 const SIGNAL_NAMESPACE: &str = "urn:vesta:signal";
+const ACCOUNTS_PAGE_SIZE: u32 = 5_000;
 
 impl Context<'_> {
     /// Delivers a stanza to a session of the account.
@@ -32,8 +35,8 @@ impl Context<'_> {
         self.ports.send(class, &Arc::new(stanza), to);
     }
 
-    /// Sends an administrator's IQ set to a service entity, such as a room, and awaits the result. Only a handler that runs for an account
-    /// may call this, so that no two handlers wait for each other. Returns `None` if the entity does not exist.
+    /// Sends an administrator's IQ set to a service entity, such as a room, and awaits the result. The recipient must never wait for the
+    /// caller in turn: accounts may wait for groups, and both for rooms. Returns `None` if the entity does not exist.
     pub async fn send_admin_iq(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
         self.ports.administer(entity, payload).await
     }
@@ -60,6 +63,43 @@ impl Context<'_> {
             stanza.flags.set(Flags::TO_BARE);
             self.ports.fan_out(Arc::new(stanza), &bare);
         }
+    }
+
+    /// Like [`Context::fan_out`], to an audience that may cover a whole virtual host.
+    pub async fn fan_out_to_audience(&self, mut stanza: Envelope, to: &Audience) -> Result<(), StoreError> {
+        let (mut except, mut listed): (Vec<_>, Vec<_>) = to.exceptions.iter().cloned().partition(|it| to.covers(it));
+        stanza.flags.set(Flags::TO_BARE);
+        self.fan_out(stanza.clone(), &listed);
+        let Some(domain) = &to.domain else { return Ok(()) };
+        let named = self.account.filter_rules.as_ref().map_or(Some(Vec::new()), |rules| rules.named_accounts());
+        if let (Some(named), Ok(unnamed)) = (named, Jid::from_parts(Some(&self.random_id()), domain, None)) {
+            listed = named.into_iter().filter(|it| to.covers(it) && to.contains(it)).collect();
+            except.extend_from_slice(&listed);
+            if !self.may_send(&stanza, &unnamed) || self.ports.fan_out_to_domain(&stanza, domain, &except) {
+                self.fan_out(stanza, &listed);
+                return Ok(());
+            }
+        }
+        let mut after = None;
+        loop {
+            let page = self.store().accounts(domain, after.as_ref(), ACCOUNTS_PAGE_SIZE).await?;
+            let Some(last) = page.last() else { return Ok(()) };
+            after = Some(last.account.clone());
+            listed = page.into_iter().map(|it| it.account.into()).filter(|it| to.contains(it)).collect();
+            self.fan_out(stanza.clone(), &listed);
+        }
+    }
+
+    /// Like [`Context::signal_online`], to an audience that may cover a whole virtual host.
+    pub async fn signal_audience(
+        &self,
+        name: &'static str,
+        topic: &str,
+        body: Bytes,
+        to: Audience,
+    ) -> Result<(), StoreError> {
+        let (signal, local) = self.signal_stanza(name, topic, body, &Vec::from_iter(to.exceptions));
+        self.fan_out_to_audience(signal, &Audience { domain: to.domain, exceptions: local.into_iter().collect() }).await
     }
 
     /// Sends a [`Signal`] to local accounts or service entities, such as rooms, whether or not they have sessions. The sender's and the

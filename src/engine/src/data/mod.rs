@@ -5,13 +5,14 @@
 //! | `ports`, `store`, `extension`, `provider` | the ports: to the cluster, the database, plug-ins and identity providers |
 //! | `settings`, `host`, `delivery_class` | the operator's settings; the route table; the guarantees that a sender can choose from |
 //! | `session`, `entity` | a bound session; an entity's record changes and outgoing stanzas |
-//! | `roster`, `subscription_state` | a roster, and the tables of RFC 6121 appendix A |
+//! | `roster`, `subscription_state`, `audience` | a roster; the tables of RFC 6121 appendix A; sets of recipients |
 //! | `message_store`, `writes`, `dedup`, `archive_ids` | stored messages, pending writes, deduplication, and the ids that clients see |
 //! | `access`, `identity`, `passwords`, `login_cache` | who may use an account; the cache between SCRAM's two steps |
 //! | `errors`, `secrets`, `time` | errors as senders see them; shared keys; timestamps |
 
 pub(crate) mod access;
 pub mod archive_ids;
+pub(crate) mod audience;
 pub mod dedup;
 pub(crate) mod delivery_class;
 pub(crate) mod entity;

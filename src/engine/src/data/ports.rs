@@ -115,9 +115,29 @@ pub trait RoutingPorts {
         self.send(DeliveryClass::StateUpdate, &Arc::new(stanza), &to);
     }
 
+    /// Like [`RoutingPorts::fan_out`], to all accounts of `domain` but those in `except`. Returns `false`, and sends nothing, if the
+    /// routers need a list of the recipients.
+    fn fan_out_to_domain(&self, _stanza: &Envelope, _domain: &str, _except: &[Jid]) -> bool {
+        false
+    }
+
+    /// Whether a rolling upgrade from a release before protocol version 7 is unfinished.
+    fn has_routers_before_version_7(&self) -> bool {
+        false
+    }
+
+    /// One address at `domain` for each shard, in the order of the shards' numbers.
+    fn shard_addresses(&self, domain: &str) -> Vec<BareJid> {
+        BareJid::parse(&format!("shard@{domain}")).into_iter().collect()
+    }
+
+    /// The numbers of the shards that this router leads.
+    fn led_shards(&self) -> Vec<u32> {
+        vec![0]
+    }
+
     /// Sends an administrator's IQ set with this payload to a service entity such as a room, on whichever router leads its shard, and
-    /// awaits the result. An entity that does not exist is no error. Call this only while processing a user account's event, so that no two
-    /// events wait for each other.
+    /// awaits the result. An entity that does not exist is no error. The recipient must never wait for the caller in turn.
     ///
     /// # Errors
     /// The recipient refused or could not be reached. It may have processed the request.

@@ -405,6 +405,15 @@ impl Engine {
         }
     }
 
+    /// Drops the cached groups, after the database was changed without the routers.
+    pub fn invalidate_groups(&self) {
+        self.deployment
+            .hooks_by_host
+            .values()
+            .filter_map(|hooks| hooks.group_source.as_ref())
+            .for_each(|it| it.invalidate());
+    }
+
     /// The operator's settings.
     pub fn settings(&self) -> &Settings {
         &self.deployment.settings

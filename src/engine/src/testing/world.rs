@@ -207,6 +207,7 @@ impl World {
     /// Drops the engine's caches of every account, as after a leader change on all shards.
     pub fn forget_caches(&self) {
         self.ports.accounts().clear();
+        self.ports.engine.invalidate_groups();
         // The deduplication table keeps two windows, so rotating it twice clears it.
         self.ports.dedup_table.rotate();
         self.ports.dedup_table.rotate();

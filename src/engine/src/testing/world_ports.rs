@@ -275,6 +275,14 @@ impl RoutingPorts for WorldPorts {
         self.send(DeliveryClass::StateUpdate, &stanza, &to.iter().filter(is_reachable).cloned().collect::<Vec<_>>());
     }
 
+    fn fan_out_to_domain(&self, stanza: &Envelope, domain: &str, except: &[Jid]) -> bool {
+        let online: BTreeSet<Jid> =
+            self.state().bound_sessions.iter().map(|it| it.session.jid.to_bare().into()).collect();
+        let to = online.into_iter().filter(|it| it.domain() == domain && !except.contains(it));
+        self.fan_out(Arc::new(stanza.clone()), &Vec::from_iter(to));
+        true
+    }
+
     async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {
         if self.state().cannot_commit {
             return Err(OutcomeUnknown);

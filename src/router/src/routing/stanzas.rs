@@ -83,6 +83,30 @@ impl RouterCore {
         guard.mark_done();
     }
 
+    /// Like [`RouterCore::broadcast`], to all online accounts of `domain` but those in `except`. Each shard finds its own recipients.
+    pub fn broadcast_to_domain(
+        self: &Arc<Self>,
+        stanza: &Envelope,
+        domain: Jid,
+        except: &[Jid],
+        term: Term,
+        guard: AckGuard,
+    ) {
+        let stanza = Arc::new(Envelope { flags: stanza.flags | Flags::TO_DOMAIN, ..stanza.clone() });
+        self.metrics.count_broadcast(&stanza);
+        let mut by_shard = vec![vec![domain]; self.shard_count() as usize];
+        for account in except {
+            by_shard[shard_of(account.bare_str(), self.shard_count()).0 as usize].push(account.clone());
+        }
+        for (recipients, shard) in by_shard.into_iter().zip(0..) {
+            self.metrics.count_routed_stanza();
+            let broadcast =
+                Broadcast { stanza: stanza.clone(), recipients: recipients.into(), guard: guard.clone(), term };
+            self.send_to_shard(ShardId(shard), ForwardItem::Broadcast(broadcast));
+        }
+        guard.mark_done();
+    }
+
     /// The deduplication key by which the recipient's session recognises a retransmitted frame. A single process needs none.
     pub fn dedup_key(&self, IngressId { session, sequence, .. }: IngressId) -> Option<DedupKey> {
         let sender = || session.number.wrapping_mul(self.shard_count().into()).wrapping_add(session.shard.0.into());

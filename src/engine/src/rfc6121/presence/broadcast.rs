@@ -8,6 +8,7 @@ use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaError, StanzaType};
 use super::{pending, priority};
 use crate::api::groups;
 use crate::api::hooks::{Context, Direction, SessionAvailable, SessionUnavailable};
+use crate::data::audience::Audience;
 use crate::data::delivery_class::DeliveryClass;
 use crate::data::ports::Sessions;
 use crate::data::roster::Roster;
@@ -28,7 +29,7 @@ pub(crate) async fn handle_available(
     let presence = AvailablePresence { priority, stanza: stanza.clone(), since: ports.now() };
     let change = SessionChange::Presence(Some(presence));
     let Some(updated_session) = ports.change(&context.account.jid, session.key, change).await? else { return Ok(()) };
-    notify_contacts(context, &stanza);
+    notify_contacts(context, &stanza).await;
     // An earlier leader may have marked the session available and then failed before the remaining steps.
     let may_be_initial = session.available.is_none() || stanza.flags.has(Flags::MAYBE_APPLIED);
     deliver(context, &available_sessions(context), stanza);
@@ -87,10 +88,7 @@ async fn sync_presence(context: &mut Context<'_>, session: &Arc<Session>) -> Res
         flags: Flags::BULK | Flags::MAYBE_APPLIED,
         ..Envelope::new(StanzaType::Presence(PresenceType::Probe))
     };
-    context.fan_out(
-        probe.with_from(session.jid.clone()),
-        &group_members_outside_roster(context, Roster::is_subscribed_to),
-    );
+    context.fan_out(probe.with_from(session.jid.clone()), &group_subscriptions(context));
     Ok(())
 }
 
@@ -136,7 +134,7 @@ fn notify_directed_recipients(context: &Context<'_>, session: &Session, stanza: 
 
 /// Notifies the contacts, the account's resources and the modules that a resource has become unavailable.
 async fn broadcast_unavailable(context: &mut Context<'_>, session: &Arc<Session>, stanza: Arc<Envelope>) {
-    notify_contacts(context, &stanza);
+    notify_contacts(context, &stanza).await;
     let recipients = context.sessions().into_iter().filter(|it| it.available.is_some() || it.key == session.key);
     deliver(context, &recipients.collect::<Sessions>(), stanza.clone());
     let hooks = context.hooks;
@@ -164,34 +162,38 @@ pub(crate) fn send_unavailable_to(context: &Context<'_>, entity: &Jid) {
     }
 }
 
-fn notify_contacts(context: &Context<'_>, stanza: &Envelope) {
+async fn notify_contacts(context: &Context<'_>, stanza: &Envelope) {
     for contact in context.account.last_known_roster().into_iter().flat_map(Roster::subscribers) {
         send_filtered(context, stanza.clone().with_to(contact.clone()));
     }
-    let members = group_members_outside_roster(context, Roster::is_subscriber);
-    if !members.is_empty() {
-        context.fan_out(Envelope { flags: stanza.flags | Flags::BULK, ..stanza.clone() }, &members);
+    let groups = groups::cached_groups(context);
+    if !groups.is_empty() {
+        Box::pin(send_to_viewers(context, stanza, groups.audience(&context.account.jid))).await;
     }
 }
 
-/// The members of the account's shared groups, except those whom its own roster already covers according to `is_covered_by_roster`.
-pub(crate) fn group_members_outside_roster(
-    context: &Context<'_>,
-    is_covered_by_roster: fn(&Roster, &Jid) -> bool,
-) -> Vec<Jid> {
-    let mut members = groups::cached_groups(context).other_members(&context.account.jid);
-    members.retain(|member| {
-        !context.account.last_known_roster().is_some_and(|roster| is_covered_by_roster(roster, member))
-    });
+/// Sends presence to viewers of the account's groups, except those who have a subscription of their own.
+pub(crate) async fn send_to_viewers(context: &Context<'_>, stanza: &Envelope, mut viewers: Audience) {
+    for contact in context.account.last_known_roster().into_iter().flat_map(Roster::subscribers) {
+        viewers.set(contact, false);
+    }
+    let stanza = Envelope { flags: stanza.flags | Flags::BULK, ..stanza.clone() };
+    if let Err(error) = context.fan_out_to_audience(stanza, &viewers).await {
+        tracing::warn!(account = %context.account.jid, %error, "cannot send presence to all who see the account's groups; check the database");
+    }
+}
+
+/// The contacts whose presence the account gets only through groups.
+pub(crate) fn group_subscriptions(context: &Context<'_>) -> Vec<Jid> {
+    let mut members = groups::cached_groups(context).shown_members(&context.account.jid);
+    members.retain(|member| !context.account.last_known_roster().is_some_and(|roster| roster.is_subscribed_to(member)));
     members
 }
 
 /// Loads the roster and the shared roster groups. When the last session has ended, the engine drops the groups again after the event.
 async fn load_contacts(context: &mut Context<'_>) -> Result<(), StoreError> {
     context.account.roster(context.ports).await?;
-    if context.account.groups.is_none() {
-        context.account.groups = Some(groups::load_for_account(context, &context.account.jid).await?);
-    }
+    context.account.groups = Some(groups::get_or_load(context).await?);
     Ok(())
 }
 

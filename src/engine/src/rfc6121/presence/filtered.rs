@@ -1,10 +1,11 @@
 //! Corrects presence on both sides when an account's filters change.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use vesta_xmpp::{Envelope, PresenceType, StanzaType};
 
-use super::broadcast::{available_sessions, group_members_outside_roster, send_filtered, send_unfiltered};
+use super::broadcast::{available_sessions, group_subscriptions, send_filtered, send_unfiltered};
 use crate::api::groups;
 use crate::api::hooks::{Context, Direction, RuleSet};
 use crate::data::roster::Roster;
@@ -21,10 +22,11 @@ fn send_visibility_changes(context: &Context<'_>, before: &RuleSet) {
     };
     let presence = |kind| Envelope::new(StanzaType::Presence(kind));
     let roster = account.last_known_roster();
-    let (group_subscribers, group_subscriptions) = (
-        group_members_outside_roster(context, Roster::is_subscriber),
-        group_members_outside_roster(context, Roster::is_subscribed_to),
-    );
+    let (groups, group_subscriptions) = (groups::cached_groups(context), group_subscriptions(context));
+    let named = account.filter_rules.iter().chain([before]).filter_map(RuleSet::named_accounts).flatten();
+    let mut group_subscribers = BTreeSet::from_iter(named.filter(|it| groups.is_viewer(it)));
+    group_subscribers.extend(groups.listed_viewers(&account.jid));
+    group_subscribers.retain(|it| !roster.is_some_and(|roster| roster.is_subscriber(it)));
     for session in context.sessions() {
         let subscribers = roster
             .into_iter()

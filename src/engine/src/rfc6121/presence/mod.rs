@@ -16,5 +16,6 @@ mod probe;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use broadcast::send_to_viewers;
 pub(crate) use broadcast::{resend_presence, send_presence_to, send_unavailable_to, session_ended};
 pub(crate) use probe::answer as probe;

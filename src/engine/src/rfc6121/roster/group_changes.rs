@@ -1,32 +1,53 @@
 //! Notifies an account's sessions and contacts when its shared groups change.
 
+use std::collections::BTreeSet;
+
 use vesta_xmpp::{Envelope, Flags, Jid, PresenceType, StanzaType};
 
 use super::saving::push_items;
 use crate::api::groups::get_or_load;
 use crate::api::hooks::Context;
+use crate::data::audience::Audience;
 use crate::data::store::StoreError;
+use crate::rfc6121::presence::send_to_viewers;
 
 impl Context<'_> {
     /// Reloads the account's shared groups and pushes the roster items of the `affected` contacts. New group members get the account's
     /// presence, and former ones get unavailable presence.
-    pub async fn groups_changed(&mut self, mut affected: Vec<Jid>) -> Result<(), StoreError> {
+    pub async fn groups_changed(&mut self, affected: Vec<Jid>) -> Result<(), StoreError> {
+        self.group_view_changed(affected.iter().cloned().collect(), affected.into_iter().collect()).await
+    }
+
+    /// Reloads the account's shared groups. It may have begun or ceased to see `contacts`, and `viewers` to see it.
+    pub async fn group_view_changed(
+        &mut self,
+        mut contacts: BTreeSet<Jid>,
+        mut viewers: Audience,
+    ) -> Result<(), StoreError> {
         self.account.groups = None;
-        self.account.roster(self.ports).await?;
-        let groups = get_or_load(self).await?;
-        affected.retain(|contact| contact.as_str() != self.account.jid.as_str());
-        push_items(self, &affected, Flags::BULK);
-        affected
-            .retain(|contact| !self.account.last_known_roster().is_some_and(|roster| roster.is_subscriber(contact)));
-        let (joined, left): (Vec<_>, Vec<_>) = affected.into_iter().partition(|contact| groups.contains(contact));
-        for session in self.sessions() {
+        let (groups, account) = (get_or_load(self).await?, self.account.jid.clone());
+        let roster = self.account.roster(self.ports).await?;
+        viewers.set(&account, false);
+        contacts.remove(account.as_str());
+        // A viewer's own item changes its subscription.
+        contacts.extend(
+            roster.items().filter(|it| it.listed && viewers.contains(&it.contact)).map(|it| it.contact.clone()),
+        );
+        let current = if viewers.domain.is_some() {
+            contacts.extend(groups.shown_members(&account).into_iter().filter(|it| viewers.contains(it)));
+            viewers.combine(&groups.audience(&account), |is_affected, is_viewer| is_affected && is_viewer)
+        } else {
+            contacts.extend(viewers.exceptions.iter().filter(|it| groups.shows(it)).cloned());
+            viewers.exceptions.iter().filter(|it| groups.is_viewer(it)).cloned().collect()
+        };
+        let former = viewers.combine(&current, |is_affected, is_viewer| is_affected && !is_viewer);
+        push_items(self, &Vec::from_iter(contacts), Flags::BULK);
+        for session in self.sessions().iter().filter(|_| !viewers.is_empty()) {
             let Some(available) = &session.available else { continue };
             let unavailable =
                 Envelope::new(StanzaType::Presence(PresenceType::Unavailable)).with_from(session.jid.clone());
-            for (mut stanza, to) in [(Envelope::clone(&available.stanza), &joined), (unavailable, &left)] {
-                stanza.flags.set(Flags::BULK);
-                self.fan_out(stanza, to);
-            }
+            send_to_viewers(self, &available.stanza, current.clone()).await;
+            send_to_viewers(self, &unavailable, former.clone()).await;
         }
         Ok(())
     }

@@ -20,6 +20,8 @@ const NAME_BYTES_MAX: usize = 1023;
 const GROUPS_PER_ITEM_MAX: usize = 100;
 /// The size budget per item, for its address, name and groups. It is an average over a full roster.
 const AVERAGE_ITEM_BYTES: usize = 512;
+/// The largest roster with its shared groups, as sent. It must fit a session's outbox.
+const MERGED_ROSTER_BYTES_MAX: usize = 3 << 20;
 
 /// Registers the roster's handlers, and the stream features of versioning (§2.6.1) and pre-approval (§3.4.1).
 pub(crate) fn register(hooks: &mut Hooks) {
@@ -64,16 +66,21 @@ async fn handle_get(context: &mut Context<'_>, query: Query) -> IqAnswer {
     if query.version.as_ref() == Some(&version) {
         return Ok(None);
     }
-    let group_members = groups.other_members(&context.account.jid);
-    let roster = context.account.roster(ports).await?;
-    let personal = roster.items().filter_map(|item| groups.merge_roster_item(&item.contact, item.to_client_item()));
-    let shared = group_members
-        .iter()
-        .filter(|member| roster.get(member).is_none())
-        .filter_map(|member| groups.merge_roster_item(member, None));
-    let items = personal.chain(shared).collect();
+    let account = context.account.jid.clone();
+    let items = groups
+        .merge_roster(&account, context.account.roster(ports).await?.items().filter_map(RosterItem::to_client_item));
+    if !groups.is_empty() && items.iter().map(serialized_size).sum::<usize>() > MERGED_ROSTER_BYTES_MAX {
+        tracing::warn!(%account, contacts = items.len(), "a roster is too large to send; share fewer groups with the account");
+        let text = format!("The roster has {} contacts with its shared groups, and exceeds 3 MiB.", items.len());
+        return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
+    }
     let result = Query { version: query.version.map(|_| version), items };
     Ok(Some(result.to_element()))
+}
+
+fn serialized_size(item: &Item) -> usize {
+    let texts = item.name.iter().chain(&item.groups).map(|text| text.len() + "<group></group>".len());
+    "<item jid='' subscription='both'></item>".len() + item.jid.as_str().len() + texts.sum::<usize>()
 }
 
 /// Adds an item, or updates its name and groups (§2.3, §2.4).
@@ -129,7 +136,7 @@ fn validate_item(context: &Context<'_>, requested: &Item) -> Result<(), StanzaEr
 
 /// Removes an item and cancels its subscriptions (§2.5).
 async fn remove_item(context: &mut Context<'_>, requested: Item, stanza: &Envelope) -> IqAnswer {
-    let is_shared = groups::get_or_load(context).await?.contains(&requested.jid);
+    let is_shared = groups::get_or_load(context).await?.shows(&requested.jid);
     let roster = context.account.roster(context.ports).await?;
     let Some(item) = roster.get(&requested.jid).filter(|item| item.listed).cloned() else {
         if is_shared {

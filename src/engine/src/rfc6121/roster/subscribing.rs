@@ -226,7 +226,7 @@ fn send_presence_for_transition(context: &Context<'_>, contact: &BareJid, before
         (false, true) => {
             send_presence_to(context, contact);
         }
-        (true, false) if !groups::cached_groups(context).contains(contact) => send_unavailable_to(context, contact),
+        (true, false) if !groups::cached_groups(context).is_viewer(contact) => send_unavailable_to(context, contact),
         _ => {}
     }
 }
@@ -234,7 +234,7 @@ fn send_presence_for_transition(context: &Context<'_>, contact: &BareJid, before
 /// Like `send_presence_for_transition`, for when the previous state is unknown. The contact may never have been subscribed, so it must not
 /// learn of the user's resources (T31).
 fn resend_presence_for_state(context: &Context<'_>, contact: &BareJid, now: State) {
-    if now.is_contact_subscribed() || groups::cached_groups(context).contains(contact) {
+    if now.is_contact_subscribed() || groups::cached_groups(context).is_viewer(contact) {
         send_presence_to(context, contact);
     } else {
         send_on_behalf_of_account(context, Envelope::new(StanzaType::Presence(PresenceType::Unavailable)), contact);

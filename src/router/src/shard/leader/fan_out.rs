@@ -14,6 +14,7 @@ use vesta_engine::hooks::Activity;
 use vesta_engine::{Session, SessionKey};
 use vesta_wire::Term;
 use vesta_wire::ids::shard_of;
+use vesta_xmpp::hash::HashSet;
 use vesta_xmpp::{Envelope, Flags, Jid, MessageType, PresenceType, StanzaType};
 
 use super::queues::LeadershipPhase;
@@ -44,6 +45,7 @@ impl ShardLeader {
             self.submit_requests(broadcast);
             return Ok(());
         }
+        let recipients = &self.resolve_recipients(stanza, recipients);
         let Some(sender) = self.stale_sender(stanza, *term) else {
             return self.deliver_broadcast(stanza, recipients, guard);
         };
@@ -64,6 +66,19 @@ impl ShardLeader {
             recipients.iter().for_each(|recipient| self.router.send_presence_probe(recipient.clone(), sender.clone()));
         }
         Ok(())
+    }
+
+    /// Lists this shard's recipients of a [broadcast to a domain](Flags::TO_DOMAIN). Other lists stay as they are.
+    fn resolve_recipients(&self, stanza: &Envelope, recipients: &Arc<[Jid]>) -> Arc<[Jid]> {
+        let Some((domain, except)) = recipients.split_first().filter(|_| stanza.flags.has(Flags::TO_DOMAIN)) else {
+            return recipients.clone();
+        };
+        let except: HashSet<_> = except.iter().map(Jid::as_str).collect();
+        self.state.read(|state| {
+            let accounts =
+                state.connected_accounts().filter(|it| it.domain() == domain.domain() && !except.contains(it.as_str()));
+            accounts.cloned().map(Jid::from).collect()
+        })
     }
 
     /// Adds a request, such as a login's presence probe, to the event queue of each recipient's account.
@@ -103,7 +118,8 @@ impl ShardLeader {
             return Err(NotLeading);
         }
         for recipient in queued {
-            let stanza = Arc::new(Envelope::clone(stanza).with_to(recipient.clone()));
+            let flags = stanza.flags.without(Flags::TO_DOMAIN);
+            let stanza = Arc::new(Envelope { flags, ..Envelope::clone(stanza) }.with_to(recipient.clone()));
             let arrived = RoutedStanza { stanza, ingress: None, guard: guard.clone() };
             self.submit_or_refuse(recipient, AccountEvent::Inbound(arrived));
         }

@@ -1,5 +1,6 @@
 //! Implements the engine's port traits (clock, sessions, routing, store) on a shard's leader, for the duration of one event.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -16,7 +17,8 @@ use vesta_engine::store::{Change, Fence, Store, StoreError};
 use vesta_engine::{DeliveryClass, DomainKind, Session, SessionChange, SessionKey, Timestamp, WriteContinuation};
 use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, CommandOutcome as AdminOutcome};
 use vesta_wire::forward::IngressId;
-use vesta_wire::{Epoch, Sequence};
+use vesta_wire::ids::shard_of;
+use vesta_wire::{Epoch, Sequence, ShardId};
 use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Flags, Jid, StreamError};
 
 use super::events::RETRY_DELAY;
@@ -294,6 +296,35 @@ impl RoutingPorts for ShardPorts<'_> {
             stanza.flags.set(Flags::TO_ACCOUNTS);
             self.fan_out(Arc::new(stanza), &to);
         }
+    }
+
+    fn fan_out_to_domain(&self, stanza: &Envelope, domain: &str, except: &[Jid]) -> bool {
+        let (Ok(domain), false) = (Jid::parse(domain), self.has_routers_before_version_7()) else { return false };
+        if !self.has_newer_leader.load(Ordering::Relaxed) {
+            let (term, guard) = (self.leader.state.term(), self.guard.clone_for_routing());
+            self.leader.router.broadcast_to_domain(stanza, domain, except, term, guard);
+        }
+        true
+    }
+
+    fn has_routers_before_version_7(&self) -> bool {
+        self.leader.router.feature_level() < 7
+    }
+
+    fn shard_addresses(&self, domain: &str) -> Vec<BareJid> {
+        let (count, mut addresses) = (self.leader.router.shard_count(), BTreeMap::new());
+        for address in (0u64..).map(|number| format!("shard-{number}@{domain}")) {
+            addresses.entry(shard_of(&address, count).0).or_insert(address);
+            if addresses.len() >= count as usize {
+                break;
+            }
+        }
+        addresses.values().filter_map(|address| BareJid::from_prepared(address).ok()).collect()
+    }
+
+    fn led_shards(&self) -> Vec<u32> {
+        let router = &self.leader.router;
+        (0..router.shard_count()).filter(|shard| router.local_leader(ShardId(*shard), true).is_some()).collect()
     }
 
     async fn administer(&self, entity: &BareJid, payload: Element) -> Result<Option<Element>, OutcomeUnknown> {

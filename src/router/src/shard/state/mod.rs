@@ -360,6 +360,10 @@ impl ShardState {
         self.departed_sessions.values()
     }
 
+    pub fn connected_accounts(&self) -> impl Iterator<Item = &BareJid> {
+        self.session_numbers_by_account.keys()
+    }
+
     pub fn is_connected(&self, account: &BareJid) -> bool {
         self.session_numbers_by_account.contains_key(account)
     }
