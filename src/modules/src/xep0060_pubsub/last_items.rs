@@ -63,7 +63,7 @@ impl Transaction<'_> {
                 node: name.to_owned(),
                 message,
                 recipients: vec![to.clone()],
-                pep_contacts: Vec::new(),
+                pep_contacts: Default::default(),
             });
         }
         Ok(())

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use vesta_engine::DeliveryClass;
 use vesta_engine::hooks::Context;
+use vesta_engine::roster::Audience;
 use vesta_xmpp::envelope::Name;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, Jid, MessageType, StanzaType, ns};
 
@@ -18,7 +19,7 @@ pub(crate) struct Notification {
     /// Explicit recipients.
     pub(super) recipients: Vec<Jid>,
     /// For PEP: the accounts whose sessions get the notification if their capabilities ask for the node. May include the owner.
-    pub(crate) pep_contacts: Vec<Jid>,
+    pub(crate) pep_contacts: Audience,
 }
 
 impl Notification {
@@ -66,7 +67,12 @@ impl Transaction<'_> {
         children.iter().for_each(|child| child.write(&mut content, ns::CLIENT));
         let mut message = Notification::build_message(self.address.clone(), kind, content.into());
         message.payload = children.first().map(|child| Name::new(child.namespace(), child.name()));
-        self.notifications.push(Notification { node: name.to_owned(), message, recipients, pep_contacts: Vec::new() });
+        self.notifications.push(Notification {
+            node: name.to_owned(),
+            message,
+            recipients,
+            pep_contacts: Audience::default(),
+        });
         self.notifications.last_mut().expect("it was just pushed")
     }
 
@@ -88,16 +94,29 @@ impl Transaction<'_> {
         let skips_access_check = matches!(node.options.access_model(), AccessModel::Open | AccessModel::Authorize);
         let subscribers =
             if skips_access_check { subscribers } else { self.filter_by_access(context, node, subscribers).await? };
-        let mut contacts = Vec::new();
-        if self.profile.is_pep {
-            contacts = context.contacts().await?.subscribers();
-            contacts.push(self.address.clone().into());
-            contacts.retain(|contact| node.subscription(contact, now).is_none());
-            contacts = self.filter_by_access(context, node, contacts).await?;
-        }
+        let contacts =
+            if self.profile.is_pep { self.contacts_with_access(context, node).await? } else { Audience::default() };
         let (kind, event) = (message_type(node), Element::new(ns::PUBSUB_EVENT, "event").with_child(change));
         self.queue_notification(name, kind, &[event], subscribers).pep_contacts = contacts;
         Ok(())
+    }
+
+    /// The account and those of its presence subscribers who may read a personal node, but have not subscribed to it.
+    async fn contacts_with_access(&self, context: &mut Context<'_>, node: &Node) -> Result<Audience, Refusal> {
+        let (now, contacts) = (context.now(), context.contacts().await?);
+        let (mut candidates, mut audience) = (contacts.subscribers(), Audience::default());
+        candidates.push(self.address.clone().into());
+        if contacts.is_visible_to_domain() {
+            candidates
+                .extend(node.members.keys().filter(|it| contacts.is_presence_subscriber(it)).cloned().map(Jid::from));
+            if matches!(node.options.access_model(), AccessModel::Open | AccessModel::Presence) {
+                audience = Audience::of_domain(self.address.domain());
+            }
+        }
+        for (contact, access) in candidates.iter().zip(self.read_access_for_each(context, node, &candidates).await?) {
+            audience.set(contact, access == Access::Granted && node.subscription(contact, now).is_none());
+        }
+        Ok(audience)
     }
 
     /// The node's owners. For a personal node, they include its account.

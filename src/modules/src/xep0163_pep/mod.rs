@@ -14,6 +14,7 @@
 
 pub(crate) mod commands;
 mod conversion;
+pub(crate) mod group_members;
 mod interests;
 #[cfg(test)]
 mod tests;
@@ -187,13 +188,12 @@ impl Pep {
                 continue;
             }
             let (account, content) = (context.account.jid.clone(), notification.message.content.clone());
-            if let Some(at) = notification.pep_contacts.iter().position(|contact| contact.as_str() == account.as_str())
-            {
-                notification.pep_contacts.swap_remove(at);
+            if notification.pep_contacts.contains(&account) {
+                notification.pep_contacts.set(&account, false);
                 self.deliver_event(context, account, &notification.node, content.clone()).await;
             }
             let is_remote = |contact: &&Jid| context.domain_kind(contact.domain()).is_some_and(|kind| !kind.is_local());
-            let remote = notification.pep_contacts.iter().filter(is_remote);
+            let remote = notification.pep_contacts.exceptions.iter().filter(is_remote);
             let remote: Vec<_> = remote
                 .flat_map(|contact| remote::notification_recipients(context, contact, &notification.node))
                 .collect();
@@ -202,7 +202,10 @@ impl Pep {
                     Notification::build_message(context.account.jid.clone(), MessageType::Headline, content.clone());
                 context.fan_out(vesta_xmpp::Envelope { id: Some(context.random_id().into()), ..message }, &remote);
             }
-            context.signal_online(EVENT_SIGNAL, &notification.node, content, &notification.pep_contacts);
+            let signal = context.signal_audience(EVENT_SIGNAL, &notification.node, content, notification.pep_contacts);
+            if let Err(error) = Box::pin(signal).await {
+                tracing::warn!(account = %context.account.jid, %error, "cannot notify all who see the account's groups; check the database");
+            }
         }
     }
 
@@ -333,9 +336,7 @@ impl InterestListener for Pep {
             let ((contacts, group_members), body) =
                 (context.contacts().await?.subscriptions(), interests::encode(nodes.iter().copied()));
             context.fan_out_signal(INTEREST_SIGNAL, session.jid.resource(), body.clone(), &contacts);
-            // Members of shared roster groups are asked for their last items only if they are online. Otherwise each login would cost a
-            // database read per member.
-            context.signal_online(INTEREST_SIGNAL, session.jid.resource(), body, &group_members);
+            group_members::request_for_session(context, session, body, group_members.into());
             self.send_last_items(context, &session.jid, nodes.iter().map(|node| node.as_str()).collect()).await
         }
         .await;

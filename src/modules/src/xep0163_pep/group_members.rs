@@ -1,0 +1,74 @@
+//! Asks the members of shared groups for their last items. They are asked in batches, because the answers of a large group would overflow
+//! the session's outbox.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use vesta_engine::Session;
+use vesta_engine::hooks::{Activity, Context, Flow, Hook, Timer};
+use vesta_xmpp::Jid;
+
+use super::{INTEREST_SIGNAL, interests};
+use crate::xep0115_caps::interests_by_session;
+
+const BATCH_SIZE: usize = 200;
+const BATCH_INTERVAL: Duration = Duration::from_millis(250);
+const DETACHED_POLL_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Requests the last items of members whom the account has begun to see, for all its sessions.
+pub(crate) fn request_last_items(context: &mut Context<'_>, members: Arc<[Jid]>) {
+    let sessions = interests_by_session(context).into_iter().filter(|(_, nodes)| !nodes.is_empty());
+    for (session, nodes) in Vec::from_iter(sessions.map(|(session, nodes)| (session, interests::encode(nodes.iter()))))
+    {
+        request_for_session(context, &session, nodes, members.clone());
+    }
+}
+
+pub(super) fn request_for_session(context: &mut Context<'_>, session: &Session, nodes: Bytes, members: Arc<[Jid]>) {
+    if !members.is_empty() {
+        Progress { session_number: session.key.number, nodes, members, asked_count: 0 }.ask_next_batch(context);
+    }
+}
+
+#[derive(Clone)]
+struct Progress {
+    session_number: u64,
+    nodes: Bytes,
+    members: Arc<[Jid]>,
+    asked_count: usize,
+}
+
+impl Progress {
+    fn ask_next_batch(mut self, context: &mut Context<'_>) {
+        let Some(session) = context.sessions().into_iter().find(|it| it.key.number == self.session_number) else {
+            return;
+        };
+        if self.asked_count == 0 || context.has_capacity(session.key) {
+            let end = self.members.len().min(self.asked_count + BATCH_SIZE);
+            context.fan_out_signal(
+                INTEREST_SIGNAL,
+                session.jid.resource(),
+                self.nodes.clone(),
+                &self.members[self.asked_count..end],
+            );
+            self.asked_count = end;
+        }
+        let delay =
+            if context.activity(&session) == Activity::Detached { DETACHED_POLL_INTERVAL } else { BATCH_INTERVAL };
+        if self.asked_count < self.members.len()
+            && let Err(error) = context.call_after(delay, Arc::new(self))
+        {
+            tracing::warn!(session = %session.jid, %error, "cannot ask all group members for their last items; the next login does");
+        }
+    }
+}
+
+#[async_trait]
+impl Hook<Timer> for Progress {
+    async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
+        self.clone().ask_next_batch(context);
+        Flow::Continue
+    }
+}
