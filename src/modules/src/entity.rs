@@ -27,10 +27,19 @@ pub(crate) async fn values_by_account(
     domain: &str,
     key: &str,
 ) -> Result<Vec<(BareJid, bytes::Bytes)>, StoreError> {
+    stored_values(context.store(), domain, key).await
+}
+
+/// Like [`values_by_account`], outside an event.
+pub(crate) async fn stored_values(
+    store: &dyn vesta_engine::Store,
+    domain: &str,
+    key: &str,
+) -> Result<Vec<(BareJid, bytes::Bytes)>, StoreError> {
     const PAGE_SIZE: u32 = 1_000;
     let mut all: Vec<(BareJid, bytes::Bytes)> = Vec::new();
     loop {
-        let page = context.store().data_by_account(domain, key, all.last().map(|(last, _)| last), PAGE_SIZE).await?;
+        let page = store.data_by_account(domain, key, all.last().map(|(last, _)| last), PAGE_SIZE).await?;
         let is_last = page.len() < PAGE_SIZE as usize;
         all.extend(page);
         if is_last {

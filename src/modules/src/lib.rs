@@ -281,6 +281,8 @@ fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, A
     let blocking =
         xep0191_blocking::Blocking(config.blocking.clone(), config.spam_reports.enabled.then(|| reports.clone()));
     let channel_search = xep0433_channel_search::ChannelSearch { subdomains: config.muc.subdomains() };
+    let groups = Arc::new(groups::Groups::new(&config.groups));
+    let rooms = xep0045_muc::MucService::new(&config.muc, &config.archive).with_groups(groups.cache.clone());
     vec![
         (config.disco.enabled, Arc::new(xep0030_disco::ServiceDiscovery)),
         (
@@ -291,7 +293,7 @@ fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, A
         (config.version.enabled, Arc::new(xep0092_version::SoftwareVersion::new(&config.version))),
         (config.time.enabled, Arc::new(xep0202_time::Time)),
         (config.last_activity.enabled, Arc::new(last_activity)),
-        (config.muc.enabled, Arc::new(xep0045_muc::MucService::new(&config.muc, &config.archive))),
+        (config.muc.enabled, Arc::new(rooms)),
         (config.private.enabled, Arc::new(private)),
         (config.vcard.enabled, Arc::new(vcards)),
         (
@@ -317,7 +319,7 @@ fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, A
         (config.shared_state.enabled, Arc::new(shared_state::SharedState)),
         (config.announcements.enabled, Arc::new(announcements::Announcements(config.announcements.clone()))),
         (config.access_lists.enabled, Arc::new(access_lists::AccessLists(config.access_lists.clone()))),
-        (config.groups.enabled, Arc::new(groups::Groups::new(&config.groups))),
+        (config.groups.enabled, groups),
         (config.search.enabled, search),
         (config.channel_search.enabled && config.muc.enabled, Arc::new(channel_search)),
         (config.spam_reports.enabled && config.blocking.enabled, reports),

@@ -170,13 +170,15 @@ pub(super) static PAGES: &[Page] = &[
     Page {
         path: "/groups", title: "Groups", section: "People", icon: "M6 9a3 3 0 1 0 6 0 3 3 0 1 0-6 0M2 20c1-6 13-6 14 0M16 6c3 1 3 5 0 6M19 16c2 1 3 2 3 4",
         scope: DomainScope::OneDomain, actions: &["group.create"],
-        panels: &[Panel { link: Some("/group"), bulk_actions: &["group.delete"], ..searchable_panel("group.list") }],
+        panels: &[Panel { link: Some("/group"), bulk_actions: &["group.delete"], hidden_fields: &["hidden"], ..searchable_panel("group.list") }],
         ..DEFAULT_PAGE
     },
     Page {
-        path: "/group", title: "name", parent: Some("/groups"), actions: &["group.add", "group.configure", "group.delete"],
+        path: "/group", title: "name", parent: Some("/groups"), actions: &["group.add", "group.delete"],
         panels: &[
+            Panel { actions: &["group.configure"], hidden_fields: &["domain", "name", "hidden"], ..panel("group.get") },
             Panel { bulk_actions: &["group.remove"], ..searchable_panel("group.show") },
+            panel("group.rooms"),
             Panel { actions: &["group.set-properties"], ..panel("group.properties") },
         ],
         ..DEFAULT_PAGE
@@ -210,6 +212,7 @@ pub(super) static PAGES: &[Page] = &[
             Panel { actions: &["room.set-subject"], ..panel("room.subject") },
             Panel { is_live: true, row_actions: &["room.kick"], ..panel("room.occupants") },
             Panel { actions: &["room.affiliation"], row_actions: &["room.affiliation"], ..panel("room.affiliations") },
+            Panel { actions: &["room.group-affiliation"], row_actions: &["room.group-affiliation"], ..panel("room.groups") },
             Panel { is_on_demand: true, hidden_fields: &["to", "archive"], ..panel("room.history") },
             Panel { actions: &["room.configure"], row_actions: &["room.set"], hidden_fields: &["values"], ..panel("room.show") },
         ],

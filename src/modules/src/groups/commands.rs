@@ -1,13 +1,14 @@
 //! The administrators' commands for groups.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_management::Role::{UserManager, Viewer};
 use vesta_management::command::Effect;
-use vesta_management::error::{ErrorKind, Result, invalid_input, none_if_not_found, not_found_error};
+use vesta_management::error::{Result, invalid_input, none_if_not_found, not_found_error};
 use vesta_management::list::{Listing, Page};
 use vesta_management::personal_data::{Export, PersonalData};
 use vesta_management::types::{
@@ -16,12 +17,15 @@ use vesta_management::types::{
 use vesta_management::{CommandContext, Database, Declarations};
 use vesta_xmpp::{BareJid, Element, Jid};
 
-use super::requests::{NAMESPACE, Request, members_of};
-use super::{GROUP_KEY, check_name, group_address, member_key};
-use crate::entity::{attribute_or_empty, parse_stored_xml};
+use super::publish::PENDING_CHANGE_KEY;
+use super::requests::Request;
+use super::sharing_fields::{SharedWith, SharingFields};
+use super::stored::{GROUP_KEY, Header, Sharing, check_name, group_address, member_key, read_members};
+use crate::entity::{parse_stored_xml, stored_values};
 
 /// The maximum number of members in one add or remove request.
-const BATCH_SIZE: usize = 500;
+const BATCH_SIZE: usize = 1_000;
+const REPUBLISH_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(crate) fn declare(it: &mut Declarations) {
     it.add_command("group.list", "GET /domains/{domain}/groups", Viewer, "Groups", list);
@@ -76,7 +80,7 @@ pub(crate) fn declare(it: &mut Declarations) {
         "group.configure",
         "PUT /domains/{domain}/groups/{name}/sharing",
         UserManager,
-        "Set sharing. Decides how the group appears in its members' rosters.",
+        "Set sharing. Decides whose rosters show the group, and under which name.",
         configure_sharing,
     );
     it.add_command(
@@ -87,6 +91,21 @@ pub(crate) fn declare(it: &mut Declarations) {
         groups_of_user,
     );
     it.personal_data.push(Box::new(GroupPersonalData));
+    it.add_job("groups", REPUBLISH_INTERVAL, publish_interrupted_changes);
+}
+
+async fn publish_interrupted_changes(call: CommandContext, host: BareJid) -> Result<()> {
+    let (service, mut outcome) = (resolve_group_address(&call, host.as_str(), None)?, Ok(()));
+    for (group, _) in stored_values(call.database(), service.domain(), PENDING_CHANGE_KEY).await? {
+        outcome = outcome.and(call.send_iq(&group, true, Request::Publish.to_element()).await.map(drop));
+    }
+    outcome
+}
+
+async fn read_headers(call: &CommandContext, domain: &Domain) -> Result<Vec<Header>> {
+    let service = resolve_group_address(call, domain.as_str(), None)?;
+    let values = stored_values(call.database(), service.domain(), GROUP_KEY).await?;
+    values.iter().map(|(_, value)| Ok(Header::parse(&parse_stored_xml(value)?))).collect()
 }
 
 struct GroupPersonalData;
@@ -102,7 +121,7 @@ impl PersonalData for GroupPersonalData {
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[schemars(description = "")]
 pub struct Group {
-    /// The domain of its members.
+    /// The group's domain.
     pub domain: Domain,
     /// The group's name.
     pub name: String,
@@ -123,10 +142,60 @@ impl Group {
         answer.ok_or_else(|| not_found_error(format!("group {:?}", self.name)))
     }
 
+    fn sibling(&self, name: &str) -> Self {
+        Self { domain: self.domain.clone(), name: name.to_owned() }
+    }
+
+    async fn header(&self, call: &CommandContext) -> Result<Header> {
+        Header::read(call.database(), &self.address(call)?)
+            .await?
+            .ok_or_else(|| not_found_error(format!("group {:?}", self.name)))
+    }
+
     /// Fetches the group's members.
     pub async fn members(&self, call: &CommandContext) -> Result<BTreeSet<Jid>> {
-        members_of(&self.send_request(call, Request::Show).await?)
-            .map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))
+        self.header(call).await?;
+        Ok(read_members(call.database(), &self.address(call)?).await?.into_keys().collect())
+    }
+
+    /// Fetches the group's name in rosters, if that differs, and its sharing.
+    pub async fn sharing(&self, call: &CommandContext) -> Result<(Option<String>, Sharing)> {
+        self.header(call).await.map(|header| (header.label, header.sharing))
+    }
+
+    async fn check_sharing(&self, call: &CommandContext, label: Option<&str>, sharing: &Sharing) -> Result<()> {
+        label.map(check_name).transpose().map_err(invalid_input)?;
+        for name in Vec::from_iter(sharing.viewer_groups().filter(|name| **name != self.name)) {
+            let viewers = none_if_not_found(self.sibling(name).header(call).await)?;
+            viewers.ok_or_else(|| invalid_input(format!("there is no group {name:?} to share with")))?;
+        }
+        Ok(())
+    }
+
+    /// Sets the group's name in rosters, and its sharing.
+    pub async fn set_sharing(&self, call: &CommandContext, label: Option<String>, sharing: Sharing) -> Result<()> {
+        self.check_sharing(call, label.as_deref(), &sharing).await?;
+        self.send_request(call, Request::Configure { label, sharing: sharing.clone() }).await?;
+        // An older router ignores the modes that it does not know.
+        match (sharing, self.header(call).await?.sharing) {
+            (Sharing::Everybody | Sharing::Groups(_), Sharing::Members) => {
+                Err(invalid_input("this sharing is possible once all routers are upgraded"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Creates the group without members. If that fails, no group is left behind.
+    pub async fn create(&self, call: &CommandContext, label: Option<String>, sharing: Sharing) -> Result<()> {
+        self.check_sharing(call, label.as_deref(), &sharing).await?;
+        self.send_request(call, Request::Create { name: self.name.clone() }).await?;
+        if (label.is_some() || sharing != Sharing::Members)
+            && let Err(error) = self.set_sharing(call, label, sharing).await
+        {
+            self.send_request(call, Request::Delete).await?;
+            return Err(error);
+        }
+        Ok(())
     }
 
     /// Creates the group if necessary, and gives it exactly these members.
@@ -152,8 +221,16 @@ impl Group {
         Ok(())
     }
 
-    /// Deletes the group.
+    /// Deletes the group. A later group of the same name inherits nothing.
     pub async fn delete(&self, call: &CommandContext) -> Result<()> {
+        self.header(call).await?;
+        for Header { name, label, mut sharing, .. } in read_headers(call, &self.domain).await? {
+            if let Sharing::Groups(viewers) = &mut sharing
+                && viewers.remove(&self.name)
+            {
+                none_if_not_found(self.sibling(&name).send_request(call, Request::Configure { label, sharing }).await)?;
+            }
+        }
         self.send_request(call, Request::Delete).await.map(drop)
     }
 }
@@ -170,12 +247,16 @@ struct GroupSummary {
     label: Option<String>,
     /// Whether it is left out of rosters.
     hidden: bool,
+    /// Whose rosters show it.
+    shared_with: SharedWith,
+    /// The other groups whose members see it.
+    viewer_groups: Vec<String>,
 }
 
 impl GroupSummary {
-    fn from_header(header: &Element) -> Self {
-        let (label, hidden) = (header.attribute("label").map(str::to_owned), header.attribute("hidden").is_some());
-        Self { name: attribute_or_empty(header, "name"), label, hidden }
+    fn from_header(Header { name, label, sharing, .. }: Header) -> Self {
+        let (shared_with, viewer_groups) = (SharedWith::of(&sharing), sharing.viewer_groups().cloned().collect());
+        Self { name, label, hidden: sharing == Sharing::Nobody, shared_with, viewer_groups }
     }
 }
 
@@ -188,23 +269,21 @@ struct ListGroups {
 }
 
 async fn list(call: CommandContext, ListGroups { domain, listing }: ListGroups) -> Result<Page<GroupSummary>> {
-    let list = call
-        .send_iq(&resolve_group_address(&call, domain.as_str(), None)?, false, Element::new(NAMESPACE, "list"))
-        .await?;
+    let headers = read_headers(&call, &domain).await?;
     let matches_search = |it: &GroupSummary| {
         listing.matches_search(&it.name) || it.label.as_ref().is_some_and(|label| listing.matches_search(label))
     };
-    listing.sort_and_page(list.children().map(GroupSummary::from_header).filter(matches_search), |it| it.name.clone())
+    listing
+        .sort_and_page(headers.into_iter().map(GroupSummary::from_header).filter(matches_search), |it| it.name.clone())
 }
 
 async fn groups_of_user(call: CommandContext, OneAccount { account }: OneAccount) -> Result<Page<Name>> {
     call.check_account_exists(&account).await?;
     let (service, mut names) = (resolve_group_address(&call, account.domain(), None)?, Vec::new());
-    for (group, _) in call.database().data_by_account(service.domain(), &member_key(&account), None, 1000).await? {
-        let header =
-            call.database().data(&group, GROUP_KEY).await?.map(|value| parse_stored_xml(&value)).transpose()?;
-        names.extend(header.map(|header| Name { name: attribute_or_empty(&header, "name") }));
+    for (group, _) in stored_values(call.database(), service.domain(), &member_key(&account)).await? {
+        names.extend(Header::read(call.database(), &group).await?.map(|header| Name { name: header.name }));
     }
+    names.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(names.into_iter().collect())
 }
 
@@ -218,9 +297,7 @@ struct Details {
 
 async fn get(call: CommandContext, group: Group) -> Result<Details> {
     let member_count = group.members(&call).await?.len() as u64;
-    let header = call.database().data(&group.address(&call)?, GROUP_KEY).await?;
-    let header = parse_stored_xml(&header.ok_or_else(|| not_found_error(format!("group {:?}", group.name)))?)?;
-    Ok(Details { domain: group.domain, group: GroupSummary::from_header(&header), member_count })
+    Ok(Details { group: GroupSummary::from_header(group.header(&call).await?), domain: group.domain, member_count })
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -228,8 +305,10 @@ async fn get(call: CommandContext, group: Group) -> Result<Details> {
 struct EditableFields {
     /// Its name in rosters. Empty for the group's name.
     label: Option<String>,
-    /// Hides the group from rosters, so that its members do not see each other.
+    /// The same as sharing with nobody.
     hidden: Option<bool>,
+    #[serde(flatten)]
+    sharing: SharingFields,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -240,38 +319,25 @@ struct GroupUpdate {
     fields: EditableFields,
 }
 
-/// Writes the fields that differ from `current`.
-async fn write_changed_fields(
-    call: &CommandContext,
-    GroupUpdate { group, fields }: &GroupUpdate,
-    current: GroupSummary,
-) -> Result<()> {
-    let label = fields.label.clone().or(current.label.clone()).filter(|label| !label.is_empty());
-    let is_hidden = fields.hidden.unwrap_or(current.hidden);
-    if (&label, is_hidden) != (&current.label, current.hidden) {
-        group.send_request(call, Request::Configure { label, is_hidden }).await?;
+impl EditableFields {
+    fn apply_to(self, current: Header) -> Result<(Option<String>, Sharing)> {
+        Ok((
+            self.label.or(current.label).filter(|label| !label.is_empty()),
+            self.sharing.apply_to(&current.sharing, self.hidden)?,
+        ))
     }
-    Ok(())
 }
 
-async fn create(call: CommandContext, input: GroupUpdate) -> Result<Saved<Details>> {
-    input
-        .fields
-        .label
-        .as_deref()
-        .filter(|label| !label.is_empty())
-        .map(check_name)
-        .transpose()
-        .map_err(invalid_input)?;
-    input.group.send_request(&call, Request::Create { name: input.group.name.clone() }).await?;
-    write_changed_fields(&call, &input, GroupSummary { name: String::new(), label: None, hidden: false }).await?;
-    saved_response(format!("Created the group {:?}.", input.group.name), get(call, input.group).await?)
+async fn create(call: CommandContext, GroupUpdate { group, fields }: GroupUpdate) -> Result<Saved<Details>> {
+    let (label, sharing) = fields.apply_to(Header::default())?;
+    group.create(&call, label, sharing).await?;
+    saved_response(format!("Created the group {:?}.", group.name), get(call, group).await?)
 }
 
-async fn update(call: CommandContext, input: GroupUpdate) -> Result<Saved<Details>> {
-    let group = Group { domain: input.group.domain.clone(), name: input.group.name.clone() };
-    write_changed_fields(&call, &input, get(call.clone(), group).await?.group).await?;
-    saved_response(format!("Saved the group {:?}.", input.group.name), get(call, input.group).await?)
+async fn update(call: CommandContext, GroupUpdate { group, fields }: GroupUpdate) -> Result<Saved<Details>> {
+    let (label, sharing) = fields.apply_to(group.header(&call).await?)?;
+    group.set_sharing(&call, label, sharing).await?;
+    saved_response(format!("Saved the group {:?}.", group.name), get(call, group).await?)
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -280,16 +346,21 @@ struct RosterSharing {
     group: Group,
     /// Its name in rosters. Default: the group's name.
     label: Option<String>,
-    /// Leaves it out of rosters, so that its members do not see each other.
+    /// The same as sharing with nobody.
     #[serde(default)]
     hidden: bool,
+    #[serde(flatten)]
+    sharing: SharingFields,
 }
 
 async fn configure_sharing(
     call: CommandContext,
-    RosterSharing { group, label, hidden }: RosterSharing,
+    RosterSharing { group, label, hidden, sharing }: RosterSharing,
 ) -> Result<Done> {
-    group.send_request(&call, Request::Configure { label, is_hidden: hidden }).await?;
+    // An omitted `hidden` reads as false, and must not undo an explicit "nobody".
+    let hidden = Some(hidden).filter(|is_hidden| *is_hidden || sharing.shared_with.is_none());
+    let sharing = sharing.apply_to(&group.header(&call).await?.sharing, hidden)?;
+    group.set_sharing(&call, label, sharing).await?;
     done_response(format!("Saved the sharing of {:?}.", group.name))
 }
 
@@ -321,7 +392,7 @@ async fn list_members(call: CommandContext, MemberSearch { group, listing }: Mem
 struct Members {
     #[serde(flatten)]
     group: Group,
-    /// Accounts, as user or user@domain.
+    /// Accounts, as user or user@domain. They may be on other domains.
     accounts: Vec<String>,
 }
 
@@ -360,7 +431,7 @@ struct NewProperties {
 }
 
 async fn set_properties(call: CommandContext, NewProperties { group, properties }: NewProperties) -> Result<Done> {
-    group.send_request(&call, Request::Show).await?;
+    group.header(&call).await?;
     call.set_properties(&group.address(&call)?, &properties).await?;
     done_response(format!("Saved the properties of {:?}.", group.name))
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, StanzaError};
 
+use super::stored::Sharing;
 use crate::entity::jid_attribute;
 
 /// The namespace of these requests, and of the `list` request to the service.
@@ -22,8 +23,15 @@ pub(super) enum Request {
     /// Sets how the group appears in rosters. `label` is the name shown there, if it differs from the group's name.
     Configure {
         label: Option<String>,
-        is_hidden: bool,
+        sharing: Sharing,
     },
+    /// Gives a member's place, with its name in rosters, to another address.
+    Replace {
+        old: Jid,
+        new: Jid,
+    },
+    /// Publishes the last change again, if that was interrupted.
+    Publish,
     Delete,
 }
 
@@ -35,6 +43,8 @@ impl Request {
             Request::Add(_) => "add",
             Request::Remove(_) => "remove",
             Request::Configure { .. } => "configure",
+            Request::Replace { .. } => "replace",
+            Request::Publish => "publish",
             Request::Delete => "delete",
         }
     }
@@ -44,10 +54,9 @@ impl Request {
         match self {
             Request::Create { name } => empty.with("name", name),
             Request::Add(members) | Request::Remove(members) => member_list(self.verb(), members),
-            Request::Configure { label, is_hidden } => {
-                empty.with_optional("label", label.as_ref()).with_optional("hidden", is_hidden.then_some("true"))
-            }
-            Request::Show | Request::Delete => empty,
+            Request::Configure { label, sharing } => sharing.add_to(empty.with_optional("label", label.as_ref())),
+            Request::Replace { old, new } => empty.with("old", old.as_str()).with("new", new.as_str()),
+            Request::Show | Request::Publish | Request::Delete => empty,
         }
     }
 
@@ -58,7 +67,9 @@ impl Request {
             "show" => Request::Show,
             "add" => Request::Add(members_of(element)?),
             "remove" => Request::Remove(members_of(element)?),
-            "configure" => Request::Configure { label: text("label"), is_hidden: text("hidden").is_some() },
+            "configure" => Request::Configure { label: text("label"), sharing: Sharing::parse(element) },
+            "replace" => Request::Replace { old: jid_attribute(element, "old")?, new: jid_attribute(element, "new")? },
+            "publish" => Request::Publish,
             "delete" => Request::Delete,
             _ => return Err(Condition::BadRequest.into()),
         })

@@ -9,6 +9,7 @@
 //! | `room` | the rules, without I/O: the state changes and effects of a stanza |
 //! | `service` | loads rooms, passes stanzas to them, and applies the effects |
 //! | `requests` | requests to a room itself |
+//! | `groups` | keeps a room's groups current |
 //! | `guests` | keeps guests from reaching other servers |
 //! | `commands` | administrators' ad-hoc commands to the service (XEP-0050) |
 //! | [`administration`] | the commands of `vesta ctl`, REST and the console; export and erasure |
@@ -26,6 +27,7 @@ pub mod administration;
 mod commands;
 mod directory;
 mod discovery;
+mod groups;
 mod guests;
 mod relay;
 mod removal;
@@ -34,7 +36,7 @@ mod room;
 mod service;
 mod settings;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::sync::Arc;
 
@@ -42,8 +44,10 @@ use vesta_engine::hooks::{DiscoItem, Hooks, Privilege};
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_xmpp::BareJid;
 
+use crate::groups::GroupCache;
 use crate::xep0313_archive::{self, pages::QueryHandler};
 pub(crate) use directory::{Channel, find_public_channels};
+pub use room::groups::GroupAffiliation;
 pub use room::stored::{ImportedAffiliation, StoredRoom};
 pub use settings::{Config, Creation, Limits};
 
@@ -158,6 +162,7 @@ pub struct MucService {
     archive_queries: QueryHandler,
     /// The retention of the rooms' archives, in days. Rooms have archives even if user archives are disabled.
     retention_days: u32,
+    groups: Arc<GroupCache>,
 }
 
 impl MucService {
@@ -165,7 +170,11 @@ impl MucService {
     pub fn new(config: &Config, archive: &xep0313_archive::Config) -> Self {
         let administrators = config.administrators.iter().map(|it| it.0.clone()).collect();
         let (config, archive_queries) = (config.clone(), QueryHandler::new(archive));
-        Self { config, administrators, archive_queries, retention_days: archive.retention_days }
+        Self { config, administrators, archive_queries, retention_days: archive.retention_days, groups: Arc::default() }
+    }
+
+    pub(crate) fn with_groups(self, groups: Arc<GroupCache>) -> Self {
+        Self { groups, ..self }
     }
 }
 

@@ -103,11 +103,11 @@ impl MucService {
     }
 }
 
-/// Whether a request submits a room configuration that names the owners.
+/// Whether a request submits a room configuration with a list of owners, which may be empty.
 pub(super) fn sets_owners(request: &Envelope) -> bool {
     let payload = request.payload_element().ok().flatten();
     let query = payload.and_then(|payload| owner::Query::parse(&payload).ok());
-    matches!(query, Some(owner::Query::Configure(Some(form))) if form.value(OWNERS_FIELD).is_some_and(|it| !it.is_empty()))
+    matches!(query, Some(owner::Query::Configure(Some(form))) if form.field(OWNERS_FIELD).is_some())
 }
 
 /// XEP-0486 §4.4: everybody may read a room's vCard.

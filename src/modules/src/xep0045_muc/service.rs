@@ -37,7 +37,7 @@ impl Service for MucService {
     }
 
     /// Handles a request from the service itself, which has all privileges in all rooms. Configuring a room that does not exist creates
-    /// it, if the form names an owner.
+    /// it, if the form has a list of owners.
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
         if is_service_itself(&context.account.jid) {
             return discovery::all_rooms(context, request).await.map(Some);
@@ -54,6 +54,11 @@ impl Service for MucService {
             return apply_effects(context, room, request, effects).await.map(|()| None);
         }
         let iq = request.to_element().ok();
+        if let Some(payload) = iq.as_ref().and_then(|iq| iq.children().next())
+            && let Some(effects) = self.handle_group_request(context, &mut room, payload).await?
+        {
+            return apply_effects(context, room, request, effects).await.map(|()| None);
+        }
         let payload = |name| iq.as_ref()?.child(admin_requests::NAMESPACE, name);
         if let Some(query) = payload("real-addresses") {
             let targets = query.children().filter_map(|it| Jid::parse(it.attribute("jid")?).ok());
@@ -166,7 +171,7 @@ impl MucService {
     }
 
     /// Loads or creates the context's room, and returns whether it was created. A join creates a room, and so does an administrator's
-    /// configuration that names an owner.
+    /// configuration with a list of owners.
     async fn load_or_create(
         &self,
         context: &mut Context<'_>,
@@ -259,8 +264,27 @@ impl MucService {
         })
     }
 
-    /// Loads the context's room from the cache or the store. Returns `None` if it does not exist.
+    /// Loads the context's room with the current members of its groups. Returns `None` if it does not exist.
     async fn load(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> Result<Option<Room>, StanzaError> {
+        let mut room = match self.load_stored(context, request).await? {
+            Some(room) if room.groups.may_have_changed() => room,
+            unchanged => return Ok(unchanged),
+        };
+        let effects = Box::pin(self.refresh_groups(context, &mut room)).await?;
+        let is_destroyed = effects.destroys_room;
+        Box::pin(apply_effects(context, room, request, effects)).await?;
+        match context.account.take_cached() {
+            None if !is_destroyed => Err(vesta_engine::ports::OutcomeUnknown.into()),
+            room => Ok(room),
+        }
+    }
+
+    /// Loads the context's room from the cache or the store.
+    async fn load_stored(
+        &self,
+        context: &mut Context<'_>,
+        request: &Arc<Envelope>,
+    ) -> Result<Option<Room>, StanzaError> {
         if let Some(room) = context.account.take_cached::<Room>() {
             return Ok(Some(room));
         }

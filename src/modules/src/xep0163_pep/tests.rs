@@ -4,6 +4,8 @@ use vesta_engine::testing::{Actor, World};
 use vesta_xmpp::ns;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 
+use crate::groups::Sharing;
+use crate::groups::tests::{add_members, create_group};
 use crate::transcript::{
     assert_iq_response, assert_receives, form_xml, online_users, send_iq, take_received_xml, text_between, world,
 };
@@ -454,4 +456,39 @@ fn cached_last_item_follows_publications_options_retractions_and_expiry() {
     assert_ne!(last_items_on_login(&world, "c"), "");
     world.advance(60_000);
     assert_eq!(last_items_on_login(&world, "d"), "");
+}
+
+#[test]
+fn offline_colleagues_send_their_last_items_in_batches() {
+    let world = world("");
+    let names = Vec::from_iter((0..210).map(|number| format!("colleague{number}")));
+    for name in &names {
+        let [colleague] = online_users(&world, [name]);
+        assert_iq_response(&colleague, "set", "", &nick_publication(name, ""), IQ_RESULT_PATTERN);
+        colleague.disconnects();
+    }
+    create_group(&world, "Staff", Sharing::Everybody, &Vec::from_iter(names[1..].iter().map(String::as_str)));
+    let [romeo] = online_users(&world, ["romeo"]);
+    assert_eq!(advertise_caps(&romeo, NICK_NODE, NICK_NODE).len(), 200);
+    world.advance(250);
+    assert_eq!(take_received_xml(&romeo).len(), 9);
+    add_members(&world, "Staff", &["colleague0"]);
+    assert_receives(&romeo, &["'set' colleague0@", ">colleague0</nick>"]);
+}
+
+#[test]
+fn viewers_of_a_public_group_are_notified_within_the_access_model() {
+    for (options, patterns) in [("", &["Jules"][..]), ("access_model=whitelist", &[])] {
+        let world = world("");
+        let [juliet, romeo] = online_users(&world, ["juliet", "romeo"]);
+        create_group(&world, "Desk", Sharing::Everybody, &["juliet"]);
+        world.forget_received();
+        advertise_caps(&juliet, NICK_NODE, NICK_NODE);
+        advertise_caps(&romeo, NICK_NODE, NICK_NODE);
+        send_iq(&juliet, "set", "", &nick_publication("Jules", options));
+        assert_receives(&romeo, patterns);
+        world.forget_received();
+        send_iq(&romeo, "set", "", &nick_publication("Rom", ""));
+        juliet.receives_nothing();
+    }
 }

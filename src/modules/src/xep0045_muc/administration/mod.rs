@@ -5,9 +5,11 @@
 //! | `rooms` | listing, creating, reading, changing and destroying rooms |
 //! | `configuration` | a room's configuration as typed fields |
 //! | `people` | occupants and affiliations |
+//! | `groups` | the affiliations of groups |
 //! | `personal_data` | an account's affiliations and messages in exports and erasures |
 
 mod configuration;
+mod groups;
 mod people;
 mod personal_data;
 mod rooms;
@@ -18,6 +20,7 @@ use vesta_management::error::{Result, none_if_not_found, not_found_error};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::{BareJid, Element, Jid};
 
+pub use self::groups::{groups_of, set_group_affiliation};
 pub use self::people::{affiliations_of, set_affiliations};
 
 const MODULE_NAME: &str = "muc";
@@ -25,6 +28,7 @@ const MODULE_NAME: &str = "muc";
 pub(crate) fn declare(declarations: &mut Declarations) {
     rooms::declare(declarations);
     people::declare(declarations);
+    groups::declare(declarations);
     declarations.personal_data.push(Box::new(personal_data::RoomPersonalData));
 }
 

@@ -34,7 +34,7 @@ pub(super) fn declare(it: &mut Declarations) {
         "room.affiliations",
         "GET /rooms/{room}/affiliations",
         Viewer,
-        "Affiliations. Lists the addresses that are affiliated with the room.",
+        "Affiliations. Lists the personal affiliations, which take precedence over those of groups.",
         list_affiliations,
     );
     it.add_command(
@@ -102,7 +102,7 @@ async fn affiliation_items(call: &CommandContext, room: &BareJid) -> Result<Vec<
     query_items(call, room, lists.map(|affiliation| Item { affiliation: Some(affiliation), ..Item::default() })).await
 }
 
-/// All affiliations with a room.
+/// All personal affiliations with a room.
 pub async fn affiliations_of(call: &CommandContext, room: &BareJid) -> Result<BTreeMap<BareJid, Affiliation>> {
     Ok(affiliation_items(call, room)
         .await?

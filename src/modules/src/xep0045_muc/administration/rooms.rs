@@ -192,9 +192,6 @@ fn build_form(fields: &EditableFields, owners: Option<&[Address]>, settings: &[S
             .map(|it| Field::new("muc#roomconfig_roomsecret", [String::from_utf8_lossy(it.expose())])),
     );
     if let Some(owners) = owners {
-        if owners.is_empty() {
-            return Err(invalid_input("A room needs an owner."));
-        }
         let in_settings =
             form.fields.extract_if(.., |field| field.name.as_deref() == Some(OWNERS_FIELD)).flat_map(|it| it.values);
         typed.push(Field::new(
@@ -209,7 +206,8 @@ fn build_form(fields: &EditableFields, owners: Option<&[Address]>, settings: &[S
 struct NewRoom {
     /// The room, as name@rooms.domain.
     room: Room,
-    /// The owners' addresses.
+    /// The owners' addresses. Without any, only administrators and owner groups manage the room.
+    #[serde(default)]
     owner: Vec<Address>,
     #[serde(flatten)]
     fields: EditableFields,

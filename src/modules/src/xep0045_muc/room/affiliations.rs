@@ -43,12 +43,17 @@ impl Room {
         let items = match (affiliation, role) {
             (Some(affiliation), None) => {
                 self.check_list_access(requester, *affiliation)?;
-                let listed = self.affiliates.iter().filter(|(_, it)| it.affiliation == *affiliation);
-                let item = |(jid, it): (&BareJid, &Affiliate)| Item {
+                // The service's own commands edit the personal affiliations, and list the groups separately.
+                let is_listed = |user: &BareJid| {
+                    requester.as_str() != self.jid.domain() || self.personal_affiliation(user.as_str()) == *affiliation
+                };
+                let listed =
+                    self.listed_affiliations().into_iter().filter(|(user, it)| it == affiliation && is_listed(user));
+                let item = |(user, _): (BareJid, _)| Item {
                     affiliation: Some(*affiliation),
-                    jid: Some(jid.clone().into()),
-                    nick: it.nick.clone(),
-                    reason: it.reason.clone(),
+                    nick: self.reserved_nick(&user).map(str::to_owned),
+                    reason: self.affiliates.get(&user).and_then(|it| it.reason.clone()),
+                    jid: Some(user.into()),
                     ..Item::default()
                 };
                 listed.map(item).collect()
@@ -175,6 +180,7 @@ impl Room {
     ) {
         let was_administrator = self.affiliation(&person.clone().into()) >= Affiliation::Admin;
         let affiliation_versions = self.update_affiliate(person, to, nick, update.reason.clone(), effects);
+        let to = self.listed_affiliation(person);
         let update = &PresenceUpdate { affiliation_versions, ..update.clone() };
         let affected: Vec<_> = self.occupants().filter(|it| self.affiliation_applies_to(it, person)).cloned().collect();
         match affected.is_empty() {
@@ -224,6 +230,9 @@ impl Room {
                         .with_text("A domain can be banned, but cannot be a member, admin or owner."));
                 }
                 AffiliationChange { requester: requester_affiliation, target, new_affiliation: to }.authorize()?;
+                if to == Affiliation::None {
+                    self.check_not_only_by_group(&user)?;
+                }
                 let nick = item.nick.clone().filter(|_| item.jid.is_some());
                 if let Some(nick) = nick.as_deref().filter(|nick| !nick.is_empty()) {
                     self.check_nick_available(nick, &user)?;
@@ -234,13 +243,24 @@ impl Room {
         }
     }
 
-    /// XEP-0045 §10.6: refuses changes that remove the last owner. A configured room may already have no owner, if the owner's account was
-    /// removed.
+    /// Refuses to remove an affiliation that comes from a group, because that would have no effect.
+    pub(super) fn check_not_only_by_group(&self, user: &BareJid) -> Result<(), StanzaError> {
+        if self.personal_affiliation(user.as_str()) != self.listed_affiliation(user) {
+            let text = format!(
+                "{user} has this affiliation through a group. Change the group, or give the user another affiliation."
+            );
+            return Err(StanzaError::new(Condition::NotAllowed).with_text(text));
+        }
+        Ok(())
+    }
+
+    /// XEP-0045 §10.6: refuses changes that remove the last owner. A room may already have none, if an administrator created it or the
+    /// owner's account was removed.
     fn check_owners(&self, changes: &[Change]) -> Result<(), StanzaError> {
         let is_owner =
             |(user, it): (&BareJid, &Affiliate)| (it.affiliation == Affiliation::Owner).then(|| user.clone());
         let mut owners: BTreeSet<BareJid> = self.affiliates.iter().filter_map(is_owner).collect();
-        let needs_owner = self.is_locked || !owners.is_empty();
+        let needs_owner = !owners.is_empty() && !self.groups.affiliations.values().any(|it| *it == Affiliation::Owner);
         for change in changes {
             match change {
                 Change::Affiliation { user, new_affiliation: Affiliation::Owner, .. } => {
@@ -265,9 +285,8 @@ impl Room {
         reason: Option<String>,
         effects: &mut Effects,
     ) -> Option<AffiliationVersions> {
-        let Affiliate { affiliation: from, nick: old_nick, hats, .. } =
-            self.affiliates.remove(person).unwrap_or_default();
-        let versions = self.affiliations_version.record_change(person, from, to);
+        let from = self.listed_affiliation(person);
+        let Affiliate { nick: old_nick, hats, .. } = self.affiliates.remove(person).unwrap_or_default();
         let affiliate = match to {
             Affiliation::None => Affiliate { hats, ..Affiliate::default() },
             // A banned user loses their reserved nick.
@@ -278,11 +297,13 @@ impl Room {
             self.affiliates.insert(person.clone(), affiliate);
         }
         self.store_affiliate(person, effects);
+        let to = self.listed_affiliation(person);
+        let versions = self.affiliations_version.record_change(person, from, to);
         Some(versions).filter(|_| from != to)
     }
 
     /// XEP-0045 §9.3, §10.3 to §10.7: announces an absent user's new affiliation to the occupants who may see it.
-    fn announce_non_occupant_affiliation(
+    pub(super) fn announce_non_occupant_affiliation(
         &self,
         person: &BareJid,
         to: Affiliation,
@@ -310,14 +331,12 @@ impl Room {
     /// Whether `person`'s affiliation applies to `occupant`: `person` is the occupant's account, or its domain if the account has no
     /// affiliation of its own.
     fn affiliation_applies_to(&self, occupant: &Occupant, person: &BareJid) -> bool {
-        let has_own_affiliation =
-            |name: &str| self.affiliates.get(name).is_some_and(|it| it.affiliation != Affiliation::None);
         let is_in_domain = || person.local().is_none() && occupant.jid.domain() == person.as_str();
-        occupant.jid == *person || (is_in_domain() && !has_own_affiliation(occupant.jid.as_str()))
+        occupant.jid == *person || (is_in_domain() && self.listed_affiliation(&occupant.jid) == Affiliation::None)
     }
 
     /// Applies an affiliation change to the affected occupants (§9.1, §9.3, §9.4, §10.3 to §10.7).
-    fn apply_affiliation(
+    pub(super) fn apply_affiliation(
         &mut self,
         affected: &[Occupant],
         (was_administrator, to): (bool, Affiliation),

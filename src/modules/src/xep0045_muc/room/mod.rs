@@ -12,6 +12,7 @@
 //! | `moderation` | message retraction |
 //! | `invitations` | invitations and voice requests (§7.8, §7.13) |
 //! | `affiliations` | roles and affiliations (§8, §9, §10.3 to §10.8) |
+//! | `groups` | affiliations through groups |
 //! | `versions` | versioning of the affiliation list |
 //! | `registration` | registration, which grants membership and reserves a nick (§7.10, §9.9) |
 //! | `hats` | labels displayed for users |
@@ -22,6 +23,7 @@
 mod affiliations;
 mod broadcast;
 pub(super) mod config;
+pub(super) mod groups;
 mod hats;
 mod history;
 mod invitations;
@@ -85,6 +87,7 @@ pub(super) struct Room {
     /// next one that they receive.
     newest_archive_id: u64,
     affiliates: BTreeMap<BareJid, Affiliate>,
+    pub(super) groups: groups::RoomGroups,
     affiliations_version: AffiliationsVersion,
     /// The room's hats, by URI.
     hats: BTreeMap<String, Hat>,
@@ -137,6 +140,8 @@ pub(super) struct Occupant {
     /// The account's real JID.
     pub(super) jid: BareJid,
     pub(super) role: Role,
+    /// The affiliation that the room's groups gave the account when they were last applied.
+    group_affiliation: Affiliation,
     /// The occupant id, which is stable across nick changes (XEP-0421).
     id: String,
     /// Whether this occupant's presence was broadcast. A large room does not broadcast every occupant's.
@@ -212,8 +217,7 @@ pub(super) fn owns_every_room(jid: &Jid, administrators: &[BareJid], domain: &st
 }
 
 impl Room {
-    /// Creates a room, which is locked until it is configured. `secret` must be random. Without an `owner`, the configuration must name
-    /// one.
+    /// Creates a room, which is locked until it is configured. `secret` must be random.
     pub(super) fn new(jid: BareJid, owner: Option<&BareJid>, secret: String, environment: RoomEnvironment) -> Self {
         let affiliate = || Affiliate { affiliation: Affiliation::Owner, ..Affiliate::default() };
         let affiliates = owner.map(|owner| (owner.clone(), affiliate())).into_iter().collect();
@@ -236,6 +240,7 @@ impl Room {
             archive_ids: environment.archive_ids,
             newest_archive_id: 1,
             affiliates: BTreeMap::new(),
+            groups: Default::default(),
             affiliations_version: AffiliationsVersion::default(),
             hats: BTreeMap::new(),
             occupants: BTreeMap::new(),
@@ -254,12 +259,11 @@ impl Room {
         if self.is_administrator(user) {
             return Affiliation::Owner;
         }
-        let stored_affiliation = |name: &str| self.affiliates.get(name).map(|it| it.affiliation).unwrap_or_default();
-        match stored_affiliation(user.bare_str()) {
+        match self.listed_affiliation(user) {
             // §9.1: a whole domain may be banned. The ban does not apply to users with an affiliation of their own.
-            Affiliation::None => {
-                Some(stored_affiliation(user.domain())).filter(|it| *it == Affiliation::Outcast).unwrap_or_default()
-            }
+            Affiliation::None => Some(self.personal_affiliation(user.domain()))
+                .filter(|it| *it == Affiliation::Outcast)
+                .unwrap_or_default(),
             own => own,
         }
     }

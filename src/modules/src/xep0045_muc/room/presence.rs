@@ -103,6 +103,7 @@ impl Room {
             id: self.occupant_id(&session.to_bare()),
             jid: session.to_bare(),
             role,
+            group_affiliation: self.groups.affiliation(session),
             is_presence_broadcast,
             sessions: Vec::new(),
         });
@@ -177,7 +178,11 @@ impl Room {
 
     /// Whether the nick is reserved for another account (§7.10).
     pub(super) fn is_reserved_by_other(&self, nick: &str, account: &str) -> bool {
-        self.affiliates.iter().any(|(owner, it)| it.nick.as_deref() == Some(nick) && owner.as_str() != account)
+        self.affiliates.iter().any(|(owner, it)| {
+            it.nick.as_deref() == Some(nick)
+                && owner.as_str() != account
+                && self.affiliation(owner) >= Affiliation::Member
+        })
     }
 
     /// Changes an occupant's nick (§7.6), for all sessions that share it. If the account already has the new nick, the two occupants are

@@ -7,6 +7,7 @@
 //! | store | `subject` | the message that set the subject |
 //! | store | [`VCARD_KEY`] | the room's vCard |
 //! | store | `person:{bare JID}` | an affiliation, a reserved nick |
+//! | store | `group-reference:{hash}` | a group's affiliation |
 //! | store | [`DIRECTORY_KEY`] | the disco listing of a public room |
 //! | store | [`creator_key`] | the listing of any room, keyed by its creator |
 //! | store | [`REMOVE_WHEN_EMPTY_KEY`] | marks the room as temporary |
@@ -27,9 +28,11 @@ use vesta_xmpp::sasl::{Hash, decode_base64};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
 use super::config::RoomConfig;
+use super::groups::GroupAffiliation;
 use super::hats::Hat;
 use super::messages::without_muc_user;
 use super::{Affiliate, Effects, Occupant, OccupantSession, Room, RoomEnvironment};
+use crate::groups::REFERENCE_KEY_PREFIX;
 
 /// The key of a room's configuration and metadata.
 pub(in super::super) const ROOM_KEY: &str = "room";
@@ -121,6 +124,13 @@ impl Room {
                 name.strip_prefix(AFFILIATION_KEY_PREFIX).and_then(|jid| BareJid::from_prepared(jid).ok())
             {
                 room.affiliates.insert(person, Affiliate::parse(value)?);
+            } else if name.starts_with(REFERENCE_KEY_PREFIX) {
+                match Element::parse(value).ok().as_ref().and_then(GroupAffiliation::parse) {
+                    Some(it) => drop(room.groups.affiliations.insert(it.group, it.affiliation)),
+                    None => {
+                        tracing::error!(room = %jid, "skipping a corrupt reference to a group; add the group again")
+                    }
+                }
             }
         }
         room.compute_affiliations_version();
@@ -227,6 +237,7 @@ impl Room {
             id: self.occupant_id(&jid),
             jid,
             role: Role::from_name(stored.attribute("role")?)?,
+            group_affiliation: stored.attribute("by-group").and_then(Affiliation::from_name).unwrap_or_default(),
             is_presence_broadcast: stored.attribute("unheard").is_none(),
             sessions: Some(sessions).filter(|sessions| !sessions.is_empty())?,
         })
@@ -250,6 +261,10 @@ impl Occupant {
         let mut value = Vec::with_capacity(256);
         let head = Element::new("", "occupant").with("jid", self.jid.as_str()).with("role", self.role.name());
         let head = head.with_optional("unheard", (!self.is_presence_broadcast).then_some("true"));
+        let head = head.with_optional(
+            "by-group",
+            (self.group_affiliation != Affiliation::None).then(|| self.group_affiliation.name()),
+        );
         // The presence is copied as raw bytes, because parsing it would cost more than building the rest of the occupant's record.
         let head = head.to_bytes("");
         value.extend_from_slice(head.strip_suffix(b"/>").unwrap_or(&head));

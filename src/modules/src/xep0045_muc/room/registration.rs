@@ -67,6 +67,7 @@ impl Room {
             return match affiliation {
                 Affiliation::Outcast | Affiliation::None => Err(Condition::RegistrationRequired.into()),
                 Affiliation::Member => {
+                    self.check_not_only_by_group(&person)?;
                     self.set_affiliation(&person, Affiliation::None, None, &PresenceUpdate::default(), &mut effects);
                     Ok(effects)
                 }
@@ -134,10 +135,11 @@ impl Room {
 
     /// Sets or clears the reserved nick of an affiliated user.
     fn reserve_nick(&mut self, person: &BareJid, nick: Option<String>, effects: &mut Effects) {
-        if let Some(affiliate) = self.affiliates.get_mut(person) {
-            *affiliate = Affiliate { nick, ..affiliate.clone() };
-            self.store_affiliate(person, effects);
+        let affiliate = Affiliate { nick, ..self.affiliates.remove(person).unwrap_or_default() };
+        if affiliate != Affiliate::default() {
+            self.affiliates.insert(person.clone(), affiliate);
         }
+        self.store_affiliate(person, effects);
     }
 
     /// The approval request for the administrators: a human-readable message, and a form for the answer.
@@ -157,7 +159,7 @@ impl Room {
         message.append(&Element::new(ns::CLIENT, "body").with_text(text));
         message.append(&form.to_element());
         message.flags.set(Flags::BODY);
-        let administrators = self.affiliates.iter().filter(|(_, it)| it.affiliation >= Affiliation::Admin);
-        Outgoing { stanza: message.into(), to: administrators.map(|(jid, _)| jid.clone().into()).collect() }
+        let administrators = self.listed_affiliations().into_iter().filter(|(_, it)| *it >= Affiliation::Admin);
+        Outgoing { stanza: message.into(), to: administrators.map(|(jid, _)| jid.into()).collect() }
     }
 }

@@ -70,7 +70,7 @@ fn format_version(version: u128) -> String {
 impl Room {
     /// Computes the version of a newly loaded affiliation list.
     pub(super) fn compute_affiliations_version(&mut self) {
-        let hashes = self.affiliates.iter().map(|(person, it)| affiliation_hash(person, it.affiliation));
+        let hashes = self.listed_affiliations().into_iter().map(|(person, it)| affiliation_hash(&person, it));
         self.affiliations_version =
             AffiliationsVersion { current: hashes.fold(0, u128::wrapping_add), changes: VecDeque::new() };
     }
@@ -78,7 +78,8 @@ impl Room {
     /// The current version, or `None` if the list is too long to be versioned.
     pub(super) fn current_version(&self) -> Option<AffiliationVersions> {
         let until = Some(format_version(self.affiliations_version.current));
-        (self.affiliates.len() <= SENT_AFFILIATIONS_MAX).then_some(AffiliationVersions { since: None, until })
+        (self.affiliates.len() + self.groups.membership_count() <= SENT_AFFILIATIONS_MAX)
+            .then_some(AffiliationVersions { since: None, until })
     }
 
     /// The list update for a joining session that knows an older version or none. `None` if there is nothing to send.
@@ -94,9 +95,8 @@ impl Room {
         }
         let changed = known.since.as_deref().and_then(|since| self.affiliations_version.changes_since(since));
         let since = known.since.clone().filter(|_| changed.is_some());
-        let all = || {
-            self.affiliates.iter().map(|(person, it)| (person.clone(), [Affiliation::None, it.affiliation])).collect()
-        };
+        let all =
+            || self.listed_affiliations().into_iter().map(|(person, it)| (person, [Affiliation::None, it])).collect();
         let item = |(person, affiliation): (BareJid, Affiliation)| Item {
             affiliation: Some(affiliation),
             jid: Some(person.into()),

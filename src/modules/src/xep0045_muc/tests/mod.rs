@@ -5,6 +5,7 @@ mod archive;
 mod commands;
 mod devices;
 mod extensions;
+pub(crate) mod groups;
 mod hats;
 mod invitations;
 mod lists;

@@ -1,0 +1,58 @@
+//! Applies a group's change to an online account.
+
+use async_trait::async_trait;
+use vesta_engine::hooks::{Context, Flow, Hook, Signal};
+use vesta_xmpp::StanzaError;
+use vesta_xmpp::stanza_error::Condition;
+
+use super::Groups;
+use super::notices::Notice;
+use super::publish::NOTICE_SIGNAL;
+use super::requests::members_of;
+use crate::entity::{attribute_or_empty, parse_stored_xml};
+use crate::xep0163_pep::group_members::request_last_items;
+
+#[async_trait]
+impl Hook<Signal> for Groups {
+    async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
+        if let Err(error) = self.apply_notice(context, signal).await {
+            tracing::warn!(account = %context.account.jid, ?error, "cannot push a group change; the client gets it at its next login. Check the database");
+        }
+        Flow::Continue
+    }
+}
+
+impl Groups {
+    async fn apply_notice(&self, context: &mut Context<'_>, signal: &Signal) -> Result<(), StanzaError> {
+        let Notice { contacts, viewers } = match signal.name {
+            NOTICE_SIGNAL => Notice::decode(&signal.body).ok_or(Condition::BadRequest)?,
+            _ => self.read_legacy_signal(context, signal).await?,
+        };
+        let account = context.account.jid.clone();
+        let view = self.cache.current(context).await?.index().view_of(&account);
+        let shown = contacts.iter().filter(|it| it.as_str() != account.as_str() && view.shows(it)).cloned().collect();
+        let has_other_domains = contacts.iter().any(|it| it.domain() != account.domain());
+        context.group_view_changed(contacts, viewers).await?;
+        request_last_items(context, shown);
+        if has_other_domains {
+            self.update_subscriptions(context).await?;
+        }
+        Ok(())
+    }
+
+    async fn read_legacy_signal(&self, context: &Context<'_>, signal: &Signal) -> Result<Notice, StanzaError> {
+        let (change, groups) = (parse_stored_xml(&signal.body)?, self.cache.current(context).await?);
+        let (name, mut contacts) = (attribute_or_empty(&change, "name"), members_of(&change)?);
+        let mut group = groups.index().get(&name).filter(|it| it.header.version == *signal.topic).cloned();
+        if group.is_none() {
+            group = groups.reload(context, &name).await?;
+        }
+        if change.attribute("hidden").is_some() && change.name() != "configure" {
+            return Ok(Notice::default());
+        }
+        if contacts.contains(context.account.jid.as_str()) {
+            contacts.extend(group.iter().flat_map(|it| it.members().iter().cloned()));
+        }
+        Ok(Notice { viewers: contacts.iter().cloned().collect(), contacts })
+    }
+}

@@ -1,0 +1,81 @@
+//! Works out whose roster and presence a change of a group affects.
+//!
+//! Users fall into a few classes, by whether they were and are members and viewers. All users of a class get the same notice, so the
+//! work does not depend on the number of pairs.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use vesta_engine::roster::Audience;
+use vesta_xmpp::Jid;
+
+use super::index::GroupIndex;
+use super::stored::LoadedGroup;
+
+/// The most addresses in each list of a notice, so that it fits a frame between routers.
+const ADDRESSES_MAX: usize = 2_000;
+
+/// What a change means for an account.
+#[derive(Debug, Default)]
+pub(super) struct Notice {
+    /// The members whose roster items may have changed.
+    pub(super) contacts: BTreeSet<Jid>,
+    /// The users who may have begun or ceased to see the account.
+    pub(super) viewers: Audience,
+}
+
+impl Notice {
+    /// Encodes the notice in parts. Each has three lines: the viewers' domain, the contacts, and the viewers' exceptions.
+    pub(super) fn encode(&self) -> Vec<Bytes> {
+        let Self { contacts, viewers } = self;
+        // The accounts that are left out of a domain cannot be split. Without them, some viewers get the same presence again.
+        let exceptions =
+            viewers.exceptions.iter().filter(|it| viewers.exceptions.len() <= ADDRESSES_MAX || !viewers.covers(it));
+        let lists = [Vec::from_iter(contacts.iter().map(Jid::as_str)), exceptions.map(Jid::as_str).collect()];
+        let part = |number| {
+            let [contacts, exceptions] =
+                lists.each_ref().map(|it| it.chunks(ADDRESSES_MAX).nth(number).unwrap_or_default().join(" "));
+            let domain = viewers.domain.as_deref().filter(|_| number == 0).unwrap_or_default();
+            format!("{domain}\n{contacts}\n{exceptions}")
+        };
+        (0..).map(part).take_while(|part| !part.trim().is_empty()).map(Bytes::from).collect()
+    }
+
+    pub(super) fn decode(body: &[u8]) -> Option<Self> {
+        let [domain, contacts, exceptions] = Vec::from_iter(str::from_utf8(body).ok()?.split('\n')).try_into().ok()?;
+        let parse =
+            |list: &str| list.split_terminator(' ').map(|it| Jid::from_prepared(it).ok()).collect::<Option<_>>();
+        let domain = (!domain.is_empty()).then(|| domain.to_owned());
+        Some(Self { contacts: parse(contacts)?, viewers: Audience { domain, exceptions: parse(exceptions)? } })
+    }
+}
+
+/// The notices for a change from `before` to `after`, each with its recipients. `index` supplies the other groups.
+pub(super) fn plan(index: &GroupIndex, before: &LoadedGroup, after: &LoadedGroup) -> Vec<(Audience, Notice)> {
+    let members = [before, after].map(|group| Audience::from_iter(group.members().iter().cloned()));
+    let viewers = [before, after].map(|group| index.audience(group));
+    let mut notices = Vec::new();
+    for (saw, sees) in [(true, true), (true, false), (false, true)] {
+        let class = viewers[0].combine(&viewers[1], |old, new| (old, new) == (saw, sees));
+        let is_relabelled = before.roster.name != after.roster.name;
+        let contacts =
+            members[0].combine(&members[1], |old, new| (old && saw) != (new && sees) || (new && sees && is_relabelled));
+        for (was_member, is_member) in [(true, true), (true, false), (false, true), (false, false)] {
+            let to = class.combine(&members[0], |in_class, old| in_class && old == was_member);
+            let to = to.combine(&members[1], |in_class, new| in_class && new == is_member);
+            if !to.is_empty() {
+                let viewers = viewers[0].combine(&viewers[1], |old, new| (old && was_member) != (new && is_member));
+                notices.push((to, Notice { contacts: contacts.exceptions.clone(), viewers }));
+            }
+        }
+    }
+    // Those who have joined or left also gain or lose the groups that are shared with this one.
+    let (moved, name) = (members[0].combine(&members[1], |old, new| old != new), &before.header.name);
+    if !moved.is_empty() {
+        let shown = index.shown_to(name).filter(|it| it.header.name != *name).flat_map(LoadedGroup::members);
+        let shown = Audience::from_iter(shown.cloned());
+        notices.push((moved.clone(), Notice { contacts: shown.exceptions.clone(), ..Notice::default() }));
+        notices.push((shown, Notice { viewers: moved, ..Notice::default() }));
+    }
+    notices
+}

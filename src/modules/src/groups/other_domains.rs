@@ -1,0 +1,87 @@
+//! Subscriptions with members on other domains.
+//!
+//! A group cannot give away the presence of another domain's user. So an account that sees such a member asks once for a subscription, and
+//! cancels it when the member is gone. The member's own requests are approved for as long as the group allows, and leave no roster item.
+
+use std::collections::BTreeSet;
+
+use async_trait::async_trait;
+use vesta_engine::hooks::{Context, Flow, Hook, InboundSubscription, SessionAvailable};
+use vesta_engine::store::Change;
+use vesta_engine::{DeliveryClass, StoreError};
+use vesta_xmpp::{Envelope, Jid, PresenceType, StanzaType};
+
+use super::Groups;
+
+/// The account's value that lists the members whom it has asked, one per line.
+const ASKED_KEY: &str = "group-subscriptions";
+
+fn send_subscription(context: &Context<'_>, kind: PresenceType, to: &Jid) {
+    let stanza = Envelope::new(StanzaType::Presence(kind)).with_from(context.account.jid.clone());
+    if context.may_send(&stanza, to) && context.domain_kind(to.domain()).is_some() {
+        context.send(DeliveryClass::Durable, stanza, std::slice::from_ref(to));
+    }
+}
+
+impl Groups {
+    pub(super) async fn update_subscriptions(&self, context: &mut Context<'_>) -> Result<(), StoreError> {
+        let mut wanted = self.cache.current(context).await?.index().contacts_on_other_domains(&context.account.jid);
+        wanted.retain(|member| context.domain_kind(member.domain()).is_some());
+        let stored = context.read_value(ASKED_KEY).await?.unwrap_or_default();
+        let asked =
+            BTreeSet::from_iter(String::from_utf8_lossy(&stored).lines().filter_map(|it| Jid::from_prepared(it).ok()));
+        if wanted == asked {
+            return Ok(());
+        }
+        for member in wanted.symmetric_difference(&asked) {
+            let roster = context.roster().await?;
+            if !roster.is_subscribed_to(member) && !roster.get(member).is_some_and(|item| item.pending_out) {
+                let kind = if wanted.contains(member) { PresenceType::Subscribe } else { PresenceType::Unsubscribe };
+                send_subscription(context, kind, member);
+            }
+        }
+        let (key, value) = (ASKED_KEY.into(), Vec::from_iter(wanted.iter().map(Jid::as_str)).join("\n").into());
+        context
+            .write(vec![if wanted.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value } }])
+            .await
+    }
+}
+
+#[async_trait]
+impl Hook<SessionAvailable> for Groups {
+    fn applies(&self, event: &SessionAvailable) -> bool {
+        event.is_initial()
+    }
+
+    async fn on(&self, context: &mut Context<'_>, _: &mut SessionAvailable) -> Flow {
+        if !context.store().is_away()
+            && let Err(error) = self.update_subscriptions(context).await
+        {
+            tracing::warn!(account = %context.account.jid, %error, "cannot subscribe to group members on other domains; the next login retries");
+        }
+        Flow::Continue
+    }
+}
+
+#[async_trait]
+impl Hook<InboundSubscription> for Groups {
+    fn applies(&self, event: &InboundSubscription) -> bool {
+        event.stanza.kind == StanzaType::Presence(PresenceType::Subscribe)
+    }
+
+    async fn on(&self, context: &mut Context<'_>, event: &mut InboundSubscription) -> Flow {
+        let Some(from) = event.stanza.sender_bare_jid().filter(|it| it.domain() != context.host.domain) else {
+            return Flow::Continue;
+        };
+        match self.cache.current(context).await {
+            Ok(groups) if groups.index().view_of(&context.account.jid).is_viewer(&from) => {}
+            Ok(_) => return Flow::Continue,
+            Err(error) => return Flow::Reject(error.into()),
+        }
+        send_subscription(context, PresenceType::Subscribed, &from);
+        for available in context.sessions().iter().filter_map(|session| session.available.as_ref()) {
+            context.fan_out(Envelope::clone(&available.stanza), &[from.clone().into()]);
+        }
+        Flow::Handled
+    }
+}

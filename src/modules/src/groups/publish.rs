@@ -1,0 +1,173 @@
+//! Tells routers, rooms and online accounts of a stored change.
+//!
+//! The change is recorded under [`PENDING_CHANGE_KEY`] in the transaction that makes it, until all of them have been told. A job publishes
+//! it again after a failure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::join_all;
+use vesta_engine::hooks::{Context, IqAnswer};
+use vesta_engine::store::Change;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Jid, StanzaError};
+
+use super::cache::GroupCache;
+use super::notices;
+use super::requests::{NAMESPACE, member_list, members_of};
+use super::stored::{Header, LoadedGroup, read_members};
+use crate::entity::{attribute_or_empty, hash_name, parse_stored_xml, values_by_account};
+
+pub(super) const PENDING_CHANGE_KEY: &str = "group-change";
+pub(super) const NOTICE_SIGNAL: &str = "group-notice";
+/// The signal that routers before protocol version 7 send and understand. It lists members, who all see each other.
+pub(super) const LEGACY_SIGNAL: &str = "group";
+pub(crate) const REFERENCE_KEY_PREFIX: &str = "group-reference:";
+const CONCURRENT_ROOMS_MAX: usize = 32;
+
+/// A room that has a value under this key is sent [`GroupChanged`] for the group.
+pub(crate) fn reference_key(group: &str) -> String {
+    [REFERENCE_KEY_PREFIX, &hash_name(group)].concat()
+}
+
+pub(crate) fn upgrade_pending_error() -> StanzaError {
+    StanzaError::new(Condition::NotAllowed).with_text("this use of groups is possible once all routers are upgraded")
+}
+
+/// The request that tells a router or a room of a change.
+pub(crate) struct GroupChanged {
+    pub(crate) name: String,
+    pub(crate) is_deleted: bool,
+}
+
+impl GroupChanged {
+    fn to_element(&self) -> Element {
+        Element::new(NAMESPACE, "changed")
+            .with("name", &self.name)
+            .with_optional("deleted", self.is_deleted.then_some("true"))
+    }
+
+    pub(crate) fn parse(payload: &Element) -> Option<Self> {
+        let (name, is_deleted) = (attribute_or_empty(payload, "name"), payload.attribute("deleted").is_some());
+        payload.is(NAMESPACE, "changed").then_some(Self { name, is_deleted })
+    }
+
+    /// Applies the change on this router, and answers with the shards that need not be told any more.
+    pub(super) async fn apply(&self, context: &Context<'_>, cache: &GroupCache) -> IqAnswer {
+        cache.current(context).await?.reload(context, &self.name).await?;
+        Ok(Some(led_shards(context)))
+    }
+}
+
+/// The difference between a stored group and its previous version.
+#[derive(Default)]
+pub(super) struct PendingChange {
+    pub(super) before: Header,
+    pub(super) added: BTreeSet<Jid>,
+    pub(super) removed: BTreeSet<Jid>,
+}
+
+impl PendingChange {
+    pub(super) fn to_store_change(&self) -> Change {
+        let record = self
+            .before
+            .to_element("")
+            .with_children([member_list("added", &self.added), member_list("removed", &self.removed)]);
+        Change::DataPut { key: PENDING_CHANGE_KEY.into(), value: record.to_bytes("") }
+    }
+
+    pub(super) async fn read(context: &Context<'_>) -> Result<Option<Self>, StanzaError> {
+        let Some(value) = context.store().data(&context.account.jid, PENDING_CHANGE_KEY).await? else {
+            return Ok(None);
+        };
+        let record = parse_stored_xml(&value)?;
+        let list = |name| record.child(NAMESPACE, name).map_or(Ok(BTreeSet::new()), members_of);
+        Ok(Some(Self { before: Header::parse(&record), added: list("added")?, removed: list("removed")? }))
+    }
+
+    /// Publishes the change in the group's context. An unreachable router or room does not keep the others from learning of it.
+    pub(super) async fn publish(&self, context: &mut Context<'_>, cache: &GroupCache) -> Result<(), StanzaError> {
+        let (groups, name) = (cache.current(context).await?, self.before.name.clone());
+        let after = groups.reload(context, &name).await?;
+        let members = match &after {
+            Some(group) => &(group.members() - &self.added) | &self.removed,
+            // The members of a deleted group are stored until its deletion is published.
+            None => read_members(context.store(), &context.account.jid).await?.into_keys().collect(),
+        };
+        let before = LoadedGroup::new(self.before.clone(), members.into_iter().map(|it| (it, String::new())).collect());
+        let (event, after) = (GroupChanged { name, is_deleted: after.is_none() }, after.unwrap_or_default());
+        if context.has_routers_before_version_7() {
+            signal_members(context, &before, &after);
+        } else {
+            let has_told_routers = tell_other_routers(context, &event.to_element()).await;
+            let notices = notices::plan(&groups.index(), &before, &after);
+            for (mut to, notice) in notices {
+                to.exceptions.retain(|it| it.domain() == context.host.domain);
+                for part in notice.encode() {
+                    context.signal_audience(NOTICE_SIGNAL, &after.header.version, part, to.clone()).await?;
+                }
+            }
+            if !(tell_rooms(context, &event).await? && has_told_routers) {
+                let text = "the change is saved, but a router does not answer; it is told again every few seconds";
+                return Err(StanzaError::new(Condition::ResourceConstraint).with_text(text));
+            }
+        }
+        context.count_event("groups", "published", 1);
+        match event.is_deleted {
+            true => Ok(context.remove_entity().await?),
+            false => Ok(context.write(vec![Change::DataRemove { key: PENDING_CHANGE_KEY.into() }]).await?),
+        }
+    }
+}
+
+/// The answer to a request from [`tell_other_routers`].
+pub(super) fn led_shards(context: &Context<'_>) -> Element {
+    Element::new(NAMESPACE, "shards")
+        .with_text(Vec::from_iter(context.led_shards().iter().map(u32::to_string)).join(" "))
+}
+
+/// Sends a request to the groups service once on each other router that leads a shard. Returns whether all have answered.
+pub(super) async fn tell_other_routers(context: &Context<'_>, request: &Element) -> bool {
+    let mut remaining: BTreeMap<u32, _> = (0..).zip(context.shard_addresses(context.account.jid.domain())).collect();
+    let mut answer = led_shards(context);
+    loop {
+        for shard in answer.text().split(' ').filter_map(|shard| shard.parse().ok()) {
+            remaining.remove(&shard);
+        }
+        let Some((_, address)) = remaining.pop_first() else { return true };
+        match context.send_admin_iq(&address, request.clone()).await {
+            Ok(Some(shards)) => answer = shards,
+            // Ask the rest together, because each shard without a leader takes a timeout.
+            _ => {
+                let requests =
+                    remaining.values().chain([&address]).map(|it| context.send_admin_iq(it, request.clone()));
+                return join_all(Vec::from_iter(requests)).await.iter().all(|answer| matches!(answer, Ok(Some(_))));
+            }
+        }
+    }
+}
+
+async fn tell_rooms(context: &Context<'_>, event: &GroupChanged) -> Result<bool, StanzaError> {
+    let mut has_told_all = true;
+    let services = Vec::from_iter(context.hooks.claimed_domains("muc").filter(|it| context.routes.is_local(it)));
+    for service in services {
+        for rooms in
+            values_by_account(context, service, &reference_key(&event.name)).await?.chunks(CONCURRENT_ROOMS_MAX)
+        {
+            let requests =
+                Vec::from_iter(rooms.iter().map(|(room, _)| context.send_admin_iq(room, event.to_element())));
+            has_told_all &= join_all(requests).await.iter().all(Result::is_ok);
+        }
+    }
+    Ok(has_told_all)
+}
+
+fn signal_members(context: &Context<'_>, before: &LoadedGroup, after: &LoadedGroup) {
+    if [before, after].iter().all(|it| it.roster.is_hidden || it.members().is_empty()) {
+        return;
+    }
+    let (all, moved) = (before.members() | after.members(), before.members() ^ after.members());
+    // An unknown previous version makes the recipient read the group from the store.
+    let body = member_list("configure", if moved.is_empty() { &all } else { &moved }).with("before", "unknown");
+    let body = body.with("name", &before.header.name).to_bytes("");
+    context.signal_online(LEGACY_SIGNAL, &after.header.version, body, &Vec::from_iter(all));
+}

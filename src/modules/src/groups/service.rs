@@ -1,0 +1,180 @@
+//! Checks and stores the changes to a group, on the group's shard.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_engine::hooks::{AccountError, Context, IqAnswer};
+use vesta_engine::service::{Service, is_service_itself};
+use vesta_engine::store::Change;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, Envelope, Jid, StanzaError};
+
+use super::publish::{GroupChanged, PendingChange, upgrade_pending_error};
+use super::requests::{NAMESPACE, Request, member_list};
+use super::stored::{GROUP_KEY, Header, LoadedGroup, Sharing, check_name, group_address, member_key};
+use super::{Groups, UNSHARED_MEMBERS_MAX};
+use crate::entity::{hash_name, parse_stored_xml, values_by_account};
+use crate::refusal::respond;
+
+#[async_trait]
+impl Service for Groups {
+    async fn inbound(&self, context: &mut Context<'_>, stanza: Arc<Envelope>) {
+        respond(context, &stanza, Err(Condition::ServiceUnavailable.into()));
+    }
+
+    async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
+        let payload = request
+            .payload_element()
+            .ok()
+            .flatten()
+            .filter(|it| it.namespace() == NAMESPACE)
+            .ok_or(Condition::BadRequest)?;
+        if is_service_itself(&context.account.jid) {
+            return list(context).await;
+        }
+        if let Some(event) = GroupChanged::parse(&payload) {
+            return event.apply(context, &self.cache).await;
+        }
+        context.wait_for_fence().await?;
+        let request = Request::parse(&payload)?;
+        let republished = match PendingChange::read(context).await? {
+            Some(interrupted) => interrupted.publish(context, &self.cache).await,
+            None => Ok(()),
+        };
+        let group = match Header::read(context.store(), &context.account.jid).await? {
+            Some(header) => self.cache.current(context).await?.reload(context, &header.name).await?,
+            None => None,
+        };
+        match (request, group) {
+            (Request::Publish, _) => republished?,
+            (Request::Create { name }, None) => {
+                republished?;
+                self.create(context, name).await?;
+            }
+            (Request::Create { .. }, Some(_)) => {
+                return Err(StanzaError::new(Condition::Conflict).with_text("the group exists already"));
+            }
+            (_, None) => return Err(Condition::ItemNotFound.into()),
+            (Request::Show, Some(group)) => return Ok(Some(member_list("group", group.members()))),
+            // An unreachable router must not prevent a further change, which is published to it with the earlier one.
+            (request, Some(group)) => self.change(context, &group, request).await?,
+        }
+        Ok(None)
+    }
+
+    async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
+        let account: &Jid = &context.account.jid;
+        for (group, _) in values_by_account(context, domain, &member_key(account)).await? {
+            context.send_admin_iq(&group, Request::Remove([account.clone()].into()).to_element()).await?;
+        }
+        Ok(())
+    }
+}
+
+async fn list(context: &Context<'_>) -> IqAnswer {
+    let mut list = Element::new(NAMESPACE, "list");
+    for (_, value) in values_by_account(context, context.account.jid.domain(), GROUP_KEY).await? {
+        list.push(Header::parse(&parse_stored_xml(&value)?).to_element(NAMESPACE));
+    }
+    Ok(Some(list))
+}
+
+impl Groups {
+    async fn create(&self, context: &mut Context<'_>, name: String) -> Result<(), StanzaError> {
+        check_name(&name).map_err(|text| StanzaError::new(Condition::BadRequest).with_text(text))?;
+        if group_address(&context.host.domain, Some(&name)).as_ref() != Some(&context.account.jid) {
+            return Err(Condition::BadRequest.into());
+        }
+        context.create_entity().await?;
+        let before = Header { name, version: new_version(context), ..Header::default() };
+        self.commit(context, vec![before.to_store_change()], PendingChange { before, ..PendingChange::default() }).await
+    }
+
+    async fn change(
+        &self,
+        context: &mut Context<'_>,
+        group: &LoadedGroup,
+        request: Request,
+    ) -> Result<(), StanzaError> {
+        let (mut header, mut roster_name) = (group.header.clone(), String::new());
+        let mut change = PendingChange { before: header.clone(), ..PendingChange::default() };
+        match request {
+            Request::Delete => {
+                return self.commit(context, vec![Change::DataRemove { key: GROUP_KEY.into() }], change).await;
+            }
+            Request::Add(members) => change.added = &members - group.members(),
+            Request::Remove(members) => change.removed = &members & group.members(),
+            Request::Replace { old, new } if old != new && group.members().contains(&old) => {
+                roster_name = group.roster.names.get(&old).cloned().unwrap_or_default();
+                (change.added, change.removed) = (&BTreeSet::from([new]) - group.members(), [old].into());
+            }
+            Request::Configure { label, sharing } => {
+                label
+                    .as_deref()
+                    .map(check_name)
+                    .transpose()
+                    .map_err(|text| StanzaError::new(Condition::BadRequest).with_text(text))?;
+                if !matches!(sharing, Sharing::Nobody | Sharing::Members) && context.has_routers_before_version_7() {
+                    return Err(upgrade_pending_error());
+                }
+                (header.label, header.sharing) = (label, sharing);
+            }
+            Request::Replace { .. } | Request::Create { .. } | Request::Show | Request::Publish => {}
+        }
+        if header == group.header && change.added.is_empty() && change.removed.is_empty() {
+            return Ok(());
+        }
+        if change.added.len() > change.removed.len() || (group.roster.is_hidden && header.sharing != Sharing::Nobody) {
+            self.check_size(&header.sharing, group.members().len() + change.added.len())?;
+        }
+        check_members(context, &change.added).await?;
+        let added =
+            change.added.iter().map(|it| Change::DataPut { key: member_key(it), value: roster_name.clone().into() });
+        let removed = change.removed.iter().map(|it| Change::DataRemove { key: member_key(it) });
+        let writes = added
+            .chain(removed)
+            .chain([Header { version: new_version(context), ..header }.to_store_change()])
+            .collect();
+        self.commit(context, writes, change).await
+    }
+
+    async fn commit(
+        &self,
+        context: &mut Context<'_>,
+        mut writes: Vec<Change>,
+        change: PendingChange,
+    ) -> Result<(), StanzaError> {
+        writes.push(change.to_store_change());
+        context.write(writes).await?;
+        change.publish(context, &self.cache).await
+    }
+
+    fn check_size(&self, sharing: &Sharing, member_count: usize) -> Result<(), StanzaError> {
+        let (kind, limit) = match sharing {
+            Sharing::Nobody => ("group", self.members_max.max(UNSHARED_MEMBERS_MAX)),
+            _ => ("shared group", self.members_max),
+        };
+        if member_count > limit {
+            let text = format!("a {kind} can have {limit} members (modules.groups.members_max)");
+            return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
+        }
+        Ok(())
+    }
+}
+
+/// Checks that the members on this deployment's domains are accounts.
+async fn check_members(context: &Context<'_>, members: &BTreeSet<Jid>) -> Result<(), StanzaError> {
+    for member in members.iter().filter(|it| context.routes.is_local(it.domain())) {
+        let is_user = context.routes.is_host(member.domain()) && member.local().is_some();
+        if !is_user || !context.store().account_exists(&member.to_bare()).await? {
+            let text = format!("{member} is not an account of {}", member.domain());
+            return Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
+        }
+    }
+    Ok(())
+}
+
+fn new_version(context: &Context<'_>) -> String {
+    hash_name(&context.random_id())[..12].to_owned()
+}

@@ -1,0 +1,171 @@
+//! A group and its stored form: one header, and one value per member with the member's name in rosters.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use vesta_engine::roster::Group;
+use vesta_engine::store::Change;
+use vesta_engine::{Store, StoreError};
+use vesta_xmpp::{BareJid, Element, Jid};
+
+use crate::entity::{attribute_or_empty, hash_name, parse_stored_xml, service_address};
+
+/// The subdomain of the internal service that holds the groups.
+pub const SUBDOMAIN: &str = "roster-groups";
+pub(super) const GROUP_KEY: &str = "group";
+const MEMBER_KEY_PREFIX: &str = "group:member:";
+const NAME_BYTES_MAX: usize = 255;
+
+/// The address of the group `name` on a host, or of the groups service if `name` is `None`.
+pub fn group_address(host: &str, name: Option<&str>) -> Option<BareJid> {
+    service_address(name.map(hash_name).as_deref(), SUBDOMAIN, host)
+}
+
+pub(super) fn member_key(member: &Jid) -> String {
+    [MEMBER_KEY_PREFIX, member.as_str()].concat()
+}
+
+pub(super) fn check_name(name: &str) -> Result<(), &'static str> {
+    let is_invalid =
+        name.trim() != name || name.is_empty() || name.len() > NAME_BYTES_MAX || name.contains(char::is_control);
+    if is_invalid {
+        Err("a group name must be 1 to 255 bytes, without control characters or leading or trailing spaces")
+    } else {
+        Ok(())
+    }
+}
+
+/// Whose rosters show a group.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Sharing {
+    /// Nobody's.
+    Nobody,
+    /// Those of its members.
+    #[default]
+    Members,
+    /// Those of its members, and of the members of the named groups.
+    Groups(BTreeSet<String>),
+    /// Those of all accounts of its domain.
+    Everybody,
+}
+
+impl Sharing {
+    pub(super) fn viewer_groups(&self) -> impl Iterator<Item = &String> {
+        (if let Self::Groups(names) = self { Some(names) } else { None }).into_iter().flatten()
+    }
+
+    pub(super) fn parse(element: &Element) -> Self {
+        let names = BTreeSet::from_iter(
+            element.children().filter(|it| it.name() == "viewers").map(|it| attribute_or_empty(it, "group")),
+        );
+        match (element.attribute("hidden"), element.attribute("everybody")) {
+            (Some(_), _) => Self::Nobody,
+            (None, Some(_)) => Self::Everybody,
+            (None, None) if names.is_empty() => Self::Members,
+            (None, None) => Self::Groups(names),
+        }
+    }
+
+    pub(super) fn add_to(&self, element: Element) -> Element {
+        let viewers = Vec::from_iter(
+            self.viewer_groups().map(|name| Element::new(element.namespace(), "viewers").with("group", name)),
+        );
+        element
+            .with_optional("hidden", (*self == Self::Nobody).then_some("true"))
+            .with_optional("everybody", (*self == Self::Everybody).then_some("true"))
+            .with_children(viewers)
+    }
+}
+
+/// The value under [`GROUP_KEY`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Header {
+    pub(super) name: String,
+    /// The name in rosters, if it differs.
+    pub(super) label: Option<String>,
+    pub(super) sharing: Sharing,
+    /// Changes with the header and with the members.
+    pub(super) version: String,
+}
+
+impl Header {
+    pub(super) fn parse(element: &Element) -> Self {
+        let [name, version] = ["name", "version"].map(|name| attribute_or_empty(element, name));
+        Self { name, label: element.attribute("label").map(str::to_owned), sharing: Sharing::parse(element), version }
+    }
+
+    pub(super) async fn read(store: &dyn Store, group: &BareJid) -> Result<Option<Self>, StoreError> {
+        store.data(group, GROUP_KEY).await?.map(|value| Ok(Self::parse(&parse_stored_xml(&value)?))).transpose()
+    }
+
+    pub(super) fn to_element(&self, namespace: &str) -> Element {
+        let header = Element::new(namespace, "group").with("name", &self.name).with("version", &self.version);
+        self.sharing.add_to(header.with_optional("label", self.label.as_ref()))
+    }
+
+    pub(super) fn to_store_change(&self) -> Change {
+        Change::DataPut { key: GROUP_KEY.into(), value: self.to_element("").to_bytes("") }
+    }
+}
+
+/// Reads a group's members, each with its name in rosters, which may be empty.
+pub(super) async fn read_members(store: &dyn Store, group: &BareJid) -> Result<BTreeMap<Jid, String>, StoreError> {
+    let parse = |(key, name): (String, bytes::Bytes)| match Jid::from_prepared(&key[MEMBER_KEY_PREFIX.len()..]) {
+        Ok(member) => Ok((member, String::from_utf8_lossy(&name).into_owned())),
+        Err(error) => Err(StoreError::Broken(format!("a member of the group {group}: {error}"))),
+    };
+    store.data_with_prefix(group, MEMBER_KEY_PREFIX).await?.into_iter().map(parse).collect()
+}
+
+/// One version of a group.
+#[derive(Clone, Debug, Default)]
+pub(super) struct LoadedGroup {
+    pub(super) header: Header,
+    pub(super) roster: Arc<Group>,
+}
+
+impl LoadedGroup {
+    pub(super) fn new(header: Header, mut names: BTreeMap<Jid, String>) -> Self {
+        let members = names.keys().cloned().collect();
+        names.retain(|_, name| !name.is_empty());
+        let (name, version) = (header.label.as_ref().unwrap_or(&header.name).clone(), header.version.clone());
+        let roster = Arc::new(Group { name, version, members, names, is_hidden: header.sharing == Sharing::Nobody });
+        Self { header, roster }
+    }
+
+    pub(super) fn members(&self) -> &BTreeSet<Jid> {
+        &self.roster.members
+    }
+}
+
+/// Returns the changes that store an imported group. `label` is the group's name in rosters, and each member may have a roster name too.
+///
+/// # Errors
+/// A name is invalid.
+pub fn shared_group_changes(
+    name: &str,
+    label: Option<&str>,
+    sharing: Sharing,
+    members: &[(BareJid, String)],
+) -> Result<Vec<Change>, &'static str> {
+    check_name(name).and(label.map_or(Ok(()), check_name))?;
+    let version = hash_name(&format!("{name} {label:?} {sharing:?} {members:?}"))[..12].to_owned();
+    let header = Header { name: name.into(), label: label.map(str::to_owned), sharing, version };
+    let members =
+        members.iter().map(|(jid, name)| Change::DataPut { key: member_key(jid), value: name.clone().into() });
+    Ok(members.chain([header.to_store_change()]).collect())
+}
+
+/// Like [`shared_group_changes`], for a group that only its members see, or nobody.
+///
+/// # Errors
+/// A name is invalid.
+pub fn imported_group_changes(
+    name: &str,
+    label: Option<&str>,
+    is_hidden: bool,
+    members: &[(BareJid, String)],
+) -> Result<Vec<Change>, &'static str> {
+    shared_group_changes(name, label, if is_hidden { Sharing::Nobody } else { Sharing::Members }, members)
+}

@@ -1,0 +1,113 @@
+//! The admin commands for the affiliations of groups.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_management::Role::{Operator, Viewer};
+use vesta_management::error::{Result, invalid_input, not_found_error};
+use vesta_management::list::{Listing, Page};
+use vesta_management::types::{Done, Room, done_response};
+use vesta_management::{CommandContext, Declarations};
+use vesta_xmpp::BareJid;
+use vesta_xmpp::payload::muc::Affiliation;
+
+use super::super::GroupAffiliation;
+use super::{check_room, send_to_room, services};
+use crate::entity::{parse_stored_xml, stored_values};
+use crate::groups::commands::Group;
+use crate::groups::{REFERENCE_KEY_PREFIX, reference_key};
+
+pub(super) fn declare(it: &mut Declarations) {
+    let text = "Groups. Lists the groups whose members are affiliated with the room.";
+    it.add_command("room.groups", "GET /rooms/{room}/groups", Viewer, text, list_groups);
+    let text = "Set group affiliation. Users have it while they are in the group, unless they have a personal one.";
+    it.add_command("room.group-affiliation", "PUT /rooms/{room}/groups/{group}", Operator, text, set_affiliation);
+    let text = "Rooms. Lists the rooms in which the group has an affiliation.";
+    it.add_command("group.rooms", "GET /domains/{domain}/groups/{name}/rooms", Viewer, text, list_rooms);
+}
+
+/// The groups that a room refers to.
+pub async fn groups_of(call: &CommandContext, room: &BareJid) -> Result<Vec<GroupAffiliation>> {
+    check_room(call, room)?;
+    if !call.database().account_exists(room).await? {
+        return Err(not_found_error(format!("room {room}")));
+    }
+    let mut groups = Vec::new();
+    for (_, value) in call.database().data_with_prefix(room, REFERENCE_KEY_PREFIX).await? {
+        groups.extend(GroupAffiliation::parse(&parse_stored_xml(&value)?));
+    }
+    Ok(groups)
+}
+
+/// Sets or removes a group's affiliation with a room.
+pub async fn set_group_affiliation(call: &CommandContext, room: &BareJid, grant: &GroupAffiliation) -> Result<()> {
+    send_to_room(call, room, true, grant.to_element()).await.map(drop)
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct GroupsQuery {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    #[serde(flatten)]
+    listing: Listing,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct GroupRow {
+    group: String,
+    affiliation: &'static str,
+}
+
+async fn list_groups(call: CommandContext, GroupsQuery { room, listing }: GroupsQuery) -> Result<Page<GroupRow>> {
+    let rows = groups_of(&call, &room)
+        .await?
+        .into_iter()
+        .map(|it| GroupRow { group: it.group, affiliation: it.affiliation.name() });
+    listing.search_and_page(rows, |it| it.group.clone())
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewAffiliation {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    /// The name of a group of the room's domain.
+    group: String,
+    /// `outcast` bans the group's members. `none` removes the group from the room.
+    #[schemars(extend("enum" = ["member", "admin", "owner", "outcast", "none"]))]
+    affiliation: String,
+}
+
+async fn set_affiliation(
+    call: CommandContext,
+    NewAffiliation { room, group, affiliation: name }: NewAffiliation,
+) -> Result<Done> {
+    let affiliation =
+        Affiliation::from_name(&name).ok_or_else(|| invalid_input(format!("{name:?} is not an affiliation")))?;
+    set_group_affiliation(&call, &room, &GroupAffiliation { group: group.clone(), affiliation }).await?;
+    done_response(format!("The affiliation of the group {group:?} is now {name}."))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct RoomsQuery {
+    #[serde(flatten)]
+    group: Group,
+    #[serde(flatten)]
+    listing: Listing,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct RoomRow {
+    room: Room,
+    affiliation: &'static str,
+}
+
+async fn list_rooms(call: CommandContext, RoomsQuery { group, listing }: RoomsQuery) -> Result<Page<RoomRow>> {
+    group.sharing(&call).await?;
+    let mut rows = Vec::new();
+    for service in services(&call, group.domain.as_str())? {
+        for (room, value) in stored_values(call.database(), service.as_str(), &reference_key(&group.name)).await? {
+            let grant = GroupAffiliation::parse(&parse_stored_xml(&value)?);
+            rows.extend(grant.map(|it| RoomRow { room: Room(room), affiliation: it.affiliation.name() }));
+        }
+    }
+    listing.search_and_page(rows, |it| it.room.to_string())
+}

@@ -1,0 +1,51 @@
+//! Supplies a room with the current members of its groups, and handles the requests that change its groups.
+
+use vesta_engine::hooks::Context;
+use vesta_xmpp::payload::muc::Affiliation;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, StanzaError};
+
+use super::room::{Effects, Room};
+use super::{GroupAffiliation, MucService};
+use crate::groups::{GroupChanged, upgrade_pending_error};
+
+impl MucService {
+    /// Applies the changes that the room's groups have had since its last event.
+    pub(super) async fn refresh_groups(&self, context: &Context<'_>, room: &mut Room) -> Result<Effects, StanzaError> {
+        let mut current = Vec::new();
+        for (name, affiliation) in &room.groups.affiliations {
+            // While the module is disabled, nobody keeps the groups current. Only bans then stay in force.
+            if *affiliation == Affiliation::Outcast || context.hooks.has_module("groups") {
+                current.extend(self.groups.group(context, name).await?.map(|group| (*affiliation, group)));
+            }
+        }
+        Ok(room.apply_groups(current))
+    }
+
+    /// Handles an administrator's or a group's request. Returns `None` if `payload` is not about groups.
+    pub(super) async fn handle_group_request(
+        &self,
+        context: &Context<'_>,
+        room: &mut Room,
+        payload: &Element,
+    ) -> Result<Option<Effects>, StanzaError> {
+        let grant = match (GroupAffiliation::parse(payload), GroupChanged::parse(payload)) {
+            (Some(_), _) if context.has_routers_before_version_7() => return Err(upgrade_pending_error()),
+            (Some(grant), _) => grant,
+            (_, Some(GroupChanged { name, is_deleted: true })) => {
+                GroupAffiliation { group: name, affiliation: Affiliation::None }
+            }
+            // Loading the room has applied the change.
+            (None, change) => return Ok(change.map(|_| Effects::default())),
+        };
+        if grant.affiliation != Affiliation::None && self.groups.group(context, &grant.group).await?.is_none() {
+            return Err(
+                StanzaError::new(Condition::NotAcceptable).with_text(format!("There is no group {:?}.", grant.group))
+            );
+        }
+        room.groups.set(&grant)?;
+        let mut effects = self.refresh_groups(context, room).await?;
+        effects.store_changes.push(grant.to_store_change());
+        Ok(Some(effects))
+    }
+}

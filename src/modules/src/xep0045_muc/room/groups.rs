@@ -1,0 +1,186 @@
+//! Affiliations that users have through groups. A personal affiliation takes precedence.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use vesta_engine::roster::Group;
+use vesta_engine::store::Change;
+use vesta_xmpp::payload::muc::Affiliation;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{BareJid, Element, Jid, StanzaError};
+
+use super::broadcast::PresenceUpdate;
+use super::{Effects, Room};
+use crate::groups::reference_key;
+
+const NAMESPACE: &str = "urn:vesta:rooms:groups";
+const GROUPS_PER_ROOM_MAX: usize = 1_000;
+/// The order in which several groups decide a user's affiliation. It is Openfire's.
+const PRECEDENCE: [Affiliation; 4] =
+    [Affiliation::Owner, Affiliation::Admin, Affiliation::Outcast, Affiliation::Member];
+/// The most absent users whose new affiliation is announced for one change. Beyond that, occupants are told that the room has changed.
+const ANNOUNCEMENTS_MAX: usize = 100;
+
+/// The affiliation that a room gives to the members of a group of its virtual host.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupAffiliation {
+    /// The group's name.
+    pub group: String,
+    /// The affiliation. `None` removes the group from the room.
+    pub affiliation: Affiliation,
+}
+
+impl GroupAffiliation {
+    pub(in super::super) fn to_element(&self) -> Element {
+        Element::new(NAMESPACE, "group").with("name", &self.group).with("affiliation", self.affiliation.name())
+    }
+
+    pub(in super::super) fn parse(element: &Element) -> Option<Self> {
+        let group = element.attribute("name").filter(|_| element.is(NAMESPACE, "group"))?.to_owned();
+        Some(Self { group, affiliation: Affiliation::from_name(element.attribute("affiliation")?)? })
+    }
+
+    /// The change that stores this in a room's data.
+    pub fn to_store_change(&self) -> Change {
+        match (self.affiliation, reference_key(&self.group)) {
+            (Affiliation::None, key) => Change::DataRemove { key },
+            (_, key) => Change::DataPut { key, value: self.to_element().to_bytes("") },
+        }
+    }
+}
+
+/// The groups that a room refers to.
+#[derive(Debug, Default)]
+pub(in super::super) struct RoomGroups {
+    pub(in super::super) affiliations: BTreeMap<String, Affiliation>,
+    /// The groups' members, in the order of [`PRECEDENCE`]. `None` until a room that was loaded has been given them.
+    resolved: Option<Vec<(Affiliation, Arc<Group>)>>,
+}
+
+impl RoomGroups {
+    pub(in super::super) fn set(
+        &mut self,
+        GroupAffiliation { group, affiliation }: &GroupAffiliation,
+    ) -> Result<(), StanzaError> {
+        if *affiliation == Affiliation::None {
+            self.affiliations.remove(group);
+        } else if self.affiliations.len() < GROUPS_PER_ROOM_MAX || self.affiliations.contains_key(group) {
+            self.affiliations.insert(group.clone(), *affiliation);
+        } else {
+            return Err(StanzaError::new(Condition::PolicyViolation)
+                .with_text(format!("A room can refer to {GROUPS_PER_ROOM_MAX} groups.")));
+        }
+        Ok(())
+    }
+
+    pub(in super::super) fn may_have_changed(&self) -> bool {
+        self.resolved.is_none() || !self.affiliations.is_empty()
+    }
+
+    pub(super) fn affiliation(&self, user: &Jid) -> Affiliation {
+        affiliation_in(self.resolved.as_deref().unwrap_or_default(), user)
+    }
+
+    /// The sum of the groups' sizes.
+    pub(super) fn membership_count(&self) -> usize {
+        self.resolved.iter().flatten().map(|(_, group)| group.members.len()).sum()
+    }
+}
+
+fn affiliation_in(groups: &[(Affiliation, Arc<Group>)], user: &Jid) -> Affiliation {
+    groups
+        .iter()
+        .find(|(_, group)| group.members.contains(user.bare_str()))
+        .map(|(affiliation, _)| *affiliation)
+        .unwrap_or_default()
+}
+
+impl Room {
+    pub(super) fn personal_affiliation(&self, address: &str) -> Affiliation {
+        self.affiliates.get(address).map(|it| it.affiliation).unwrap_or_default()
+    }
+
+    /// The affiliation list that a user is in, personally or through a group.
+    pub(super) fn listed_affiliation(&self, user: &Jid) -> Affiliation {
+        match self.personal_affiliation(user.bare_str()) {
+            Affiliation::None => self.groups.affiliation(user),
+            personal => personal,
+        }
+    }
+
+    /// All affiliation lists, with the members of the groups.
+    pub(super) fn listed_affiliations(&self) -> BTreeMap<BareJid, Affiliation> {
+        let groups = self.groups.resolved.iter().flatten().rev();
+        let mut all = BTreeMap::new();
+        all.extend(groups.flat_map(|(affiliation, group)| group.members.iter().map(|it| (it.to_bare(), *affiliation))));
+        all.extend(
+            self.affiliates
+                .iter()
+                .map(|(user, it)| (user.clone(), it.affiliation))
+                .filter(|it| it.1 != Affiliation::None),
+        );
+        all
+    }
+
+    /// Replaces the groups' members, and applies the consequences.
+    pub(in super::super) fn apply_groups(&mut self, mut groups: Vec<(Affiliation, Arc<Group>)>) -> Effects {
+        groups.sort_by_key(|(affiliation, _)| PRECEDENCE.iter().position(|it| it == affiliation));
+        let identity = |(affiliation, group): &(Affiliation, Arc<Group>)| (*affiliation, Arc::as_ptr(group));
+        let mut effects = Effects::default();
+        if self.groups.resolved.as_ref().is_some_and(|known| known.iter().map(identity).eq(groups.iter().map(identity)))
+        {
+            return effects;
+        }
+        let before = self.groups.resolved.replace(groups.clone());
+        self.compute_affiliations_version();
+        if let Some(before) = before.filter(|_| !self.occupants.is_empty()) {
+            let (old, new) =
+                (BTreeSet::from_iter(before.iter().map(identity)), BTreeSet::from_iter(groups.iter().map(identity)));
+            let changed =
+                before.iter().chain(&groups).filter(|it| old.contains(&identity(it)) != new.contains(&identity(it)));
+            let users = changed
+                .flat_map(|(_, group)| &group.members)
+                .filter(|it| affiliation_in(&before, it) != affiliation_in(&groups, it));
+            self.announce_absent_users(users.collect(), &mut effects);
+        }
+        self.update_occupants(&mut effects);
+        effects
+    }
+
+    fn announce_absent_users(&self, mut users: BTreeSet<&Jid>, effects: &mut Effects) {
+        let present = BTreeSet::from_iter(self.occupants().map(|it| it.jid.as_str()));
+        users
+            .retain(|it| !present.contains(it.as_str()) && self.personal_affiliation(it.as_str()) == Affiliation::None);
+        if users.len() > ANNOUNCEMENTS_MAX {
+            return self
+                .broadcast_statuses(vec![vesta_xmpp::payload::muc::status::Status::ConfigurationChanged], effects);
+        }
+        for user in users {
+            self.announce_non_occupant_affiliation(
+                &user.to_bare(),
+                self.groups.affiliation(user),
+                &PresenceUpdate::default(),
+                effects,
+            );
+        }
+    }
+
+    /// Each occupant's record has the affiliation that the groups last gave it, so a new leader also finds the changes that it has missed.
+    fn update_occupants(&mut self, effects: &mut Effects) {
+        let mut changed = Vec::new();
+        for occupant in self.occupants.values_mut() {
+            let before = std::mem::replace(&mut occupant.group_affiliation, self.groups.affiliation(&occupant.jid));
+            changed.extend((before != occupant.group_affiliation).then(|| (before, occupant.clone())));
+        }
+        for (before, occupant) in changed {
+            if self.is_administrator(&occupant.jid)
+                || self.personal_affiliation(occupant.jid.as_str()) != Affiliation::None
+            {
+                effects.records_to_put.push(occupant.to_record_change());
+            } else {
+                let change = (before >= Affiliation::Admin, self.affiliation(&occupant.jid));
+                self.apply_affiliation(&[occupant], change, &PresenceUpdate::default(), effects);
+            }
+        }
+    }
+}
