@@ -234,6 +234,46 @@ fn group_of_5000_takes_effect_on_all_nodes_without_roster_rows() {
 }
 
 #[test]
+fn public_group_and_its_room_follow_changes_on_all_routers_and_after_a_failover() {
+    run_async_test(async {
+        const ROOM: &str = "desk@rooms.vesta.example";
+        let mut cluster = Cluster::start().await;
+        let access = cluster.endpoints.clone();
+        let ctl = async |line: String| access.run_ctl_with_retry(&Vec::from_iter(line.split(' ')), "").await;
+        let (mut juliet, mut viewers) = (new_user(&access, "juliet", 0).await, Vec::new());
+        for number in 0..8 {
+            let mut viewer = new_user(&access, &format!("viewer{number}"), number % 2).await;
+            viewer.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
+            viewers.push(viewer);
+        }
+        ctl(format!("group create {DOMAIN} Desk --shared-with everybody")).await;
+        ctl(format!("room create {ROOM} --owner viewer0@{DOMAIN} membersonly=1")).await;
+        ctl(format!("room group-affiliation {ROOM} Desk member")).await;
+        for router in [1, 2] {
+            ctl(format!("group add {DOMAIN} Desk juliet")).await;
+            juliet.send(&format!("<presence to='{ROOM}/juliet'><x xmlns='{}'/></presence>", ns::MUC)).await;
+            expect_stanza(&mut juliet, "'member' '110'").await;
+            for viewer in &mut viewers {
+                expect_stanza(viewer, "'set' juliet@ 'to'").await;
+            }
+            cluster.routers[router].process.kill().await;
+            poll_until("a failover", async || cluster.others_lead_all_shards(router).await.then_some(())).await;
+            juliet.send(&format!("<presence><status>round{router}</status></presence>")).await;
+            for viewer in &mut viewers {
+                expect_stanza(viewer, &format!("from='juliet@ round{router}")).await;
+            }
+            ctl(format!("group remove {DOMAIN} Desk juliet")).await;
+            expect_stanza(&mut juliet, "unavailable '321'").await;
+            for viewer in &mut viewers {
+                expect_stanza(viewer, "'remove' juliet@").await;
+            }
+            cluster.routers[router].restart();
+            cluster.wait_for_stable_placement().await;
+        }
+    });
+}
+
+#[test]
 fn invitation_registers_one_account() {
     run_async_test(async {
         let cluster =

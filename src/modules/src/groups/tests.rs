@@ -282,3 +282,14 @@ fn change_that_a_room_has_missed_is_published_again() {
     request(&world, "Staff", &Request::Publish);
     assert_receives(&romeo, &["unavailable '321'"]);
 }
+
+#[test]
+fn oversized_roster_is_refused_with_its_cause() {
+    let world = world("");
+    let names = Vec::from_iter((0..3_200).map(|number| format!("{number:0>1000}@example.org")));
+    create_group(&world, "Staff", Sharing::Everybody, &[]);
+    for batch in names.chunks(200) {
+        add_members(&world, "Staff", &Vec::from_iter(batch.iter().map(String::as_str)));
+    }
+    assert_iq_response(&world.connect("juliet@example.com/pc"), "get", "", ROSTER_QUERY, "policy-violation 3200");
+}

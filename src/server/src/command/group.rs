@@ -24,19 +24,7 @@ pub enum Action {
         domain: String,
     },
     /// Create an empty group.
-    Create {
-        #[command(flatten)]
-        group: GroupArguments,
-        /// Its name in rosters, if that differs.
-        #[arg(long)]
-        label: Option<String>,
-        /// Whose rosters show it. Default: members.
-        #[arg(long, value_parser = ["nobody", "members", "groups", "everybody"])]
-        shared_with: Option<String>,
-        /// Another group whose members see it. Can be repeated.
-        #[arg(long, value_name = "GROUP")]
-        viewer_groups: Vec<String>,
-    },
+    Create(GroupArguments),
     /// List a group's members.
     Show(GroupArguments),
     /// Add accounts to a group. They may be on other domains.
@@ -75,13 +63,8 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
         Action::Show(group) => {
             print_rows(&list_all_pages(server, "group.show", group.to_command_input()).await?, ["account"])
         }
-        Action::Create { group, label, shared_with, viewer_groups } => {
-            let mut input = group.to_command_input();
-            let viewer_groups = Some(viewer_groups).filter(|names| !names.is_empty());
-            let options =
-                [("label", json!(label)), ("shared_with", json!(shared_with)), ("viewer_groups", json!(viewer_groups))];
-            options.into_iter().filter(|(_, value)| !value.is_null()).for_each(|(name, value)| input[name] = value);
-            print_rows(&[call_command(server, "group.create", input).await?], ["message"])
+        Action::Create(group) => {
+            print_rows(&[call_command(server, "group.create", group.to_command_input()).await?], ["message"])
         }
         Action::Delete(group) => {
             print_rows(&[call_command(server, "group.delete", group.to_command_input()).await?], ["message"])

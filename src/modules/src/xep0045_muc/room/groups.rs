@@ -184,3 +184,18 @@ impl Room {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn group_past_the_limit_is_refused() {
+        let mut groups = RoomGroups::default();
+        let mut set =
+            |number: usize, affiliation| groups.set(&GroupAffiliation { group: number.to_string(), affiliation });
+        assert!((0..GROUPS_PER_ROOM_MAX).all(|number| set(number, Affiliation::Member).is_ok()));
+        assert!(set(GROUPS_PER_ROOM_MAX, Affiliation::Member).is_err());
+        assert!(set(0, Affiliation::Admin).is_ok());
+    }
+}
