@@ -103,6 +103,8 @@ struct LdapForm {
     username_attribute: Option<String>,
     /// The groups to show in rosters, or * for all.
     shared_groups: Option<Vec<String>>,
+    /// Groups to synchronize without showing them in rosters.
+    unshared_groups: Option<Vec<String>>,
     /// Groups whose users become room members, each as ROOM=GROUP.
     room_members: Option<Vec<String>>,
     /// The groups whose members are administrators.

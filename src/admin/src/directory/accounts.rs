@@ -9,7 +9,7 @@ use vesta_engine::login::Identity;
 use vesta_identity::ldap::{self, DirectoryListing};
 use vesta_xmpp::{BareJid, Element};
 
-use super::Report;
+use super::state::Report;
 use crate::Admin;
 use crate::error::{ErrorKind, Result};
 

@@ -2,64 +2,38 @@
 //!
 //! | file | subject |
 //! |---|---|
+//! | `state` | the report, and the state between synchronizations |
+//! | `plan` | the groups, room members and roles that should exist |
 //! | `accounts` | creates, updates and disables accounts |
-//! | `memberships` | shared groups, roles and room members |
+//! | `roles`, `groups`, `rooms` | apply the plan |
 
 mod accounts;
-mod memberships;
+mod groups;
+mod plan;
+mod roles;
+mod rooms;
+mod state;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use vesta_identity::ldap::{self, Ldap};
+use vesta_xmpp::BareJid;
 
+use self::groups::GroupWriter;
+use self::plan::Plan;
+use self::rooms::{RoomWriter, has_groups_module};
+pub(crate) use self::state::{Report, load_state};
+use self::state::{SyncState, save_state};
 use crate::Admin;
-use crate::error::{ErrorKind, Result, invalid_input};
-use crate::types::{Time, now};
+use crate::error::{ErrorKind, Result, not_found_error};
+use crate::types::{Domain, Time, now};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-const REPORTED_PROBLEMS_MAX: usize = 20;
-
-/// The outcome of a synchronization.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub(crate) struct Report {
-    /// When the last attempt ended.
-    finished: Option<Time>,
-    /// Enabled users in the directory.
-    users: usize,
-    /// Accounts that were created or updated.
-    updated: usize,
-    /// Accounts that have lost their access.
-    disabled: usize,
-    /// Shared groups.
-    groups: usize,
-    /// The errors of the last attempt.
-    problems: Vec<String>,
-}
-
-impl Report {
-    /// Adds an error to `problems` and returns `None`, so that the synchronization can continue.
-    fn record_failure<T>(&mut self, subject: impl std::fmt::Display, outcome: Result<T>) -> Option<T> {
-        if let Some(error) = outcome.as_ref().err().filter(|_| self.problems.len() < REPORTED_PROBLEMS_MAX) {
-            self.problems.push(format!("{subject}: {error}"));
-        }
-        outcome.ok()
-    }
-}
-
-/// The state stored between synchronizations. It lists the groups and room members that synchronization has added, so
-/// that only those are ever removed.
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct SyncState {
-    pub(crate) report: Report,
-    groups: BTreeSet<String>,
-    rooms: BTreeMap<String, BTreeSet<String>>,
-}
+/// The feature level from which rooms can refer to groups.
+const GROUP_REFERENCES_LEVEL: u32 = 7;
 
 pub(crate) async fn run(admin: Arc<Admin>) {
     // When this router last tried to take each host's synchronization lease.
@@ -91,12 +65,6 @@ async fn synchronize_if_due(admin: &Arc<Admin>, host: String, interval: Duration
     }
 }
 
-pub(crate) async fn load_state(admin: &Admin, host: &str) -> Result<SyncState> {
-    let text = admin.store.directory_sync_state(host).await?.unwrap_or_else(|| "{}".into());
-    serde_json::from_str(&text)
-        .map_err(|error| invalid_input(format!("the stored state of the directory is corrupt: {error}")))
-}
-
 /// Synchronizes one host with its directory. If the directory cannot be read in full, nothing changes.
 pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str) -> Result<Report> {
     let config = admin.identity_settings(host)?.ldap;
@@ -105,21 +73,44 @@ pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str) -> Result<Report
     let listing = async { Ldap::new(&config, host)?.list().await }
         .await
         .map_err(|cause| ErrorKind::Unavailable.with_detail(cause));
-    let mut state = load_state(admin, host).await?;
-    let previous_report = std::mem::take(&mut state.report);
-    if let Some(listing) = state.report.record_failure("the directory", listing) {
-        let mut desired = memberships::DesiredMemberships::new(&config, &listing, &mut state.report);
-        let to_create = if config.create_accounts { listing.users.keys().collect() } else { desired.accounts() };
-        state.report.users = listing.users.len();
-        desired.exclude_accounts(
-            &accounts::synchronize_accounts(admin, &listing, &existing, &to_create, &mut state.report).await,
+    let (mut state, mut report) = (load_state(admin, host).await?, Report::default());
+    if let Some(listing) = report.record_failure("the directory", listing) {
+        let mut plan = Plan::new(&config, &listing, &state, &mut report);
+        let to_create = if config.create_accounts { listing.users.keys().collect() } else { plan.accounts() };
+        report.users = listing.users.len();
+        plan.exclude_accounts(
+            &accounts::synchronize_accounts(admin, &listing, &existing, &to_create, &mut report).await,
         );
-        desired.apply(admin, host, &mut state).await;
+        report.record_failure("the roles", roles::apply_roles(admin, host, &plan).await);
+        // Updating the accounts can take minutes, in which another synchronization may have created groups.
+        state = load_state(admin, host).await?;
+        apply_groups(admin, host, &plan, &mut state, &mut report).await?;
     }
-    if !state.report.problems.is_empty() && state.report.problems != previous_report.problems {
-        tracing::warn!(host, problems = ?state.report.problems, "the directory synchronization is incomplete; run `vesta ctl ldap test`");
+    if !report.problems.is_empty() && report.problems != state.report.problems {
+        tracing::warn!(host, problems = ?report.problems, "the directory synchronization is incomplete; run `vesta ctl ldap test`");
     }
-    state.report.finished = Some(Time(now()));
-    admin.store.put_directory_sync_state(host, &serde_json::json!(state).to_string()).await?;
+    state.report = Report { finished: Some(Time(now())), ..report };
+    save_state(admin, host, &state).await?;
     Ok(state.report)
+}
+
+async fn apply_groups(
+    admin: &Arc<Admin>,
+    host: &str,
+    plan: &Plan<'_>,
+    state: &mut SyncState,
+    report: &mut Report,
+) -> Result<()> {
+    let call = &admin.unrestricted_module_call();
+    let domain = Domain(BareJid::parse(host).map_err(|_| not_found_error(format!("domain {host}")))?);
+    let supports_references = admin.router.feature_level() >= GROUP_REFERENCES_LEVEL && has_groups_module(call, host);
+    let groups = GroupWriter { call, domain, plan, supports_references };
+    let claimed = groups.claim(state, report).await;
+    // After an interruption, the new groups must not be mistaken for local ones.
+    save_state(admin, host, state).await?;
+    let current = groups.update(&claimed, state, report).await;
+    let usable_groups = if supports_references { current } else { BTreeSet::new() };
+    RoomWriter { call, host, plan, usable_groups }.update(state, report).await;
+    groups.remove_unplanned(state, report).await;
+    Ok(())
 }

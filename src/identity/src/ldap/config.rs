@@ -40,8 +40,12 @@ pub struct Config {
     pub group_base_dn: Option<String>,
     /// The entries that are groups. Their `cn` is their name, and `member`, `uniqueMember` or `memberUid` lists their members.
     pub group_filter: String,
-    /// The groups that appear in their members' rosters. `"*"` means all.
+    /// Whether the members of a group within a group count as members.
+    pub nested_groups: bool,
+    /// The groups that appear in their members' rosters, until an administrator shares them differently. `"*"` means all.
     pub shared_groups: Vec<String>,
+    /// Groups that start out shared with nobody, for use in rooms, in bookmarks and as viewer groups. Overrides `shared_groups`.
+    pub unshared_groups: Vec<String>,
     /// Makes groups the members of existing rooms. Each entry is `ROOM=GROUP`, such as `"sales@rooms.example.com=Sales"`.
     pub room_members: Vec<String>,
     /// Creates the accounts of all users, so that they can be found and get messages before their first login. Otherwise only the
@@ -77,7 +81,9 @@ impl Default for Config {
             username_suffix: None,
             group_base_dn: None,
             group_filter: "(|(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)(objectClass=posixGroup)(objectClass=group))".into(),
+            nested_groups: true,
             shared_groups: Vec::new(),
+            unshared_groups: Vec::new(),
             room_members: Vec::new(),
             create_accounts: false,
             sync_interval: Period::from_secs(300),
@@ -159,6 +165,10 @@ impl Config {
             (is_filter(&self.group_filter), "group_filter must be an LDAP filter such as \"(objectClass=group)\""),
             (is_attribute(&self.username_attribute), "username_attribute must be an attribute's name, such as \"uid\""),
             (
+                self.unshared_groups.iter().all(|name| name != "*"),
+                "unshared_groups must name each group; \"*\" is not allowed",
+            ),
+            (
                 self.rooms().count() == self.room_members.len(),
                 "each entry of room_members must look like \"sales@rooms.example.com=Sales\"",
             ),
@@ -172,6 +182,12 @@ impl Config {
             ),
         ];
         rules.into_iter().find(|(is_satisfied, _)| !is_satisfied).map_or(Ok(()), |(_, rule)| Err(rule.into()))
+    }
+
+    /// The groups that `shared_groups`, `unshared_groups` and `room_members` name, each by its `cn` or its DN.
+    pub fn named_groups(&self) -> impl Iterator<Item = &str> {
+        let listed = self.shared_groups.iter().chain(&self.unshared_groups).map(String::as_str);
+        listed.chain(self.rooms().map(|(_, group)| group)).filter(|name| *name != "*")
     }
 
     /// Each entry of `room_members`, as a room and a group.

@@ -26,11 +26,14 @@ pub struct DirectoryListing {
     groups: Vec<Group>,
     users_by_dn: HashMap<String, BareJid>,
     groups_by_dn: HashMap<String, usize>,
+    follows_nested_groups: bool,
 }
 
 #[derive(Debug)]
 struct Group {
     name: String,
+    /// The normalized DN.
+    dn: String,
     /// The normalized DNs of the member users and nested groups.
     member_dns: Vec<String>,
     /// The accounts that the `memberUid` attribute lists.
@@ -38,7 +41,7 @@ struct Group {
 }
 
 /// Removes the differences in letter case and spacing between two spellings of a DN.
-fn normalize_dn(dn: &str) -> String {
+pub fn normalize_dn(dn: &str) -> String {
     let dn = dn.to_lowercase().replace("\\2c", "\\,");
     let parts = dn.split(',').map(|part| part.split('=').map(str::trim).collect::<Vec<_>>().join("="));
     parts.collect::<Vec<_>>().join(",")
@@ -55,27 +58,37 @@ impl DirectoryListing {
     /// # Errors
     /// No group or several groups have that name.
     pub fn members(&self, name: &str) -> Result<BTreeSet<&BareJid>, String> {
+        self.group(name).map(|(_, members)| members)
+    }
+
+    /// A group's normalized DN, and its [members](Self::members).
+    ///
+    /// # Errors
+    /// No group or several groups have that name.
+    pub fn group(&self, name: &str) -> Result<(&str, BTreeSet<&BareJid>), String> {
         let lower = name.to_lowercase();
         let named = (0..self.groups.len()).filter(|index| self.groups[*index].name.to_lowercase() == lower);
         let mut to_visit: Vec<_> =
             self.groups_by_dn.get(&normalize_dn(name)).map_or_else(|| named.collect(), |index| vec![*index]);
-        match to_visit.len() {
-            0 => return Err(format!("the directory has no group {name:?}")),
-            1 => {}
+        let dn = match to_visit[..] {
+            [] => return Err(format!("the directory has no group {name:?}")),
+            [index] => self.groups[index].dn.as_str(),
             _ => return Err(format!("several groups are called {name:?}; name one by its DN")),
-        }
+        };
         let (mut seen, mut members) = (HashSet::new(), BTreeSet::new());
         while let Some(index) = to_visit.pop() {
             if seen.insert(index) {
                 let group = &self.groups[index];
-                to_visit.extend(group.member_dns.iter().filter_map(|dn| self.groups_by_dn.get(dn)));
+                if self.follows_nested_groups {
+                    to_visit.extend(group.member_dns.iter().filter_map(|dn| self.groups_by_dn.get(dn)));
+                }
                 members.extend(
                     group.member_dns.iter().filter_map(|dn| self.users_by_dn.get(dn)).chain(&group.member_uid_accounts),
                 );
             }
         }
         members.retain(|account| self.users.contains_key(*account));
-        Ok(members)
+        Ok((dn, members))
     }
 
     /// The `cn` of the group with this name or DN.
@@ -95,6 +108,7 @@ impl Ldap {
 
     async fn read_listing(&self, mut ldap: ldap3::Ldap) -> Result<DirectoryListing, LdapError> {
         let (config, mut listing, mut ambiguous) = (&self.config, DirectoryListing::default(), Vec::new());
+        listing.follows_nested_groups = config.nested_groups;
         self.search_all(&mut ldap, &config.base_dn, &config.user_filter, self.user_attributes(), |entry| {
             let users = self.users_from_entry(&entry);
             listing.skipped_entry_count += usize::from(users.iter().all(|user| user.is_disabled));
@@ -133,6 +147,7 @@ impl Ldap {
             listing.groups_by_dn.insert(normalize_dn(&entry.dn), listing.groups.len());
             listing.groups.push(Group {
                 name,
+                dn: normalize_dn(&entry.dn),
                 member_dns: members.iter().map(|dn| normalize_dn(dn)).collect(),
                 member_uid_accounts,
             });

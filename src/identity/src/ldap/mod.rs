@@ -22,7 +22,7 @@ use vesta_xmpp::{BareJid, Secret};
 
 pub use self::config::{Attributes, Config};
 pub use self::entry::User;
-pub use self::listing::DirectoryListing;
+pub use self::listing::{DirectoryListing, normalize_dn};
 use self::pool::{ConnectionPurpose, Pool};
 use crate::{DiagnosticSteps, describe_profile};
 
@@ -140,13 +140,8 @@ impl Ldap {
             steps.0.push(Err("found no user; check base_dn, user_filter and username_attribute".into()));
         }
         let roles = self.config.roles.groups_by_role();
-        let groups =
-            self.config.shared_groups.iter().chain(roles.iter().flat_map(|(_, groups)| *groups)).map(String::as_str);
-        for name in groups
-            .chain(self.config.rooms().map(|(_, group)| group))
-            .filter(|name| *name != "*")
-            .collect::<std::collections::BTreeSet<_>>()
-        {
+        let groups = roles.iter().flat_map(|(_, groups)| *groups).map(String::as_str);
+        for name in std::collections::BTreeSet::from_iter(groups.chain(self.config.named_groups())) {
             steps.record(listing.members(name), |members| format!("the group {name:?} has {} members", members.len()));
         }
         if let Some(account) = account {

@@ -5,7 +5,8 @@ use vesta_client::xmpp::{Element, ns};
 use vesta_tests::deployment::{Cluster, DOMAIN, Endpoints, Options, PASSWORD, SingleServer};
 use vesta_tests::pki::Ca;
 use vesta_tests::player::TestClient;
-use vesta_tests::{poll_until, run_async_test};
+use vesta_tests::process::ProcessOptions;
+use vesta_tests::{poll_until, postgres, run_async_test};
 
 use super::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, group_ldif, person_ldif};
 use super::{
@@ -159,7 +160,8 @@ fn groups_roles_rooms_and_removals_follow_the_directory() {
             poll_until(&format!("{command} to list {expected:?}"), async || (names().await == expected).then_some(()))
                 .await;
         };
-        wait_for_list("room affiliations sales@rooms.vesta.example", &["ann", "ben", "cleo"]).await;
+        wait_for_list("room groups sales@rooms.vesta.example", &["sales"]).await;
+        wait_for_list("group show vesta.example sales", &["ann", "ben", "cleo"]).await;
         wait_for_list("role list", &["ann", "ben"]).await;
         wait_for_list(&format!("user list {DOMAIN}"), &["ann", "ben", "cleo"]).await;
 
@@ -180,7 +182,7 @@ fn groups_roles_rooms_and_removals_follow_the_directory() {
         slapd.modify_entry("uid=ben", "changetype: delete").await;
         assert_closed_with(&mut ben, "disabled").await;
         assert_eq!(login_outcome(&phone).await, "not-authorized");
-        wait_for_list("room affiliations sales@rooms.vesta.example", &["ann", "cleo"]).await;
+        wait_for_list("group show vesta.example sales", &["ann", "cleo"]).await;
         wait_for_list("role list", &["ann"]).await;
         assert_eq!(fetch_roster(&mut ann).await, ["cleo"]);
 
@@ -263,5 +265,61 @@ fn login_needs_only_two_ldap_requests_in_a_large_directory() {
         assert_eq!(slapd.request_count() - before, 2);
         assert_eq!(fetch_roster(&mut member).await.len(), 4_999);
         assert_eq!(ctl_json(&server.endpoints, &format!("ldap sync {DOMAIN}")).await["updated"], 0);
+    });
+}
+
+#[test]
+#[ignore = "needs an older build in VESTA_PREVIOUS_BINARY: tests/run --full upgrade"]
+fn room_membership_survives_a_rolling_upgrade() {
+    run_async_test(async {
+        const ROOM: &str = "sales@rooms.vesta.example";
+        let previous = std::env::var_os("VESTA_PREVIOUS_BINARY").expect("VESTA_PREVIOUS_BINARY names an older build");
+        let directory = tempfile::tempdir().unwrap();
+        let probe = directory.path().join("probe.toml");
+        std::fs::write(&probe, "[authentication.ldap]").unwrap();
+        let check = tokio::process::Command::new(&previous)
+            .env_clear()
+            .args(["config", "check", "--config"])
+            .arg(probe)
+            .output()
+            .await;
+        if !check.unwrap().status.success() {
+            return println!("the older build has no LDAP provider");
+        }
+        let (ca, sales) = (Ca::new(directory.path(), "ca"), group_ldif("Sales", ["uid=ann", "uid=ben", "uid=cleo"]));
+        let slapd = Slapd::start(&ca, &(["ann", "ben", "cleo"].map(person_ldif).concat() + &sales)).await;
+        let settings = format!("sync_interval = '1h'\nroom_members = ['{ROOM}=Sales']");
+        let options = ldap_options(&ca, &[format!("ldaps://{}", slapd.ldaps_address)], &settings);
+        let older = |_: &str| ProcessOptions { program: Some(previous.clone().into()), ..ProcessOptions::default() };
+        let mut cluster =
+            Cluster::start_with_process_options(3, &options, &postgres::create_database().await, older).await;
+        let access = &cluster.endpoints.clone();
+        let synchronize_until = async |expected: [bool; 2]| {
+            poll_until("the personal affiliations", async || {
+                ctl_json(access, &format!("ldap sync {DOMAIN}")).await;
+                let listed = ctl_json(access, &format!("room affiliations {ROOM}")).await.to_string();
+                (["ben@", "cleo@"].map(|name| listed.contains(name)) == expected).then_some(())
+            })
+            .await;
+        };
+        access.add_user("boss@vesta.example").await;
+        access
+            .run_ctl_with_retry(&["room", "create", ROOM, "--owner", "boss@vesta.example", "membersonly=1"], "")
+            .await;
+        synchronize_until([true, true]).await;
+        let mut ben = TestClient::new_online("ben", ldap_user_config(access, "ben")).await;
+        ben.send(&format!("<presence to='{ROOM}/Ben'><x xmlns='http://jabber.org/protocol/muc'/></presence>")).await;
+        ben.wait_for("the subject", |it| to_xml(it).contains("<subject")).await;
+        slapd
+            .modify_entry("cn=Sales", &format!("changetype: modify\ndelete: member\nmember: uid=cleo,{BASE_DN}"))
+            .await;
+        for (router, is_mixed) in cluster.routers.iter_mut().zip([true, true, false]) {
+            router.process.terminate().await;
+            router.process_options.program = None;
+            router.restart();
+            router.wait_until_ready().await;
+            synchronize_until([is_mixed, false]).await;
+        }
+        assert!(ctl_json(access, &format!("room occupants {ROOM}")).await.to_string().contains("ben@"));
     });
 }

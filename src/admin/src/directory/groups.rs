@@ -1,0 +1,173 @@
+//! Creates the directory's groups and sets their members. Labels, sharing and references belong to the administrators.
+
+use std::collections::BTreeSet;
+
+use vesta_management::CommandContext;
+use vesta_modules::groups::Sharing;
+use vesta_modules::groups::commands::Group;
+use vesta_xmpp::Jid;
+
+use super::plan::{Plan, PlannedGroup, Selection};
+use super::state::{GroupSource, Report, SyncState};
+use crate::error::{ErrorKind, Result, invalid_input, none_if_not_found};
+use crate::types::Domain;
+
+pub(super) struct GroupWriter<'a> {
+    pub(super) call: &'a CommandContext,
+    pub(super) domain: Domain,
+    pub(super) plan: &'a Plan<'a>,
+    /// Whether all routers are upgraded and the module is enabled. Otherwise only `shared_groups` become groups.
+    pub(super) supports_references: bool,
+}
+
+fn addresses(group: &PlannedGroup<'_>) -> BTreeSet<Jid> {
+    group.members.iter().map(|it| (*it).clone().into()).collect()
+}
+
+impl GroupWriter<'_> {
+    fn group(&self, name: &str) -> Group {
+        Group { domain: self.domain.clone(), name: name.into() }
+    }
+
+    /// Records the planned groups that the directory may write in `state`, and returns their names.
+    pub(super) async fn claim(&self, state: &mut SyncState, report: &mut Report) -> BTreeSet<String> {
+        let mut claimed = BTreeSet::new();
+        for (name, planned) in &self.plan.groups {
+            let is_possible = self.supports_references || planned.selection.is_shared() || state.groups.contains(name);
+            let outcome = match planned.selection {
+                _ if is_possible => self.claim_group(name, planned, state).await,
+                Selection::Room => continue,
+                _ => Err(invalid_input("unshared_groups needs modules.groups, and all routers upgraded")),
+            };
+            claimed.extend(report.record_failure(format!("the group {name:?}"), outcome).map(|()| name.clone()));
+        }
+        claimed
+    }
+
+    async fn claim_group(&self, name: &str, planned: &PlannedGroup<'_>, state: &mut SyncState) -> Result<()> {
+        let group = self.group(name);
+        let was_shared = match none_if_not_found(group.sharing(self.call).await)? {
+            None => None,
+            Some(_) if state.groups.contains(name) => state.sources.get(name).map_or(Some(true), |it| it.was_shared),
+            Some((_, sharing)) => {
+                check_takeover(planned, &group.members(self.call).await?, &sharing)?;
+                tracing::info!(host = %self.domain, group = name, "the directory has taken over an existing group");
+                None
+            }
+        };
+        state.groups.insert(name.into());
+        state.sources.insert(name.into(), GroupSource { dn: planned.dn.into(), was_shared });
+        Ok(())
+    }
+
+    /// Updates the claimed groups, and returns those that now match the directory. All groups gain members before any loses one, so a
+    /// user who moves between two groups of a room stays in it.
+    pub(super) async fn update(
+        &self,
+        claimed: &BTreeSet<String>,
+        state: &mut SyncState,
+        report: &mut Report,
+    ) -> BTreeSet<String> {
+        let (mut current, mut unfinished) = (BTreeSet::new(), Vec::new());
+        for (name, source) in &mut state.sources {
+            let Some(planned) = self.plan.groups.get(name).filter(|_| claimed.contains(name)) else { continue };
+            let outcome = self.apply_sharing(name, planned.selection.is_shared(), source).await;
+            // A group that should be hidden gets no members until it is.
+            if report.record_failure(format!("the group {name:?}"), outcome).is_none()
+                && source.was_shared != Some(false)
+            {
+                continue;
+            }
+            match self.add_members(name, planned).await {
+                Ok(true) => _ = current.insert(name.clone()),
+                // The second pass retries, and reports the error. Its removals may make room for the new members.
+                Ok(false) | Err(_) => unfinished.push((name, planned)),
+            }
+        }
+        for (name, planned) in unfinished {
+            let outcome = self.group(name).set_members(self.call, &addresses(planned)).await;
+            let subject = format!("the group {name:?}, with {} members in the directory", planned.members.len());
+            current.extend(report.record_failure(subject, outcome).map(|()| name.clone()));
+        }
+        report.groups = current.len();
+        current
+    }
+
+    /// Creates the group if necessary. Changes its sharing only when it enters or leaves `shared_groups`.
+    async fn apply_sharing(&self, name: &str, is_shared: bool, source: &mut GroupSource) -> Result<()> {
+        if source.was_shared == Some(is_shared) {
+            return Ok(());
+        }
+        let (group, wanted) = (self.group(name), if is_shared { Sharing::Members } else { Sharing::Nobody });
+        if source.was_shared.is_none() {
+            match group.create(self.call, None, wanted.clone()).await {
+                Err(error) if error.kind == ErrorKind::Conflict => {}
+                outcome => outcome?,
+            }
+        }
+        let (label, sharing) = group.sharing(self.call).await?;
+        let is_outdated = match sharing {
+            Sharing::Nobody => source.was_shared == Some(false),
+            _ => !is_shared,
+        };
+        if is_outdated {
+            group.set_sharing(self.call, label, wanted).await?;
+        }
+        source.was_shared = Some(is_shared);
+        Ok(())
+    }
+
+    /// Adds the new members, and returns whether the group has no others.
+    async fn add_members(&self, name: &str, planned: &PlannedGroup<'_>) -> Result<bool> {
+        let (group, wanted) = (self.group(name), addresses(planned));
+        let existing = group.members(self.call).await?;
+        if !wanted.is_subset(&existing) {
+            group.set_members(self.call, &(&existing | &wanted)).await?;
+        }
+        Ok(existing.is_subset(&wanted))
+    }
+
+    /// Deletes the groups that are no longer configured. One that may only be missing from the directory is emptied instead, because
+    /// deleting it would drop all references to it.
+    pub(super) async fn remove_unplanned(&self, state: &mut SyncState, report: &mut Report) {
+        let unplanned =
+            Vec::from_iter(state.groups.iter().filter(|name| !self.plan.groups.contains_key(*name)).cloned());
+        for name in unplanned {
+            let outcome = self.empty_or_delete(&name).await;
+            match report.record_failure(format!("the group {name:?}"), outcome) {
+                Some(true) => report.missing_groups.push(name),
+                Some(false) => {
+                    state.groups.remove(&name);
+                    state.sources.remove(&name);
+                }
+                None => {}
+            }
+        }
+    }
+
+    /// Returns whether the group still exists.
+    async fn empty_or_delete(&self, name: &str) -> Result<bool> {
+        let group = self.group(name);
+        match none_if_not_found(group.sharing(self.call).await)? {
+            Some(_) if self.plan.may_miss_groups => group.set_members(self.call, &BTreeSet::new()).await.map(|()| true),
+            Some(_) => group.delete(self.call).await.map(|()| false),
+            None => Ok(false),
+        }
+    }
+}
+
+/// Refuses to take over a local group if it would lose members, or if its rights or its audience could go to users unintentionally.
+fn check_takeover(planned: &PlannedGroup<'_>, members: &BTreeSet<Jid>, sharing: &Sharing) -> Result<()> {
+    let wanted = addresses(planned);
+    let is_harmless = match planned.selection {
+        Selection::Shared | Selection::Unshared => members.is_subset(&wanted),
+        Selection::Wildcard => !members.is_empty() && *members == wanted,
+        Selection::Room => *sharing == Sharing::Nobody && (members.is_empty() || *members == wanted),
+    };
+    is_harmless.then_some(()).ok_or_else(|| {
+        ErrorKind::Conflict.with_detail(
+            "a local group has this name, and is left alone. Delete it, or give it to the directory: remove its members, and name \
+             it in shared_groups or unshared_groups",
+        )
+    })
+}

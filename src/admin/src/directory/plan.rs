@@ -1,0 +1,143 @@
+//! Works out the groups, room members and roles that should exist, according to the directory and the configuration.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+use vesta_identity::ldap::{Config, DirectoryListing, normalize_dn};
+use vesta_xmpp::BareJid;
+
+use super::state::{Report, SyncState};
+use crate::error::invalid_input;
+
+pub(super) type Members<'a> = BTreeSet<&'a BareJid>;
+
+/// The setting that selects a group. If several do, the greatest counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Selection {
+    Room,
+    Wildcard,
+    Shared,
+    Unshared,
+}
+
+impl Selection {
+    pub(super) fn is_shared(self) -> bool {
+        matches!(self, Self::Wildcard | Self::Shared)
+    }
+}
+
+pub(super) struct PlannedGroup<'a> {
+    pub(super) dn: &'a str,
+    pub(super) selection: Selection,
+    pub(super) members: Members<'a>,
+}
+
+#[derive(Default)]
+pub(super) struct PlannedRoom {
+    /// Keys of [`Plan::groups`].
+    pub(super) groups: BTreeSet<String>,
+    pub(super) has_missing_group: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Plan<'a> {
+    /// The groups, by their names in Vesta.
+    pub(super) groups: BTreeMap<String, PlannedGroup<'a>>,
+    /// Whether the configuration may select a group that the directory lacks at the moment.
+    pub(super) may_miss_groups: bool,
+    pub(super) rooms: BTreeMap<String, PlannedRoom>,
+    pub(super) roles: BTreeMap<&'a BareJid, &'static str>,
+}
+
+impl<'a> Plan<'a> {
+    /// Resolves the configured groups in the listing, and reports the missing and ambiguous ones.
+    pub(super) fn new(config: &Config, listing: &'a DirectoryListing, state: &SyncState, report: &mut Report) -> Self {
+        let mut planner = Planner::new(config, listing, state, report);
+        for entry in config.shared_groups.iter().filter(|entry| *entry != "*") {
+            planner.add_group(entry, Selection::Shared);
+        }
+        for entry in &config.unshared_groups {
+            planner.add_group(entry, Selection::Unshared);
+        }
+        if config.shared_groups.iter().any(|entry| entry == "*") {
+            planner.plan.may_miss_groups = true;
+            for name in listing.group_names() {
+                planner.add_group(name, Selection::Wildcard);
+            }
+        }
+        for (room, entry) in config.rooms() {
+            let name = planner.add_group(entry, Selection::Room);
+            let room = planner.plan.rooms.entry(room.to_string()).or_default();
+            room.has_missing_group |= name.is_none();
+            room.groups.extend(name);
+        }
+        let mut plan = planner.plan;
+        for (role, groups) in config.roles.groups_by_role() {
+            let members =
+                |name: &String| report.record_failure("a group", listing.members(name).map_err(invalid_input));
+            for account in groups.iter().filter_map(members).flatten() {
+                plan.roles.entry(account).or_insert(role);
+            }
+        }
+        plan
+    }
+
+    pub(super) fn accounts(&self) -> Members<'a> {
+        self.groups.values().flat_map(|group| &group.members).chain(self.roles.keys()).copied().collect()
+    }
+
+    /// Removes the accounts that the directory does not own. Sharing a directory user's name must not confer that user's memberships.
+    pub(super) fn exclude_accounts(&mut self, unowned: &Members<'_>) {
+        for group in self.groups.values_mut() {
+            group.members.retain(|account| !unowned.contains(account));
+        }
+        self.roles.retain(|account, _| !unowned.contains(account));
+    }
+}
+
+/// Gives each directory group one name, which stays the same across synchronizations.
+struct Planner<'a, 'b> {
+    listing: &'a DirectoryListing,
+    state: &'b SyncState,
+    report: &'b mut Report,
+    configured_dns: HashSet<String>,
+    names_by_dn: HashMap<String, String>,
+    known_names_by_lowercase: HashMap<String, &'b str>,
+    plan: Plan<'a>,
+}
+
+impl<'a, 'b> Planner<'a, 'b> {
+    fn new(config: &Config, listing: &'a DirectoryListing, state: &'b SyncState, report: &'b mut Report) -> Self {
+        Self {
+            listing,
+            state,
+            report,
+            configured_dns: config.named_groups().map(normalize_dn).collect(),
+            names_by_dn: state.sources.iter().map(|(name, source)| (source.dn.clone(), name.clone())).collect(),
+            known_names_by_lowercase: state.groups.iter().map(|name| (name.to_lowercase(), name.as_str())).collect(),
+            plan: Plan::default(),
+        }
+    }
+
+    /// Adds the group with this `cn` or DN, and returns its name in Vesta.
+    fn add_group(&mut self, entry: &str, selection: Selection) -> Option<String> {
+        let spelling = self.listing.display_name(entry);
+        let name = self.known_names_by_lowercase.get(&spelling.to_lowercase()).copied().unwrap_or(spelling);
+        let previous_dn = self.state.sources.get(name).map(|source| source.dn.as_str());
+        let found = self.report.record_failure("a group", self.listing.group(entry).map_err(invalid_input));
+        // A name that has become ambiguous keeps its meaning.
+        let Some((dn, members)) = found.or_else(|| self.listing.group(previous_dn?).ok()) else {
+            self.plan.may_miss_groups = true;
+            return None;
+        };
+        // A namesake must not inherit a group's rights, even while that group is missing.
+        let is_taken =
+            self.plan.groups.contains_key(name) || previous_dn.is_some_and(|it| self.configured_dns.contains(it));
+        let name = self.names_by_dn.entry(dn.into()).or_insert_with(|| if is_taken { dn } else { name }.into());
+        if self.plan.groups.get(name.as_str()).is_some_and(|other| other.dn != dn) {
+            *name = dn.into();
+        }
+        let group = self.plan.groups.entry(name.clone()).or_insert(PlannedGroup { dn, selection, members });
+        group.selection = group.selection.max(selection);
+        Some(name.clone())
+    }
+}

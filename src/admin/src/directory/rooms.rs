@@ -1,0 +1,162 @@
+//! Makes rooms refer to the groups in `room_members`.
+//!
+//! Where that is impossible, the members get personal affiliations: during a rolling upgrade, in another host's room, and for a group
+//! that could not be written. The reference replaces them as soon as it can.
+
+use std::collections::BTreeSet;
+
+use vesta_management::CommandContext;
+use vesta_modules::groups::commands::Group;
+use vesta_modules::xep0045_muc::{GroupAffiliation, administration as rooms};
+use vesta_xmpp::BareJid;
+use vesta_xmpp::payload::muc::{Affiliation, Item, admin};
+
+use super::plan::{Members, Plan, PlannedRoom};
+use super::state::{Report, SyncState};
+use crate::error::{Result, none_if_not_found, not_found_error};
+use crate::types::Domain;
+
+/// The number of room affiliations that one request changes.
+const BATCH_SIZE: usize = 500;
+
+pub(super) struct RoomWriter<'a> {
+    pub(super) call: &'a CommandContext,
+    pub(super) host: &'a str,
+    pub(super) plan: &'a Plan<'a>,
+    /// The groups that match the directory, and that rooms can refer to.
+    pub(super) usable_groups: BTreeSet<String>,
+}
+
+pub(super) fn has_groups_module(call: &CommandContext, host: &str) -> bool {
+    call.engine().hooks(host).is_some_and(|hooks| hooks.has_module("groups"))
+}
+
+impl RoomWriter<'_> {
+    pub(super) async fn update(&self, state: &mut SyncState, report: &mut Report) {
+        let all = BTreeSet::from_iter(
+            self.plan.rooms.keys().chain(state.rooms.keys()).chain(state.references.keys()).cloned(),
+        );
+        for room in all {
+            let outcome = self.update_room(&room, state).await;
+            report.record_failure(room, outcome);
+        }
+        state.rooms.retain(|_, added| !added.is_empty());
+        state.references.retain(|_, added| !added.is_empty());
+    }
+
+    async fn update_room(&self, address: &str, state: &mut SyncState) -> Result<()> {
+        let room = BareJid::parse(address).map_err(|_| not_found_error("such room"))?;
+        let (planned, unplanned) = (self.plan.rooms.get(address), PlannedRoom::default());
+        let host = self.call.engine().host_of(room.domain()).and_then(|host| BareJid::parse(host).ok());
+        let Some((host, existing)) = host.zip(none_if_not_found(rooms::groups_of(self.call, &room).await)?) else {
+            state.rooms.remove(address);
+            state.references.remove(address);
+            return planned.map_or(Ok(()), |_| Err(not_found_error("such room; create it first")));
+        };
+        let planned = planned.unwrap_or(&unplanned);
+        let references = match host.as_str() == self.host {
+            true => {
+                self.update_references(&room, planned, &existing, state.references.entry(address.into()).or_default())
+                    .await
+            }
+            false => Ok(()),
+        };
+        let members: Members<'_> = planned
+            .groups
+            .iter()
+            .filter_map(|name| self.plan.groups.get(name))
+            .flat_map(|it| &it.members)
+            .copied()
+            .collect();
+        let is_covered =
+            host.as_str() == self.host && references.is_ok() && planned.groups.is_subset(&self.usable_groups);
+        let uncovered =
+            if is_covered { Members::new() } else { self.without_group_members(&room, host, members.clone()).await? };
+        let added = state.rooms.entry(address.into()).or_default();
+        references.and(self.update_personal_affiliations(&room, &members, uncovered, added).await)
+    }
+
+    /// Adds and removes references. An affiliation other than member is an administrator's, and stays.
+    async fn update_references(
+        &self,
+        room: &BareJid,
+        planned: &PlannedRoom,
+        existing: &[GroupAffiliation],
+        added: &mut BTreeSet<String>,
+    ) -> Result<()> {
+        let affiliation_of = |name: &str| existing.iter().find(|it| it.group == name).map(|it| it.affiliation);
+        for name in planned.groups.intersection(&self.usable_groups) {
+            added.insert(name.clone());
+            if affiliation_of(name).is_none() {
+                let grant = GroupAffiliation { group: name.clone(), affiliation: Affiliation::Member };
+                rooms::set_group_affiliation(self.call, room, &grant).await?;
+            }
+        }
+        for name in &*added - &planned.groups {
+            if planned.has_missing_group && !self.plan.groups.contains_key(&name) {
+                continue;
+            }
+            if affiliation_of(&name) == Some(Affiliation::Member) {
+                let grant = GroupAffiliation { group: name.clone(), affiliation: Affiliation::None };
+                rooms::set_group_affiliation(self.call, room, &grant).await?;
+            }
+            added.remove(&name);
+        }
+        Ok(())
+    }
+
+    /// Removes the users who have an affiliation through a group, which a personal one would override.
+    async fn without_group_members<'m>(
+        &self,
+        room: &BareJid,
+        host: BareJid,
+        mut users: Members<'m>,
+    ) -> Result<Members<'m>> {
+        for GroupAffiliation { group: name, affiliation } in rooms::groups_of(self.call, room).await? {
+            if affiliation == Affiliation::Outcast || has_groups_module(self.call, host.as_str()) {
+                let group = Group { domain: Domain(host.clone()), name };
+                let members = none_if_not_found(group.members(self.call).await)?.unwrap_or_default();
+                users.retain(|user| !members.contains(user.as_str()));
+            }
+        }
+        Ok(users)
+    }
+
+    /// Grants membership to those of `wanted` who have no affiliation, and revokes it from the others in `added`. Owners, admins and bans
+    /// stay. So does a reserved nickname, while its user is among the groups' `members`.
+    async fn update_personal_affiliations<'m>(
+        &self,
+        room: &BareJid,
+        members: &Members<'m>,
+        mut wanted: Members<'m>,
+        added: &mut BTreeSet<String>,
+    ) -> Result<()> {
+        if wanted.is_empty() && added.is_empty() {
+            return Ok(());
+        }
+        let (affiliations, with_nick) =
+            (rooms::affiliations_of(self.call, room).await?, self.members_with_nick(room).await?);
+        wanted.extend(members.iter().filter(|account| with_nick.contains(**account)));
+        let leaving = affiliations.iter().filter(|(account, affiliation)| {
+            **affiliation == Affiliation::Member && added.contains(account.as_str()) && !wanted.contains(account)
+        });
+        let joining = wanted.iter().filter(|account| !affiliations.contains_key(**account));
+        let changes: Vec<_> = leaving
+            .map(|(account, _)| (account, Affiliation::None))
+            .chain(joining.map(|account| (*account, Affiliation::Member)))
+            .collect();
+        for batch in changes.chunks(BATCH_SIZE) {
+            // A request that times out may still take effect.
+            added.extend(batch.iter().map(|(account, _)| account.to_string()));
+            rooms::set_affiliations(self.call, room, batch).await?;
+        }
+        added.retain(|account| BareJid::parse(account).is_ok_and(|account| wanted.contains(&account)));
+        Ok(())
+    }
+
+    async fn members_with_nick(&self, room: &BareJid) -> Result<BTreeSet<BareJid>> {
+        let query = admin::Query { items: vec![Item { affiliation: Some(Affiliation::Member), ..Item::default() }] };
+        let list = admin::Query::parse(&self.call.send_iq(room, false, query.to_element()).await?)?;
+        Ok(list.items.into_iter().filter_map(|item| Some(item.nick.and(item.jid)?.to_bare())).collect())
+    }
+}
