@@ -35,6 +35,8 @@ pub struct HostServices {
     pub muc_subdomains: Vec<String>,
     /// The subdomain of its pubsub service.
     pub pubsub_subdomain: String,
+    /// The most members of a shared group.
+    pub group_members_max: usize,
 }
 
 /// Reports the progress of an import or export.

@@ -1,83 +1,128 @@
 //! Imports groups. Their roster items need no import, because Vesta computes them from the groups, as Openfire does.
+//!
+//! A directory's group is stored without members, so that its sharing and its rights are in place when the first synchronization fills it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use vesta_modules::groups::{group_address, imported_group_changes};
+use vesta_modules::groups::{Sharing, UNSHARED_MEMBERS_MAX, group_address, shared_group_changes};
 use vesta_xmpp::BareJid;
 
 use super::accounts::properties_row;
+pub(super) use super::group_tables::Groups;
+use super::group_tables::{self, Group, Origin, find_group};
 use super::{Context, Import};
-use crate::{Result, xml};
+use crate::{Error, Report, Result, xml};
 
-#[derive(Default)]
-pub(super) struct Group {
-    /// All members, including remote ones.
-    pub(super) members: BTreeSet<BareJid>,
-    properties: BTreeMap<String, String>,
-}
-
-pub(super) type Groups = BTreeMap<String, Group>;
+const LABEL_BYTES_MAX: usize = 255;
 
 pub(super) fn import(import: &mut Import<'_>) -> Result<Groups> {
-    let mut groups = Groups::new();
-    import.for_each_row("ofgroup", "groups", &["groupname"], |_, row| {
-        let group = groups.entry(row.text("groupname").into()).or_default();
-        group.properties.extend(row.clean_text("description").map(|text| ("description".into(), text)));
-        Ok(())
-    })?;
-    import.for_each_row("ofgroupprop", "group properties", &["groupname", "name"], |_, row| {
-        let group = groups.get_mut(row.text("groupname")).ok_or("the group is not in the database")?;
-        group.properties.extend(row.clean_text("name").zip(row.clean_text("propvalue")));
-        Ok(())
-    })?;
-    import.for_each_row("ofgroupuser", "group members", &["groupname", "username"], |context, row| {
-        let (group, name) =
-            (groups.get_mut(row.text("groupname")).ok_or("the group is not in the database")?, row.text("username"));
-        let member = if name.contains('@') { xml::parse_jid(name)?.to_bare() } else { context.account_jid(name)? };
-        if row.flag("administrator") {
-            let list = group.properties.entry("administrators".into()).or_default();
-            list.extend([if list.is_empty() { "" } else { "," }, member.as_str()]);
-        }
-        group.members.insert(member);
-        Ok(())
-    })?;
-    groups.iter().try_for_each(|(name, group)| save_group(&mut import.context, name, group))?;
+    let (mut groups, mut created) = (group_tables::read(import)?, Vec::new());
+    // A group's sharing depends on which other groups are imported.
+    for (name, group) in &mut groups {
+        remove_unknown_members(&mut import.context, name, group);
+        created.extend(create_group(&mut import.context, name, group)?.map(|entity| (name.clone(), entity)));
+    }
+    created.iter().try_for_each(|(name, entity)| save_group(&mut import.context, name, entity, &groups))?;
     Ok(groups)
 }
 
-fn save_group(context: &mut Context<'_>, name: &str, group: &Group) -> Result<()> {
-    let sharing = |key: &str| {
-        group.properties.get(&format!("sharedRoster.{key}")).map(|value| value.trim()).filter(|value| !value.is_empty())
-    };
-    let (local, others): (Vec<_>, Vec<_>) = group.members.iter().partition(|member| {
-        member.domain() == context.domain
-            && (context.ensure_importing(member).is_ok() || context.importer.is_known(member))
-    });
-    let members = Vec::from_iter(
-        local.into_iter().map(|member| (member.clone(), context.full_names.get(member).cloned().unwrap_or_default())),
-    );
-    let (is_hidden, importer) = (matches!(sharing("showInRoster"), None | Some("nobody")), &mut *context.importer);
-    let stored =
-        imported_group_changes(name.trim(), sharing("displayName").filter(|label| *label != name), is_hidden, &members);
-    let (changes, entity) = match stored.and_then(|changes| {
-        Ok((changes, group_address(&context.domain, Some(name.trim())).ok_or("the domain is too long")?))
-    }) {
-        Ok(stored) => stored,
-        Err(reason) => {
-            importer.report.record_skipped("groups", name, reason);
-            return Ok(());
+fn remove_unknown_members(context: &mut Context<'_>, name: &str, group: &mut Group) {
+    group.members.retain(|member| {
+        let is_known = member.domain() != context.domain
+            || context.ensure_importing(member).is_ok()
+            || context.importer.is_known(member);
+        if !is_known {
+            context.importer.report.record_skipped(
+                "group members",
+                format_args!("{name} {member}"),
+                "not an account here",
+            );
         }
-    };
-    if !importer.create_account_or_entity("groups", &entity, name, importer.options.now)? {
-        return Ok(());
-    }
-    others.iter().for_each(|member| {
-        importer.report.record_skipped("group members", format_args!("{name} {member}"), "not an account here")
+        is_known
     });
-    if !is_hidden
-        && (sharing("showInRoster") == Some("everybody") || sharing("groupList").is_some_and(|list| list != name))
-    {
-        importer.report.record_changed("groups", name, "only its own members see it in their rosters");
+}
+
+/// Returns the group's address if this import may write its data.
+fn create_group(context: &mut Context<'_>, name: &str, group: &mut Group) -> Result<Option<BareJid>> {
+    let (importer, new_name) = (&mut *context.importer, xml::sanitize(name.trim()));
+    let entity = shared_group_changes(&new_name, None, Sharing::Nobody, &[])
+        .and_then(|_| group_address(&context.domain, Some(&new_name)).ok_or("the domain is too long"));
+    let Ok(entity) = entity.map_err(|reason| importer.report.record_skipped("groups", name, reason)) else {
+        return Ok(None);
+    };
+    // The directory may have been synchronized before the import. Any other group of this name can be unrelated.
+    let uses_existing = group.origin == Origin::Directory && importer.exists(&entity);
+    let is_created = importer.create_account_or_entity("groups", &entity, name, importer.options.now)?;
+    let note = match (group.origin, is_created) {
+        (Origin::Directory, true) => Some("it gets its members at the directory's first synchronization"),
+        (Origin::OtherProvider, true) => {
+            Some("its members are not in the database; add them with `vesta ctl group add`")
+        }
+        _ => uses_existing.then_some("the existing group gets the directory group's rights, and keeps its own sharing"),
+    };
+    note.into_iter().for_each(|note| importer.report.record_changed("groups", name, note));
+    group.imported_name = (is_created || uses_existing).then_some(new_name);
+    Ok(is_created.then_some(entity))
+}
+
+fn sharing_of(name: &str, groups: &Groups, report: &mut Report) -> Sharing {
+    let mut viewers = BTreeSet::new();
+    for viewer in groups[name].viewer_names(name) {
+        let subject = format!("{viewer} of {name}");
+        match find_group(groups, viewer).map(|(spelling, group)| (spelling, &group.imported_name)) {
+            Some((spelling, _)) if spelling == name => {}
+            Some((_, Some(imported_name))) => _ = viewers.insert(imported_name.clone()),
+            Some(_) => report.record_skipped(
+                "viewer groups",
+                subject,
+                "it is not imported, so its members no longer see the group",
+            ),
+            None => report.record_skipped("viewer groups", subject, "Openfire has no group of this name"),
+        }
+    }
+    match groups[name].sharing_property("showInRoster") {
+        Some("everybody") => Sharing::Everybody,
+        Some("onlyGroup") if viewers.is_empty() => Sharing::Members,
+        Some("onlyGroup") => Sharing::Groups(viewers),
+        None | Some("nobody") => Sharing::Nobody,
+        Some(mode) => {
+            report.record_changed(
+                "groups",
+                name,
+                format!("shared with nobody, which is how Openfire treats the mode {mode:?}"),
+            );
+            Sharing::Nobody
+        }
+    }
+}
+
+fn label_of(name: &str, group: &Group, report: &mut Report) -> Option<String> {
+    let original = group.sharing_property("displayName").filter(|label| *label != name)?;
+    let label = original[..original.floor_char_boundary(LABEL_BYTES_MAX)].replace(char::is_control, " ");
+    if label != original {
+        report.record_changed("groups", name, "its name in rosters is cut to one line of 255 bytes");
+    }
+    Some(label.trim().to_owned()).filter(|label| !label.is_empty())
+}
+
+fn save_group(context: &mut Context<'_>, name: &str, entity: &BareJid, groups: &Groups) -> Result<()> {
+    let (group, importer) = (&groups[name], &mut *context.importer);
+    let (sharing, label) =
+        (sharing_of(name, groups, &mut importer.report), label_of(name, group, &mut importer.report));
+    let members = Vec::from_iter(
+        group
+            .members
+            .iter()
+            .map(|member| (member.clone(), context.full_names.get(member).cloned().unwrap_or_default())),
+    );
+    let members_max = importer.ensure_host(&context.domain).group_members_max;
+    let limit = if group.is_shared() { members_max } else { members_max.max(UNSHARED_MEMBERS_MAX) };
+    if members.len() > limit {
+        importer.report.record_changed(
+            "groups",
+            format_args!("{name} ({} members)", members.len()),
+            format!("all members are imported, but none can be added past {limit}; raise modules.groups.members_max"),
+        );
     }
     importer.report.record_imported("group members", members.len());
     let notes = group
@@ -85,6 +130,8 @@ fn save_group(context: &mut Context<'_>, name: &str, group: &Group) -> Result<()
         .iter()
         .filter(|(key, _)| !key.starts_with("sharedRoster."))
         .map(|(key, value)| format!("{key}={value}"));
-    importer.add_row(&entity, properties_row(&Vec::from_iter(notes)))?;
-    importer.add_changes(&entity, changes)
+    importer.add_row(entity, properties_row(&Vec::from_iter(notes)))?;
+    let changes =
+        shared_group_changes(group.imported_name.as_deref().unwrap_or(name), label.as_deref(), sharing, &members);
+    importer.add_changes(entity, changes.map_err(|reason| Error::Input(format!("the group {name:?}: {reason}")))?)
 }

@@ -4,12 +4,16 @@
 //! |---|---|
 //! | `tables`, `live`, `dump` | rows by table and column name, from a database server or a file |
 //! | `secrets` | encrypted passwords and properties |
-//! | `accounts`, `groups`, `pubsub`, `rooms`, `archive` | the data |
+//! | `group_tables` | Openfire's groups, including those that a directory provides |
+//! | `accounts`, `groups`, `bookmarks`, `pubsub`, `rooms`, `affiliations`, `archive` | the data |
 //! | `settings` | the matching configuration |
 
 mod accounts;
+mod affiliations;
 mod archive;
+mod bookmarks;
 mod dump;
+mod group_tables;
 mod groups;
 mod live;
 mod pubsub;
@@ -138,11 +142,13 @@ pub fn import(importer: &mut Importer, source: &Source) -> Result<Configuration>
         vesta_xmpp::jid::prepare_domain(domain).map_err(|error| Error::Input(format!("{domain}: {error}")))?.into();
     import.context.importer.ensure_host(&import.context.domain);
     accounts::import(&mut import, &security)?;
-    let groups = groups::import(&mut import)?;
+    let mut groups = groups::import(&mut import)?;
+    bookmarks::import(&mut import, &groups)?;
     pubsub::import(&mut import)?;
-    let mut rooms = rooms::import(&mut import, &groups)?;
+    let mut rooms = rooms::import(&mut import)?;
+    affiliations::import(&mut import, &rooms.rooms, &mut groups)?;
     archive::import(&mut import, &mut rooms)?;
-    settings::build_configuration(&mut import, &rooms.services)
+    settings::build_configuration(&mut import, &rooms.services, &groups)
 }
 
 impl Import<'_> {

@@ -1,15 +1,12 @@
-//! Imports persistent rooms, with their configuration, affiliations and subject.
+//! Imports persistent rooms, with their configuration and subject.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 
-use data_encoding::BASE32HEX;
 use vesta_engine::Timestamp;
-use vesta_modules::xep0045_muc::{ImportedAffiliation, StoredRoom};
+use vesta_modules::xep0045_muc::StoredRoom;
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
-use vesta_xmpp::payload::muc::Affiliation;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
-use super::groups::Groups;
 use super::tables::Row;
 use super::{Context, Import, RowResult};
 use crate::{Result, xml};
@@ -44,7 +41,7 @@ pub(super) struct Rooms {
     pub(super) rooms: HashMap<i64, Room>,
 }
 
-pub(super) fn import(import: &mut Import<'_>, groups: &Groups) -> Result<Rooms> {
+pub(super) fn import(import: &mut Import<'_>) -> Result<Rooms> {
     let (mut services, mut rooms) = (BTreeMap::new(), HashMap::new());
     import.for_each_row("ofmucservice", "room services", &["subdomain"], |context, row| {
         let subdomain = vesta_xmpp::jid::prepare_domain(row.text("subdomain")).map_err(|error| error.to_string())?;
@@ -62,7 +59,6 @@ pub(super) fn import(import: &mut Import<'_>, groups: &Groups) -> Result<Rooms> 
         );
         Ok(())
     })?;
-    import_affiliations(import, &rooms, groups)?;
     Ok(Rooms { services: services.into_values().collect(), rooms })
 }
 
@@ -105,6 +101,8 @@ fn import_room(context: &mut Context<'_>, jid: BareJid, row: &Row<'_>) -> RowRes
             "occupants may use and change any free nickname",
         ),
         (row.flag("fmucenabled"), "it is not federated with FMUC"),
+        (row.text("naturalname").len() > TEXT_BYTES_MAX, "its title is cut to 1,024 bytes"),
+        (row.text("roompassword").len() > TEXT_BYTES_MAX, "its password is cut to 1,024 bytes"),
         (row.text("description").len() > TEXT_BYTES_MAX, "its description is cut to 1,024 bytes"),
     ];
     dropped
@@ -133,62 +131,4 @@ pub(super) fn groupchat_message<const N: usize>(
 ) -> std::result::Result<Envelope, xml::SkipReason> {
     let children = texts.into_iter().filter_map(|(name, text)| Some(Element::new(ns::CLIENT, name).with_text(text?)));
     xml::to_client_stanza(&Element::new(ns::CLIENT, "message").with("type", "groupchat").with_children(children))
-}
-
-/// Openfire writes a group as `BASE32HEX(NAME)@DOMAIN/MD5(NAME)`.
-fn group_name(text: &str) -> Option<String> {
-    let (name, rest) = text.split_once('@')?;
-    rest.split_once('/').filter(|(_, hash)| hash.len() == 32)?;
-    String::from_utf8(BASE32HEX.decode(name.to_uppercase().as_bytes()).ok()?).ok()
-}
-
-fn import_affiliations(import: &mut Import<'_>, rooms: &HashMap<i64, Room>, groups: &Groups) -> Result<()> {
-    let mut people: BTreeMap<(BareJid, BareJid), ImportedAffiliation> = BTreeMap::new();
-    // A user with several affiliations gets the first one in this list, as in Openfire.
-    let rank = |it: Affiliation| {
-        [Affiliation::Owner, Affiliation::Admin, Affiliation::Outcast, Affiliation::Member]
-            .iter()
-            .position(|other| *other == it)
-    };
-    for table in ["ofmucaffiliation", "ofmucmember"] {
-        import.for_each_row(table, "room affiliations", &["roomid", "jid"], |context, row| {
-            let room =
-                &row.number("roomid").and_then(|id| rooms.get(&id)).ok_or("their room is not imported")?.stored.jid;
-            let affiliation = match row.number("affiliation") {
-                Some(10) => Affiliation::Owner,
-                Some(20) => Affiliation::Admin,
-                None | Some(30) => Affiliation::Member,
-                Some(40) => Affiliation::Outcast,
-                Some(_) => return Err("unknown affiliation".into()),
-            };
-            let (members, nick) = match group_name(row.text("jid")) {
-                Some(name) => {
-                    let group =
-                        groups.get(&name).ok_or_else(|| format!("the group {name:?} is not in the database"))?;
-                    let subject = format_args!("{name} in {room}");
-                    context.importer.report.record_changed(
-                        "room affiliations",
-                        subject,
-                        "granted to the group's current members; later changes to the group have no effect",
-                    );
-                    (group.members.clone(), None)
-                }
-                None => (BTreeSet::from([xml::parse_jid(row.text("jid"))?.to_bare()]), row.clean_text("nickname")),
-            };
-            for jid in members {
-                let person = people.entry((room.clone(), jid.clone())).or_insert(ImportedAffiliation {
-                    jid,
-                    affiliation,
-                    nick: None,
-                });
-                person.affiliation = std::cmp::min_by_key(person.affiliation, affiliation, |it| rank(*it));
-                person.nick = nick.clone().or(person.nick.take());
-            }
-            Ok(())
-        })?;
-    }
-    import.context.importer.report.record_imported("room affiliations", people.len());
-    people
-        .into_iter()
-        .try_for_each(|((room, _), person)| import.context.importer.add_changes(&room, [person.into_store_change()]))
 }

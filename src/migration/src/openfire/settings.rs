@@ -2,6 +2,7 @@
 
 use toml::{Table, Value};
 
+use super::group_tables::{Groups, Origin};
 use super::{Context, Import};
 use crate::Result;
 
@@ -59,7 +60,11 @@ impl Context<'_> {
     }
 }
 
-pub(super) fn build_configuration(import: &mut Import<'_>, room_services: &[String]) -> Result<Configuration> {
+pub(super) fn build_configuration(
+    import: &mut Import<'_>,
+    room_services: &[String],
+    groups: &Groups,
+) -> Result<Configuration> {
     let (mut config, context) = (Configuration::default(), &import.context);
     config.notes.push("Certificates are not imported: set `certificate` and `key` of the host, or use [acme].".into());
     config.set("hosts", vec![Table::from_iter([("domain".into(), context.domain.as_str().into())])]);
@@ -102,11 +107,15 @@ pub(super) fn build_configuration(import: &mut Import<'_>, room_services: &[Stri
     }
     match context.property("provider.auth.className").and_then(|class| class.rsplit('.').next()) {
         None | Some("DefaultAuthProvider") => {}
-        Some("LdapAuthProvider") => configure_ldap(&mut config, context),
+        Some("LdapAuthProvider") => {
+            config.set("authentication.providers", vec!["ldap"]);
+            configure_ldap(&mut config, context);
+        }
         Some(class) => config
             .notes
             .push(format!("Openfire checks passwords with {class}. Choose authentication.providers yourself.")),
     }
+    configure_directory_groups(&mut config, context, groups);
     configure_federation(&mut config, import)?;
     configure_components(&mut config, import)?;
     Ok(config)
@@ -116,7 +125,6 @@ fn configure_ldap(config: &mut Configuration, context: &Context<'_>) {
     let (uses_tls, port) =
         (context.is_enabled("ldap.sslEnabled", false), context.property("ldap.port").unwrap_or("389"));
     let hosts = context.property("ldap.host").unwrap_or_default().split([',', ' ']).filter(|host| !host.is_empty());
-    config.set("authentication.providers", vec!["ldap"]);
     let mut set = |key: &str, value: Value| config.set(&format!("authentication.ldap.{key}"), value);
     set(
         "urls",
@@ -149,10 +157,42 @@ fn configure_ldap(config: &mut Configuration, context: &Context<'_>) {
     if context.property("ldap.alternateBaseDN").is_some() {
         config.notes.push("Vesta has one base DN. Choose one that covers ldap.alternateBaseDN too.".into());
     }
-    config.notes.push(
-        "List the directory's groups for rosters and rooms in authentication.ldap.shared_groups and room_members."
-            .into(),
-    );
+}
+
+fn configure_directory_groups(config: &mut Configuration, context: &Context<'_>, groups: &Groups) {
+    let (mut shared, mut unshared, mut room_members) = (Vec::new(), Vec::new(), Vec::new());
+    for group in groups.values().filter(|group| group.origin == Origin::Directory) {
+        let Some(name) = group.imported_name.as_deref() else { continue };
+        if name == "*" {
+            config.notes.push("The directory's group \"*\" is not synchronized until you list it by its DN.".into());
+            continue;
+        }
+        (if group.is_shared() { &mut shared } else { &mut unshared }).push(name);
+        room_members.extend(group.member_rooms.iter().map(|room| format!("{room}={name}")));
+    }
+    if shared.is_empty() && unshared.is_empty() {
+        return;
+    }
+    if !config.table.contains_key("authentication") {
+        configure_ldap(config, context);
+        config.notes.push("The directory's groups stay empty until \"ldap\" is among authentication.providers.".into());
+    }
+    config.set("authentication.ldap.nested_groups", context.is_enabled("ldap.flattenNestedGroups", false));
+    config.set("authentication.ldap.shared_groups", shared);
+    config.set("authentication.ldap.unshared_groups", unshared);
+    config.set("authentication.ldap.room_members", room_members);
+    config.notes.push("An administrator is in none of the directory's groups until you run `vesta ctl user set-provider ACCOUNT ldap`.".into());
+    for (property, known) in
+        [("ldap.groupNameField", "cn"), ("ldap.groupMemberField", "member, uniqueMember, memberUid")]
+    {
+        if let Some(attribute) = context.property(property)
+            && !known.split(", ").any(|it| it.eq_ignore_ascii_case(attribute))
+        {
+            config.notes.push(format!(
+                "{property} is {attribute}, but Vesta reads {known}. Check the groups with `vesta ctl ldap test`."
+            ));
+        }
+    }
 }
 
 fn configure_federation(config: &mut Configuration, import: &mut Import<'_>) -> Result<()> {

@@ -19,12 +19,17 @@ const NS_XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
 const LEGACY_NS_PIE: &str = "http://www.xmpp.org/extensions/xep-0227.html#ns";
 /// The longest chain of files that include each other.
 const INCLUDE_DEPTH_MAX: usize = 8;
+const GROUP_HEADER_KEY: &str = "group";
 
 struct Import<'a> {
     importer: &'a mut Importer,
     visited_files: HashSet<PathBuf>,
     total_bytes: u64,
     include_depth: usize,
+    /// Whether a room or a group is imported. Both refer to groups by name.
+    may_refer_to_groups: bool,
+    /// The names of the groups that are skipped because they exist.
+    existing_groups: Vec<String>,
 }
 
 /// Imports files, and the `.xml` files in directories.
@@ -46,8 +51,37 @@ pub fn import(importer: &mut Importer, paths: &[PathBuf]) -> Result<()> {
     }
     let total_bytes = files.iter().map(|file| file_size(file)).sum::<Result<_>>()?;
     importer.progress.begin(total_bytes);
-    let mut import = Import { importer, visited_files: HashSet::new(), total_bytes, include_depth: 0 };
-    files.iter().try_for_each(|file| import.import_file(file, None))
+    let mut import = Import {
+        importer,
+        visited_files: HashSet::new(),
+        total_bytes,
+        include_depth: 0,
+        may_refer_to_groups: false,
+        existing_groups: Vec::new(),
+    };
+    files.iter().try_for_each(|file| import.import_file(file, None))?;
+    if import.may_refer_to_groups {
+        for name in import.existing_groups {
+            let reason =
+                "imported rooms and groups that refer to it now refer to the existing group; check its members";
+            import.importer.report.record_changed("groups", name, reason);
+        }
+    }
+    Ok(())
+}
+
+/// Reads the rest of a group's `<entity/>`, and returns the name in its header.
+fn read_group_name(reader: &mut Reader) -> Result<Option<String>> {
+    let mut name = None;
+    while reader.next_child()?.is_some() {
+        if let Ok(value) = reader.read_element()?
+            && value.attribute("key") == Some(GROUP_HEADER_KEY)
+            && let Ok(header) = Element::parse(value.text().as_bytes())
+        {
+            name = header.attribute("name").map(str::to_owned);
+        }
+    }
+    Ok(name)
 }
 
 fn file_size(path: &Path) -> Result<u64> {
@@ -139,14 +173,20 @@ impl Import<'_> {
                 return reader.skip();
             }
         };
+        let is_existing_group = kind == "groups" && importer.exists(&jid);
         if !importer.create_account_or_entity(
             kind,
             &jid,
             jid.as_str(),
             text("created").parse().map_or(reader.modified_at, Timestamp),
         )? {
-            return reader.skip();
+            if !is_existing_group {
+                return reader.skip();
+            }
+            self.existing_groups.push(read_group_name(reader)?.unwrap_or_else(|| jid.to_string()));
+            return Ok(());
         }
+        self.may_refer_to_groups |= kind != "pubsub nodes";
         if kind == "rooms" {
             importer.ensure_room_service(host.as_str(), &subdomain);
         }

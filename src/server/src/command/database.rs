@@ -85,7 +85,11 @@ impl Drop for Database {
 }
 
 pub(super) fn host_services(modules: &vesta_modules::Config) -> HostServices {
-    HostServices { muc_subdomains: modules.muc.subdomains(), pubsub_subdomain: modules.pubsub.subdomain.clone() }
+    HostServices {
+        muc_subdomains: modules.muc.subdomains(),
+        pubsub_subdomain: modules.pubsub.subdomain.clone(),
+        group_members_max: modules.groups.members_max,
+    }
 }
 
 pub(super) fn no_database_error(data: &Path) -> Failure {

@@ -1,0 +1,154 @@
+//! Reads Openfire's groups. One that a directory provides has no row in `ofGroup`, and is known only from the tables that mention it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use data_encoding::BASE32HEX_NOPAD;
+use vesta_xmpp::BareJid;
+
+use super::{Context, Import};
+use crate::{Result, xml};
+
+pub(super) const AFFILIATION_TABLES: [&str; 2] = ["ofmucaffiliation", "ofmucmember"];
+
+/// Where Openfire gets a group's members.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Origin {
+    #[default]
+    Database,
+    Directory,
+    OtherProvider,
+}
+
+#[derive(Default)]
+pub(super) struct Group {
+    pub(super) origin: Origin,
+    /// All members, including remote ones. Empty unless they are in the database.
+    pub(super) members: BTreeSet<BareJid>,
+    pub(super) properties: BTreeMap<String, String>,
+    /// The name by which other data can refer to the group. `None` if the group is not imported.
+    pub(super) imported_name: Option<String>,
+    /// The rooms in which the group has the affiliation member.
+    pub(super) member_rooms: BTreeSet<BareJid>,
+}
+
+/// The groups, by their names in Openfire.
+pub(super) type Groups = BTreeMap<String, Group>;
+
+impl Group {
+    pub(super) fn sharing_property(&self, key: &str) -> Option<&str> {
+        self.properties.get(&format!("sharedRoster.{key}")).map(|value| value.trim()).filter(|value| !value.is_empty())
+    }
+
+    pub(super) fn is_shared(&self) -> bool {
+        matches!(self.sharing_property("showInRoster"), Some("onlyGroup" | "everybody"))
+    }
+
+    /// The names of the groups that see this one. Depending on Openfire's version, the list is absent, empty or the group's own `name`
+    /// if there are none.
+    pub(super) fn viewer_names(&self, name: &str) -> Vec<&str> {
+        let applies = self.sharing_property("showInRoster") == Some("onlyGroup");
+        let list = self.sharing_property("groupList").filter(|list| applies && *list != name).unwrap_or_default();
+        list.split([',', '\t', '\n', '\r']).map(str::trim).filter(|name| !name.is_empty()).collect()
+    }
+}
+
+/// Finds a group and its own spelling of `name`. A directory ignores letter case.
+pub(super) fn find_group<'a>(groups: &'a Groups, name: &str) -> Option<(&'a String, &'a Group)> {
+    groups.get_key_value(name).or_else(|| {
+        let name = name.to_lowercase();
+        groups.iter().find(|(other, group)| group.origin == Origin::Directory && other.to_lowercase() == name)
+    })
+}
+
+/// Decodes a group's address, which is `BASE32HEX(NAME)@DOMAIN/MD5(NAME)`.
+pub(super) fn group_name(address: &str) -> Option<String> {
+    let (name, rest) = address.trim().split_once('@')?;
+    rest.split_once('/').filter(|(_, hash)| hash.len() == 32 && hash.bytes().all(|it| it.is_ascii_hexdigit()))?;
+    String::from_utf8(BASE32HEX_NOPAD.decode(name.trim_end_matches('=').to_uppercase().as_bytes()).ok()?).ok()
+}
+
+/// The origin of the groups that are not in `ofGroup`, if there can be any.
+fn external_origin(context: &Context<'_>) -> Option<Origin> {
+    let class =
+        context.property("provider.group.className").filter(|class| !class.ends_with("DefaultGroupProvider"))?;
+    let is_ldap = |class: &str| class.trim().ends_with("LdapGroupProvider");
+    let combines_ldap =
+        class.ends_with("HybridGroupProvider") && context.properties.values().any(|value| is_ldap(value));
+    Some(if is_ldap(class) || combines_ldap { Origin::Directory } else { Origin::OtherProvider })
+}
+
+pub(super) fn read(import: &mut Import<'_>) -> Result<Groups> {
+    let (mut groups, external) = (read_database_groups(import)?, external_origin(&import.context));
+    import.for_each_row("ofgroupprop", "group properties", &["groupname", "name"], |_, row| {
+        let name = row.text("groupname");
+        let origin = groups.get(name).map(|it| it.origin).or(external).ok_or("the group is not in the database")?;
+        let group = groups.entry(name.into()).or_insert_with(|| Group { origin, ..Group::default() });
+        group.properties.extend(row.clean_text("name").zip(row.clean_text("propvalue")));
+        Ok(())
+    })?;
+    if let Some(origin) = external {
+        keep_used_groups(import, &mut groups, origin)?;
+    }
+    Ok(groups)
+}
+
+fn read_database_groups(import: &mut Import<'_>) -> Result<Groups> {
+    let mut groups = Groups::new();
+    import.for_each_row("ofgroup", "groups", &["groupname"], |context, row| {
+        if context.property("provider.group.className").is_some_and(|class| class.ends_with("LdapGroupProvider")) {
+            return Err("Openfire ignores the groups in its database, because it uses the directory's".into());
+        }
+        let group = groups.entry(row.text("groupname").into()).or_default();
+        group.properties.extend(row.clean_text("description").map(|text| ("description".into(), text)));
+        Ok(())
+    })?;
+    import.for_each_row("ofgroupuser", "group members", &["groupname", "username"], |context, row| {
+        let (group, name) =
+            (groups.get_mut(row.text("groupname")).ok_or("their group is not imported")?, row.text("username"));
+        let member = if name.contains('@') { xml::parse_jid(name)?.to_bare() } else { context.account_jid(name)? };
+        if row.flag("administrator") {
+            let list = group.properties.entry("administrators".into()).or_default();
+            list.extend([if list.is_empty() { "" } else { "," }, member.as_str()]);
+        }
+        group.members.insert(member);
+        Ok(())
+    })?;
+    Ok(groups)
+}
+
+/// Adds the external groups that other data refers to, and drops those that have no effect.
+fn keep_used_groups(import: &mut Import<'_>, groups: &mut Groups, origin: Origin) -> Result<()> {
+    let mut mentioned =
+        BTreeSet::from_iter(groups.iter().flat_map(|(name, group)| group.viewer_names(name)).map(str::to_owned));
+    // Unreadable rows are reported when these tables are imported.
+    for table in AFFILIATION_TABLES {
+        import.tables.scan(table, &[], &mut |row| {
+            mentioned.extend(row.ok().and_then(|row| group_name(row.text("jid"))));
+            Ok(())
+        })?;
+    }
+    import.tables.scan("ofbookmarkperm", &[], &mut |row| {
+        mentioned.extend(
+            row.ok().filter(|row| row.number("bookmarktype") != Some(0)).and_then(|row| row.clean_text("name")),
+        );
+        Ok(())
+    })?;
+    let mut used = BTreeSet::new();
+    for name in mentioned {
+        let name = find_group(groups, &name).map_or(&name, |(spelling, _)| spelling).clone();
+        groups.entry(name.clone()).or_insert_with(|| Group { origin, ..Group::default() });
+        used.insert(name);
+    }
+    groups.retain(|name, group| {
+        let is_used = group.origin == Origin::Database || group.is_shared() || used.contains(name);
+        if !is_used {
+            import.context.importer.report.record_skipped(
+                "groups",
+                name,
+                "an external group that is neither shared nor referred to",
+            );
+        }
+        is_used
+    });
+    Ok(())
+}
