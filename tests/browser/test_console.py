@@ -9,7 +9,7 @@ from html import escape
 import pytest
 from axe_playwright_python.sync_playwright import Axe
 from deployment import PASSWORD, Server
-from playwright.sync_api import expect
+from playwright.sync_api import Page, expect
 
 MARKUP = "<img src=x onerror=alert(1)>"
 ROOM = "garden@rooms.localhost"
@@ -63,6 +63,22 @@ def submit(page, notice, **fields):
 
 def join(client, nick):
     client.send(f"<presence to='{ROOM}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>", "<subject")
+
+
+def test_a_shared_bookmark_is_created_edited_and_deleted(server: Server, page: Page) -> None:
+    server.ctl("group", "create", "localhost", "Staff")
+    go(page, "Bookmarks")
+    run(page, "Create bookmark", "Created the bookmark", Name="Roses / tulips", Target=ROOM, Groups="Staff")
+    server.ctl("bookmark", "update", "localhost", "Roses / tulips", "--autojoin", "--nickname", "username")
+    page.get_by_role("link", name="Roses / tulips", exact=True).click()
+    run(page, "Edit bookmark", "Saved the bookmark", Label="Flowers")
+    for value in ("Flowers", "Staff", "username", ROOM):
+        expect(page.locator("main")).to_contain_text(value)
+    run(page, "Edit bookmark", "Nobody gets it", Groups="")
+    page.get_by_role("link", name="Edit bookmark").click()
+    expect(page.get_by_label("Autojoin")).to_be_checked()
+    submit(page, "Saved the bookmark")
+    run(page, "Delete bookmark", "Deleted the bookmark")
 
 
 def test_an_administrators_first_day(server, page):

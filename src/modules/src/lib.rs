@@ -61,6 +61,7 @@ mod forms;
 pub mod groups;
 mod paging;
 mod refusal;
+mod rename;
 pub mod shared_state;
 pub mod stored;
 pub mod strangers;
@@ -266,10 +267,13 @@ fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, A
         (config.displayed.enabled, xep0490_displayed::add_conversions),
     ];
     extensions.into_iter().filter(|(enabled, _)| *enabled).for_each(|(_, extend)| extend(&mut conversions));
+    let groups = Arc::new(groups::Groups::new(&config.groups));
+    let bookmark_source = (config.groups.enabled && config.bookmarks.enabled).then(|| groups.cache.clone());
+    conversions.overlay = bookmark_source.clone().map(|it| Arc::new(xep0402_bookmarks::SharedOverlay(it)) as _);
     let pep = xep0163_pep::Pep::new(&config.pep, config.caps.enabled.then(|| caps.clone()), conversions);
     let with_pep = |switch: &Switch| switch.enabled && config.pep.enabled;
-    let (avatars, bookmarks) =
-        (Arc::new(xep0398_avatars::Avatars(pep.clone())), Arc::new(xep0402_bookmarks::Bookmarks(pep.clone())));
+    let avatars = Arc::new(xep0398_avatars::Avatars(pep.clone()));
+    let bookmarks = Arc::new(xep0402_bookmarks::Bookmarks { pep: pep.clone(), groups: bookmark_source });
     let search = Arc::new(xep0055_search::UserSearch(config.search.clone()));
     let vcard_extensions =
         [with_pep(&config.avatars).then(|| avatars.clone() as _), config.search.enabled.then(|| search.clone() as _)];
@@ -281,7 +285,6 @@ fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, A
     let blocking =
         xep0191_blocking::Blocking(config.blocking.clone(), config.spam_reports.enabled.then(|| reports.clone()));
     let channel_search = xep0433_channel_search::ChannelSearch { subdomains: config.muc.subdomains() };
-    let groups = Arc::new(groups::Groups::new(&config.groups));
     let rooms = xep0045_muc::MucService::new(&config.muc, &config.archive).with_groups(groups.cache.clone());
     vec![
         (config.disco.enabled, Arc::new(xep0030_disco::ServiceDiscovery)),

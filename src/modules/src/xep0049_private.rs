@@ -62,7 +62,11 @@ pub(crate) trait ElementProvider: Send + Sync {
 
     async fn get(&self, context: &mut Context<'_>) -> Result<Element, StanzaError>;
 
-    async fn set(&self, context: &mut Context<'_>, element: Element) -> Result<(), StanzaError>;
+    /// Returns a client's element without the parts that `get` adds and that must not be stored.
+    async fn part_to_store(&self, context: &mut Context<'_>, submitted: &Element) -> Result<Element, StanzaError>;
+
+    /// Saves `part`, which `part_to_store` has returned for `submitted`.
+    async fn set(&self, context: &mut Context<'_>, submitted: &Element, part: Element) -> Result<(), StanzaError>;
 }
 
 impl PrivateStorage {
@@ -106,16 +110,18 @@ impl PrivateStorage {
         Ok(Some(PrivateXmlQuery { elements }.to_element()))
     }
 
-    async fn set(&self, context: &mut Context<'_>, submitted: PrivateXmlQuery) -> IqAnswer {
+    async fn set(&self, context: &mut Context<'_>, mut submitted: PrivateXmlQuery) -> IqAnswer {
         if submitted.elements.len() > self.config.elements_max {
             return Err(too_large_error());
         }
         let (mut stored, provider) = (load_private_xml(context).await?, self.provider_for(&submitted));
-        let provided = submitted
-            .elements
-            .iter()
-            .rfind(|element| provider.is_some_and(|provider| provider.handles_element(element)))
-            .cloned();
+        let mut provided = None;
+        if let Some(provider) = provider
+            && let Some(element) = submitted.elements.iter_mut().rfind(|element| provider.handles_element(element))
+        {
+            let part = provider.part_to_store(context, element).await?;
+            provided = Some((provider, std::mem::replace(element, part.clone()), part));
+        }
         for element in submitted.elements {
             stored.elements.retain(|other| !has_same_name(other, &element));
             // An empty element reads the same as a missing one, so it is not stored.
@@ -127,8 +133,8 @@ impl PrivateStorage {
         // An element that another module provides is stored here too, so that it counts towards the quota and survives if that module is
         // disabled.
         let change = self.to_store_change(&stored)?;
-        if let Some((provider, element)) = provider.zip(provided) {
-            provider.set(context, element).await?;
+        if let Some((provider, element, part)) = provided {
+            provider.set(context, &element, part).await?;
         }
         context.write(vec![change]).await?;
         Ok(None)

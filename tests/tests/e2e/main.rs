@@ -3,6 +3,7 @@
 
 mod administration;
 mod backpressure;
+mod bookmarks;
 mod bridges;
 mod clients;
 mod contacts;

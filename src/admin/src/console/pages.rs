@@ -109,7 +109,7 @@ const DEFAULT_PAGE: Page = Page {
     panels: &[],
 };
 const SESSIONS_PANEL: Panel = Panel {
-    hidden_fields: &["tls_version", "priority", "shard", "resumable"],
+    hidden_fields: &["tls_version", "priority", "shard", "resumable", "ip_address", "presence_since"],
     row_actions: &["session.close"],
     ..live_panel("session.list")
 };
@@ -152,7 +152,7 @@ pub(super) static PAGES: &[Page] = &[
     },
     Page {
         path: "/user", title: "account", parent: Some("/users"),
-        actions: &["message.send", "user.passwd", "user.set-provider", "user.lock", "user.unlock", "user.export", "user.remove", "user.erase"],
+        actions: &["message.send", "user.passwd", "user.rename", "user.set-provider", "user.lock", "user.unlock", "user.export", "user.remove", "user.erase"],
         panels: &[
             Panel { hidden_fields: &["account", "name", "email", "locked"], actions: &["role.grant"], ..half_width_panel("user.show") },
             Panel { actions: &["user.set-profile"], ..half_width_panel("user.profile") },
@@ -179,6 +179,7 @@ pub(super) static PAGES: &[Page] = &[
             Panel { actions: &["group.configure"], hidden_fields: &["domain", "name", "hidden"], ..panel("group.get") },
             Panel { bulk_actions: &["group.remove"], ..searchable_panel("group.show") },
             panel("group.rooms"),
+            Panel { hidden_fields: &["label", "rss", "everybody", "groups", "accounts"], ..panel("group.bookmarks") },
             Panel { actions: &["group.set-properties"], ..panel("group.properties") },
         ],
         ..DEFAULT_PAGE
@@ -207,7 +208,7 @@ pub(super) static PAGES: &[Page] = &[
         ..DEFAULT_PAGE
     },
     Page {
-        path: "/room", title: "room", parent: Some("/rooms"), actions: &["room.close"],
+        path: "/room", title: "room", parent: Some("/rooms"), actions: &["room.invite", "room.close"],
         panels: &[
             Panel { actions: &["room.set-subject"], ..panel("room.subject") },
             Panel { is_live: true, row_actions: &["room.kick"], ..panel("room.occupants") },
@@ -216,6 +217,20 @@ pub(super) static PAGES: &[Page] = &[
             Panel { is_on_demand: true, hidden_fields: &["to", "archive"], ..panel("room.history") },
             Panel { actions: &["room.configure"], row_actions: &["room.set"], hidden_fields: &["values"], ..panel("room.show") },
         ],
+        ..DEFAULT_PAGE
+    },
+    Page {
+        path: "/bookmarks", title: "Bookmarks", section: "Content", icon: "M6 3h12v18l-6-5-6 5z", scope: DomainScope::OneDomain,
+        actions: &["bookmark.create"],
+        panels: &[Panel {
+            link: Some("/bookmark"), hidden_fields: &["label", "nickname", "rss", "accounts"], bulk_actions: &["bookmark.delete"],
+            ..searchable_panel("bookmark.list")
+        }],
+        ..DEFAULT_PAGE
+    },
+    Page {
+        path: "/bookmark", title: "name", parent: Some("/bookmarks"), actions: &["bookmark.delete"],
+        panels: &[Panel { actions: &["bookmark.set"], hidden_fields: &["domain", "name"], ..panel("bookmark.get") }],
         ..DEFAULT_PAGE
     },
     Page {
@@ -327,7 +342,7 @@ pub(super) static PAGES: &[Page] = &[
     },
     Page {
         path: "/audit", title: "Audit log", section: "Server", icon: "M6 3h12v18H6zM9 8h6M9 12h6M9 16h3", scope: DomainScope::AnyDomain,
-        panels: &[searchable_panel("audit.list")],
+        panels: &[Panel { hidden_fields: &["id"], ..searchable_panel("audit.list") }],
         ..DEFAULT_PAGE
     },
 ];

@@ -107,6 +107,7 @@ impl Field {
             "id" => "ID",
             "ip" => "IP",
             "jid" => "JID",
+            "rss" => "RSS",
             "starttls" => "StartTLS",
             "tls" => "TLS",
             "url" => "URL",
@@ -146,6 +147,15 @@ impl Field {
     }
 }
 
+fn is_forbidden(character: char) -> bool {
+    (character < ' ' && !matches!(character, '\t' | '\n' | '\r')) || matches!(character, '\u{fffe}' | '\u{ffff}')
+}
+
+/// Whether a command accepts this text as a field's value.
+pub(crate) fn is_storable_text(text: &str) -> bool {
+    text.len() <= TEXT_BYTES_MAX && !text.contains(is_forbidden)
+}
+
 /// Refuses unknown and missing fields, values of the wrong type, and text that XML or SQL cannot hold.
 pub(super) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
     if let Some(field) = fields.iter().find(|field| field.is_required && !input.contains_key(&field.name)) {
@@ -165,8 +175,6 @@ pub(super) fn validate_input(fields: &[Field], input: &Input) -> Result<()> {
             (Kind::Flag, _) => Some("true or false"),
             (Kind::List, _) => Some("a list of strings"),
         };
-        let is_forbidden =
-            |it: char| (it < ' ' && !matches!(it, '\t' | '\n' | '\r')) || matches!(it, '\u{fffe}' | '\u{ffff}');
         let text = text_of(value);
         let is_storable = (field.is_file() || text.len() <= TEXT_BYTES_MAX) && !text.contains(is_forbidden);
         if let Some(expected) = expected.or((!is_storable).then_some("at most 64 KiB, without control characters")) {

@@ -1,4 +1,4 @@
-//! Keeps a router's copy of the groups current.
+//! Keeps a router's copy of the groups and shared bookmarks current.
 //!
 //! Every router that leads a shard is told of each change. A router may have missed changes before it led a shard, so it compares its copy
 //! with the stored versions once in each new leadership, and after an import.
@@ -15,6 +15,8 @@ use vesta_engine::store::UNFINISHED_IMPORT_KEY;
 use vesta_engine::{Fence, StoreError};
 use vesta_xmpp::BareJid;
 
+use super::bookmarks::list::VERSION_KEY;
+use super::bookmarks::{Bookmark, BookmarkList, bookmarks_address};
 use super::index::GroupIndex;
 use super::stored::{GROUP_KEY, Header, LoadedGroup, SUBDOMAIN, group_address, read_members};
 use crate::entity::{parse_stored_xml, values_by_account};
@@ -28,6 +30,7 @@ pub(crate) struct GroupCache(Mutex<HashMap<String, Arc<HostGroups>>>);
 pub(super) struct HostGroups {
     host: String,
     index: Mutex<GroupIndex>,
+    bookmarks: Mutex<Arc<BookmarkList>>,
     validity: Mutex<Validity>,
     /// Lets one event at a time read from the store, so that the others share its result and an older read never replaces a newer one.
     read_gate: Semaphore,
@@ -64,7 +67,8 @@ impl GroupCache {
         let mut hosts = lock(&self.0);
         hosts.get(domain).cloned().unwrap_or_else(|| {
             let (index, read_gate) = (Mutex::new(GroupIndex::new(domain)), Semaphore::new(1));
-            let host = Arc::new(HostGroups { host: domain.to_owned(), index, validity: Mutex::default(), read_gate });
+            let (bookmarks, validity) = Default::default();
+            let host = Arc::new(HostGroups { host: domain.to_owned(), index, bookmarks, validity, read_gate });
             hosts.insert(domain.to_owned(), host.clone());
             host
         })
@@ -74,9 +78,20 @@ impl GroupCache {
     pub(crate) async fn group(&self, context: &Context<'_>, name: &str) -> Result<Option<Arc<Group>>, StoreError> {
         Ok(self.current(context).await?.index().get(name).map(|group| group.roster.clone()))
     }
+
+    /// The shared bookmarks that the context's account gets.
+    pub(crate) async fn bookmarks_of_account(&self, context: &Context<'_>) -> Result<Vec<Arc<Bookmark>>, StoreError> {
+        let (host, account) = (self.current(context).await?, &context.account.jid);
+        let groups = host.index().membership_names(account).to_vec();
+        Ok(host.bookmarks().for_account(account, &groups))
+    }
 }
 
 impl HostGroups {
+    pub(super) fn bookmarks(&self) -> Arc<BookmarkList> {
+        lock(&self.bookmarks).clone()
+    }
+
     pub(super) fn index(&self) -> MutexGuard<'_, GroupIndex> {
         lock(&self.index)
     }
@@ -99,6 +114,7 @@ impl HostGroups {
         let (invalidation_count, is_upgrading) =
             (lock(&self.validity).invalidation_count, context.has_routers_before_version_7());
         self.read_changed_groups(context).await?;
+        self.read_changed_bookmarks(context).await?;
         let mut validity = lock(&self.validity);
         if is_upgrading {
             validity.checked_second = Some(context.now().0 / 1_000);
@@ -156,6 +172,21 @@ impl HostGroups {
             context.count_event("groups", "loaded", 1);
         }
         Ok(())
+    }
+
+    async fn read_changed_bookmarks(&self, context: &Context<'_>) -> Result<(), StoreError> {
+        let Some(entity) = bookmarks_address(&self.host) else { return Ok(()) };
+        if context.store().data(&entity, VERSION_KEY).await? != self.bookmarks().version {
+            let list = BookmarkList::read(context.store(), &entity).await?;
+            *lock(&self.bookmarks) = Arc::new(list);
+        }
+        Ok(())
+    }
+
+    /// Reads the bookmarks again if their stored version differs.
+    pub(super) async fn reload_bookmarks(&self, context: &Context<'_>) -> Result<(), StoreError> {
+        let _permit = self.read_gate.acquire().await;
+        self.read_changed_bookmarks(context).await
     }
 
     /// Reads a group again if its stored version differs, and returns it.

@@ -91,6 +91,7 @@ pub(crate) fn declare(it: &mut Declarations) {
         groups_of_user,
     );
     it.personal_data.push(Box::new(GroupPersonalData));
+    super::bookmarks::commands::declare(it);
     it.add_job("groups", REPUBLISH_INTERVAL, publish_interrupted_changes);
 }
 
@@ -398,14 +399,14 @@ struct Members {
 
 impl Members {
     fn addresses(&self) -> Result<Vec<Jid>> {
-        let address = |name: &String| {
-            let text = if name.contains('@') { name.clone() } else { format!("{name}@{}", self.group.domain) };
-            Jid::parse(&text)
-                .map(|jid| jid.to_bare().into())
-                .map_err(|_| invalid_input(format!("{name:?} is not an account")))
-        };
-        self.accounts.iter().map(address).collect()
+        self.accounts.iter().map(|name| parse_account(name, &self.group.domain)).collect()
     }
+}
+
+/// Parses an address, or a user's name at `domain`.
+pub(super) fn parse_account(name: &str, domain: &Domain) -> Result<Jid> {
+    let text = if name.contains('@') { name.to_owned() } else { format!("{name}@{domain}") };
+    Jid::parse(&text).map(|jid| jid.to_bare().into()).map_err(|_| invalid_input(format!("{name:?} is not an account")))
 }
 
 async fn add_members(call: CommandContext, members: Members) -> Result<Done> {

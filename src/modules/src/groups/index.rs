@@ -73,7 +73,7 @@ impl GroupIndex {
         self.views.clear();
     }
 
-    fn membership_names(&self, member: &Jid) -> &[Name] {
+    pub(super) fn membership_names(&self, member: &Jid) -> &[Name] {
         self.memberships.get(member.bare_str()).map_or(&[], Vec::as_slice)
     }
 

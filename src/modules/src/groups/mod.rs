@@ -10,15 +10,19 @@
 //! | `notices` | whose roster and presence a change affects |
 //! | `requests`, `service`, `publish` | the requests to a group; storing a change; telling routers, rooms and accounts |
 //! | `accounts`, `other_domains` | an account's reaction to a change; subscriptions with members on other domains |
+//! | [`bookmarks`] | rooms and URLs that an administrator puts into the members' clients |
+//! | `rename` | gives a renamed account its place in groups |
 //! | [`commands`], `sharing_fields` | the commands of `vesta ctl`, REST and the console |
 
 mod accounts;
+pub mod bookmarks;
 mod cache;
 pub mod commands;
 mod index;
 mod notices;
 mod other_domains;
 mod publish;
+mod rename;
 mod requests;
 mod service;
 mod sharing_fields;
@@ -85,6 +89,7 @@ impl Module for Groups {
             hooks.signal(publish::LEGACY_SIGNAL, self.clone());
             hooks.session_available(Order::Copies, self.clone());
             hooks.inbound_subscription(Order::Changes, self.clone());
+            hooks.account_renamed(Order::Changes, self.clone());
             hooks.groups(self.cache.clone());
         }
     }

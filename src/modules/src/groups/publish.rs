@@ -11,6 +11,7 @@ use vesta_engine::store::Change;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Element, Jid, StanzaError};
 
+use super::bookmarks::publish::{forget_group, signal_moved_members};
 use super::cache::GroupCache;
 use super::notices;
 use super::requests::{NAMESPACE, member_list, members_of};
@@ -31,6 +32,11 @@ pub(crate) fn reference_key(group: &str) -> String {
 
 pub(crate) fn upgrade_pending_error() -> StanzaError {
     StanzaError::new(Condition::NotAllowed).with_text("this use of groups is possible once all routers are upgraded")
+}
+
+pub(super) fn unreachable_router_error() -> StanzaError {
+    let text = "the change is saved, but a router does not answer; it is told again every few seconds";
+    StanzaError::new(Condition::ResourceConstraint).with_text(text)
 }
 
 /// The request that tells a router or a room of a change.
@@ -106,9 +112,14 @@ impl PendingChange {
                     context.signal_audience(NOTICE_SIGNAL, &after.header.version, part, to.clone()).await?;
                 }
             }
-            if !(tell_rooms(context, &event).await? && has_told_routers) {
-                let text = "the change is saved, but a router does not answer; it is told again every few seconds";
-                return Err(StanzaError::new(Condition::ResourceConstraint).with_text(text));
+            let has_told_rooms = tell_rooms(context, &event).await?;
+            // Rooms come first, because a client joins as soon as it gets a bookmark.
+            signal_moved_members(context, &groups.bookmarks(), &before, &after).await?;
+            if !(has_told_rooms && has_told_routers) {
+                return Err(unreachable_router_error());
+            }
+            if event.is_deleted {
+                forget_group(context, &event.name).await?;
             }
         }
         context.count_event("groups", "published", 1);

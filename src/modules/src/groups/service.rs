@@ -13,7 +13,7 @@ use vesta_xmpp::{Element, Envelope, Jid, StanzaError};
 use super::publish::{GroupChanged, PendingChange, upgrade_pending_error};
 use super::requests::{NAMESPACE, Request, member_list};
 use super::stored::{GROUP_KEY, Header, LoadedGroup, Sharing, check_name, group_address, member_key};
-use super::{Groups, UNSHARED_MEMBERS_MAX};
+use super::{Groups, UNSHARED_MEMBERS_MAX, bookmarks};
 use crate::entity::{hash_name, parse_stored_xml, values_by_account};
 use crate::refusal::respond;
 
@@ -36,7 +36,13 @@ impl Service for Groups {
         if let Some(event) = GroupChanged::parse(&payload) {
             return event.apply(context, &self.cache).await;
         }
+        if payload.name() == bookmarks::publish::RELOAD_REQUEST {
+            return bookmarks::publish::reload(context, &self.cache).await;
+        }
         context.wait_for_fence().await?;
+        if context.account.jid.local() == Some(bookmarks::list::ENTITY_NAME) {
+            return bookmarks::service::administer(context, &self.cache, &payload).await.map(|()| None);
+        }
         let request = Request::parse(&payload)?;
         let republished = match PendingChange::read(context).await? {
             Some(interrupted) => interrupted.publish(context, &self.cache).await,
@@ -65,8 +71,10 @@ impl Service for Groups {
 
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
         let account: &Jid = &context.account.jid;
-        for (group, _) in values_by_account(context, domain, &member_key(account)).await? {
-            context.send_admin_iq(&group, Request::Remove([account.clone()].into()).to_element()).await?;
+        let mut holders = values_by_account(context, domain, &member_key(account)).await?;
+        holders.extend(values_by_account(context, domain, &bookmarks::list::account_key(account)).await?);
+        for (holder, _) in holders {
+            context.send_admin_iq(&holder, Request::Remove([account.clone()].into()).to_element()).await?;
         }
         Ok(())
     }

@@ -61,8 +61,12 @@ pub(super) fn unexpired_positions(node: &Node, now: Timestamp) -> RangeInclusive
     now.0.checked_sub(lifetime).map_or(0, |oldest| (oldest + 1) * 1_000)..=*ALL_POSITIONS.end()
 }
 
-fn requested_ids<'a>(request: &Request<'a>) -> Result<Vec<&'a str>, Refusal> {
-    let items = request.action_element.children().filter(|child| child.is(ns::PUBSUB, "item"));
+pub(super) fn requested_count(action: &Element) -> Result<Option<usize>, Refusal> {
+    action.attribute("max_items").map(str::parse).transpose().map_err(|_| bad_request("max_items must be a number."))
+}
+
+pub(super) fn requested_ids(action: &Element) -> Result<Vec<&str>, Refusal> {
+    let items = action.children().filter(|child| child.is(ns::PUBSUB, "item"));
     let ids: Option<Vec<_>> = items.map(|item| item.attribute("id")).collect();
     let ids = ids.ok_or_else(|| pubsub_error(Condition::BadRequest, "item-required"))?;
     if ids.len() > REQUESTED_IDS_MAX { Err(bad_request("A request may contain at most 100 items.")) } else { Ok(ids) }
@@ -288,7 +292,7 @@ impl Transaction<'_> {
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
         let (name, rights, ids) =
-            (request.node()?, self.check_write_access(context, request)?, requested_ids(request)?);
+            (request.node()?, self.check_write_access(context, request)?, requested_ids(request.action_element)?);
         let options = &self.node(name)?.options;
         if !options.is_enabled("persist_items") {
             return Err(unsupported("persistent-items"));
@@ -350,10 +354,9 @@ impl Transaction<'_> {
         context: &mut Context<'_>,
         request: &Request<'_>,
     ) -> Result<Option<Element>, Refusal> {
-        let (name, ids) = (request.node()?, requested_ids(request)?);
+        let (name, ids) = (request.node()?, requested_ids(request.action_element)?);
         self.check_access(context, name, request.from).await?;
-        let newest = request.action_element.attribute("max_items").map(str::parse::<usize>).transpose();
-        let newest = newest.map_err(|_| bad_request("max_items must be a number."))?;
+        let newest = requested_count(request.action_element)?;
         let mut entries = self.unexpired_entries(context, name).await?;
         entries.retain(|entry| ids.is_empty() || ids.contains(&entry.key.as_str()));
         entries.drain(..newest.map_or(0, |count| entries.len().saturating_sub(count)));

@@ -12,6 +12,7 @@
 //! | `lifecycle`, `items`, `subscriptions`, `management` | the requests (§8.1 to §8.4; §6.5, §7; §5.6 to §6.4; §8.6 to §8.9) |
 //! | `notifications`, `discovery` | event notifications and their recipients; disco for nodes |
 //! | `last_items` | sends and caches the nodes' newest items |
+//! | `owner_view` | items that only a personal node's account sees |
 //! | `service` | the service's domain |
 //! | `commands`, `configuration` | the administrators' commands; their typed fields |
 //! | `stored`, `personal_data` | whole nodes, for imports and exports; an account's data in other owners' nodes |
@@ -30,6 +31,7 @@ mod management;
 mod node;
 mod notifications;
 mod options;
+mod owner_view;
 mod personal_data;
 mod quota;
 mod service;
@@ -55,8 +57,9 @@ pub(crate) use management::authorization_form;
 pub(crate) use node::item_collection;
 pub(crate) use notifications::Notification;
 pub(crate) use options::Preset;
+pub(crate) use owner_view::answer_from_items;
 pub use settings::{Config, Creation, Limits};
-pub(crate) use transaction::{ServiceProfile, Transaction, action_element};
+pub(crate) use transaction::{ServiceProfile, Transaction, action_element, pubsub_payload};
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
@@ -85,9 +88,14 @@ impl Pubsub {
     }
 }
 
-/// Registers stored `outcast` affiliations as bans, so that they survive the removal of the banned account.
-pub(crate) fn register_outcasts_as_bans(hooks: &mut Hooks) {
+/// Registers stored `outcast` affiliations as bans, so that they survive the removal of the banned account, and makes
+/// subscriptions and creators follow a rename.
+pub(crate) fn register_stored_addresses(hooks: &mut Hooks) {
     hooks.add_ban_predicate(node::MEMBER_KEY_PREFIX, node::is_ban);
+    hooks.add_rename_rewriter(None, |rename, _, values| {
+        crate::rename::rewrite_xml(rename, values, &node::member_key(&rename.new), "jid");
+        crate::rename::rewrite_xml(rename, values, node::NODES_KEY, "creator");
+    });
 }
 
 /// The internal JID under which the service keeps a node, for administrators' requests.
@@ -115,7 +123,7 @@ impl Module for Pubsub {
             node: None,
             name: Some("Publish-subscribe".into()),
         });
-        register_outcasts_as_bans(hooks);
+        register_stored_addresses(hooks);
         self.profile
             .administrators
             .iter()

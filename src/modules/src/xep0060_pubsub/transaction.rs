@@ -88,6 +88,10 @@ pub(crate) fn action_element(pubsub: &Element) -> Option<&Element> {
     Some(if is_modifier(first) { same_namespace_children.next().unwrap_or(first) } else { first })
 }
 
+pub(crate) fn pubsub_payload(stanza: &Envelope) -> Result<Element, Refusal> {
+    Ok(stanza.payload_element().ok().flatten().filter(|it| it.name() == "pubsub").ok_or(Condition::BadRequest)?)
+}
+
 /// The submitted form in an element. `None` if there is none or it was cancelled.
 pub(super) fn submitted_form(parent: Option<&Element>) -> Result<Option<Form>, Refusal> {
     let form = parent.and_then(|parent| parent.child(ns::DATA_FORMS, "x")).map(Form::parse).transpose()?;
@@ -154,15 +158,20 @@ impl<'p> Transaction<'p> {
         from: &Jid,
         stanza: &Envelope,
     ) -> Result<Option<Element>, Refusal> {
-        let pubsub =
-            stanza.payload_element().ok().flatten().filter(|it| it.name() == "pubsub").ok_or(Condition::BadRequest)?;
-        let verb = action_element(&pubsub).ok_or_else(|| bad_request("The request is empty."))?;
-        let request = &Request {
-            from,
-            pubsub: &pubsub,
-            action_element: verb,
-            is_retransmitted: stanza.flags.has(Flags::MAYBE_APPLIED),
-        };
+        self.handle_payload(context, from, stanza, &pubsub_payload(stanza)?).await
+    }
+
+    /// Processes an IQ request whose payload is already parsed.
+    pub(crate) async fn handle_payload(
+        &mut self,
+        context: &mut Context<'_>,
+        from: &Jid,
+        stanza: &Envelope,
+        pubsub: &Element,
+    ) -> Result<Option<Element>, Refusal> {
+        let verb = action_element(pubsub).ok_or_else(|| bad_request("The request is empty."))?;
+        let request =
+            &Request { from, pubsub, action_element: verb, is_retransmitted: stanza.flags.has(Flags::MAYBE_APPLIED) };
         let (is_owner_request, is_set) =
             (pubsub.namespace() == ns::PUBSUB_OWNER, stanza.kind == StanzaType::Iq(IqType::Set));
         let before = is_set.then(|| self.metadata_size());

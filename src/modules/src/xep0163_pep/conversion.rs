@@ -1,10 +1,12 @@
 //! Keeps PEP nodes in sync with legacy formats of the same data, such as vCard photos and XEP-0048 bookmarks.
 
+use std::sync::Arc;
+
 use vesta_engine::hooks::Context;
 use vesta_xmpp::Element;
 use vesta_xmpp::stanza_error::Condition;
 
-use super::Pep;
+use super::{NodeOverlay, Pep};
 use crate::entity::parse_stored_xml;
 use crate::refusal::Refusal;
 use crate::xep0060_pubsub::{Item, Notification, Preset, Transaction};
@@ -16,6 +18,7 @@ pub(crate) struct Conversions {
     pub(crate) presets: Vec<(&'static str, Preset)>,
     pub(crate) imports: Vec<LegacyImport>,
     pub(crate) mirrors: Vec<NodeMirror>,
+    pub(crate) overlay: Option<Arc<dyn NodeOverlay>>,
 }
 
 /// An item that the server publishes for the user.
@@ -96,7 +99,7 @@ impl Pep {
 
     /// Commits a transaction, then updates the nodes that mirror its changed nodes. Appends each successful commit's notifications to
     /// `notifications`.
-    pub(super) async fn commit(
+    pub(crate) async fn commit(
         &self,
         context: &mut Context<'_>,
         nodes: Transaction<'_>,

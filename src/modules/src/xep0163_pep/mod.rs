@@ -10,14 +10,15 @@
 //!
 //! Contacts on other servers are the exception: the publisher caches their capabilities, and notifies them itself.
 //!
-//! `conversion` lets other modules import older data and mirror one node in another.
+//! `conversion` lets other modules import older data and mirror one node in another. `overlay` lets them add items that are not stored.
 
 pub(crate) mod commands;
 mod conversion;
 pub(crate) mod group_members;
 mod interests;
+mod overlay;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::sync::{Arc, Weak};
 
@@ -36,11 +37,13 @@ use vesta_xmpp::{BareJid, Element, Jid, MessageType, PresenceType, StanzaError, 
 
 use crate::refusal::{Refusal, respond};
 use crate::xep0060_pubsub::{
-    FEATURES, Limits, Notification, ServiceProfile, Transaction, authorization_form, presence_subscription_required,
+    FEATURES, Limits, Notification, ServiceProfile, Transaction, action_element, authorization_form,
+    presence_subscription_required, pubsub_payload,
 };
 use crate::xep0115_caps::{Capabilities, InterestListener, Interests, remote};
 
 pub(crate) use conversion::{Conversions, LegacyImport, NodeMirror, Publication};
+pub(crate) use overlay::NodeOverlay;
 
 /// The XEP that this module implements.
 pub const SPEC: Spec = Spec {
@@ -109,6 +112,7 @@ pub struct Pep {
     profile: ServiceProfile,
     imports: Vec<LegacyImport>,
     mirrors: Vec<NodeMirror>,
+    overlay: Option<Arc<dyn NodeOverlay>>,
     caps: Option<Arc<Capabilities>>,
     interest_decoder: interests::Decoder,
 }
@@ -138,7 +142,7 @@ impl Module for Pep {
         }
         hooks.iq_namespace(ns::PUBSUB, self.clone());
         hooks.iq_namespace(ns::PUBSUB_OWNER, self.clone());
-        crate::xep0060_pubsub::register_outcasts_as_bans(hooks);
+        crate::xep0060_pubsub::register_stored_addresses(hooks);
         hooks.grantee_removed(Order::Changes, self.clone());
         hooks.signal(EVENT_SIGNAL, self.clone());
         hooks.signal(INTEREST_SIGNAL, self.clone());
@@ -156,7 +160,7 @@ impl Pep {
     pub(crate) fn new(
         config: &Config,
         caps: Option<Arc<Capabilities>>,
-        Conversions { presets, imports, mirrors }: Conversions,
+        Conversions { presets, imports, mirrors, overlay }: Conversions,
     ) -> Arc<Self> {
         let profile = ServiceProfile { limits: config.limits, is_pep: true, administrators: Vec::new(), presets };
         Arc::new_cyclic(|this| Self {
@@ -164,6 +168,7 @@ impl Pep {
             profile,
             imports,
             mirrors,
+            overlay,
             caps,
             interest_decoder: Default::default(),
         })
@@ -181,7 +186,7 @@ impl Pep {
         outcome
     }
 
-    async fn send_notifications(&self, context: &mut Context<'_>, notifications: Vec<Notification>) {
+    pub(crate) async fn send_notifications(&self, context: &mut Context<'_>, notifications: Vec<Notification>) {
         for mut notification in notifications {
             notification.send(context);
             if notification.pep_contacts.is_empty() {
@@ -263,17 +268,26 @@ impl Pep {
         request: &IqRequest<'_>,
         notifications: &mut Vec<Notification>,
     ) -> Result<Option<Element>, Refusal> {
-        let mut nodes = self.open_transaction(context).await?;
-        match nodes.handle_request(context, request.from, request.stanza).await {
-            Ok(result) => self.commit(context, nodes, notifications).await.map(|()| result),
-            Err(refusal) => {
-                let payload = request.payload().ok();
-                let node = payload
-                    .as_ref()
-                    .and_then(|pubsub| crate::xep0060_pubsub::action_element(pubsub)?.attribute("node"));
-                Err(self.mask_error_for_strangers(context, nodes, request.from, node, refusal).await)
-            }
+        let payload = pubsub_payload(request.stanza);
+        let node = payload.as_ref().ok().and_then(|pubsub| action_element(pubsub)?.attribute("node"));
+        if request.from.bare_str() == context.account.jid.as_str()
+            && let (Some(overlay), Ok(pubsub)) = (node.and_then(|node| self.overlay_for(node)), &payload)
+        {
+            return overlay.process_request(self, context, request, pubsub, notifications).await;
         }
+        let mut nodes = self.open_transaction(context).await?;
+        let outcome = match &payload {
+            Ok(pubsub) => nodes.handle_payload(context, request.from, request.stanza, pubsub).await,
+            Err(refusal) => Err(refusal.clone()),
+        };
+        match outcome {
+            Ok(result) => self.commit(context, nodes, notifications).await.map(|()| result),
+            Err(refusal) => Err(self.mask_error_for_strangers(context, nodes, request.from, node, refusal).await),
+        }
+    }
+
+    fn overlay_for(&self, node: &str) -> Option<&dyn NodeOverlay> {
+        self.overlay.as_deref().filter(|overlay| overlay.covers(node))
     }
 }
 
@@ -337,7 +351,14 @@ impl InterestListener for Pep {
                 (context.contacts().await?.subscriptions(), interests::encode(nodes.iter().copied()));
             context.fan_out_signal(INTEREST_SIGNAL, session.jid.resource(), body.clone(), &contacts);
             group_members::request_for_session(context, session, body, group_members.into());
-            self.send_last_items(context, &session.jid, nodes.iter().map(|node| node.as_str()).collect()).await
+            let mut unsent = Vec::new();
+            for node in &nodes {
+                match self.overlay_for(node) {
+                    Some(overlay) if overlay.send_last_item(self, context, node, &session.jid).await? => {}
+                    _ => unsent.push(node.as_str()),
+                }
+            }
+            self.send_last_items(context, &session.jid, unsent).await
         }
         .await;
         log_failure(context, outcome);

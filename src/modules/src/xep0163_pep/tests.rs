@@ -20,11 +20,11 @@ const CARD: &str =
     "<vCard xmlns='vcard-temp'><FN>Juliet</FN><PHOTO><TYPE>image/jpeg</TYPE><BINVAL>YW\nJj</BINVAL></PHOTO></vCard>";
 const OLD_BOOKMARKS: &str = "<storage xmlns='storage:bookmarks'><url url='https://example.com/'/><conference jid='ball@rooms.example.com' autojoin='true'><nick>J</nick></conference></storage>";
 
-fn wrap_in_pubsub(request: &str) -> String {
+pub(crate) fn wrap_in_pubsub(request: &str) -> String {
     format!("<pubsub xmlns='{}'>{request}</pubsub>", ns::PUBSUB)
 }
 
-fn publish_xml(node: &str, id: &str, payload: &str, options: &str) -> String {
+pub(crate) fn publish_xml(node: &str, id: &str, payload: &str, options: &str) -> String {
     wrap_in_pubsub(&format!(
         "<publish node='{node}'><item id='{id}'>{payload}</item></publish><publish-options>{}</publish-options>",
         form_xml("pubsub#", options)
@@ -35,17 +35,17 @@ fn nick_publication(name: &str, options: &str) -> String {
     publish_xml(NICK_NODE, "current", &format!("<nick xmlns='{NICK_NODE}'>{name}</nick>"), options)
 }
 
-fn items_request(node: &str) -> String {
+pub(crate) fn items_request(node: &str) -> String {
     wrap_in_pubsub(&format!("<items node='{node}'/>"))
 }
 
-fn private_storage_query(content: &str) -> String {
+pub(crate) fn private_storage_query(content: &str) -> String {
     format!("<query xmlns='jabber:iq:private'>{content}</query>")
 }
 
 /// Sends presence whose caps hash says that the client wants the node `claimed`, and answers the server's disco#info query with the node
 /// `answered`. Returns the messages received.
-fn advertise_caps(actor: &Actor<'_>, claimed: &str, answered: &str) -> Vec<String> {
+pub(crate) fn advertise_caps(actor: &Actor<'_>, claimed: &str, answered: &str) -> Vec<String> {
     let hash = encode_base64(&Hash::Sha1.compute_digest(format!("client/pc//<{claimed}+notify<").as_bytes()));
     actor.sends(&format!("<presence><c xmlns='{}' hash='sha-1' node='app' ver='{hash}'/></presence>", ns::CAPS));
     let mut all = take_received_xml(actor);

@@ -21,7 +21,8 @@ const GENERATED_COMMAND_FLAG: &str = "generated-command";
 const LEGACY_ARGUMENT_NAMES: [(&str, &str); 4] =
     [("jid", "session"), ("service", "domain"), ("account", "member"), ("lasts", "duration")];
 
-const COMMAND_GROUPS: [(&str, &str); 17] = [
+const COMMAND_GROUPS: [(&str, &str); 19] = [
+    ("bookmark", "Put rooms and URLs into users' clients"),
     ("plugin", "Manage gRPC plug-ins"),
     ("webhook", "Manage webhooks and their deliveries"),
     ("rule", "Manage the rules that filter stanzas"),
@@ -35,6 +36,7 @@ const COMMAND_GROUPS: [(&str, &str); 17] = [
     ("analytics", "Read the daily statistics"),
     ("domain", "Manage virtual hosts at run time"),
     ("setting", "Manage settings at run time"),
+    ("property", "Manage the values that scripts store for a domain"),
     ("role", "Manage administrators' roles"),
     ("token", "Manage API tokens"),
     ("audit", "Read the audit log"),

@@ -41,9 +41,15 @@ fn objects_round_trip_and_patch_changes_only_the_given_fields() {
                 format!("POST {groups}"),
                 format!("{groups}/Sales"),
                 json!({ "name": "Sales", "label": "Our sales" }),
-                json!({ "hidden": true }),
+                json!({ "hidden": true, "shared_with": "nobody" }),
             ),
             ("POST /rooms".into(), format!("/rooms/{room}"), new_room, json!({ "title": "", "public": false })),
+            (
+                format!("POST /domains/{DOMAIN}/bookmarks"),
+                format!("/domains/{DOMAIN}/bookmarks/Garden"),
+                json!({ "name": "Garden", "target": room, "autojoin": true, "groups": ["Sales"], "accounts": [romeo] }),
+                json!({ "nickname": "full-name", "groups": [] }),
+            ),
             (
                 format!("POST {nodes}"),
                 format!("{nodes}/news"),

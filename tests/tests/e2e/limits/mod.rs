@@ -26,11 +26,13 @@ const LIMITS_PAGE: &str = include_str!("../../../../docs/operators/limits.md");
 const MEMORY_BYTES_MAX: u64 = 160 << 20;
 
 /// Limits that other tests cover, each with that test's name. They affect the whole process, take long to reach or cause no refusal.
-const LIMITS_TESTED_ELSEWHERE: [(&str, &str); 38] = [
+const LIMITS_TESTED_ELSEWHERE: [(&str, &str); 40] = [
+    ("stored [system properties](openfire-api.md#system-properties)", "oversized_property_is_refused"),
     ("room messages for a [hibernating session](mobile.md#sleeping-phones)", "busy_room_loses_its_oldest_messages"),
     ("a response to a request", "large_iq_result_is_delivered"),
     ("a roster with its [shared groups](groups.md#cost-and-limits)", "oversized_roster_is_refused_with_its_cause"),
     ("a group's members", "adding_unknown_accounts_or_too_many_members_fails"),
+    ("[shared bookmarks](bookmarks.md)", "bookmark_past_the_size_limit_is_refused"),
     ("a room's groups", "group_past_the_limit_is_refused"),
     ("a page of a list", "page_is_limited_by_serialized_item_size"),
     ("a room's messages of more than 4 KiB", "large_message_burst_is_limited_across_accounts"),

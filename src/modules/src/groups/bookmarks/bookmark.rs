@@ -1,0 +1,162 @@
+//! A shared bookmark, its validation and its XML encoding.
+
+use std::collections::BTreeSet;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_xmpp::{BareJid, Element, Jid};
+
+use crate::entity::attribute_or_empty;
+use crate::groups::requests::{NAMESPACE, member_list, members_of};
+use crate::groups::stored::check_name;
+
+const URL_BYTES_MAX: usize = 2_048;
+/// A web client would run these URLs as code.
+const SCRIPT_SCHEMES: [&str; 3] = ["javascript", "vbscript", "data"];
+
+/// The place that a bookmark leads to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Target {
+    /// A room, on any server.
+    Room(BareJid),
+    /// A URL.
+    Url(String),
+}
+
+impl Target {
+    /// Parses a URL if the text starts with a scheme, and otherwise a room's address.
+    ///
+    /// # Errors
+    /// The text is neither.
+    pub fn parse(text: &str) -> Result<Self, &'static str> {
+        let is_scheme = |it: &str| {
+            it.starts_with(|first: char| first.is_ascii_alphabetic())
+                && it.chars().all(|it| it.is_ascii_alphanumeric() || "+-.".contains(it))
+        };
+        match text.split_once(':').filter(|(scheme, rest)| is_scheme(scheme) && !rest.is_empty()) {
+            Some((scheme, _)) if SCRIPT_SCHEMES.iter().any(|it| it.eq_ignore_ascii_case(scheme)) => {
+                Err("a bookmark's URL must not hold a script or data")
+            }
+            Some(_) if text.len() > URL_BYTES_MAX || text.contains(char::is_control) => {
+                Err("a bookmark's URL must be at most 2048 bytes, without control characters")
+            }
+            Some(_) => Ok(Self::Url(text.to_owned())),
+            None => (BareJid::parse(text).ok().filter(|room| room.local().is_some()).map(Self::Room))
+                .ok_or("the target must be a room, such as lobby@rooms.example.com, or a URL with its scheme"),
+        }
+    }
+
+    /// The room's address, or the URL.
+    pub fn as_str(&self) -> &str {
+        match self {
+            Self::Room(room) => room.as_str(),
+            Self::Url(url) => url,
+        }
+    }
+}
+
+/// The nickname that a room's bookmark suggests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Nickname {
+    /// The client chooses.
+    None,
+    /// The full name in the user's vCard.
+    FullName,
+    /// The local part of the user's address.
+    Username,
+}
+
+const NICKNAME_VALUES: [(Nickname, &str); 2] = [(Nickname::FullName, "full-name"), (Nickname::Username, "username")];
+
+/// A bookmark and its recipients.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Bookmark {
+    /// Identifies the bookmark within its host.
+    pub name: String,
+    /// The name in clients, if it differs.
+    pub label: Option<String>,
+    /// The room or URL.
+    pub target: Target,
+    /// Whether clients join the room by themselves.
+    pub autojoin: bool,
+    /// The nickname in the room.
+    pub nickname: Nickname,
+    /// Whether the URL is a news feed.
+    pub is_feed: bool,
+    /// Whether all accounts of the host get the bookmark.
+    pub is_for_everybody: bool,
+    /// The groups whose members get the bookmark.
+    pub groups: BTreeSet<String>,
+    /// The single accounts that get the bookmark.
+    pub accounts: BTreeSet<Jid>,
+}
+
+impl Bookmark {
+    /// Creates a bookmark without options or recipients.
+    pub fn new(name: String, target: Target) -> Self {
+        let (label, autojoin, is_feed, is_for_everybody, groups, accounts) = Default::default();
+        Self { name, label, target, autojoin, nickname: Nickname::None, is_feed, is_for_everybody, groups, accounts }
+    }
+
+    pub(crate) fn display_name(&self) -> &str {
+        self.label.as_ref().unwrap_or(&self.name)
+    }
+
+    /// Whether a client would see no difference between the two.
+    pub(super) fn looks_like(&self, other: &Self) -> bool {
+        let [one, other] =
+            [self, other].map(|it| (it.display_name(), &it.target, it.autojoin, it.nickname, it.is_feed));
+        one == other
+    }
+
+    pub(super) fn check(&self) -> Result<(), &'static str> {
+        if check_name(&self.name).and(check_name(self.display_name())).is_err() {
+            return Err(
+                "a bookmark's name and label must be 1 to 255 bytes, without control characters or outer spaces",
+            );
+        }
+        match Target::parse(self.target.as_str())? {
+            Target::Room(_) if self.is_feed => Err("only a URL can be an RSS feed"),
+            Target::Url(_) if self.autojoin || self.nickname != Nickname::None => {
+                Err("autojoin and nickname apply only to a room")
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn to_element_without_accounts(&self) -> Element {
+        Element::new(NAMESPACE, "bookmark")
+            .with("name", &self.name)
+            .with("address", self.target.as_str())
+            .with_optional("label", self.label.as_ref())
+            .with_optional("autojoin", self.autojoin.then_some("true"))
+            .with_optional("nickname", NICKNAME_VALUES.iter().find(|it| it.0 == self.nickname).map(|it| it.1))
+            .with_optional("rss", self.is_feed.then_some("true"))
+            .with_optional("everybody", self.is_for_everybody.then_some("true"))
+            .with_children(self.groups.iter().map(|name| Element::new(NAMESPACE, "group").with("name", name)))
+    }
+
+    pub(super) fn to_element(&self) -> Element {
+        self.to_element_without_accounts().with_child(member_list("accounts", &self.accounts))
+    }
+
+    pub(super) fn parse(element: &Element) -> Option<Self> {
+        let has = |name| element.attribute(name).is_some();
+        let nickname = NICKNAME_VALUES.iter().find(|it| Some(it.1) == element.attribute("nickname"));
+        let groups = element.children().filter(|it| it.name() == "group");
+        Some(Self {
+            name: element.attribute("name")?.to_owned(),
+            label: element.attribute("label").map(str::to_owned),
+            target: Target::parse(element.attribute("address")?).ok()?,
+            autojoin: has("autojoin"),
+            nickname: nickname.map_or(Nickname::None, |it| it.0),
+            is_feed: has("rss"),
+            is_for_everybody: has("everybody"),
+            groups: groups.map(|it| attribute_or_empty(it, "name")).collect(),
+            accounts: element.child(NAMESPACE, "accounts").map_or(Ok(BTreeSet::new()), members_of).ok()?,
+        })
+    }
+}

@@ -1,0 +1,248 @@
+//! The administrators' commands for shared bookmarks.
+
+use async_trait::async_trait;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_management::Role::{UserManager, Viewer};
+use vesta_management::error::{Result, invalid_input, none_if_not_found, not_found_error};
+use vesta_management::list::{Listing, Page};
+use vesta_management::personal_data::{Export, PersonalData};
+use vesta_management::types::{Domain, Done, Saved, done_response, mark_fields_unchanged_if_omitted, saved_response};
+use vesta_management::{CommandContext, Database, Declarations};
+use vesta_xmpp::BareJid;
+
+use super::bookmark::{Bookmark, Nickname, Target};
+use super::list::{BookmarkList, account_key, bookmarks_address};
+use super::requests::BookmarkRequest;
+use crate::groups::commands::{Group, parse_account};
+
+pub(in crate::groups) fn declare(it: &mut Declarations) {
+    it.add_command("bookmark.list", "GET /domains/{domain}/bookmarks", Viewer, "Shared bookmarks", list);
+    let text = "Create bookmark. Puts a room or URL into the clients of groups, single accounts or everybody.";
+    it.add_command("bookmark.create", "POST /domains/{domain}/bookmarks", UserManager, text, create);
+    let text = "Bookmark. Shows one bookmark and its recipients.";
+    it.add_command("bookmark.get", "GET /domains/{domain}/bookmarks/{name}", Viewer, text, get);
+    let text = "Update bookmark. Omitted fields keep their values.";
+    it.add_command("bookmark.update", "PATCH /domains/{domain}/bookmarks/{name}", UserManager, text, update);
+    let text = "Edit bookmark. Replaces all fields.";
+    it.add_command("bookmark.set", "PUT /domains/{domain}/bookmarks/{name}", UserManager, text, replace);
+    let text = "Delete bookmark. The room and the users' own bookmarks stay.";
+    it.add_command("bookmark.delete", "DELETE /domains/{domain}/bookmarks/{name}", UserManager, text, delete);
+    let text = "Bookmarks. Lists the shared bookmarks that name the group.";
+    it.add_command("group.bookmarks", "GET /domains/{domain}/groups/{name}/bookmarks", Viewer, text, list_of_group);
+    it.personal_data.push(Box::new(BookmarkPersonalData));
+}
+
+struct BookmarkPersonalData;
+
+#[async_trait]
+impl PersonalData for BookmarkPersonalData {
+    async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
+        let key = account_key(account);
+        export.add_memberships(database, "bookmarks", &key, &key).await
+    }
+}
+
+fn resolve_entity(call: &CommandContext, domain: &Domain) -> Result<BareJid> {
+    call.check_host(domain.as_str())?;
+    bookmarks_address(domain.as_str())
+        .ok_or_else(|| invalid_input(format!("the domain {domain} is too long to have bookmarks")))
+}
+
+async fn read_list(call: &CommandContext, domain: &Domain) -> Result<BookmarkList> {
+    Ok(BookmarkList::read(call.database(), &resolve_entity(call, domain)?).await?)
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct OneBookmark {
+    /// The domain whose accounts get the bookmark.
+    domain: Domain,
+    /// The bookmark's name.
+    name: String,
+}
+
+impl OneBookmark {
+    fn require<T>(&self, found: Option<T>) -> Result<T> {
+        found.ok_or_else(|| not_found_error(format!("bookmark {:?}", self.name)))
+    }
+
+    async fn read(&self, call: &CommandContext) -> Result<Bookmark> {
+        self.require(read_list(call, &self.domain).await?.by_name.get(&self.name).map(|it| Bookmark::clone(it)))
+    }
+
+    async fn send_request(&self, call: &CommandContext, request: BookmarkRequest) -> Result<()> {
+        let answer = call.send_iq(&resolve_entity(call, &self.domain)?, true, request.to_element()).await;
+        self.require(none_if_not_found(answer)?).map(drop)
+    }
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Summary {
+    name: String,
+    /// The room or URL.
+    target: String,
+    /// Its name in clients, if that differs.
+    label: Option<String>,
+    /// Whether clients join the room by themselves.
+    autojoin: bool,
+    nickname: Nickname,
+    /// Whether the URL is a news feed.
+    rss: bool,
+    /// Whether all accounts of the domain get it.
+    everybody: bool,
+    /// The groups whose members get it.
+    groups: Vec<String>,
+    /// The single accounts that get it.
+    accounts: Vec<String>,
+}
+
+impl Summary {
+    fn of(bookmark: &Bookmark) -> Self {
+        Self {
+            name: bookmark.name.clone(),
+            target: bookmark.target.as_str().to_owned(),
+            label: bookmark.label.clone(),
+            autojoin: bookmark.autojoin,
+            nickname: bookmark.nickname,
+            rss: bookmark.is_feed,
+            everybody: bookmark.is_for_everybody,
+            groups: bookmark.groups.iter().cloned().collect(),
+            accounts: bookmark.accounts.iter().map(ToString::to_string).collect(),
+        }
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct ListBookmarks {
+    /// The domain whose bookmarks are listed.
+    domain: Domain,
+    #[serde(flatten)]
+    listing: Listing,
+}
+
+async fn list(call: CommandContext, ListBookmarks { domain, listing }: ListBookmarks) -> Result<Page<Summary>> {
+    let found = read_list(&call, &domain).await?.by_name.into_values().filter(|it| {
+        [it.name.as_str(), it.display_name(), it.target.as_str()].iter().any(|text| listing.matches_search(text))
+    });
+    listing.sort_and_page(found.map(|it| Summary::of(&it)), |it| it.name.clone())
+}
+
+async fn list_of_group(call: CommandContext, group: Group) -> Result<Page<Summary>> {
+    group.sharing(&call).await?;
+    let all = read_list(&call, &group.domain).await?.by_name.into_values();
+    Ok(all.filter(|it| it.groups.contains(&group.name)).map(|it| Summary::of(&it)).collect())
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Details {
+    domain: Domain,
+    #[serde(flatten)]
+    bookmark: Summary,
+}
+
+async fn get(call: CommandContext, subject: OneBookmark) -> Result<Details> {
+    Ok(Details { bookmark: Summary::of(&subject.read(&call).await?), domain: subject.domain })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct EditableFields {
+    /// Its name in clients. Empty for the bookmark's name.
+    label: Option<String>,
+    /// Clients join the room by themselves.
+    autojoin: Option<bool>,
+    /// The nickname that clients use in the room. With `none`, they choose.
+    nickname: Option<Nickname>,
+    /// The URL is a news feed.
+    rss: Option<bool>,
+    /// All accounts of the domain get it.
+    everybody: Option<bool>,
+    /// The groups whose members get it.
+    groups: Option<Vec<String>>,
+    /// The single accounts that get it, as user or user@domain.
+    #[schemars(extend("items" = { "type": "string", "format": "account" }))]
+    accounts: Option<Vec<String>>,
+}
+
+impl EditableFields {
+    fn apply_to(self, current: Bookmark, domain: &Domain) -> Result<Bookmark> {
+        let accounts = match self.accounts {
+            Some(names) => names.iter().map(|name| parse_account(name, domain)).collect::<Result<_>>()?,
+            None => current.accounts,
+        };
+        let bookmark = Bookmark {
+            label: self.label.or(current.label).filter(|label| !label.is_empty()),
+            autojoin: self.autojoin.unwrap_or(current.autojoin),
+            nickname: self.nickname.unwrap_or(current.nickname),
+            is_feed: self.rss.unwrap_or(current.is_feed),
+            is_for_everybody: self.everybody.unwrap_or(current.is_for_everybody),
+            groups: self.groups.map_or(current.groups, FromIterator::from_iter),
+            accounts,
+            ..current
+        };
+        bookmark.check().map_err(invalid_input)?;
+        Ok(bookmark)
+    }
+}
+
+fn saved(verb: &str, domain: Domain, bookmark: &Bookmark) -> Result<Saved<Details>> {
+    let has_recipients = bookmark.is_for_everybody || !bookmark.groups.is_empty() || !bookmark.accounts.is_empty();
+    let hint = if has_recipients { "" } else { " Nobody gets it until you name groups, accounts or everybody." };
+    let details = Details { domain, bookmark: Summary::of(bookmark) };
+    saved_response(format!("{verb} the bookmark {:?}.{hint}", bookmark.name), details)
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct WholeBookmark {
+    #[serde(flatten)]
+    subject: OneBookmark,
+    /// A room's address, or a URL.
+    target: String,
+    #[serde(flatten)]
+    fields: EditableFields,
+}
+
+impl WholeBookmark {
+    fn parse(self) -> Result<(Bookmark, OneBookmark)> {
+        let Self { subject, target, fields } = self;
+        let blank = Bookmark::new(subject.name.clone(), Target::parse(target.trim()).map_err(invalid_input)?);
+        Ok((fields.apply_to(blank, &subject.domain)?, subject))
+    }
+}
+
+async fn replace(call: CommandContext, input: WholeBookmark) -> Result<Saved<Details>> {
+    let (bookmark, subject) = input.parse()?;
+    subject.send_request(&call, BookmarkRequest::Update(bookmark.clone())).await?;
+    saved("Saved", subject.domain, &bookmark)
+}
+
+async fn create(call: CommandContext, input: WholeBookmark) -> Result<Saved<Details>> {
+    let (bookmark, subject) = input.parse()?;
+    subject.send_request(&call, BookmarkRequest::Create(bookmark.clone())).await?;
+    saved("Created", subject.domain, &bookmark)
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[schemars(transform = mark_fields_unchanged_if_omitted)]
+struct Update {
+    #[serde(flatten)]
+    subject: OneBookmark,
+    /// A room's address, or a URL.
+    target: Option<String>,
+    #[serde(flatten)]
+    fields: EditableFields,
+}
+
+async fn update(call: CommandContext, Update { subject, target, fields }: Update) -> Result<Saved<Details>> {
+    let mut current = subject.read(&call).await?;
+    if let Some(target) = target {
+        current.target = Target::parse(target.trim()).map_err(invalid_input)?;
+    }
+    let bookmark = fields.apply_to(current, &subject.domain)?;
+    subject.send_request(&call, BookmarkRequest::Update(bookmark.clone())).await?;
+    saved("Saved", subject.domain, &bookmark)
+}
+
+async fn delete(call: CommandContext, subject: OneBookmark) -> Result<Done> {
+    subject.send_request(&call, BookmarkRequest::Delete(subject.name.clone())).await?;
+    done_response(format!("Deleted the bookmark {:?}.", subject.name))
+}

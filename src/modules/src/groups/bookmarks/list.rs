@@ -1,0 +1,136 @@
+//! A host's bookmarks and their stored form: a version, one value per bookmark, and one value per account that bookmarks name.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use vesta_engine::store::Change;
+use vesta_engine::{Store, StoreError};
+use vesta_xmpp::{BareJid, Element, Jid};
+
+use super::bookmark::Bookmark;
+use crate::entity::{hash_name, service_address};
+use crate::groups::requests::NAMESPACE;
+use crate::groups::stored::SUBDOMAIN;
+use crate::paging::escaped_size;
+
+pub(in crate::groups) const ENTITY_NAME: &str = "bookmarks";
+pub(in crate::groups) const VERSION_KEY: &str = "bookmarks:version";
+const KEY_PREFIX: &str = "bookmarks:";
+const ENTRY_KEY_PREFIX: &str = "bookmarks:entry:";
+const ACCOUNT_KEY_PREFIX: &str = "bookmarks:account:";
+/// An account that gets all of a host's bookmarks must be able to read them in one stanza.
+const LIST_BYTES_MAX: u64 = 512 << 10;
+/// The approximate size of the XML around a bookmark's name and address.
+const MARKUP_BYTES: u64 = 150;
+
+/// The address of the entity that holds a host's shared bookmarks.
+pub fn bookmarks_address(host: &str) -> Option<BareJid> {
+    service_address(Some(ENTITY_NAME), SUBDOMAIN, host)
+}
+
+/// The key ends in the address, so the value is a [grant](vesta_engine::grants).
+pub(in crate::groups) fn account_key(account: &Jid) -> String {
+    [ACCOUNT_KEY_PREFIX, account.as_str()].concat()
+}
+
+fn size_in_clients(bookmark: &Bookmark) -> u64 {
+    MARKUP_BYTES + escaped_size([bookmark.display_name(), bookmark.target.as_str()])
+}
+
+/// The shared bookmarks of one host.
+#[derive(Clone, Debug, Default)]
+pub struct BookmarkList {
+    /// The stored version that was read.
+    pub(in crate::groups) version: Option<Bytes>,
+    pub(super) by_name: BTreeMap<String, Arc<Bookmark>>,
+}
+
+impl BookmarkList {
+    /// Whether a bookmark has this name.
+    pub fn contains(&self, name: &str) -> bool {
+        self.by_name.contains_key(name)
+    }
+
+    /// Adds a bookmark, or replaces the one of the same name.
+    ///
+    /// # Errors
+    /// The bookmark is invalid, or the list is full.
+    pub fn insert(&mut self, bookmark: Bookmark) -> Result<(), &'static str> {
+        bookmark.check()?;
+        let others = self.by_name.values().filter(|it| it.name != bookmark.name);
+        if others.map(|it| size_in_clients(it)).sum::<u64>() + size_in_clients(&bookmark) > LIST_BYTES_MAX {
+            return Err("a domain's shared bookmarks can take at most 512 KiB");
+        }
+        self.by_name.insert(bookmark.name.clone(), Arc::new(bookmark));
+        Ok(())
+    }
+
+    /// The bookmarks of an account that is in `groups`, one per target. Among several, the first with autojoin wins.
+    pub(in crate::groups) fn for_account(&self, account: &Jid, groups: &[Arc<str>]) -> Vec<Arc<Bookmark>> {
+        let applies = |it: &&Arc<Bookmark>| {
+            it.is_for_everybody
+                || it.accounts.contains(account)
+                || groups.iter().any(|name| it.groups.contains(&**name))
+        };
+        let mut found = Vec::from_iter(self.by_name.values().filter(applies).cloned());
+        found.sort_by(|one, other| (one.target.as_str(), !one.autojoin).cmp(&(other.target.as_str(), !other.autojoin)));
+        found.dedup_by(|one, other| one.target == other.target);
+        found
+    }
+
+    pub(in crate::groups) async fn read(store: &dyn Store, entity: &BareJid) -> Result<Self, StoreError> {
+        let (mut values, mut list) = (store.data_with_prefix(entity, KEY_PREFIX).await?, Self::default());
+        // An account's value refers to bookmarks, so those come first.
+        values.sort_by_key(|(key, _)| key.starts_with(ACCOUNT_KEY_PREFIX));
+        for (key, value) in values {
+            if list.add_stored_value(&key, value).is_none() {
+                tracing::error!(%entity, key, "skipping a corrupt shared bookmark; create it again");
+            }
+        }
+        Ok(list)
+    }
+
+    fn add_stored_value(&mut self, key: &str, value: Bytes) -> Option<()> {
+        if key == VERSION_KEY {
+            self.version = Some(value);
+        } else if key.starts_with(ENTRY_KEY_PREFIX) {
+            let bookmark = Bookmark::parse(&Element::parse(&value).ok()?)?;
+            self.by_name.insert(bookmark.name.clone(), Arc::new(bookmark));
+        } else if let Some(account) = key.strip_prefix(ACCOUNT_KEY_PREFIX) {
+            let account = Jid::from_prepared(account).ok()?;
+            for reference in Element::parse(&value).ok()?.children() {
+                if let Some(bookmark) = self.by_name.get_mut(reference.attribute("name")?) {
+                    Arc::make_mut(bookmark).accounts.insert(account.clone());
+                }
+            }
+        }
+        Some(())
+    }
+
+    fn to_stored_values(&self) -> BTreeMap<String, Element> {
+        let mut values = BTreeMap::new();
+        for (name, bookmark) in &self.by_name {
+            values.insert([ENTRY_KEY_PREFIX, &hash_name(name)].concat(), bookmark.to_element_without_accounts());
+            for account in &bookmark.accounts {
+                let names = values.entry(account_key(account)).or_insert_with(|| Element::new(NAMESPACE, "bookmarks"));
+                names.push(Element::new(NAMESPACE, "bookmark").with("name", name));
+            }
+        }
+        values
+    }
+
+    /// The changes that turn the stored list `before` into this one. The version comes last, so routers ignore a half-imported list.
+    pub fn changes_since(&self, before: &Self) -> Vec<Change> {
+        let (mut old, mut changes) = (before.to_stored_values(), Vec::new());
+        for (key, value) in self.to_stored_values() {
+            if old.remove(&key).as_ref() != Some(&value) {
+                changes.push(Change::DataPut { key, value: value.to_bytes("") });
+            }
+        }
+        changes.extend(old.into_keys().map(|key| Change::DataRemove { key }));
+        let version = hash_name(&format!("{:?}", self.by_name));
+        changes.push(Change::DataPut { key: VERSION_KEY.into(), value: version.into() });
+        changes
+    }
+}

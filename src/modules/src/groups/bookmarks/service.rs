@@ -1,0 +1,106 @@
+//! Checks and stores the changes to a host's bookmarks, on their entity's shard.
+//!
+//! Accounts and groups wait for this entity, so it must wait for neither.
+
+use std::sync::Arc;
+
+use vesta_engine::hooks::Context;
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::{Element, StanzaError};
+
+use super::bookmark::Bookmark;
+use super::list::BookmarkList;
+use super::publish::PendingChanges;
+use super::requests::BookmarkRequest;
+use crate::groups::cache::GroupCache;
+use crate::groups::publish::upgrade_pending_error;
+use crate::groups::requests::Request;
+use crate::groups::stored::{Header, group_address};
+
+pub(in crate::groups) async fn administer(
+    context: &mut Context<'_>,
+    cache: &GroupCache,
+    payload: &Element,
+) -> Result<(), StanzaError> {
+    let before = BookmarkList::read(context.store(), &context.account.jid).await?;
+    let mut after = before.clone();
+    match BookmarkRequest::parse(payload)? {
+        Some(request) => change_bookmarks(context, &mut after, request).await?,
+        None => change_accounts(&mut after, Request::parse(payload)?)?,
+    }
+    let mut pending = PendingChanges::read(context).await?;
+    if after.by_name != before.by_name {
+        if before.version.is_none() {
+            context.create_entity().await?;
+        }
+        let mut writes = after.changes_since(&before);
+        writes.push(pending.get_or_insert_default().record(&before, &after));
+        context.write(writes).await?;
+    }
+    match pending {
+        Some(pending) => pending.publish(context, cache).await,
+        None => Ok(()),
+    }
+}
+
+async fn change_bookmarks(
+    context: &Context<'_>,
+    list: &mut BookmarkList,
+    request: BookmarkRequest,
+) -> Result<(), StanzaError> {
+    match request {
+        BookmarkRequest::Create(_) if context.has_routers_before_version_7() => Err(upgrade_pending_error()),
+        BookmarkRequest::Create(bookmark) if list.contains(&bookmark.name) => {
+            Err(StanzaError::new(Condition::Conflict).with_text("the bookmark exists already"))
+        }
+        BookmarkRequest::Update(bookmark) if !list.contains(&bookmark.name) => Err(Condition::ItemNotFound.into()),
+        BookmarkRequest::Create(bookmark) | BookmarkRequest::Update(bookmark) => {
+            check_new_recipients(context, list.by_name.get(&bookmark.name), &bookmark).await?;
+            list.insert(bookmark).map_err(|text| StanzaError::new(Condition::BadRequest).with_text(text))
+        }
+        BookmarkRequest::Delete(name) => list.by_name.remove(&name).map(drop).ok_or(Condition::ItemNotFound.into()),
+        BookmarkRequest::ForgetGroup(name) => {
+            for bookmark in list.by_name.values_mut().filter(|it| it.groups.contains(&name)) {
+                Arc::make_mut(bookmark).groups.remove(&name);
+            }
+            Ok(())
+        }
+    }
+}
+
+/// Follows the removal or renaming of accounts.
+fn change_accounts(list: &mut BookmarkList, request: Request) -> Result<(), StanzaError> {
+    let (removed, replacement) = match request {
+        Request::Remove(accounts) => (accounts, None),
+        Request::Replace { old, new } => ([old].into(), Some(new)),
+        Request::Publish => return Ok(()),
+        _ => return Err(Condition::BadRequest.into()),
+    };
+    for bookmark in list.by_name.values_mut().filter(|it| !it.accounts.is_disjoint(&removed)) {
+        let accounts = &mut Arc::make_mut(bookmark).accounts;
+        accounts.retain(|it| !removed.contains(it));
+        accounts.extend(replacement.clone());
+    }
+    Ok(())
+}
+
+async fn check_new_recipients(
+    context: &Context<'_>,
+    before: Option<&Arc<Bookmark>>,
+    after: &Bookmark,
+) -> Result<(), StanzaError> {
+    let (host, store) = (&context.host.domain, context.store());
+    let refusal = |text: String| Err(StanzaError::new(Condition::NotAcceptable).with_text(text));
+    for name in before.map_or_else(|| after.groups.clone(), |it| &after.groups - &it.groups) {
+        let group = group_address(host, Some(&name)).ok_or(Condition::BadRequest)?;
+        if Header::read(store, &group).await?.is_none() {
+            return refusal(format!("there is no group {name:?}"));
+        }
+    }
+    for account in before.map_or_else(|| after.accounts.clone(), |it| &after.accounts - &it.accounts) {
+        if account.domain() != *host || account.local().is_none() || !store.account_exists(&account.to_bare()).await? {
+            return refusal(format!("{account} is not an account of {host}"));
+        }
+    }
+    Ok(())
+}

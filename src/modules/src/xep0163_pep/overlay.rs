@@ -1,0 +1,29 @@
+//! Lets a module show an account more in its own nodes than they store.
+
+use async_trait::async_trait;
+use vesta_engine::hooks::{Context, IqRequest};
+use vesta_xmpp::{Element, Jid};
+
+use super::Pep;
+use crate::refusal::Refusal;
+use crate::xep0060_pubsub::Notification;
+
+/// Takes over an account's access to some of its own nodes. Other readers never reach an overlay.
+#[async_trait]
+pub(crate) trait NodeOverlay: Send + Sync {
+    fn covers(&self, node: &str) -> bool;
+
+    /// Answers a request whose payload is `pubsub`, and appends the notifications to send after the answer.
+    async fn process_request(
+        &self,
+        pep: &Pep,
+        context: &mut Context<'_>,
+        request: &IqRequest<'_>,
+        pubsub: &Element,
+        notifications: &mut Vec<Notification>,
+    ) -> Result<Option<Element>, Refusal>;
+
+    /// Sends a node's last item to one of the account's sessions. Returns `false` if it has nothing to add, and has sent nothing.
+    async fn send_last_item(&self, pep: &Pep, context: &mut Context<'_>, node: &str, to: &Jid)
+    -> Result<bool, Refusal>;
+}
