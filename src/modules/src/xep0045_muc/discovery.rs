@@ -194,6 +194,7 @@ pub(super) fn room_disco_info(
         choose(config.is_non_anonymous, "muc_nonanonymous", "muc_semianonymous"),
         choose(config.has_password, "muc_passwordprotected", "muc_unsecured"),
     ];
+    features.retain(|feature| config.allows_registration || feature != ns::REGISTER);
     if config.is_archived {
         let archive_features = [
             ns::ARCHIVE,

@@ -17,9 +17,10 @@
 //! | `discovery` | service discovery for the service and its rooms (§6) |
 //! | `directory` | the public rooms, for searches |
 //! | `removal` | revokes a removed account's affiliations |
+//! | `rename` | moves a renamed account's affiliations |
 //! | `relay` | requests between occupants, who know only each other's nicks (§17.4) |
 //!
-//! These optional parts are omitted: rooms do not rewrite or lock down nicks (status code 210), do not notify absent users of affiliation
+//! These optional parts are omitted: rooms do not rewrite nicks (status code 210), do not notify absent users of affiliation
 //! changes (101), and do not show absent members (102, 103). The shutdown notice (332) is not needed: in a cluster, rooms outlive the
 //! process that leads them, and a single process ends all sessions when it stops.
 
@@ -31,6 +32,7 @@ mod groups;
 mod guests;
 mod relay;
 mod removal;
+mod rename;
 mod requests;
 mod room;
 mod service;
@@ -203,13 +205,16 @@ impl Module for MucService {
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
         xep0313_archive::set_retention(self.retention_days, hooks);
         hooks.add_ban_predicate(room::AFFILIATION_KEY_PREFIX, room::is_ban);
+        rename::register(self.clone(), hooks);
         self.administrators.iter().for_each(|account| hooks.grant_privilege(account.clone(), Privilege::Operator));
         for (index, subdomain) in self.config.subdomains().iter().enumerate() {
             let domain = format!("{subdomain}.{}", hooks.host().domain);
             match BareJid::parse(&domain) {
                 Ok(address) if address.local().is_none() => {
                     let name = if index == 0 { "Rooms".into() } else { format!("Rooms ({subdomain})") };
-                    hooks.server.item(DiscoItem { jid: address.clone().into(), node: None, name: Some(name) });
+                    if !self.config.hidden_services.iter().any(|hidden| hidden.eq_ignore_ascii_case(subdomain)) {
+                        hooks.server.item(DiscoItem { jid: address.clone().into(), node: None, name: Some(name) });
+                    }
                     hooks.service(address.domain().to_owned(), self.clone());
                 }
                 _ => tracing::error!(

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use vesta_engine::admin_requests;
 use vesta_engine::hooks::Context;
 use vesta_engine::service::Outgoing;
 use vesta_engine::store::Change;
@@ -39,6 +40,7 @@ impl MucService {
         let payload = stanza.payload_element().ok().flatten().ok_or(Condition::BadRequest)?;
         let done = |effects: Effects| Ok((effects, None));
         let reply_with = |result: Element| Ok((Effects::default(), Some(result)));
+        let is_from_service = from.as_str() == room.jid.domain();
         match (payload.namespace(), stanza.kind == StanzaType::Iq(IqType::Set)) {
             (ns::PING, false) => done(Effects::default()),
             (ns::DISCO_INFO, false) => reply_with(discovery::room_disco_info(context, room, from, &payload)?),
@@ -58,6 +60,12 @@ impl MucService {
             }
             (ns::MUC_ADMIN, false) => {
                 reply_with(room.list_admin_items(from, &admin::Query::parse(&payload)?)?.to_element())
+            }
+            (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == "invite" => {
+                room.invite_for_service(&payload).map(|(effects, banned)| (effects, Some(banned)))
+            }
+            (ns::MUC_ADMIN, true) if is_from_service && payload.attribute("invite") == Some("false") => {
+                done(room.apply_changes_inviting(from, &admin::Query::parse(&payload)?, false)?)
             }
             (ns::MUC_ADMIN, true) => done(room.apply_changes(from, &admin::Query::parse(&payload)?)?),
             (ns::MUC_OWNER, is_set) => {

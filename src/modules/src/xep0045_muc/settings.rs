@@ -17,6 +17,8 @@ pub struct Config {
     /// Subdomains of further room services with the same settings, such as `["conference"]`. `vesta import` adds those of the rooms
     /// that it imports.
     pub additional_services: Vec<String>,
+    /// Subdomains of the room services that the host's service discovery omits.
+    pub hidden_services: Vec<String>,
     /// Who may create rooms: `anyone`, `local` (users of the virtual host) or `nobody`.
     pub creation: Creation,
     /// Accounts with owner rights in every room, such as `["nurse@example.com"]`. They see hidden rooms, and can create and destroy
@@ -92,6 +94,7 @@ impl Default for Config {
             enabled: true,
             subdomain: "rooms".into(),
             additional_services: Vec::new(),
+            hidden_services: Vec::new(),
             creation: Creation::Local,
             administrators: Vec::new(),
             limits: Limits::default(),

@@ -45,6 +45,12 @@ typed_form!(Configuration {
     member_list_for: Vec<String> = "muc#roomconfig_getmemberlist",
     /// The URI of a pubsub node that belongs to the room.
     pubsub_node: String = "muc#roomconfig_pubsub",
+    /// Whether users can register with the room.
+    registration: bool = "x-muc#roomconfig_registration",
+    /// Whether occupants can change their nicknames.
+    nickname_changes: bool = "x-muc#roomconfig_canchangenick",
+    /// Whether a user who has a reserved nickname must use it.
+    reserved_nickname_only: bool = "x-muc#roomconfig_reservednick",
 });
 
 #[cfg(test)]

@@ -5,9 +5,11 @@
 //! | `rooms` | listing, creating, reading, changing and destroying rooms |
 //! | `configuration` | a room's configuration as typed fields |
 //! | `people` | occupants and affiliations |
+//! | `batches` | invitations and affiliations for many users at once |
 //! | `groups` | the affiliations of groups |
 //! | `personal_data` | an account's affiliations and messages in exports and erasures |
 
+mod batches;
 mod configuration;
 mod groups;
 mod people;
@@ -24,10 +26,15 @@ pub use self::groups::{groups_of, set_group_affiliation};
 pub use self::people::{affiliations_of, set_affiliations};
 
 const MODULE_NAME: &str = "muc";
+/// The run-time setting that lists a host's further room services.
+pub const ADDITIONAL_SERVICES_SETTING: &str = "modules.muc.additional_services";
+/// The run-time setting that lists the room services that service discovery omits.
+pub const HIDDEN_SERVICES_SETTING: &str = "modules.muc.hidden_services";
 
 pub(crate) fn declare(declarations: &mut Declarations) {
     rooms::declare(declarations);
     people::declare(declarations);
+    batches::declare(declarations);
     groups::declare(declarations);
     declarations.personal_data.push(Box::new(personal_data::RoomPersonalData));
 }

@@ -109,6 +109,16 @@ impl Room {
     /// lose its last owner, or a user would ban themselves; `bad-request` for an item that requests no change; `policy-violation` for too
     /// many users, or too long a reason.
     pub(in super::super) fn apply_changes(&mut self, requester: &Jid, query: &Query) -> Result<Effects, StanzaError> {
+        self.apply_changes_inviting(requester, query, true)
+    }
+
+    /// Like [`Room::apply_changes`]. `invites` decides whether a members-only room invites its new members.
+    pub(in super::super) fn apply_changes_inviting(
+        &mut self,
+        requester: &Jid,
+        query: &Query,
+        invites: bool,
+    ) -> Result<Effects, StanzaError> {
         if query.items.is_empty() {
             return Err(Condition::BadRequest.into());
         }
@@ -140,7 +150,7 @@ impl Room {
                 Change::Affiliation { user, new_affiliation: to, nick } => {
                     let is_new = self.affiliation(&user.clone().into()) < Affiliation::Member;
                     self.set_affiliation(&user, to, nick, &update, &mut effects);
-                    if is_new && to == Affiliation::Member {
+                    if invites && is_new && to == Affiliation::Member {
                         self.invite_member(&user, requester, &mut effects);
                     }
                 }
@@ -200,6 +210,25 @@ impl Room {
             self.store_config(&mut effects);
         }
         effects.store_changes.push(store::Change::DataRemove { key: creator_key(account) });
+        effects
+    }
+
+    /// Moves an account's affiliation or ban, reserved nick and hats to its new address.
+    pub(in super::super) fn rename_account(&mut self, old: &BareJid, new: &BareJid) -> Effects {
+        let mut effects = Effects::default();
+        if let Some(affiliate) = self.affiliates.get_mut(old) {
+            let Affiliate { affiliation, nick, reason, hats } = affiliate.clone();
+            affiliate.hats.clear();
+            self.affiliates.entry(new.clone()).or_default().hats = hats;
+            let update = PresenceUpdate { reason, ..PresenceUpdate::default() };
+            self.set_affiliation(new, affiliation, nick, &update, &mut effects);
+            self.set_affiliation(old, Affiliation::None, None, &PresenceUpdate::default(), &mut effects);
+        }
+        if self.creator.as_ref() == Some(old) {
+            self.creator = Some(new.clone());
+            self.store_config(&mut effects);
+            effects.store_changes.push(store::Change::DataRemove { key: creator_key(old) });
+        }
         effects
     }
 

@@ -58,6 +58,12 @@ pub(crate) struct RoomConfig {
     pub(crate) broadcast_roles: Vec<Role>,
     /// The roles that may read the member list.
     pub(crate) member_list_roles: Vec<Role>,
+    /// Whether users may register with the room (§7.10).
+    pub(crate) allows_registration: bool,
+    /// Whether occupants may change their nicks.
+    pub(crate) allows_nick_change: bool,
+    /// Whether a user who has a reserved nick must use it.
+    pub(crate) requires_reserved_nick: bool,
 }
 
 impl Default for RoomConfig {
@@ -84,6 +90,9 @@ impl Default for RoomConfig {
             occupants_max: 0,
             broadcast_roles: ROLES.to_vec(),
             member_list_roles: vec![Role::Moderator],
+            allows_registration: true,
+            allows_nick_change: true,
+            requires_reserved_nick: false,
         }
     }
 }
@@ -134,6 +143,10 @@ const FIELDS: &[(&str, &str, FieldAccessor)] = &[
     ("muc#roomconfig_maxusers",              "Maximum number of occupants",               Limit(|it| &mut it.occupants_max)),
     ("muc#roomconfig_presencebroadcast",     "Roles whose presence is broadcast",                Roles(|it| &mut it.broadcast_roles)),
     ("muc#roomconfig_getmemberlist",         "Roles that can read the member list",              Roles(|it| &mut it.member_list_roles)),
+    // XEP-0045 has no fields for these three, so they have Openfire's names.
+    ("x-muc#roomconfig_registration",        "Users can register with the room",                 Flag(|it| &mut it.allows_registration)),
+    ("x-muc#roomconfig_canchangenick",       "Occupants can change their nicknames",             Flag(|it| &mut it.allows_nick_change)),
+    ("x-muc#roomconfig_reservednick",        "Users must use their reserved nicknames",          Flag(|it| &mut it.requires_reserved_nick)),
 ];
 
 impl RoomConfig {

@@ -90,6 +90,24 @@ impl Room {
         Ok(effects)
     }
 
+    /// Handles an administrator's request to invite users in the room's own name. Also returns the banned users, who get no invitation.
+    pub(in super::super) fn invite_for_service(&self, request: &Element) -> Result<(Effects, Element), StanzaError> {
+        let (mut to, mut banned) = (Vec::new(), Element::new(vesta_engine::admin_requests::NAMESPACE, "banned"));
+        for item in request.children() {
+            let user = Jid::parse(&item.text()).map_err(|_| Condition::JidMalformed)?;
+            if self.affiliation(&user) == Affiliation::Outcast {
+                banned.push(item.clone());
+            } else {
+                to.push(user);
+            }
+        }
+        let invitation = Invitation { reason: request.attribute("reason").map(str::to_owned), ..Invitation::default() };
+        let (message, mut effects) =
+            (self.invitation_message(&self.jid.clone().into(), &invitation), Effects::default());
+        to.iter().for_each(|user| effects.send_to(user, message.clone()));
+        Ok((effects, banned))
+    }
+
     /// XEP-0045 §9.3: invites a new member of a members-only room who is not in the room.
     pub(super) fn invite_member(&self, person: &BareJid, inviter: &Jid, effects: &mut Effects) {
         if self.config.is_members_only && self.occupant_by_account(person.as_str()).is_none() {

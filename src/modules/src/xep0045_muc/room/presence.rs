@@ -166,8 +166,18 @@ impl Room {
                 Err(StanzaError::new(Condition::ServiceUnavailable).with_type(ErrorType::Wait))
             }
             Some((_, condition)) => Err(condition.into()),
-            None => Ok(()),
+            None if is_occupant => Ok(()),
+            None => self.check_reserved_nick(request.session, request.nick),
         }
+    }
+
+    /// Refuses a nick other than the user's reserved one, if the room requires that one.
+    fn check_reserved_nick(&self, user: &Jid, nick: &str) -> Result<(), StanzaError> {
+        if self.config.requires_reserved_nick && self.reserved_nick(user).is_some_and(|reserved| reserved != nick) {
+            return Err(StanzaError::new(Condition::NotAcceptable)
+                .with_text("You must use your reserved nickname in this room."));
+        }
+        Ok(())
     }
 
     /// The occupant JID for a nick. A nick of only whitespace is invalid (§17.1).
@@ -188,6 +198,12 @@ impl Room {
     /// Changes an occupant's nick (§7.6), for all sessions that share it. If the account already has the new nick, the two occupants are
     /// merged.
     fn change_nick(&mut self, session: &Jid, nick: &str, presence: &Bytes) -> Result<Effects, StanzaError> {
+        if !self.config.allows_nick_change {
+            return Err(
+                StanzaError::new(Condition::NotAcceptable).with_text("Nicknames cannot be changed in this room.")
+            );
+        }
+        self.check_reserved_nick(session, nick)?;
         let account = session.bare_str();
         let moving_sessions = self.occupant(session).map_or(0, |it| it.sessions.len());
         let is_taken =

@@ -28,10 +28,10 @@ impl Room {
     /// The registration form for `requester`, with their reserved nick if they have one.
     ///
     /// # Errors
-    /// `not-allowed` for a banned user.
+    /// `not-allowed` for a banned user, or if registration is off.
     pub(in super::super) fn registration_form(&self, requester: &Jid) -> Result<Register, StanzaError> {
         let affiliation = self.affiliation(requester);
-        if affiliation == Affiliation::Outcast {
+        if affiliation == Affiliation::Outcast || !self.config.allows_registration {
             return Err(Condition::NotAllowed.into());
         }
         let nick = self.reserved_nick(requester).map(str::to_owned);
@@ -49,7 +49,8 @@ impl Room {
     /// Registers a user, changes their reserved nick, or cancels their membership.
     ///
     /// # Errors
-    /// `not-allowed` for a banned user, `bad-request` without a nick, `conflict` for another user's nick, `registration-required` if a
+    /// `not-allowed` for a banned user or if registration is off, `bad-request` without a nick,
+    /// `conflict` for another user's nick, `registration-required` if a
     /// non-member cancels, `policy-violation` if the rate limit is exceeded.
     pub(in super::super) fn register(
         &mut self,
@@ -60,7 +61,7 @@ impl Room {
         let (affiliation, person) = (self.affiliation(requester), requester.to_bare());
         self.rate_limiter.check_request(&person, now)?;
         let mut effects = Effects::default();
-        if affiliation == Affiliation::Outcast {
+        if affiliation == Affiliation::Outcast || !(self.config.allows_registration || request.remove) {
             return Err(Condition::NotAllowed.into());
         }
         if request.remove {

@@ -1,0 +1,68 @@
+//! The admin commands that invite or affiliate many users at once.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use vesta_engine::admin_requests::NAMESPACE;
+use vesta_management::Role::Operator;
+use vesta_management::error::{Result, invalid_input};
+use vesta_management::types::{Account, Address, Done, Room, done_response};
+use vesta_management::{CommandContext, Declarations};
+use vesta_xmpp::Element;
+use vesta_xmpp::payload::muc::{Affiliation, Item, admin};
+
+use super::send_to_room;
+
+pub(super) fn declare(it: &mut Declarations) {
+    let text = "Invite. The room sends an invitation to each user who is not banned. Affiliations do not change.";
+    it.add_command("room.invite", "POST /rooms/{room}/invitations", Operator, text, invite);
+    let text = "Set affiliations. Gives up to 500 users the same affiliation, without inviting them.";
+    it.add_command("room.set-affiliations", "POST /rooms/{room}/affiliations", Operator, text, set_affiliations);
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Invitations {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    /// The users' addresses.
+    users: Vec<Account>,
+    /// The reason that the users see.
+    reason: Option<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct Invited {
+    /// The number of invitations.
+    sent: usize,
+    /// The users who were not invited because they are banned.
+    banned: Vec<String>,
+}
+
+async fn invite(call: CommandContext, Invitations { room, users, reason }: Invitations) -> Result<Invited> {
+    let items = Vec::from_iter(users.iter().map(|user| Element::new(NAMESPACE, "user").with_text(user.as_str())));
+    let request = Element::new(NAMESPACE, "invite").with_optional("reason", reason).with_children(items);
+    let banned = Vec::from_iter(send_to_room(&call, &room, true, request).await?.children().map(Element::text));
+    Ok(Invited { sent: users.len().saturating_sub(banned.len()), banned })
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewAffiliations {
+    /// The room, as name@rooms.domain.
+    room: Room,
+    /// `outcast` bans the users.
+    #[schemars(extend("enum" = ["member", "admin", "owner", "outcast", "none"]))]
+    affiliation: String,
+    /// The users' addresses.
+    users: Vec<Address>,
+}
+
+async fn set_affiliations(
+    call: CommandContext,
+    NewAffiliations { room, affiliation, users }: NewAffiliations,
+) -> Result<Done> {
+    let to = Affiliation::from_name(&affiliation)
+        .ok_or_else(|| invalid_input(format!("{affiliation:?} is not an affiliation")))?;
+    let item = |user: &Address| Item { affiliation: Some(to), jid: Some(user.to_bare().into()), ..Item::default() };
+    let request = admin::Query { items: users.iter().map(item).collect() }.to_element().with("invite", "false");
+    send_to_room(&call, &room, true, request).await?;
+    done_response(format!("The affiliation of {} users is now {affiliation}.", users.len()))
+}
