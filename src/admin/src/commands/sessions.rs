@@ -95,6 +95,18 @@ pub(crate) struct Row {
     priority: Option<i8>,
     shard: u32,
     resumable: bool,
+    /// The client's IP address.
+    #[schemars(extend("x-column" = false))]
+    ip_address: Option<String>,
+    /// When it sent its current presence.
+    #[schemars(extend("x-column" = false))]
+    presence_since: Option<Time>,
+}
+
+/// The client's address, which follows the four fields of [`SessionLogin`]. A connection manager of an earlier release sends none.
+fn ip_address(session: &Session) -> Option<String> {
+    let login = std::str::from_utf8(session.slots.get(vesta_engine::Slot::LOGIN)?).ok()?;
+    login.split(' ').nth(4).map(str::to_owned)
 }
 
 fn presence_text(session: &Session, name: &str) -> Option<String> {
@@ -151,6 +163,8 @@ pub(crate) fn local_session_page(admin: &Admin, filter: &Filter, from: &str, lim
         key_exchange: SessionLogin::from_session(&session).key_exchange.into(),
         tls_version: SessionLogin::from_session(&session).tls.into(),
         priority: session.priority(),
+        ip_address: ip_address(&session),
+        presence_since: session.available.as_ref().map(|presence| Time(presence.since.0)),
         shard,
         resumable,
     };

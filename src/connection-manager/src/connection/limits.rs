@@ -108,7 +108,7 @@ impl AdmissionControl {
             admission: self.clone(),
             pre_login_state,
             network,
-            is_loopback: ip.is_loopback(),
+            address: ip,
             is_exempt,
             transport,
         })
@@ -182,7 +182,8 @@ pub(crate) struct AdmittedConnection {
     admission: Arc<AdmissionControl>,
     pre_login_state: Option<Box<PreLoginState>>,
     network: IpAddr,
-    is_loopback: bool,
+    /// The client's own address, also behind a trusted proxy.
+    pub(super) address: IpAddr,
     /// Whether the address is in [`LimitsConfig::exempt_networks`].
     is_exempt: bool,
     transport: TransportLabel,
@@ -264,7 +265,7 @@ impl AdmittedConnection {
         let limits = &self.admission.limits;
         limits.registrations_per_hour > 0
             && !self.is_exempt
-            && (!self.is_loopback || limits.limit_loopback_registrations)
+            && (!self.address.is_loopback() || limits.limit_loopback_registrations)
     }
 
     /// Records a successful login for `account`.

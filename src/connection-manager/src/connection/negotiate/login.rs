@@ -52,13 +52,15 @@ impl Negotiation {
         }
     }
 
-    /// Builds [`StreamDetails::login_description`]: the SASL mechanism, TLS version, key exchange group and device, separated by spaces.
+    /// Builds [`StreamDetails::login_description`]: the SASL mechanism, TLS version, key exchange group, device and IP address, separated
+    /// by spaces.
     fn describe_login(&self) -> Bytes {
         let tls = self.transport.as_ref().and_then(Transport::tls);
         let version =
             tls.map_or("", |tls| if tls.protocol_version() == Some(ProtocolVersion::TLSv1_3) { "1.3" } else { "1.2" });
         let group = tls.and_then(|tls| tls.negotiated_key_exchange_group()?.name().as_str()).unwrap_or_default();
-        [self.state_machine.mechanism(), version, group, self.state_machine.device().unwrap_or_default()]
+        let address = self.admission_guard.address.to_string();
+        [self.state_machine.mechanism(), version, group, self.state_machine.device().unwrap_or_default(), &address]
             .join(" ")
             .into()
     }
