@@ -26,6 +26,8 @@ pub struct Config {
     pub trusted_proxies: Vec<ipnet::IpNet>,
     /// The shared secret of scripts written for Openfire's REST API.
     pub openfire_secret: Option<Secret>,
+    /// Whether that API's `/userservice` is enabled.
+    pub openfire_userservice: bool,
 }
 
 /// The dependencies of the administration layer.
@@ -59,6 +61,8 @@ pub struct Admin {
     pub(crate) warnings: fn() -> Vec<Warning>,
     pub(crate) settings: AppliedSettings,
     pub(crate) nodes: Nodes,
+    /// When this router started, in milliseconds since 1970.
+    pub(crate) started_at: u64,
     pub(crate) plugin_hub: Arc<vesta_plugins::PluginHub>,
     pub(crate) files: vesta_migration::personal::FileStoreResult,
 }
@@ -78,6 +82,7 @@ impl Admin {
             warnings,
             settings,
             nodes,
+            started_at: crate::types::now(),
             plugin_hub: hub,
             files,
         });
@@ -87,6 +92,7 @@ impl Admin {
         admin.router.spawn(crate::cache_epoch::poll_cache_epoch(admin.clone()));
         admin.router.spawn(crate::statistics::run(admin.clone()));
         admin.router.spawn(crate::directory::run(admin.clone()));
+        admin.router.spawn(crate::rename::complete_interrupted(admin.clone()));
         crate::jobs::start(&admin);
         crate::plugins::start(&admin);
         admin

@@ -27,6 +27,7 @@ pub(crate) enum Request {
     Warnings,
     Plugins,
     FlushStatistics,
+    StartTime,
     Peers { dial: Option<String> },
 }
 
@@ -58,6 +59,7 @@ impl Admin {
                 json!((self.warnings)().into_iter().map(with_node_name).collect::<Vec<_>>())
             }
             Request::Peers { dial } => json!(federation::local_peers(self, dial.as_deref())),
+            Request::StartTime => json!((&self.router.config.name, self.started_at)),
             Request::Plugins => json!(self.plugin_hub.statuses()),
             Request::FlushStatistics => json!(crate::statistics::flush(self).await?),
         })

@@ -20,6 +20,8 @@ pub const HOST_KEY: &str = "host";
 /// The key of a settings row that bans an IP address. The row's `scope` is the address, and its value is the end of the ban, in
 /// milliseconds since 1970.
 pub const BAN_KEY: &str = "ban";
+/// Precedes the key of a domain's property, which is stored for scripts and has no effect.
+pub const PROPERTY_KEY_PREFIX: &str = "property:";
 
 /// The keys whose values are never shown, logged or sent to connection managers.
 pub const SECRET_KEYS: [&str; 2] = ["authentication.ldap.bind_password", "authentication.oidc.client_secret"];
@@ -27,7 +29,7 @@ pub const SECRET_KEYS: [&str; 2] = ["authentication.ldap.bind_password", "authen
 /// is `KEY/NAME`.
 pub const PLUGIN_LIST_KEYS: [&str; 3] = ["grpc", "webhooks", "rules"];
 
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const SETTING_ROWS_MAX: usize = 10_000;
 
 /// One row of the run-time settings table.
@@ -63,6 +65,7 @@ impl Entry {
                 Some(Self { value: serde_json::Value::from(plugin).to_string(), ..self.clone() })
             }
             key if SECRET_KEYS.contains(&key) || PLUGIN_LIST_KEYS.contains(&key) => None,
+            key if key.starts_with(PROPERTY_KEY_PREFIX) => None,
             _ => Some(self.clone()),
         }
     }

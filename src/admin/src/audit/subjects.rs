@@ -42,9 +42,9 @@ enum AddressSyntax {
 /// entry.
 fn untyped_field_syntax(command: &str, field: &str) -> Option<AddressSyntax> {
     Some(match (command.split('.').next()?, field) {
-        (_, "account") | ("group", "accounts") | ("ldap", "user") => AddressSyntax::User,
+        (_, "account") | ("group", "accounts") | ("ldap", "user") | ("user", "new_name") => AddressSyntax::User,
         ("rule" | "plugin", "senders" | "recipients" | "notify") | ("service", "to") => AddressSyntax::Address,
-        ("setting" | "room" | "pubsub", "value") => AddressSyntax::List,
+        ("setting" | "property" | "room" | "pubsub", "value") => AddressSyntax::List,
         ("room" | "pubsub", "settings") | ("user" | "group", "properties") => AddressSyntax::AfterSeparator('='),
         ("archive", "cursor") => AddressSyntax::AfterSeparator(' '),
         ("service", "request") => AddressSyntax::XmlRequest,

@@ -33,7 +33,7 @@ struct Entry {
     input: String,
     /// `done`, `failed` with the cause, or `started` if the outcome is unknown.
     outcome: String,
-    #[serde(skip)]
+    #[schemars(extend("x-column" = false))]
     id: u64,
 }
 

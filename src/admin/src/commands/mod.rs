@@ -13,9 +13,11 @@ mod extensions;
 pub(crate) mod federation;
 mod identity;
 mod personal_data;
+pub(crate) mod properties;
 mod rosters;
 pub(crate) mod sessions;
 mod user_import;
+mod user_rename;
 mod users;
 
 use vesta_xmpp::Element;
@@ -28,6 +30,7 @@ pub(crate) fn builtin_registry() -> Registry {
     let mut registry = Registry::default();
     for register in [
         users::register,
+        user_rename::register,
         user_import::register,
         personal_data::register,
         rosters::register,
@@ -39,6 +42,7 @@ pub(crate) fn builtin_registry() -> Registry {
         cluster::register,
         federation::register,
         domains::register,
+        properties::register,
         identity::register,
         extensions::register,
         crate::bridges::register,

@@ -1,252 +1,206 @@
-//! Openfire's chat room routes. A group in an affiliation list is expanded to its members at the time of the request.
+//! The routes for rooms, their occupants and their history.
 
+use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
 
-use vesta_modules::xep0045_muc::administration::{main_service, services};
-use vesta_xmpp::BareJid;
-
-use super::format::{Reply, list_items, string_items};
-use super::sessions::to_unix_millis;
-use super::{Call, groups, localpart, unknown_route_error};
-use crate::error::{Result, invalid_input, not_found_error};
+use super::affiliations::Affiliations;
+use super::call::{CONCURRENT_COMMANDS, Call, items, localpart, required};
+use super::failure::Outcome;
+use super::services::{self, requested_room, room_address};
+use crate::error::{Result, invalid_input, none_if_not_found, not_found_error};
 use crate::registry::text_of;
 use crate::types::matches;
 
-/// Openfire's text fields, each with the room setting that it maps to.
-const TEXT_SETTINGS: [(&str, &str); 3] =
-    [("naturalName", "roomname"), ("description", "roomdesc"), ("allowPM", "allowpm")];
-const FLAG_SETTINGS: [(&str, &str); 7] = [
-    ("persistent", "persistentroom"),
-    ("publicRoom", "publicroom"),
-    ("canOccupantsChangeSubject", "changesubject"),
-    ("canOccupantsInvite", "allowinvites"),
-    ("logEnabled", "enablearchiving"),
-    ("membersOnly", "membersonly"),
-    ("moderated", "moderatedroom"),
+/// Openfire's fields, each with the room commands' field for the same value.
+const VALUE_FIELDS: [(&str, &str); 6] = [
+    ("naturalName", "title"),
+    ("description", "description"),
+    ("subject", "subject"),
+    ("maxUsers", "occupants_max"),
+    ("allowPM", "private_messages_from"),
+    ("broadcastPresenceRoles", "presence_of"),
 ];
-/// For each affiliation: Openfire's field for its users, the field for its groups, and the affiliation's name.
-const AFFILIATION_LISTS: [(&str, &str, &str); 4] = [
-    ("owners", "ownerGroups", "owner"),
-    ("admins", "adminGroups", "admin"),
-    ("members", "memberGroups", "member"),
-    ("outcasts", "outcastGroups", "outcast"),
+/// Like [`VALUE_FIELDS`], for the fields that are false in a new room unless the request sets them.
+const FLAG_FIELDS: [(&str, &str); 9] = [
+    ("publicRoom", "public"),
+    ("registrationEnabled", "registration"),
+    ("canOccupantsChangeSubject", "participants_change_subject"),
+    ("canOccupantsInvite", "members_invite"),
+    ("canChangeNickname", "nickname_changes"),
+    ("logEnabled", "archived"),
+    ("loginRestrictedToNickname", "reserved_nickname_only"),
+    ("membersOnly", "members_only"),
+    ("moderated", "moderated"),
 ];
+/// The number of newest messages in a room's history.
+const HISTORY_LENGTH: usize = 100;
 
-pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Reply> {
-    let server_call = call.admin.unrestricted_module_call();
-    let (main, services) = (main_service(&server_call, &call.domain)?, services(&server_call, &call.domain)?);
-    let subdomain = |service: &BareJid| service.as_str().split('.').next().unwrap_or_default().to_owned();
-    // Openfire's default name, `conference`, means the main service, unless a service has that name.
-    let name = call.parameter("servicename").unwrap_or("conference");
-    let named = services.iter().find(|service| subdomain(service) == name).or((name == "conference").then_some(&main));
-    let service = named.ok_or_else(|| not_found_error(format!("room service {name:?}")))?;
-    let address = |name: &str| format!("{}@{service}", name.to_lowercase());
-    let room = &address(path.get(1).unwrap_or(&""));
-    match (method, path) {
-        ("GET", ["chatservices"]) => {
-            return Ok(Reply::Document(
-                "chatServices",
-                json!({ "chatService": Vec::from_iter(services.iter().map(|it| json!({ "serviceName": subdomain(it), "hidden": false }))) }),
-            ));
-        }
-        ("GET", ["chatrooms"]) => return list(call).await,
-        ("POST", ["chatrooms"]) => create(call, &address(call.required_field("roomName")?), &call.body).await?,
-        ("POST", ["chatrooms", "bulk"]) => {
-            let (mut success, mut failure) = (Vec::new(), Vec::new());
-            for fields in list_items(&call.body, "chatRooms") {
-                match create(call, &address(&text_of(&fields["roomName"])), fields).await {
-                    Ok(()) => success.push(
-                        json!({ "roomName": fields["roomName"], "resultType": "Success", "message": "Created." }),
-                    ),
-                    Err(error) => failure.push(
-                        json!({ "roomName": fields["roomName"], "resultType": "Failure", "message": error.detail }),
-                    ),
-                }
-            }
-            return Ok(Reply::Document("results", json!({ "success": success, "failure": failure, "other": [] })));
-        }
-        ("GET", ["chatrooms", name]) => {
-            // A page of `room.list` starts at its cursor, so with this room as the cursor, the first row is this room if it exists.
-            let rows = call
-                .admin
-                .call_list_command(&call.caller, "room.list", json!({ "domain": call.domain, "cursor": room }), 1)
-                .await?;
-            let row = rows
-                .first()
-                .filter(|row| row["room"] == *room)
-                .ok_or_else(|| not_found_error(format!("room {name:?}")))?;
-            return Ok(Reply::Document("chatRoom", room_details(call, row).await?));
-        }
-        ("PUT", ["chatrooms", _]) if call.required_field("roomName").is_ok_and(|name| address(name) != *room) => {
-            return Err(invalid_input("rooms cannot be renamed"));
-        }
-        ("PUT", ["chatrooms", _]) => update(call, room, &call.body).await?,
-        ("DELETE", ["chatrooms", _]) => drop(call.run_command("room.close", json!({ "room": room })).await?),
-        ("GET", ["chatrooms", _, "participants"]) => {
-            return Ok(Reply::list("participants", occupants(call, room).await?));
-        }
-        ("GET", ["chatrooms", _, "occupants"]) => return Ok(Reply::list("occupants", occupants(call, room).await?)),
-        ("GET", ["chatrooms", _, "chathistory"]) => return show_history(call, room).await,
-        ("POST", ["chatrooms", _, "invite", named @ ..]) => {
-            for user in named.iter().map(|name| name.to_string()).chain(string_items(&call.body, "jidsToInvite")) {
-                let body = format!("You are invited to xmpp:{room}?join {}", text_of(&call.body["reason"]));
-                call.run_command("message.send", json!({ "to": call.account_jid(&user), "body": body.trim() })).await?;
-            }
-            return Ok(Reply::Done);
-        }
-        (_, ["chatrooms", _, list, rest @ ..]) => return route_affiliations(call, method, room, list, rest).await,
-        _ => return Err(unknown_route_error()),
-    }
-    Ok(if method == "POST" { Reply::Created } else { Reply::Done })
-}
-
-async fn list(call: &Call) -> Result<Reply> {
-    let mut rooms = Vec::new();
-    for row in call.run_list_command("room.list", json!({ "domain": call.domain })).await? {
-        let matches_search = [localpart(&row["room"]), &text_of(&row["title"])]
-            .iter()
-            .any(|text| matches(call.parameter("search"), text));
-        if matches_search && (row["public"] == true || call.parameter("type") == Some("all")) {
-            rooms.extend(crate::error::none_if_not_found(room_details(call, &row).await)?);
-        }
-    }
-    Ok(Reply::list("chatRooms", rooms))
-}
-
-async fn room_details(call: &Call, row: &Value) -> Result<Value> {
-    let input = json!({ "room": row["room"] });
-    let (settings, affiliates) = (
-        call.run_list_command("room.show", input.clone()).await?,
-        call.run_list_command("room.affiliations", input).await?,
-    );
-    let setting =
-        |name: &str| settings.iter().find(|it| it["name"] == name).map(|it| text_of(&it["value"])).unwrap_or_default();
-    let mut room = json!({
-        "roomName": localpart(&row["room"]),
-        "subject": call.run_command("room.subject", json!({ "room": row["room"] })).await?["subject"],
-        "creationDate": to_unix_millis(&row["created"]),
-        "modificationDate": to_unix_millis(&row["created"]),
-        "maxUsers": setting("maxusers").parse::<u64>().unwrap_or(0),
-        "canAnyoneDiscoverJID": setting("whois") == "anyone",
-        "broadcastPresenceRoles": Value::from_iter(setting("presencebroadcast").lines()),
+pub(super) async fn list(call: &Call) -> Outcome<Value> {
+    let suffix = format!("@{}", services::requested(call)?);
+    let mut rows = call.list("room.list", json!({ "domain": call.domain })).await?;
+    rows.retain(|row| {
+        let (room, search) = (text_of(&row["room"]), call.query.text("search"));
+        room.ends_with(&suffix)
+            && (row["public"] == true || call.query.text("type") == Some("all"))
+            && (matches(search, localpart(&room)) || matches(search, &text_of(&row["title"])))
     });
-    TEXT_SETTINGS.iter().for_each(|(field, name)| room[field] = setting(name).into());
-    FLAG_SETTINGS.iter().for_each(|(field, name)| room[field] = matches!(setting(name).as_str(), "1" | "true").into());
-    for (list, groups, affiliation) in AFFILIATION_LISTS {
-        room[list] =
-            affiliates.iter().filter(|it| it["affiliation"] == affiliation).map(|it| it["member"].clone()).collect();
-        room[groups] = json!([]);
+    let rooms = stream::iter(rows).map(|row| async move { none_if_not_found(details(call, &row).await) });
+    let rooms: Vec<_> = rooms.buffered(CONCURRENT_COMMANDS).try_collect().await?;
+    Ok(json!({ "chatRooms": Value::from_iter(rooms.into_iter().flatten()) }))
+}
+
+/// The room's row in `room.list`, whose pages start at their cursor.
+async fn find(call: &Call, room: &str) -> Result<Option<Value>> {
+    let page = call.run("room.list", json!({ "domain": call.domain, "cursor": room, "limit": 1 })).await?;
+    Ok(items(&page["items"]).first().filter(|row| row["room"] == room).cloned())
+}
+
+async fn exists(call: &Call, room: &str) -> Result<bool> {
+    Ok(services::requested(call).is_ok()
+        && none_if_not_found(call.run("room.subject", json!({ "room": room })).await)?.is_some())
+}
+
+pub(super) async fn show(call: &Call) -> Outcome<Value> {
+    let room = requested_room(call)?;
+    let row = find(call, &room).await?.ok_or_else(|| not_found_error(format!("room {room}")))?;
+    Ok(details(call, &row).await?)
+}
+
+async fn details(call: &Call, row: &Value) -> Result<Value> {
+    let address = text_of(&row["room"]);
+    let settings = call.run("room.get", json!({ "room": address })).await?;
+    let mut room = json!({
+        "roomName": localpart(&address),
+        "creationDate": row["created"],
+        "modificationDate": row["created"],
+        "persistent": settings["persistent"],
+        "canAnyoneDiscoverJID": settings["real_addresses_for"] == "anyone",
+    });
+    for (field, name) in VALUE_FIELDS.into_iter().chain(FLAG_FIELDS) {
+        room[field] = settings[name].clone();
     }
+    Affiliations::load(call, &address).await?.write_fields(call, &mut room).await?;
     Ok(room)
 }
 
-fn settings_from_fields(fields: &Value) -> Vec<String> {
-    let given = |field: &str| (!fields[field].is_null()).then(|| text_of(&fields[field]));
-    let mut lines: Vec<_> = TEXT_SETTINGS
-        .iter()
-        .chain(&FLAG_SETTINGS)
-        .filter_map(|(field, name)| Some(format!("{name}={}", given(field)?)))
-        .collect();
-    lines.extend(given("maxUsers").filter(|count| count != "0").map(|count| format!("maxusers={count}")));
-    lines.extend(
-        given("canAnyoneDiscoverJID")
-            .map(|flag| format!("whois={}", if flag == "true" { "anyone" } else { "moderators" })),
-    );
-    lines.extend(string_items(fields, "broadcastPresenceRoles").iter().map(|role| format!("presencebroadcast={role}")));
-    if let Some(password) = given("password") {
-        lines.extend([format!("passwordprotectedroom={}", !password.is_empty()), format!("roomsecret={password}")]);
+/// The input of `room.create` or `room.update` for a room entity.
+fn command_input(room: &str, fields: &Value, default_flag: Option<bool>) -> Value {
+    let mut input = json!({ "room": room });
+    // Clients send an empty list of roles when their caller gives none.
+    for (field, name) in VALUE_FIELDS.into_iter().filter(|(field, _)| fields[field] != json!([])) {
+        input[name] = fields[field].clone();
     }
-    lines
+    for (field, name) in FLAG_FIELDS {
+        input[name] = fields[field].as_bool().or(default_flag).into();
+    }
+    input["logging_notice"] = input["archived"].clone();
+    input["real_addresses_for"] = fields["canAnyoneDiscoverJID"]
+        .as_bool()
+        .map(|is_public| if is_public { "anyone" } else { "moderators" })
+        .into();
+    input["password_protected"] = fields["password"].as_str().map(|password| !password.is_empty()).into();
+    input["password"] = required(fields, "password").ok().into();
+    input
 }
 
-async fn create(call: &Call, room: &str, fields: &Value) -> Result<()> {
-    let mut owners: Vec<_> = string_items(fields, "owners").iter().map(|owner| call.account_jid(owner)).collect();
-    if owners.is_empty() {
-        owners.push(call.caller.account.as_ref().map_or_else(|| call.domain.clone(), ToString::to_string));
+async fn create_room(call: &Call, room: &str, fields: &Value) -> Outcome<()> {
+    let empty = Affiliations::default();
+    let mut affiliations = empty.with_fields(call, fields).await?;
+    affiliations.add_default_owner(call);
+    services::create_requested(call).await?;
+    call.run("room.create", command_input(room, fields, Some(false))).await?;
+    if let Err(failure) = empty.change_to(&affiliations, call, room).await {
+        return Err(failure.after_rollback(call.run("room.close", json!({ "room": room })).await));
     }
-    call.run_command("room.create", json!({ "room": room, "owner": owners, "settings": settings_from_fields(fields) }))
-        .await?;
-    set_subject_and_affiliations(call, room, fields).await
+    empty.invite_newcomers(&affiliations, call, room).await
 }
 
-async fn update(call: &Call, room: &str, fields: &Value) -> Result<()> {
-    call.run_command("room.configure", json!({ "room": room, "settings": settings_from_fields(fields) })).await?;
-    set_subject_and_affiliations(call, room, fields).await
+pub(super) async fn create(call: &Call) -> Outcome<()> {
+    create_room(call, &room_address(call, required(&call.body, "roomName")?)?, &call.body).await
 }
 
-async fn set_subject_and_affiliations(call: &Call, room: &str, fields: &Value) -> Result<()> {
-    if let Some(subject) = fields["subject"].as_str() {
-        call.run_command("room.set-subject", json!({ "room": room, "subject": subject })).await?;
+async fn create_if_missing(call: &Call, fields: &Value) -> Outcome<&'static str> {
+    let room = room_address(call, required(fields, "roomName")?)?;
+    if exists(call, &room).await? {
+        return Ok("The room exists already, and was not changed.");
     }
-    for (list, group_list, affiliation) in
-        AFFILIATION_LISTS.into_iter().filter(|(list, groups, _)| !fields[list].is_null() || !fields[groups].is_null())
-    {
-        let mut users = string_items(fields, list);
-        for group in string_items(fields, group_list) {
-            users.extend(groups::members(call, &group).await?);
-        }
-        if !users.is_empty() || affiliation != "owner" {
-            replace_affiliation_list(call, room, affiliation, &users).await?;
-        }
+    create_room(call, &room, fields).await.map(|()| "Created.")
+}
+
+pub(super) async fn create_many(call: &Call) -> Outcome<Value> {
+    let (mut successes, mut failures) = (Vec::new(), Vec::new());
+    for fields in items(&call.body["chatRooms"]) {
+        let (list, result, message) = match create_if_missing(call, fields).await {
+            Ok(message) => (&mut successes, "Success", message.to_owned()),
+            Err(failure) => (&mut failures, "Failure", failure.error.detail),
+        };
+        list.push(json!({ "roomName": fields["roomName"], "resultType": result, "message": message }));
     }
+    Ok(json!({ "success": successes, "failure": failures, "other": [] }))
+}
+
+pub(super) async fn update(call: &Call) -> Outcome<()> {
+    let (room, fields) = (room_address(call, call.path("roomName"))?, &call.body);
+    if required(fields, "roomName").is_ok_and(|name| room_address(call, name).as_ref() != Ok(&room)) {
+        return Err(invalid_input("rooms cannot be renamed").into());
+    }
+    if !exists(call, &room).await? {
+        return create_room(call, &room, fields).await;
+    }
+    let old = Affiliations::load(call, &room).await?;
+    let new = old.with_fields(call, fields).await?;
+    let mut input = command_input(&room, fields, None);
+    input["persistent"] = fields["persistent"].as_bool().filter(|is_persistent| *is_persistent).into();
+    // Close the room only after the new members are listed, or it would remove those who are in it.
+    let is_members_only = input["members_only"] == true;
+    if is_members_only {
+        input["members_only"] = Value::Null;
+    }
+    let saved = call.run("room.update", input).await?;
+    old.change_to(&new, call, &room).await?;
+    if is_members_only && saved["members_only"] == false {
+        call.run("room.update", json!({ "room": room, "members_only": true })).await?;
+    }
+    // An empty room that became temporary would be destroyed at once, with its archive.
+    if fields["persistent"] == false && saved["persistent"] == true && !occupant_rows(call).await?.is_empty() {
+        call.run("room.update", json!({ "room": room, "persistent": false })).await?;
+    }
+    old.invite_newcomers(&new, call, &room).await
+}
+
+pub(super) async fn delete(call: &Call) -> Outcome<()> {
+    call.run("room.close", json!({ "room": requested_room(call)? })).await?;
     Ok(())
 }
 
-async fn users_with_affiliation(call: &Call, room: &str, affiliation: &str) -> Result<Vec<String>> {
-    let all = call.run_list_command("room.affiliations", json!({ "room": room })).await?;
-    Ok(all.iter().filter(|it| it["affiliation"] == affiliation).map(|it| text_of(&it["member"])).collect())
-}
-
-async fn set_affiliation(call: &Call, room: &str, affiliation: &str, users: &[String]) -> Result<()> {
-    for user in users {
-        let member = if *user == call.domain { user.clone() } else { call.account_jid(user) };
-        call.run_command("room.affiliation", json!({ "room": room, "member": member, "affiliation": affiliation }))
-            .await?;
+async fn occupant_rows(call: &Call) -> Outcome<Vec<Value>> {
+    let room = requested_room(call)?;
+    let mut rows = call.list("room.occupants", json!({ "room": room })).await?;
+    for row in &mut rows {
+        row["jid"] = format!("{room}/{}", text_of(&row["nick"])).into();
+        row["userAddress"] = row["address"].take();
     }
-    Ok(())
+    Ok(rows)
 }
 
-async fn replace_affiliation_list(call: &Call, room: &str, affiliation: &str, users: &[String]) -> Result<()> {
-    let mut to_remove = users_with_affiliation(call, room, affiliation).await?;
-    to_remove
-        .retain(|holder| !users.iter().any(|user| user == holder || call.account_jid(user).to_lowercase() == *holder));
-    set_affiliation(call, room, affiliation, users).await?;
-    set_affiliation(call, room, "none", &to_remove).await
+pub(super) async fn occupants(call: &Call) -> Outcome<Value> {
+    let rows = occupant_rows(call).await?;
+    Ok(json!({ "occupants": rows }))
 }
 
-async fn route_affiliations(call: &Call, method: &str, room: &str, list: &str, rest: &[&str]) -> Result<Reply> {
-    let (list, _, affiliation) =
-        AFFILIATION_LISTS.into_iter().find(|(name, ..)| *name == list).ok_or_else(unknown_route_error)?;
-    let mut users = match rest {
-        [] => string_items(&call.body, list),
-        [user] => vec![user.to_string()],
-        ["group", group] => groups::members(call, group).await?,
-        _ => return Err(unknown_route_error()),
-    };
-    match method {
-        "GET" => {
-            Ok(Reply::list(list, users_with_affiliation(call, room, affiliation).await?.into_iter().map(Value::from)))
-        }
-        "POST" => set_affiliation(call, room, affiliation, &users).await.map(|()| Reply::Created),
-        "PUT" => replace_affiliation_list(call, room, affiliation, &users).await.map(|()| Reply::Created),
-        "DELETE" => {
-            let holders = users_with_affiliation(call, room, affiliation).await?;
-            users.retain(|user| holders.contains(&call.account_jid(user).to_lowercase()));
-            set_affiliation(call, room, "none", &users).await.map(|()| Reply::Done)
-        }
-        _ => Err(unknown_route_error()),
-    }
+pub(super) async fn participants(call: &Call) -> Outcome<Value> {
+    let mut rows = occupant_rows(call).await?;
+    rows.retain(|row| row["role"] == "participant");
+    Ok(json!({ "participants": rows }))
 }
 
-async fn occupants(call: &Call, room: &str) -> Result<Vec<Value>> {
-    let occupant = |it: &Value| json!({ "jid": format!("{room}/{}", text_of(&it["nick"])), "userAddress": it["address"], "role": it["role"], "affiliation": it["affiliation"] });
-    Ok(call.run_list_command("room.occupants", json!({ "room": room })).await?.iter().map(occupant).collect())
-}
-
-async fn show_history(call: &Call, room: &str) -> Result<Reply> {
-    let newest = call.admin.call_list_command(&call.caller, "room.history", json!({ "room": room }), 100).await?;
+pub(super) async fn history(call: &Call) -> Outcome<Value> {
+    let room = requested_room(call)?;
+    call.run("room.subject", json!({ "room": room })).await?;
+    let newest =
+        call.admin.call_list_command(&call.caller, "room.history", json!({ "room": room }), HISTORY_LENGTH).await?;
     let messages = newest.iter().rev().map(|it| {
         json!({ "to": room, "from": it["from"], "type": "groupchat", "body": it["body"], "delay_stamp": it["time"], "delay_from": room })
     });
-    Ok(Reply::Document("messages", json!({ "message": Value::from_iter(messages) })))
+    Ok(json!({ "message": Value::from_iter(messages) }))
 }

@@ -1,54 +1,28 @@
-//! Openfire's routes for sessions, broadcasts and the count of offline messages.
+//! The routes for sessions, broadcasts and the count of offline messages.
 
 use serde_json::{Value, json};
+use vesta_xmpp::Jid;
 
-use super::format::Reply;
-use super::{Call, localpart, unknown_route_error};
-use crate::error::Result;
+use super::call::{Call, required};
+use super::failure::Outcome;
+use crate::error::none_if_not_found;
 use crate::registry::text_of;
 
-pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Reply> {
-    match (method, path) {
-        ("GET", ["sessions", user @ ..]) if user.len() < 2 => {
-            let filter = json!({ "domain": call.domain, "account": user.first().map(|name| call.account_jid(name)) });
-            Ok(Reply::list(
-                "sessions",
-                call.run_list_command("session.list", filter).await?.iter().map(to_openfire_session),
-            ))
-        }
-        ("DELETE", ["sessions", user]) => {
-            for session in call.run_list_command("session.list", json!({ "account": call.account_jid(user) })).await? {
-                crate::error::none_if_not_found(
-                    call.run_command("session.close", json!({ "session": session["session"] })).await,
-                )?;
-            }
-            Ok(Reply::Done)
-        }
-        ("POST", ["messages", "users"]) => call
-            .run_command("message.broadcast", json!({ "domain": call.domain, "body": call.required_field("body")? }))
-            .await
-            .map(|_| Reply::Created),
-        ("GET", ["archive", "messages", "unread", jid]) => {
-            let user = call.run_command("user.show", json!({ "account": call.account_jid(jid) })).await?;
-            Ok(Reply::Document("archive", json!({ "jid": jid, "count": user["offline_messages"] })))
-        }
-        ("GET", ["system", "statistics", "sessions"]) => {
-            let count = call.run_command("session.count", json!({ "domain": call.domain })).await?;
-            Ok(Reply::Document(
-                "sessions",
-                json!({ "localSessions": count["sessions"], "clusterSessions": count["sessions"] }),
-            ))
-        }
-        _ => Err(unknown_route_error()),
-    }
+pub(super) async fn list(call: &Call) -> Outcome<Value> {
+    list_matching(call, json!({ "domain": call.domain })).await
 }
 
-/// Converts a command's time value to milliseconds since 1970.
-pub(super) fn to_unix_millis(time: &Value) -> Option<u64> {
-    serde_json::from_value(time.clone()).ok().map(|time: crate::types::Time| time.0)
+pub(super) async fn list_of_user(call: &Call) -> Outcome<Value> {
+    list_matching(call, json!({ "account": call.account()? })).await
 }
 
-fn to_openfire_session(row: &Value) -> Value {
+async fn list_matching(call: &Call, filter: Value) -> Outcome<Value> {
+    let rows = call.list("session.list", filter).await?;
+    Ok(json!({ "sessions": Value::from_iter(rows.iter().filter_map(|row| to_entity(call, row))) }))
+}
+
+fn to_entity(call: &Call, row: &Value) -> Option<Value> {
+    let jid = Jid::parse(&text_of(&row["session"])).ok()?;
     let presence = match row["presence"].as_str().unwrap_or_default() {
         "online" => "Online",
         "away" => "Away",
@@ -57,16 +31,41 @@ fn to_openfire_session(row: &Value) -> Value {
         "xa" => "Extended Away",
         _ => "Unknown/Not Recognized",
     };
-    json!({
-        "sessionId": row["session"],
-        "username": localpart(&row["session"]),
-        "resource": text_of(&row["session"]).split_once('/').map(|(_, resource)| resource),
-        "node": "Local",
+    Some(json!({
+        "sessionId": jid.as_str(),
+        "username": jid.local(),
+        "resource": jid.resource(),
+        "node": if call.admin.router.leads_shard_of(&jid.to_bare()) { "Local" } else { "Remote" },
         "sessionStatus": if row["presence"] == "detached" { "Detached" } else { "Authenticated" },
         "presenceStatus": presence,
         "presenceMessage": row["status_text"].as_str().filter(|text| !text.is_empty()),
         "priority": row["priority"].as_i64().unwrap_or(0),
-        "creationDate": to_unix_millis(&row["since"]),
-        "lastActionDate": to_unix_millis(&row["since"]),
-    })
+        "hostAddress": row["ip_address"],
+        "hostName": row["ip_address"],
+        "creationDate": row["since"],
+        "lastActionDate": row["presence_since"].as_str().or(row["since"].as_str()),
+        "secure": row["tls_version"] != "",
+    }))
+}
+
+pub(super) async fn close(call: &Call) -> Outcome<()> {
+    none_if_not_found(call.run("session.close", json!({ "session": call.account()? })).await)?;
+    Ok(())
+}
+
+pub(super) async fn count(call: &Call) -> Outcome<Value> {
+    let (cluster, mut local) = (call.run("session.count", json!({ "domain": call.domain })).await?, 0);
+    call.admin.router.visit_sessions(None, |view| local += u64::from(view.session.jid.domain() == call.domain));
+    Ok(json!({ "localSessions": local, "clusterSessions": cluster["sessions"] }))
+}
+
+pub(super) async fn broadcast(call: &Call) -> Outcome<()> {
+    call.run("message.broadcast", json!({ "domain": call.domain, "body": required(&call.body, "body")? })).await?;
+    Ok(())
+}
+
+pub(super) async fn count_unread(call: &Call) -> Outcome<Value> {
+    let user =
+        none_if_not_found(call.run("user.show", json!({ "account": call.account_jid(call.path("jid"))? })).await)?;
+    Ok(json!({ "jid": call.path("jid"), "count": user.and_then(|it| it["offline_messages"].as_u64()).unwrap_or(0) }))
 }

@@ -1,166 +1,110 @@
-//! Openfire's routes for users, their rosters, groups and vCards, and lockouts.
+//! The routes for users and lockouts.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
 
-use super::format::{Reply, list_items, string_items};
-use super::{CONCURRENT_COMMANDS, Call, localpart, unknown_route_error};
-use crate::ErrorKind;
-use crate::error::{Result, invalid_input, none_if_not_found, not_found_error};
-use crate::registry::text_of;
+use super::call::{CONCURRENT_COMMANDS, Call, items, localpart, required, strings};
+use super::failure::{Failure, Outcome};
+use super::{groups, memberships};
+use crate::error::{Result, invalid_input, none_if_not_found};
+use crate::registry::{is_storable_text, text_of};
 use crate::types::matches;
 
-/// The roster subscription states, indexed by Openfire's `subscriptionType`.
-const SUBSCRIPTION_STATES: [&str; 4] = ["none", "to", "from", "both"];
-
-pub(super) async fn route(call: &Call, method: &str, path: &[&str]) -> Result<Reply> {
-    let account = call.account_jid(path.get(1).unwrap_or(&""));
-    let run = async |command| call.run_command(command, json!({ "account": account })).await;
-    match (method, path) {
-        ("GET", ["users"]) => return list(call).await,
-        ("POST", ["users"]) => create(call).await?,
-        ("GET", ["users", _]) => {
-            return Ok(Reply::Document("user", user_details(call, run("user.show").await?["account"].take()).await?));
-        }
-        ("PUT", ["users", _]) => update(call, &account).await?,
-        ("DELETE", ["users", _]) => drop(run("user.remove").await?),
-        ("POST", ["lockouts", _]) => drop(run("user.lock").await?),
-        ("DELETE", ["lockouts", _]) => drop(run("user.unlock").await?),
-        ("GET", ["users", _, "groups"]) => {
-            let names = call
-                .run_list_command("user.groups", json!({ "account": account }))
-                .await?
-                .into_iter()
-                .map(|mut it| it["name"].take());
-            return Ok(Reply::Document("groups", json!({ "groupnames": Value::from_iter(names) })));
-        }
-        ("POST" | "DELETE", ["users", _, "groups", named @ ..]) => {
-            run("user.show").await?;
-            for name in named.iter().map(|name| name.to_string()).chain(string_items(&call.body, "groupnames")) {
-                change_membership(call, &account, &name, method == "POST").await?;
-            }
-        }
-        ("GET", ["users", _, "roster"]) => return show_roster(call, &account).await,
-        ("POST", ["users", _, "roster"]) => set_contact(call, &account, call.required_field("jid")?, true).await?,
-        ("PUT", ["users", _, "roster", contact]) => set_contact(call, &account, contact, false).await?,
-        ("DELETE", ["users", _, "roster", contact]) => {
-            drop(call.run_command("user.remove-contact", json!({ "account": account, "contact": contact })).await?)
-        }
-        ("GET", ["users", _, "vcard"]) => return Ok(Reply::Xml(text_of(&run("user.vcard").await?["vcard"]))),
-        ("PUT", ["users", _, "vcard"]) => {
-            drop(call.run_command("user.set-vcard", json!({ "account": account, "vcard": call.body_text })).await?)
-        }
-        ("DELETE", ["users", _, "vcard"]) => drop(run("user.set-vcard").await?),
-        _ => return Err(unknown_route_error()),
-    }
-    Ok(if method == "POST" { Reply::Created } else { Reply::Done })
-}
-
-async fn user_details(call: &Call, account: Value) -> Result<Value> {
-    let profile = call.run_command("user.profile", json!({ "account": account })).await?;
-    let properties =
-        string_items(&call.run_command("user.properties", json!({ "account": account })).await?, "properties");
-    let properties =
-        properties.iter().filter_map(|it| it.split_once('=')).map(|(key, value)| json!({ "key": key, "value": value }));
+async fn details(call: &Call, account: &str) -> Result<Value> {
+    let profile = call.run("user.profile", json!({ "account": account })).await?;
+    let lines = strings(&call.run("user.properties", json!({ "account": account })).await?["properties"]);
+    let pairs = lines.iter().filter_map(|it| it.split_once('='));
+    let properties = Value::from_iter(pairs.map(|(key, value)| json!({ "key": key, "value": value })));
     Ok(
-        json!({ "username": localpart(&account), "name": profile["name"], "email": profile["email"], "properties": Value::from_iter(properties) }),
+        json!({ "username": localpart(account), "name": profile["name"], "email": profile["email"], "properties": properties }),
     )
 }
 
-async fn list(call: &Call) -> Result<Reply> {
-    let mut users = call.run_list_command("user.list", json!({ "domain": call.domain })).await?;
-    users.retain(|user| matches(call.parameter("search"), localpart(&user["account"])));
-    let users =
-        stream::iter(users).map(|mut user| user_details(call, user["account"].take())).buffered(CONCURRENT_COMMANDS);
-    let mut users: Vec<_> = users.try_collect().await?;
-    if let Some(key) = call.parameter("propertyKey") {
+pub(super) async fn show(call: &Call) -> Outcome<Value> {
+    Ok(details(call, &call.account()?).await?)
+}
+
+pub(super) async fn list(call: &Call) -> Outcome<Value> {
+    let mut accounts = call.list_field("user.list", json!({ "domain": call.domain }), "account").await?;
+    accounts.retain(|account| matches(call.query.text("search"), localpart(account)));
+    let users = stream::iter(accounts).map(|account| async move { none_if_not_found(details(call, &account).await) });
+    let users: Vec<_> = users.buffered(CONCURRENT_COMMANDS).try_collect().await?;
+    let mut users = Vec::from_iter(users.into_iter().flatten());
+    if let Some(key) = call.query.text("propertyKey") {
         let is_wanted =
-            |it: &&Value| it["key"] == key && call.parameter("propertyValue").is_none_or(|value| it["value"] == value);
-        users.retain(|user| list_items(user, "properties").iter().any(is_wanted));
+            |it: &Value| it["key"] == key && call.query.text("propertyValue").is_none_or(|value| it["value"] == value);
+        users.retain(|user| items(&user["properties"]).iter().any(is_wanted));
     }
-    Ok(Reply::list("users", users))
+    Ok(json!({ "users": users }))
 }
 
-async fn save_properties(call: &Call, account: &str) -> Result<()> {
-    if call.body["properties"].is_null() {
-        return Ok(());
+/// The body's properties as `KEY=VALUE` lines. They are checked here, before the request changes anything.
+fn property_lines(body: &Value) -> Result<Option<Vec<String>>> {
+    let Some(properties) = body["properties"].as_array() else { return Ok(None) };
+    let line = |property: &Value| match required(property, "key")? {
+        key if key.contains('=') => Err(invalid_input(format!("the property key {key:?} contains an equals sign"))),
+        key => Ok(format!("{key}={}", text_of(&property["value"]))),
+    };
+    let lines = properties.iter().map(line).collect::<Result<Vec<_>>>()?;
+    if !is_storable_text(&lines.join("\n")) {
+        return Err(invalid_input("properties must be at most 64 KiB"));
     }
-    let field = |property: &Value, name: &str| text_of(property.get(name).unwrap_or(&property[format!("@{name}")]));
-    let lines = list_items(&call.body, "properties")
-        .into_iter()
-        .map(|it| format!("{}={}", field(it, "key"), field(it, "value")));
-    call.run_command("user.set-properties", json!({ "account": account, "properties": Value::from_iter(lines) }))
-        .await
-        .map(drop)
+    Ok(Some(lines))
 }
 
-async fn create(call: &Call) -> Result<()> {
-    let (account, body) = (call.account_jid(call.required_field("username")?), &call.body);
-    call.run_command(
-        "user.add",
-        json!({ "account": account, "password": body["password"], "name": body["name"], "email": body["email"] }),
+/// Runs `user.add` or `user.update` with the body's fields.
+async fn save(call: &Call, command: &str, account: &str, properties: Option<Vec<String>>) -> Outcome<()> {
+    let (body, password) = (&call.body, required(&call.body, "password").ok());
+    call.run(
+        command,
+        json!({ "account": account, "password": password, "name": body["name"], "email": body["email"] }),
     )
     .await?;
-    save_properties(call, &account).await
-}
-
-async fn update(call: &Call, account: &str) -> Result<()> {
-    if call.required_field("username").is_ok_and(|name| call.account_jid(name).to_lowercase() != account.to_lowercase())
-    {
-        return Err(invalid_input("accounts cannot be renamed"));
-    }
-    let mut profile = call.run_command("user.profile", json!({ "account": account })).await?;
-    for field in ["name", "email"].into_iter().filter(|field| !call.body[field].is_null()) {
-        profile[field] = call.body[field].clone();
-    }
-    profile["account"] = account.into();
-    call.run_command("user.set-profile", profile).await?;
-    if let Ok(password) = call.required_field("password") {
-        call.run_command("user.passwd", json!({ "account": account, "password": password })).await?;
-    }
-    save_properties(call, account).await
-}
-
-/// Adds the account to a group, or removes it. Adding it to a missing group creates the group.
-async fn change_membership(call: &Call, account: &str, name: &str, is_added: bool) -> Result<()> {
-    let members = json!({ "domain": call.domain, "name": name, "accounts": [account] });
-    if !is_added {
-        return call.run_command("group.remove", members).await.map(drop);
-    }
-    if none_if_not_found(call.run_command("group.add", members.clone()).await)?.is_none() {
-        call.run_command("group.create", json!({ "domain": call.domain, "name": name })).await?;
-        call.run_command("group.add", members).await?;
+    if let Some(properties) = properties {
+        call.run("user.set-properties", json!({ "account": account, "properties": properties })).await?;
     }
     Ok(())
 }
 
-async fn show_roster(call: &Call, account: &str) -> Result<Reply> {
-    let items = call.run_list_command("user.roster", json!({ "account": account })).await?.into_iter().map(|it| {
-        let subscription = SUBSCRIPTION_STATES.iter().position(|name| it["subscription"] == *name);
-        json!({ "jid": it["contact"], "nickname": it["name"], "subscriptionType": subscription, "groups": it["groups"] })
-    });
-    Ok(Reply::Document("roster", json!({ "rosterItem": Value::from_iter(items) })))
+pub(super) async fn create(call: &Call) -> Outcome<()> {
+    let account = call.account_jid(required(&call.body, "username")?)?;
+    required(&call.body, "password").map_err(|error| Failure::new("PasswordIsNull", error))?;
+    save(call, "user.add", &account, property_lines(&call.body)?).await
 }
 
-async fn set_contact(call: &Call, account: &str, contact: &str, is_new: bool) -> Result<()> {
-    let existing = call.run_list_command("user.roster", json!({ "account": account, "search": contact })).await?;
-    let existing = existing.iter().find(|it| it["contact"] == contact.to_lowercase());
-    let mut input = json!({ "account": account, "contact": contact });
-    input["subscription"] = match (existing, is_new, text_of(&call.body["subscriptionType"]).as_str()) {
-        (Some(_), true, _) => {
-            return Err(ErrorKind::Conflict.with_detail(format!("{contact} is in the roster already")));
-        }
-        (None, false, _) => return Err(not_found_error(format!("contact {contact}"))),
-        (.., "-1") => return call.run_command("user.remove-contact", input).await.map(drop),
-        (.., "") => Value::Null,
-        (.., number) => {
-            let name = number.parse().ok().and_then(|index: usize| SUBSCRIPTION_STATES.get(index));
-            json!(name.ok_or_else(|| invalid_input("subscriptionType must be -1 to 3"))?)
-        }
+pub(super) async fn update(call: &Call) -> Outcome<()> {
+    let (old, properties) = (call.account()?, property_lines(&call.body)?);
+    let domain = old.rsplit('@').next().unwrap_or_default();
+    let new = match call.body["username"].as_str().unwrap_or_default() {
+        "" => old.clone(),
+        jid if jid.contains('@') => call.account_jid(jid)?,
+        name => call.account_jid(&format!("{name}@{domain}"))?,
     };
-    let old = |field: &str| existing.map_or(Value::Null, |it| it[field].clone());
-    input["name"] = if call.body["nickname"].is_null() { old("name") } else { call.body["nickname"].clone() };
-    input["groups"] =
-        if call.body["groups"].is_null() { old("groups") } else { string_items(&call.body, "groups").into() };
-    call.run_command("user.set-contact", input).await.map(drop)
+    if new.rsplit('@').next() != Some(domain) {
+        return Err(invalid_input("a user cannot move to another domain").into());
+    }
+    if new != old {
+        call.run("user.rename", json!({ "account": old, "new_name": localpart(&new) })).await?;
+        for group in memberships::groups_of(call, &new).await? {
+            groups::replace_administrator(call, &group, &old, Some(&new)).await?;
+        }
+    }
+    save(call, "user.update", &new, properties).await
+}
+
+async fn run_on_account(call: &Call, command: &str) -> Outcome<()> {
+    call.run(command, json!({ "account": call.account()? })).await?;
+    Ok(())
+}
+
+pub(super) async fn delete(call: &Call) -> Outcome<()> {
+    run_on_account(call, "user.remove").await
+}
+
+pub(super) async fn lock(call: &Call) -> Outcome<()> {
+    run_on_account(call, "user.lock").await
+}
+
+pub(super) async fn unlock(call: &Call) -> Outcome<()> {
+    run_on_account(call, "user.unlock").await
 }

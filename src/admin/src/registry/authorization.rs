@@ -7,15 +7,23 @@ use crate::Admin;
 use crate::access::Caller;
 use crate::error::{ErrorKind, Result};
 
+impl Command {
+    /// Fails unless the caller may run the command with at least one input.
+    pub(crate) fn check_permitted_for(&self, caller: &Caller) -> Result<()> {
+        if self.is_permitted_for(caller) {
+            return Ok(());
+        }
+        let scope = if caller.grant.role >= self.role { " for all domains" } else { "" };
+        Err(ErrorKind::Forbidden.with_detail(format!("{} needs the role {}{scope}", self.name, self.role.name())))
+    }
+}
+
 impl Admin {
     /// Checks the caller's role and domain, and fills in an omitted domain. Returns the virtual host that the call acts on.
     pub(super) async fn authorize(&self, caller: &Caller, command: &Command, input: &mut Input) -> Result<String> {
         let forbidden = |text: String| Err(ErrorKind::Forbidden.with_detail(text));
         let own_domain = caller.grant.domain.as_ref();
-        if !command.is_permitted_for(caller) {
-            let scope = if own_domain.is_some() && caller.grant.role >= command.role { " for all domains" } else { "" };
-            return forbidden(format!("{} needs the role {}{scope}", command.name, command.role.name()));
-        }
+        command.check_permitted_for(caller)?;
         if let Some(field) = command.input("domain")
             && let Some(domain) = own_domain.or(field.is_required.then_some(&self.config.default_domain))
         {

@@ -16,6 +16,7 @@ use vesta_management::Declarations;
 use vesta_management::command::{DeclaredCommand, Handler};
 pub use vesta_management::command::{Effect, Input};
 
+pub(crate) use self::fields::is_storable_text;
 pub use self::fields::{FILE_BYTES_MAX, Field, Kind, text_of};
 use crate::access::{Caller, Role};
 use crate::error::{ErrorKind, Result, not_found_error};

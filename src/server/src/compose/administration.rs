@@ -31,6 +31,7 @@ pub(super) async fn start(
         console_url: console.url.clone(),
         trusted_proxies: file_settings.clients.trusted_proxies.iter().map(|range| range.0).collect(),
         openfire_secret: secrets::openfire_secret(&file_settings)?,
+        openfire_userservice: file_settings.console.openfire_userservice,
     };
     let files = super::open_upload_storage(&file_settings, data);
     let last_applied_settings = Mutex::new((Vec::new(), file_settings.clone()));

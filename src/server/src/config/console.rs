@@ -29,6 +29,8 @@ pub struct Console {
     pub public_url: Option<String>,
     /// File with a shared secret for Openfire's REST API, so that scripts can keep theirs. An API token works in its place too.
     pub openfire_secret_file: Option<PathBuf>,
+    /// Enables `/userservice` in Openfire's REST API. It takes the secret and passwords in its URL, which proxies may log.
+    pub openfire_userservice: bool,
 }
 
 impl Default for Console {
@@ -41,6 +43,7 @@ impl Default for Console {
             key: None,
             public_url: None,
             openfire_secret_file: None,
+            openfire_userservice: false,
         }
     }
 }

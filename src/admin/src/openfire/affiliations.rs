@@ -1,0 +1,234 @@
+//! The affiliations of users and groups with a room. A request computes the new state first, and then applies the differences.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use super::call::{BATCH_SIZE, Call, bare_jid, strings};
+use super::failure::{Failure, Outcome};
+use super::{groups, invitations, services};
+use crate::error::{Result, none_if_not_found};
+use crate::registry::text_of;
+
+const AFFILIATIONS: [&str; 4] = ["owner", "admin", "member", "outcast"];
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Holder {
+    /// A user, or a banned domain.
+    Address(String),
+    Group(String),
+}
+
+impl Holder {
+    async fn existing_group(call: &Call, name: &str) -> Result<Self> {
+        call.run("group.get", groups::input(call, name)).await?;
+        Ok(Self::Group(name.to_owned()))
+    }
+
+    fn name(&self) -> &str {
+        let (Self::Address(name) | Self::Group(name)) = self;
+        name
+    }
+
+    async fn users(&self, call: &Call) -> Result<BTreeSet<String>> {
+        match self {
+            Self::Address(address) => Ok([address.clone()].into()),
+            Self::Group(name) => Ok(none_if_not_found(groups::members(call, name).await)?.unwrap_or_default()),
+        }
+    }
+}
+
+/// A room's affiliations.
+#[derive(Clone, Default)]
+pub(super) struct Affiliations(BTreeMap<Holder, String>);
+
+impl Affiliations {
+    pub(super) async fn load(call: &Call, room: &str) -> Result<Self> {
+        let mut all = BTreeMap::new();
+        for row in call.list("room.affiliations", json!({ "room": room })).await? {
+            all.insert(Holder::Address(text_of(&row["member"])), text_of(&row["affiliation"]));
+        }
+        for row in call.list("room.groups", json!({ "room": room })).await? {
+            all.insert(Holder::Group(text_of(&row["group"])), text_of(&row["affiliation"]));
+        }
+        Ok(Self(all))
+    }
+
+    fn of(&self, holder: &Holder) -> &str {
+        self.0.get(holder).map_or("none", String::as_str)
+    }
+
+    fn holders(&self, affiliation: &str) -> Vec<&Holder> {
+        self.0.iter().filter(|(_, it)| *it == affiliation).map(|(holder, _)| holder).collect()
+    }
+
+    /// Makes the caller's account the owner, if there is no other and the account has no affiliation.
+    pub(super) fn add_default_owner(&mut self, call: &Call) {
+        if let Some(account) = call.caller.account.as_ref().filter(|_| self.holders("owner").is_empty()) {
+            self.0.entry(Holder::Address(account.to_string())).or_insert_with(|| "owner".into());
+        }
+    }
+
+    /// Adds the lists of users and groups to a room entity.
+    pub(super) async fn write_fields(&self, call: &Call, room: &mut Value) -> Result<()> {
+        for affiliation in AFFILIATIONS {
+            let (mut users, mut groups) = (BTreeSet::new(), Vec::new());
+            for holder in self.holders(affiliation) {
+                if let Holder::Group(name) = holder {
+                    groups.push(name);
+                }
+                if matches!(holder, Holder::Address(_)) || call.query.flag("expandGroups") {
+                    users.extend(holder.users(call).await?);
+                }
+            }
+            room[format!("{affiliation}s")] = json!(users);
+            room[format!("{affiliation}Groups")] = json!(groups);
+        }
+        Ok(())
+    }
+
+    /// Resolves a JID or a user name. Among outcasts, a name with a dot is a domain unless it is a user's.
+    async fn resolve_address(&self, call: &Call, name: &str, affiliation: &str) -> Result<Holder> {
+        let (account, literal) = (call.account_jid(name)?, Holder::Address(name.to_owned()));
+        if self.0.contains_key(&literal) {
+            return Ok(literal);
+        }
+        let is_domain = affiliation == "outcast"
+            && name.contains('.')
+            && !name.contains('@')
+            && !self.0.contains_key(&Holder::Address(account.clone()))
+            && none_if_not_found(call.run("user.properties", json!({ "account": account })).await)?.is_none();
+        Ok(Holder::Address(if is_domain { bare_jid(name)? } else { account }))
+    }
+
+    /// The users and groups that an affiliation route names. As in Openfire, a group takes precedence over a user of the same name.
+    async fn named_holders(&self, call: &Call) -> Result<Vec<Holder>> {
+        if !call.path("groupname").is_empty() {
+            return Ok(vec![Holder::existing_group(call, call.path("groupname")).await?]);
+        }
+        let mut holders = Vec::new();
+        for name in call.path_or_list("jid", call.path("affiliation")) {
+            holders.push(match !name.contains('@') && groups::exists(call, &name).await? {
+                true => Holder::Group(name),
+                false => self.resolve_address(call, &name, requested_affiliation(call)).await?,
+            });
+        }
+        Ok(holders)
+    }
+
+    /// These affiliations with the lists of a room entity. One with neither of its two lists stays, and so do owners without a successor.
+    pub(super) async fn with_fields(&self, call: &Call, room: &Value) -> Outcome<Self> {
+        let (mut new, mut given) = (self.clone(), BTreeMap::new());
+        for affiliation in AFFILIATIONS {
+            let (users, groups) = (&room[format!("{affiliation}s")], &room[format!("{affiliation}Groups")]);
+            let mut holders = BTreeSet::new();
+            for name in strings(users) {
+                holders.insert(self.resolve_address(call, &name, affiliation).await?);
+            }
+            for name in strings(groups) {
+                holders.insert(Holder::existing_group(call, &name).await?);
+            }
+            let is_kept = (users.is_null() && groups.is_null()) || (affiliation == "owner" && holders.is_empty());
+            new.0.retain(|_, it| is_kept || it != affiliation);
+            for holder in holders {
+                if let Some(other) = given.insert(holder.clone(), affiliation.to_owned()) {
+                    return Err(Failure::conflict(format!(
+                        "{} cannot be both {other} and {affiliation}",
+                        holder.name()
+                    )));
+                }
+            }
+        }
+        new.0.extend(given);
+        self.check_owner_remains(&new)?;
+        Ok(new)
+    }
+
+    fn check_owner_remains(&self, new: &Self) -> Outcome<()> {
+        let loses_owners = new.holders("owner").is_empty() && !self.holders("owner").is_empty();
+        if loses_owners { Err(Failure::conflict("a room needs an owner")) } else { Ok(()) }
+    }
+
+    /// The holders that have this affiliation in `new`, and another one now.
+    fn newly(&self, new: &Self, affiliation: &str) -> Vec<Holder> {
+        let candidates = if affiliation == "none" { self } else { new };
+        candidates.0.keys().filter(|it| new.of(it) == affiliation && self.of(it) != affiliation).cloned().collect()
+    }
+
+    /// Applies the differences. Grants come before removals, so that the room keeps an owner and no member is removed in between.
+    pub(super) async fn change_to(&self, new: &Self, call: &Call, room: &str) -> Outcome<()> {
+        self.check_owner_remains(new)?;
+        for affiliation in ["owner", "admin", "member", "outcast", "none"] {
+            let (groups, users): (Vec<_>, Vec<_>) =
+                self.newly(new, affiliation).into_iter().partition(|it| matches!(it, Holder::Group(_)));
+            for batch in users.chunks(BATCH_SIZE) {
+                let users = Vec::from_iter(batch.iter().map(Holder::name));
+                call.run("room.set-affiliations", json!({ "room": room, "users": users, "affiliation": affiliation }))
+                    .await?;
+            }
+            for group in groups {
+                let input = json!({ "room": room, "group": group.name(), "affiliation": affiliation });
+                call.run("room.group-affiliation", input).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Invites the new owners, admins and members, if the query asks for it.
+    pub(super) async fn invite_newcomers(&self, new: &Self, call: &Call, room: &str) -> Outcome<()> {
+        if !call.query.flag("sendInvitations") {
+            return Ok(());
+        }
+        let mut invited = BTreeSet::new();
+        for affiliation in ["owner", "admin", "member"] {
+            let mut users = BTreeSet::new();
+            for holder in self.newly(new, affiliation) {
+                users.extend(holder.users(call).await?);
+            }
+            let reason = format!("You were added to the {affiliation}s of {room}.");
+            invitations::send(call, room, &users - &invited, Some(&reason)).await?;
+            invited.extend(users);
+        }
+        Ok(())
+    }
+}
+
+fn requested_affiliation(call: &Call) -> &str {
+    call.path("affiliation").trim_end_matches('s')
+}
+
+pub(super) async fn list(call: &Call) -> Outcome<Value> {
+    let all = Affiliations::load(call, &services::requested_room(call)?).await?;
+    let names = Vec::from_iter(all.holders(requested_affiliation(call)).into_iter().map(Holder::name));
+    Ok(json!({ call.path("affiliation"): names }))
+}
+
+pub(super) async fn add(call: &Call) -> Outcome<()> {
+    grant(call, true).await
+}
+
+pub(super) async fn replace(call: &Call) -> Outcome<()> {
+    grant(call, false).await
+}
+
+async fn grant(call: &Call, keeps_others: bool) -> Outcome<()> {
+    let (room, affiliation) = (services::requested_room(call)?, requested_affiliation(call));
+    let old = Affiliations::load(call, &room).await?;
+    let mut new = old.clone();
+    new.0.retain(|_, it| keeps_others || it != affiliation);
+    new.0.extend(old.named_holders(call).await?.into_iter().map(|holder| (holder, affiliation.to_owned())));
+    old.change_to(&new, call, &room).await?;
+    old.invite_newcomers(&new, call, &room).await
+}
+
+pub(super) async fn remove(call: &Call) -> Outcome<()> {
+    let (room, affiliation) = (services::requested_room(call)?, requested_affiliation(call));
+    let old = Affiliations::load(call, &room).await?;
+    let mut new = old.clone();
+    for holder in old.named_holders(call).await? {
+        if new.0.remove(&holder).as_deref() != Some(affiliation) {
+            return Err(Failure::conflict(format!("{} is not in the room's list of {affiliation}s", holder.name())));
+        }
+    }
+    old.change_to(&new, call, &room).await
+}
