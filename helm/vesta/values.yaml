@@ -55,6 +55,11 @@ console:
   host: ""
   # -- Keeps a full-text index of archived messages.
   searchIndex: false
+  openfire:
+    # -- Secret whose key `secret` is the shared secret of scripts for Openfire's REST API. An API token works without it.
+    existingSecret: ""
+    # -- Enables that API's `/userservice`. It takes the secret and passwords in its URL, which an Ingress may log.
+    userservice: false
   https:
     # -- Also serves the console with TLS, at port 443 of its Service. Routers then mount the domains' certificates, unless `console.https.existingSecret` is set.
     enabled: false

@@ -126,6 +126,13 @@ def test_routers_know_the_bucket_and_only_managers_reach_it():
     assert path["backend"]["service"] == {"name": "vesta-web", "port": {"number": 7070}}
 
 
+def test_routers_get_the_openfire_secret_and_userservice() -> None:
+    objects = render(CLUSTER | {"console": {"openfire": {"existingSecret": "scripts", "userservice": True}}})
+    console = tomllib.loads(objects["ConfigMap/vesta-router"]["data"]["vesta.toml"])["console"]
+    assert console["openfire_userservice"] and console["openfire_secret_file"] == "/etc/vesta/openfire/secret"
+    assert [name for name, it in objects.items() if '"/etc/vesta/openfire"' in json.dumps(it)] == ["StatefulSet/vesta-router"]
+
+
 def test_routers_serve_the_console_inside_the_cluster_unless_an_ingress_is_asked_for():
     objects = render(CLUSTER)
     assert "type" not in objects["Service/vesta-console"]["spec"] and "Ingress/vesta-console" not in objects

@@ -74,6 +74,8 @@
   {{- if eq $consoleCertificate "own" -}}
     {{- $_ := merge $config.console (dict "certificate" "/etc/vesta/console-tls/tls.crt" "key" "/etc/vesta/console-tls/tls.key") -}}
   {{- end -}}
+  {{- if ($v.console.openfire).existingSecret }}{{ $_ := set $config.console "openfire_secret_file" "/etc/vesta/openfire/secret" }}{{ end -}}
+  {{- if ($v.console.openfire).userservice }}{{ $_ := set $config.console "openfire_userservice" true }}{{ end -}}
   {{- with $v.console.host }}{{ $_ := set $config.console "public_url" (printf "https://%s" .) }}{{ end -}}
 {{- end -}}
 {{- if and (eq $component "router") $v.web.trustedProxies }}{{ $_ := set $config "clients" (dict "trusted_proxies" $v.web.trustedProxies) }}{{ end -}}

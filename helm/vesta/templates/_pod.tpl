@@ -135,6 +135,9 @@ spec:
 - {name: tls-{{ $index }}, secretName: {{ quote $entry.tlsSecret }}}
 {{- end }}
 {{- end }}
+{{- if and (ne $component "manager") ($v.console.openfire).existingSecret }}
+- {name: openfire, secretName: {{ quote $v.console.openfire.existingSecret }}}
+{{- end }}
 {{- if and (ne $component "manager") (eq $consoleCertificate "own") }}
 - {name: console-tls, secretName: {{ quote $v.console.https.existingSecret }}}
 {{- end }}
