@@ -40,7 +40,8 @@ class Server:
             f"""
             clients = {{ starttls = ["127.0.0.1:{self.starttls}"], direct_tls = [] }}
             administration = {{ http = "127.0.0.1:0" }}
-            console = {{ http = "127.0.0.1:{console}", openfire_secret_file = "{directory / "secret"}" }}
+            console.http = "127.0.0.1:{console}"
+            console.openfire_secret_file = "{directory / "secret"}"
             web.http = ["127.0.0.1:{web}"]
             web.https = ["127.0.0.1:{https}"]
             web.chat_directory = "{os.environ["CHAT_PAGE"]}"
@@ -104,3 +105,4 @@ class Client:
             if not more:
                 raise ConnectionError(received.decode())
             received += more
+        return received.decode(errors="replace")

@@ -1,11 +1,12 @@
 """Openfire's REST API, through the client that scripts use, and as XML."""
 
+from datetime import UTC, datetime, timedelta
 from xml.etree import ElementTree
 
 import openfire_restapi as client
 import pytest
 import requests
-from deployment import PASSWORD, SECRET
+from deployment import PASSWORD, SECRET, Server
 from openfire_restapi import exceptions
 
 
@@ -85,6 +86,22 @@ def test_rooms_sessions_and_broadcast_with_basic_authentication(server):
     assert messages.send_broadcast("Hear ye")
     romeo.send("", "Hear ye")
     assert sessions.close_user_sessions("romeo") and sessions.get_sessions() == []
+
+
+def test_default_room_and_server_routes_with_a_token(server: Server) -> None:
+    api = client.OpenfireRestApiClient(server.console, server.ctl("token", "create", "a", "administrator").split()[-1])
+    assert api.rooms.add_room("garden", "The garden", "At night")
+    assert abs(api.rooms.get_room("garden")["creationDate"].astimezone(UTC) - datetime.now(UTC)) < timedelta(minutes=10)
+    results = api.rooms.bulk_add_rooms([{"roomName": name} for name in ["garden", "not valid", "attic"]])
+    assert (len(results["success"]), len(results["failure"])) == (2, 1)
+    assert api.rooms.invite("garden", "romeo") and api.rooms.add_chat_service("wards", "Wards")
+    assert api.rooms.get_chat_services()[1] == {"serviceName": "wards", "description": "Wards", "hidden": False}
+    assert api.system.add_prop("colour", "red") and api.system.get_props()["colour"] == "red"
+    assert api.system.check_connections_readiness("SOCKET_C2S", True) and api.clustering.get_nodes() == {}
+    logs, hour = api.security.get_audit_logs, timedelta(hours=1)
+    assert logs(offset=1, limit=2) == logs(start_time=datetime.now(UTC) - hour)[1:3]
+    assert logs(end_time=datetime.now(UTC) - hour) == logs(start_time=datetime.now(UTC) + hour) == logs("garden") == []
+    assert logs(logs()[-1]["username"]) == logs()[-1:]
 
 
 def test_xml_and_the_older_json_shapes(server):

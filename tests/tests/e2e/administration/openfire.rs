@@ -1,0 +1,54 @@
+//! The parts of Openfire's REST API that differ in a cluster, and the limits of stored properties.
+
+use serde_json::{Value, json};
+use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer};
+use vesta_tests::player::TestClient;
+use vesta_tests::run_async_test;
+
+use super::{ApiClient, server_options};
+
+/// Sends a POST if there is a body, and otherwise a GET. The request must succeed.
+async fn send(api: &ApiClient, path: &str, body: Option<Value>) -> Value {
+    let url = format!("{}/plugins/restapi/v1/{path}", api.url);
+    let request = body.map_or_else(|| api.http.get(&url), |body| api.http.post(&url).body(body.to_string()));
+    let response =
+        request.bearer_auth(&api.token).header("accept", "application/json").send().await.expect("a response");
+    let (status, text) = (response.status(), response.text().await.expect("a body"));
+    assert!(status.is_success(), "{path}: {text}");
+    serde_json::from_str(&text).unwrap_or_default()
+}
+
+#[test]
+fn routers_agree_on_nodes_sessions_and_a_new_room_service() {
+    run_async_test(async {
+        let cluster = Cluster::start_with(&server_options("")).await;
+        cluster.endpoints.add_user(&format!("ann@{DOMAIN}")).await;
+        let _ann = TestClient::new_online("ann", cluster.endpoints.client_config(&format!("ann@{DOMAIN}/pc"), 0)).await;
+        for (number, router) in cluster.routers.iter().enumerate() {
+            let api = ApiClient::new(&router.process, &cluster.endpoints, "administrator").await;
+            send(&api, "chatrooms?servicename=wards", Some(json!({ "roomName": format!("room{number}") }))).await;
+            let nodes = send(&api, "clustering/nodes", None).await["clusterNodes"].as_array().unwrap().clone();
+            assert_eq!(nodes.len(), cluster.routers.len());
+            assert_eq!(nodes.iter().filter(|node| node["seniorMember"] == true).count(), 1);
+            let path = format!("clustering/nodes/{}", nodes[number]["nodeID"].as_str().unwrap());
+            assert!(send(&api, &path, None).await["joinedTime"].is_u64());
+            assert!(send(&api, "clustering/status", None).await["status"].as_str().unwrap().ends_with("ior member"));
+            assert!(
+                send(&api, "sessions", None).await["sessions"][0]["hostAddress"].as_str().unwrap().starts_with("127.")
+            );
+            send(&api, "system/readiness/connections", None).await;
+        }
+    });
+}
+
+#[test]
+fn oversized_property_is_refused() {
+    run_async_test(async {
+        let server = SingleServer::start_with(&server_options("")).await;
+        let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+        for (key_size, value_size, status) in [(255, 4096, 200), (256, 1, 400), (1, 4097, 400)] {
+            let route = format!("PUT /domains/{DOMAIN}/properties/{}", "k".repeat(key_size));
+            assert_eq!(api.request(&route, json!({ "value": "v".repeat(value_size) })).await.0, status);
+        }
+    });
+}
