@@ -12,7 +12,7 @@
 //! | `engine` | the event loop, which dispatches an account's events | [`engine`] |
 //! | `rfc6121` | routing, presence, rosters, accounts and logins | [`admin_requests`], [`grants`], [`login`] |
 //! | `api` | the module API | [`module`], [`hooks`], [`account`], [`service`], [`http`], [`roster`] |
-//! | `data` | data types and ports | [`ports`], [`store`], [`extension`], [`session`], [`host`] |
+//! | `data` | data types and ports | [`ports`], [`store`], [`extension`], [`session`], [`host`], [`rename`] |
 //! | | the data of stored messages | [`message_store`], [`writes`], [`dedup`], [`archive_ids`] |
 //!
 //! The feature `testing` adds an in-memory test environment and transcript tests.
@@ -36,7 +36,7 @@ pub use data::time::Timestamp;
 #[allow(deprecated)]
 pub use data::writes::Logged;
 pub use data::writes::WriteContinuation;
-pub use data::{archive_ids, dedup, extension, host, message_store, ports, session, store, writes};
+pub use data::{archive_ids, dedup, extension, host, message_store, ports, rename, session, store, writes};
 pub use engine::{Engine, Settings};
 pub use login::verify_password;
 pub use rfc6121::accounts::{admin_requests, grants};

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use vesta_engine::login::CredentialGeneration;
+use vesta_engine::rename::{Rename, RenameStep};
 use vesta_engine::{Engine, Timestamp, admin_requests};
 use vesta_xmpp::{BareJid, Element};
 
@@ -85,6 +86,23 @@ impl CommandContext {
     /// Sends an IQ to an account on behalf of the account's own user.
     pub async fn send_iq_as_owner(&self, account: &BareJid, is_set: bool, payload: Element) -> Result<Element> {
         self.send_iq(account, is_set, Element::new(admin_requests::NAMESPACE, "as-owner").with_child(payload)).await
+    }
+
+    /// Replaces a renamed account's address in the roster and values of an account or service entity, even if its domain is not served.
+    pub async fn update_renamed_address(&self, holder: &BareJid, rename: &Rename) -> Result<()> {
+        let (request, is_served) =
+            (rename.request(RenameStep::Update), self.engine().routes().is_local(holder.domain()));
+        let (to, request) =
+            if is_served { (holder, request) } else { (&rename.new, request.with("holder", holder.as_str())) };
+        self.send_iq(to, true, request).await.map(drop)
+    }
+
+    /// Makes an account or service entity drop its caches, after a rename has rewritten its data in the database.
+    pub async fn reload_after_rename(&self, owner: &BareJid, rename: &Rename) -> Result<()> {
+        if self.engine().routes().is_local(owner.domain()) {
+            self.send_iq(owner, true, rename.request(RenameStep::Reload)).await?;
+        }
+        Ok(())
     }
 
     /// The administrators' notes on an account or service entity (such as a room).

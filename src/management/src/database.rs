@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use async_trait::async_trait;
 use vesta_engine::message_store::{StoredId, StoredMessage};
+use vesta_engine::rename::Rename;
 use vesta_engine::{Store, StoreError};
 use vesta_xmpp::BareJid;
 
@@ -67,6 +68,17 @@ pub trait Database: Store {
 
     /// Deletes messages from an archive, and returns how many there were.
     async fn delete_messages(&self, owner: &BareJid, ids: &[StoredId]) -> Result<u64, StoreError>;
+
+    /// Replaces the stanzas of messages while a rename is pending. Fails if one has changed since it was read.
+    async fn rewrite_messages(
+        &self,
+        rename: &Rename,
+        owner: &BareJid,
+        messages: &[(StoredMessage, Vec<u8>)],
+    ) -> Result<(), StoreError>;
+
+    /// Replaces an item's [`Item::value_prefix`] while a rename is pending, if the item still has it.
+    async fn rewrite_item_prefix(&self, rename: &Rename, item: &Item, prefix: &[u8]) -> Result<(), StoreError>;
 
     /// Deletes a value without asking its owner's shard. That is safe only for a value that the owner never caches.
     async fn delete_uncached_value(&self, owner: &BareJid, key: &str) -> Result<(), StoreError>;

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use futures_channel::mpsc;
 use futures_util::{SinkExt, Stream, StreamExt, stream};
 use vesta_engine::message_store::StoredMessage;
+use vesta_engine::rename::Rename;
 use vesta_xmpp::{BareJid, Element};
 
 use crate::error::{ErrorKind, Result, none_if_not_found};
@@ -27,6 +28,12 @@ pub trait PersonalData: Send + Sync {
 
     /// Deletes the data, after the account was removed. It must be idempotent, because a second run completes an interrupted one.
     async fn erase(&self, _call: &CommandContext, _erasure: &mut Erasure) -> Result<()> {
+        Ok(())
+    }
+
+    /// Attributes to a renamed account the data that no [rewriter](vesta_engine::hooks::Hooks::add_rename_rewriter) reaches, such as its
+    /// messages in rooms. The account may be online already. It must be idempotent, because a second run completes an interrupted one.
+    async fn rename(&self, _call: &CommandContext, _rename: &Rename) -> Result<()> {
         Ok(())
     }
 

@@ -18,7 +18,8 @@ macro_rules! select_access {
     ($accounts:literal, $end:literal) => {
         concat!(
             "SELECT a.account, a.generation, d.key, d.value, ",
-            "EXISTS (SELECT 1 FROM account_locks l WHERE l.account = a.account) AS is_locked, ",
+            "(EXISTS (SELECT 1 FROM account_locks l WHERE l.account = a.account) ",
+            "OR EXISTS (SELECT 1 FROM pending_renames n WHERE n.account = a.account AND n.blocks_login)) AS is_locked, ",
             "EXISTS (SELECT 1 FROM credentials c WHERE c.account = a.account) AS has_password, ",
             "(EXISTS (SELECT 1 FROM admin_roles r WHERE r.account = a.account) ",
             "OR EXISTS (SELECT 1 FROM sso_roles r WHERE r.account = a.account)) AS has_role FROM ",

@@ -13,7 +13,7 @@ use crate::{OpenError, SqlStore};
 
 /// The tables to copy, in an order that satisfies their foreign keys. `fences` is left out, because its fencing tokens apply only to the
 /// old cluster's shard leaders.
-const COPIED_TABLES: [&str; 24] = [
+const COPIED_TABLES: [&str; 25] = [
     "accounts",
     "credentials",
     "roster_items",
@@ -23,6 +23,7 @@ const COPIED_TABLES: [&str; 24] = [
     "log_entries",
     "search_entries",
     "pending_removals",
+    "pending_renames",
     "account_locks",
     "account_properties",
     "account_activity",

@@ -13,7 +13,9 @@ const BATCH_SIZE: u64 = 2_000;
 
 impl SqlStore {
     /// Splits the message store ids (the column `logs.number`, one per account) into inclusive ranges of [`BATCH_SIZE`].
-    async fn message_store_id_ranges(&self) -> Result<impl Iterator<Item = [Value<'static>; 2]> + use<>, StoreError> {
+    pub(crate) async fn message_store_id_ranges(
+        &self,
+    ) -> Result<impl Iterator<Item = [Value<'static>; 2]> + use<>, StoreError> {
         let row = self
             .reader
             .fetch_optional_row("SELECT CAST(COALESCE(MAX(number), 0) AS BIGINT) AS last FROM logs", &[])

@@ -14,6 +14,7 @@
 //! | [`search`] | the optional full-text index of the archives |
 //! | [`administration`], `sql` | the statements of administration, imports and exports; how they are run |
 //! | [`import`], `copy`, `erasure` | bulk writes of imports; snapshots and the copy into PostgreSQL; deleting an account's traces |
+//! | `rename` | moves an account to a new name, and rewrites its address in stored messages |
 //! | [`audit`] | the audit log |
 //! | [`traces`], `purge` | scans for an erased account's name; removes deleted text from SQLite's files |
 //! | `fence` | only the newest leader of a shard writes |
@@ -60,6 +61,7 @@ mod operation;
 mod purge;
 mod queue;
 mod reader;
+mod rename;
 mod retry;
 pub mod roles;
 pub mod search;

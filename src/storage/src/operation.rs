@@ -1,7 +1,7 @@
 //! The operations that a writer runs for an account within its transaction. Each statement is idempotent, so a transaction with an unknown
 //! outcome can be retried.
 
-use crate::{access, collections};
+use crate::{access, collections, rename};
 use vesta_engine::Timestamp;
 use vesta_engine::login::CredentialGeneration;
 use vesta_engine::message_store::MessageStoreState;
@@ -30,6 +30,8 @@ pub(crate) enum Operation {
     BeginRemoval,
     /// Deletes the record of a pending removal.
     FinishRemoval,
+    /// Moves the account to a new name, and then changes its data: `false` if it cannot be moved.
+    BeginRename { new: Box<BareJid>, changes: Vec<Change>, now: Timestamp },
     /// Changes the account's data.
     Change(Vec<Change>),
     /// Reads the message store state that is needed before writing, with this many recent deduplication keys. It runs as a write operation,
@@ -55,7 +57,9 @@ impl Operation {
             | Operation::FinishRemoval
             | Operation::Change(_)
             | Operation::ReadMessageStoreState(_) => true,
-            Operation::Create { .. } | Operation::Remove | Operation::BeginRemoval => false,
+            Operation::Create { .. } | Operation::Remove | Operation::BeginRemoval | Operation::BeginRename { .. } => {
+                false
+            }
         }
     }
 
@@ -126,6 +130,16 @@ impl Operation {
                     connection.execute(sql, &key).await?;
                 }
                 Ok(OperationOutput::Done(existed))
+            }
+            Operation::BeginRename { new, changes, now } => {
+                pending.flush_if_contains(account, connection).await?;
+                if !rename::move_account(connection, account, new, *now).await? {
+                    return Ok(OperationOutput::Done(false));
+                }
+                for data_change in changes {
+                    apply_change(connection, new, data_change, pending).await?;
+                }
+                Ok(OperationOutput::Done(true))
             }
             Operation::FinishRemoval => {
                 let sql = "DELETE FROM pending_removals WHERE account = $1";

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_engine::login::{AccountAccess, CredentialGeneration};
 use vesta_engine::message_store::{MessageStoreState, StoredId, StoredMessage, StoredQuery};
+use vesta_engine::rename::{PendingRename, Rename};
 use vesta_engine::store::{
     ALL_POSITIONS, AccessChange, AccountRecord, Change, Credentials, Grant, ItemEntry, StoredRoster, Verifier,
 };
@@ -109,6 +110,23 @@ impl Store for SqlStore {
         let after = after.map_or("", |account| account.as_str());
         let rows = self.reader.fetch_rows(sql, &[Value::Text(after), Value::Integer(limit.into())]).await?;
         Ok(rows.iter().map(read_account_jid).collect::<Result<_, DatabaseFault>>()?)
+    }
+
+    async fn begin_rename(
+        &self,
+        fence: Fence,
+        rename: &Rename,
+        changes: Vec<Change>,
+        now: Timestamp,
+    ) -> Result<bool, StoreError> {
+        let operation = Operation::BeginRename { new: Box::new(rename.new.clone()), changes, now };
+        self.change_account(fence, &rename.old, operation).await
+    }
+
+    async fn pending_rename(&self, old: &BareJid) -> Result<Option<PendingRename>, StoreError> {
+        let sql = "SELECT account, old_name, blocks_login FROM pending_renames WHERE old_name = $1";
+        let row = self.reader.fetch_optional_row(sql, &[Value::Jid(old)]).await?;
+        row.as_ref().map(crate::rename::read_pending).transpose()
     }
 
     async fn accounts(

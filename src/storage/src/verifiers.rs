@@ -23,6 +23,7 @@ pub(crate) static SELECT_VERIFIER: LazyLock<BulkStatement> = LazyLock::new(|| {
          (SELECT generation FROM accounts a WHERE a.account = rows.account) AS generation",
         "LEFT JOIN credentials c ON c.account = rows.account AND c.hash = rows.argument \
          AND (SELECT 1 FROM account_locks l WHERE l.account = rows.account) IS NULL \
+         AND (SELECT 1 FROM pending_renames n WHERE n.account = rows.account AND n.blocks_login) IS NULL \
          AND COALESCE((SELECT d.key FROM account_data d WHERE d.account = rows.account \
              AND d.key BETWEEN 'identity:internal' AND 'identity:plugin' \
              AND d.key || '' IN ('identity:internal', 'identity:ldap', 'identity:oidc', 'identity:plugin') \

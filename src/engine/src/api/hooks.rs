@@ -36,6 +36,7 @@ pub(crate) use super::messaging::receive_signal;
 use super::service::Service;
 pub use crate::data::errors::AccountError;
 use crate::data::host::Host;
+use crate::data::rename::{Rename, Rewriter};
 pub use crate::data::session::Activity;
 
 /// A handler's decision on how processing of the event continues.
@@ -264,6 +265,8 @@ pub struct Hooks {
     pub(crate) account_removed: HookPoint<AccountRemoved>,
     pub(crate) access_revoked: HookPoint<AccessRevoked>,
     pub(crate) grantee_removed: HookPoint<GranteeRemoved>,
+    pub(crate) account_renamed: HookPoint<Rename>,
+    pub(crate) rename_rewriters: Vec<(Option<&'static str>, Rewriter)>,
     pub(crate) ban_predicates: Vec<(&'static str, BanPredicate)>,
     pub(crate) privileges: Vec<(BareJid, Privilege)>,
     pub(crate) archive_retention_ms: Option<u64>,
@@ -454,6 +457,25 @@ impl Hooks {
         self.grantee_removed.add(order, handler);
     }
 
+    /// Fires in a renamed account, and in each account or service entity that refers to it, possibly more than once. The engine then moves
+    /// the [grants](crate::grants) that are left, so only a module that notifies somebody or has a cache outside the account needs this.
+    /// After [`Flow::Reject`] the event is retried later.
+    pub fn account_renamed(&mut self, order: Order, handler: Arc<dyn Hook<Rename>>) {
+        self.account_renamed.add(order, handler);
+    }
+
+    /// Registers a function that replaces a renamed account's address inside stored values. It runs after the grants' keys have moved, also
+    /// while the module is disabled: for the account itself, for the holders of its grants, and wherever the value under `searched_key`
+    /// contains the old address.
+    pub fn add_rename_rewriter(&mut self, searched_key: Option<&'static str>, rewriter: Rewriter) {
+        self.rename_rewriters.push((searched_key, rewriter));
+    }
+
+    /// The keys whose values a rename searches for the old address.
+    pub fn keys_searched_by_renames(&self) -> impl Iterator<Item = &'static str> {
+        self.rename_rewriters.iter().filter_map(|(key, _)| *key)
+    }
+
     /// Declares that a stored value is a ban if its key starts with `prefix` and `is_ban` returns `true` for it. Unlike a value that grants
     /// access, a ban is kept when the account that it names is removed.
     pub fn add_ban_predicate(&mut self, prefix: &'static str, is_ban: fn(&[u8]) -> bool) {
@@ -474,6 +496,7 @@ impl Hooks {
         self.modules.extend(declared.modules.into_iter().map(|(name, _, domains)| (name, false, domains)));
         self.privileges.extend(declared.privileges);
         self.ban_predicates.extend(declared.ban_predicates);
+        self.rename_rewriters.extend(declared.rename_rewriters);
         self.reserved_domains.extend(declared.services.into_iter().map(|(domain, _)| domain));
     }
 

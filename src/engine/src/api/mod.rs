@@ -8,6 +8,7 @@
 //! | `service` | domains with entities, such as rooms |
 //! | `http` | routes on the web listener |
 //! | `deployment` | the virtual hosts with their hooks |
+//! | `former_names` | the archive ids of a renamed account |
 
 pub mod account;
 pub(crate) mod contacts;
@@ -17,6 +18,7 @@ mod disco;
 mod event;
 mod extensions;
 mod filter;
+mod former_names;
 pub(crate) mod groups;
 pub mod hooks;
 pub mod http;

@@ -67,7 +67,7 @@ impl From<AccessDenial> for StanzaError {
 pub struct AccountAccess {
     /// The current credential generation.
     pub generation: CredentialGeneration,
-    /// Whether an administrator has locked the account.
+    /// Whether an administrator has locked the account, or its rename still blocks logins.
     pub is_locked: bool,
     /// Whether the account has stored SCRAM verifiers. They are used only while no external provider owns the account.
     pub has_password: bool,

@@ -8,6 +8,7 @@
 //! | `roster`, `subscription_state`, `audience` | a roster; the tables of RFC 6121 appendix A; sets of recipients |
 //! | `message_store`, `writes`, `dedup`, `archive_ids` | stored messages, pending writes, deduplication, and the ids that clients see |
 //! | `access`, `identity`, `passwords`, `login_cache` | who may use an account; the cache between SCRAM's two steps |
+//! | `rename` | an account's change of name |
 //! | `errors`, `secrets`, `time` | errors as senders see them; shared keys; timestamps |
 
 pub(crate) mod access;
@@ -25,6 +26,7 @@ pub mod message_store;
 pub(crate) mod passwords;
 pub mod ports;
 pub(crate) mod provider;
+pub mod rename;
 pub(crate) mod roster;
 pub(crate) mod secrets;
 pub mod session;

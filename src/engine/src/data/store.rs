@@ -11,6 +11,7 @@ use vesta_xmpp::{BareJid, Jid, Secret};
 
 use super::access::{AccountAccess, CredentialGeneration};
 use super::message_store::{MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery};
+use super::rename::{PendingRename, Rename};
 use super::roster::RosterItem;
 use super::time::Timestamp;
 
@@ -275,6 +276,24 @@ pub trait Store: Send + Sync + 'static {
 
     /// At most `limit` accounts whose removal is pending, in the order of their JIDs, starting after `after`.
     async fn pending_removals(&self, after: Option<&BareJid>, limit: u32) -> Result<Vec<BareJid>, StoreError>;
+
+    /// Atomically moves an account to a new name and a new credential generation, applies `changes` to it, and records the rename and the
+    /// removal of the old name as pending. Returns `false`, and changes nothing, if the account is missing or still being renamed, or the
+    /// name is taken.
+    async fn begin_rename(
+        &self,
+        _: Fence,
+        _: &Rename,
+        _changes: Vec<Change>,
+        _now: Timestamp,
+    ) -> Result<bool, StoreError> {
+        Err(StoreError::Broken("this store cannot rename accounts".into()))
+    }
+
+    /// The pending rename from this name, if there is one.
+    async fn pending_rename(&self, _old: &BareJid) -> Result<Option<PendingRename>, StoreError> {
+        Ok(None)
+    }
 
     /// At most `limit` accounts of a host, in JID order, starting after `after`.
     async fn accounts(&self, host: &str, after: Option<&BareJid>, limit: u32)

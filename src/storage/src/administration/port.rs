@@ -5,6 +5,7 @@ use std::ops::Range;
 use async_trait::async_trait;
 use vesta_engine::StoreError;
 use vesta_engine::message_store::{StoredId, StoredMessage};
+use vesta_engine::rename::Rename;
 use vesta_management::database::{AccountValue, Database, Item};
 use vesta_xmpp::BareJid;
 
@@ -49,6 +50,19 @@ impl Database for SqlStore {
 
     async fn delete_messages(&self, owner: &BareJid, ids: &[StoredId]) -> Result<u64, StoreError> {
         SqlStore::delete_messages(self, owner, ids).await
+    }
+
+    async fn rewrite_messages(
+        &self,
+        rename: &Rename,
+        owner: &BareJid,
+        messages: &[(StoredMessage, Vec<u8>)],
+    ) -> Result<(), StoreError> {
+        self.replace_stanzas(rename, owner, messages).await
+    }
+
+    async fn rewrite_item_prefix(&self, rename: &Rename, item: &Item, prefix: &[u8]) -> Result<(), StoreError> {
+        self.replace_item_prefix(rename, item, prefix).await
     }
 
     async fn delete_uncached_value(&self, owner: &BareJid, key: &str) -> Result<(), StoreError> {

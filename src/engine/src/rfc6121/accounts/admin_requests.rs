@@ -12,6 +12,7 @@
 //! | `<revoke cause=''/>` | Ends all sessions and tokens, after the caller has raised the generation |
 //! | `<finish-removal/>` | Completes the account's removal, if one is pending |
 //! | `<forget jid=''/>` | Revokes the [grants] to a removed account. Entities accept it too |
+//! | `<rename step='' old='' new=''/>` | Runs a [step](crate::rename::RenameStep) of a rename. Entities accept it too |
 //! | `<respond>IQ</respond>` | Sends the response to a [deferred](crate::hooks::DeferredIq) request |
 
 use std::sync::Arc;
@@ -23,7 +24,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, MessageType, Se
 use super::devices::SessionLogin;
 use super::provisioning::ProvisioningRefusal;
 use super::revocation::RevocationCause;
-use super::{grants, lifecycle, ownership, provisioning, revocation};
+use super::{grants, lifecycle, ownership, provisioning, renaming, revocation};
 use crate::api::hooks::{Context, Hooks, IqAnswer, IqHandler, IqRequest, Scope};
 use crate::data::access::INTERNAL_PROVIDER;
 use crate::data::delivery_class::DeliveryClass;
@@ -43,7 +44,7 @@ struct AdminRequestHandler;
 impl IqHandler for AdminRequestHandler {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         let payload = request.payload()?;
-        // These two requests also work for an account that does not exist.
+        // These requests also work for an account that does not exist.
         match payload.name() {
             "provision" => {
                 let identity = Identity::from_request(context.account.jid.clone(), &payload);
@@ -52,6 +53,7 @@ impl IqHandler for AdminRequestHandler {
                         .await?,
                 );
             }
+            "rename" => return renaming::run_step(context, &payload).await,
             "finish-removal" => return Ok(lifecycle::finish_removal(context).await.map(|()| None)?),
             _ => {}
         }
@@ -95,9 +97,9 @@ impl IqHandler for AdminRequestHandler {
     }
 }
 
-/// Whether the request is `<forget/>`, which the engine handles itself even if it is addressed to a service entity, such as a room.
-pub(crate) fn is_forget_request(request: &Element) -> bool {
-    request.is(NAMESPACE, "forget")
+/// Whether the engine handles the request itself, even if it is addressed to a service entity, such as a room.
+pub(crate) fn is_engine_request(request: &Element) -> bool {
+    request.is(NAMESPACE, "forget") || request.is(NAMESPACE, "rename")
 }
 
 fn provisioning_response(outcome: Result<(), ProvisioningRefusal>) -> IqAnswer {

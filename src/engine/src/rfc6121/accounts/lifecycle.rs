@@ -47,7 +47,9 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
     }
     let ports = context.ports;
     // Finish any pending removal of an earlier account of this name, so that the new account inherits nothing.
-    finish_removal(context).await?;
+    if !release_name(context).await? {
+        return Err(AccountError::Exists);
+    }
     context.account.reset(None);
     let created = ports.store().create_account(ports.fence(), &context.account.jid, credentials, ports.now()).await;
     let created = ports.yield_if_fenced(created);
@@ -107,9 +109,17 @@ pub(crate) async fn remove(context: &mut Context<'_>) -> Result<(), AccountError
 
 /// Completes the account's removal, if one is pending. The router that began it may have died at any step.
 pub(crate) async fn finish_removal(context: &mut Context<'_>) -> Result<(), AccountError> {
+    release_name(context).await.map(drop)
+}
+
+/// Like [`finish_removal`]. Returns `false` if a pending rename still needs the grants to this name.
+async fn release_name(context: &mut Context<'_>) -> Result<bool, AccountError> {
     let ports = context.ports;
     if !ports.store().is_removal_pending(&context.account.jid).await? {
-        return Ok(());
+        return Ok(true);
+    }
+    if ports.store().pending_rename(&context.account.jid).await?.is_some() {
+        return Ok(false);
     }
     // A router that runs an older release may have created a new account with this name.
     let is_name_unused = !context.account.exists(ports).await?;
@@ -120,7 +130,8 @@ pub(crate) async fn finish_removal(context: &mut Context<'_>) -> Result<(), Acco
     if is_name_unused {
         grants::revoke_all(context).await?;
     }
-    Ok(ports.yield_if_fenced(ports.store().finish_removal(ports.fence(), &context.account.jid).await)?)
+    ports.yield_if_fenced(ports.store().finish_removal(ports.fence(), &context.account.jid).await)?;
+    Ok(true)
 }
 
 async fn notify_services(context: &Context<'_>) -> Result<(), AccountError> {

@@ -12,6 +12,7 @@
 //! | `ownership`, `provisioning` | which provider owns an account; the accounts of a provider's users |
 //! | `devices` | an account's clients, and their FAST tokens |
 //! | [`grants`] | revokes what others have granted to a removed account |
+//! | `renaming` | the shard leaders' steps of a rename |
 //! | [`admin_requests`] | administrators' requests to an account |
 
 pub(crate) mod access_checks;
@@ -23,6 +24,7 @@ pub(crate) mod internal;
 pub(crate) mod lifecycle;
 mod ownership;
 mod provisioning;
+mod renaming;
 pub(crate) mod revocation;
 #[cfg(test)]
 mod tests;

@@ -80,7 +80,7 @@ pub(super) fn decide_claim(
 
 /// Builds an empty provider link, which only records that `provider` owns the account. The provider adds the user's details when it first
 /// authenticates the user.
-fn put_empty_provider_link(context: &Context<'_>, provider: &str) -> Change {
+pub(super) fn put_empty_provider_link(context: &Context<'_>, provider: &str) -> Change {
     let value = Identity::new(provider, context.account.jid.clone()).to_stored_bytes();
     Change::DataPut { key: identity_key(provider), value }
 }

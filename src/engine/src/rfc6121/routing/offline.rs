@@ -348,9 +348,7 @@ fn flag_possible_duplicate(context: &Context<'_>, mut stanza: Arc<Envelope>, ses
 
 /// Delivers an offline message to its recipients, or to `only_session` if that is set. Returns the sessions that get it.
 fn deliver_stored(context: &Context<'_>, message: &StoredMessage, only_session: Option<&Session>) -> Vec<SessionKey> {
-    let Some(mut stanza) =
-        message.parse_with_size_limit(&context.account.jid, context.ports.archive_ids(), context.limits())
-    else {
+    let Some(mut stanza) = context.parse_stored_message(context.ports.archive_ids(), message) else {
         tracing::error!(account = %context.account.jid, id = %message.id, "skipping a corrupt offline message; check the database");
         return Vec::new();
     };
@@ -375,12 +373,13 @@ fn deliver_stored(context: &Context<'_>, message: &StoredMessage, only_session: 
 }
 
 /// The archived entries among `ids`.
-async fn load_archived(context: &Context<'_>, ids: Vec<StoredId>) -> Result<Vec<StoredMessage>, StoreError> {
+async fn load_archived(context: &mut Context<'_>, ids: Vec<StoredId>) -> Result<Vec<StoredMessage>, StoreError> {
     if ids.is_empty() {
         return Ok(Vec::new());
     }
     // Callers may not have loaded the message store's state, which includes the key for archive ids.
     context.ports.load_archive_ids().await?;
+    context.load_former_names().await?;
     let query = StoredQuery {
         view: View::Archived,
         peer: None,
@@ -400,12 +399,10 @@ pub(crate) async fn resend_stored_messages(
     session: SessionKey,
     entries: &[StoredId],
 ) -> Result<(), StoreError> {
-    let owner = context.account.jid.clone();
     for ids in entries.chunks(PAGE_SIZE as usize) {
         let page = load_archived(context, ids.to_vec()).await?;
-        for mut stanza in page
-            .iter()
-            .filter_map(|message| message.parse_with_size_limit(&owner, context.ports.archive_ids(), context.limits()))
+        for mut stanza in
+            page.iter().filter_map(|message| context.parse_stored_message(context.ports.archive_ids(), message))
         {
             stanza.flags.set(Flags::MAYBE_DELIVERED);
             context.deliver(session, stanza);
@@ -418,6 +415,7 @@ pub(crate) async fn resend_stored_messages(
 /// have it; if the leader is lost before that, the next leader reads it again. A slow session delays only the messages that are addressed
 /// to it alone.
 async fn flush_offline(context: &mut Context<'_>) -> Result<(), StoreError> {
+    context.load_former_names().await?;
     let mut query = StoredQuery {
         view: View::Waiting,
         peer: None,

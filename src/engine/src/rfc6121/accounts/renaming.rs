@@ -1,0 +1,191 @@
+//! The shard leaders' [steps](RenameStep) of a rename. The administration layer sends them in order, so no account waits for another.
+
+use vesta_xmpp::stanza_error::Condition;
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{BareJid, Element, Envelope, PresenceType, StanzaError, StanzaType, StreamError};
+
+use super::grants::is_granted_to;
+use super::revocation::RevocationCause;
+use super::{lifecycle, ownership, revocation};
+use crate::api::hooks::{Context, Flow, IqAnswer};
+use crate::data::access::{INTERNAL_PROVIDER, SELF_REGISTERED_KEY};
+use crate::data::delivery_class::DeliveryClass;
+use crate::data::identity::{NAMESPACE, identity_key};
+use crate::data::rename::{Rename, RenameStep, StoredValues};
+use crate::data::roster::{RosterItem, Subscription, is_subscribed_to_contact};
+use crate::data::store::{Change, StoreError};
+use crate::rfc6121::roster::saving;
+use crate::rfc6121::routing::filter;
+
+pub(super) async fn run_step(context: &mut Context<'_>, request: &Element) -> IqAnswer {
+    let (rename, step) = Rename::parse_request(request).ok_or(Condition::BadRequest)?;
+    let pending = context.store().pending_rename(&rename.old).await?.filter(|it| it.rename == rename);
+    let (is_old, is_new) = (context.account.jid == rename.old, context.account.jid == rename.new);
+    match (step, pending.map(|it| it.blocks_login)) {
+        (RenameStep::Drain, _) if is_old => {
+            close_sessions(context, &rename).await;
+            let is_busy = context.session_count() > 0 || context.account.has_pending_writes();
+            return Ok(is_busy.then(|| Element::new(NAMESPACE, "busy")));
+        }
+        (RenameStep::Move, None) if is_old => move_account(context, &rename).await?,
+        (RenameStep::Adopt, Some(true)) if is_new => {
+            context.account.reset(None);
+            revocation::revoke_derived_credentials(context, RevocationCause::Owner).await?;
+        }
+        // The leader that moved the account may have died before it closed the last sessions.
+        (RenameStep::Update, Some(_)) if is_old => {
+            context.account.reset(Some(false));
+            close_sessions(context, &rename).await;
+        }
+        (RenameStep::Update, Some(_)) => match request.attribute("holder").map(BareJid::parse) {
+            Some(holder) => update_in_store(context, &holder.map_err(|_| Condition::JidMalformed)?, &rename).await?,
+            None => update_references(context, &rename).await?,
+        },
+        (RenameStep::Resubscribe, Some(true)) if is_new => resubscribe(context, &rename).await?,
+        (RenameStep::Reload, _) => {
+            context.account.clear_module_caches();
+            context.invalidate_access();
+        }
+        // A delayed request for a step that is complete.
+        _ => {}
+    }
+    Ok(None)
+}
+
+async fn close_sessions(context: &Context<'_>, rename: &Rename) {
+    let text = format!("The account is being renamed. Log in as {}.", rename.new);
+    lifecycle::end_other_sessions(context, || StreamError::new(StreamCondition::NotAuthorized).with_text(text.clone()))
+        .await;
+}
+
+async fn move_account(context: &mut Context<'_>, rename: &Rename) -> Result<(), StanzaError> {
+    let access = context.reload_access().await?.ok_or(Condition::ItemNotFound)?;
+    if access.is_external() {
+        return Err(StanzaError::new(Condition::NotAllowed).with_text("an identity provider owns the account"));
+    }
+    // Single sign-on has vouched for the old name only, and a directory's user of the new name must not take the account over.
+    let links = access.provider_links.into_iter().map(|(key, _)| key);
+    let links = links.filter(|key| key != SELF_REGISTERED_KEY && *key != identity_key(INTERNAL_PROVIDER));
+    let mut changes = Vec::from_iter(links.map(|key| Change::DataRemove { key }));
+    if context.login_policy().password_providers().next().is_some() {
+        changes.push(ownership::put_empty_provider_link(context, INTERNAL_PROVIDER));
+    }
+    changes.extend(context.former_name_change().await?);
+    let ports = context.ports;
+    context.account.reset(None);
+    let moved = ports.yield_if_fenced(ports.store().begin_rename(ports.fence(), rename, changes, ports.now()).await);
+    context.invalidate_access();
+    if moved? {
+        context.account.reset(Some(false));
+        close_sessions(context, rename).await;
+    }
+    Ok(())
+}
+
+/// Replaces the old address in the data of the current account or service entity.
+async fn update_references(context: &mut Context<'_>, rename: &Rename) -> Result<(), StanzaError> {
+    let (hooks, holder) = (context.hooks, context.account.jid.clone());
+    let is_account = context.routes.is_host(holder.domain());
+    // The holder may itself have been renamed a moment ago.
+    if context.account.is_known_missing() {
+        context.account.reset(None);
+    }
+    if !context.account_exists().await? {
+        return Ok(());
+    }
+    context.wait_for_fence().await?;
+    if is_account {
+        filter::load(context).await?;
+    }
+    if let Flow::Reject(error) = hooks.account_renamed.run(context, &mut rename.clone()).await {
+        return Err(error);
+    }
+    let changes = value_changes(context, &holder, rename).await?;
+    if !changes.is_empty() {
+        context.account.clear_module_caches();
+        context.account.filter_rules = None;
+        context.write(changes).await?;
+    }
+    if is_account {
+        filter::load(context).await?;
+        let items = Vec::from_iter(context.roster().await?.items().flat_map(|item| replacement_items(item, rename)));
+        for item in items {
+            saving::save_item(context, item).await?.send(context);
+        }
+    }
+    Ok(())
+}
+
+/// Like [`update_references`], for a holder that has no leader, because its service is disabled or its host was removed.
+async fn update_in_store(context: &Context<'_>, holder: &BareJid, rename: &Rename) -> Result<(), StoreError> {
+    let (ports, mut changes) = (context.ports, value_changes(context, holder, rename).await?);
+    let roster = ports.store().roster(holder).await?;
+    let version = roster.version + 1;
+    for item in roster.items.iter().flat_map(|item| replacement_items(item, rename)) {
+        changes.push(match item.is_blank() {
+            true => Change::RosterRemove { version, contact: item.contact },
+            false => Change::RosterPut { version, item },
+        });
+    }
+    ports.yield_if_fenced(ports.store().write(ports.fence(), holder, changes).await)
+}
+
+/// The changes that move a holder's grants and bans to the new address, and apply the modules' rewriters.
+async fn value_changes(context: &Context<'_>, holder: &BareJid, rename: &Rename) -> Result<Vec<Change>, StoreError> {
+    let before = StoredValues::from_iter(context.store().all_data(holder).await?);
+    let mut after = before.clone();
+    for (key, value) in before.iter().filter(|(key, _)| is_granted_to(key, &rename.old)) {
+        after.remove(key);
+        after.insert([&key[..key.len() - rename.old.as_str().len()], rename.new.as_str()].concat(), value.clone());
+    }
+    let hooks = context.deployment.owning_host_hooks(holder.domain()).unwrap_or(context.hooks);
+    for (_, rewrite) in &hooks.rename_rewriters {
+        rewrite(rename, holder, &mut after);
+    }
+    let removed = before.keys().filter(|key| !after.contains_key(*key));
+    let mut changes = Vec::from_iter(removed.map(|key| Change::DataRemove { key: key.clone() }));
+    let changed = after.into_iter().filter(|(key, value)| before.get(key) != Some(value));
+    changes.extend(changed.map(|(key, value)| Change::DataPut { key, value }));
+    Ok(changes)
+}
+
+/// The items to save in place of `item`. The blank item that deletes the old contact comes last, so an interruption loses nothing.
+fn replacement_items(item: &RosterItem, rename: &Rename) -> Vec<RosterItem> {
+    let request = item.pending_in.as_ref().and_then(|request| rename.apply_to_stanza(request));
+    match (rename.apply(item.contact.as_str()), request) {
+        (Some(contact), request) => vec![
+            RosterItem { contact, pending_in: request.or_else(|| item.pending_in.clone()), ..item.clone() },
+            RosterItem::new(item.contact.clone()),
+        ],
+        (None, pending_in @ Some(_)) => vec![RosterItem { pending_in, ..item.clone() }],
+        (None, None) => Vec::new(),
+    }
+}
+
+/// Ends the old address's subscriptions with other servers and components. The new address asks for those that the account had, and
+/// pre-approves those that it gave.
+async fn resubscribe(context: &mut Context<'_>, rename: &Rename) -> Result<(), StoreError> {
+    filter::load(context).await?;
+    let routes = context.routes;
+    let is_remote = |item: &&RosterItem| !routes.is_host(item.contact.domain()) && !item.contact.is_full();
+    let items = Vec::from_iter(context.roster().await?.items().filter(is_remote).cloned());
+    for item in items {
+        let pending_out = item.pending_out || is_subscribed_to_contact(&item);
+        let approved = item.approved || matches!(item.subscription, Subscription::From | Subscription::Both);
+        let presence = |kind, from: &BareJid| Envelope::new(StanzaType::Presence(kind)).with_from(from.clone());
+        let stanzas = [
+            pending_out.then(|| presence(PresenceType::Unsubscribe, &rename.old)),
+            (approved || item.pending_in.is_some()).then(|| presence(PresenceType::Unsubscribed, &rename.old)),
+            Some(presence(PresenceType::Subscribe, &rename.new))
+                .filter(|it| pending_out && context.may_send(it, &item.contact)),
+        ];
+        if context.domain_kind(item.contact.domain()).is_some() {
+            for stanza in stanzas.into_iter().flatten() {
+                context.send(DeliveryClass::Durable, stanza, std::slice::from_ref(&item.contact));
+            }
+        }
+        let item = RosterItem { subscription: Subscription::None, pending_out, pending_in: None, approved, ..item };
+        saving::save_item(context, item).await?.send(context);
+    }
+    Ok(())
+}
