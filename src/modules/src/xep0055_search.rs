@@ -10,8 +10,9 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::StoreError;
-use vesta_engine::hooks::{AccountError, Context, DiscoItem, Flow, Hook, Hooks, IqAnswer, Signal};
+use vesta_engine::hooks::{AccountError, Context, DiscoItem, Flow, Hook, Hooks, IqAnswer, Order, Signal};
 use vesta_engine::module::{Module, Spec, Status};
+use vesta_engine::rename::Rename;
 use vesta_engine::service::{Service, is_service_itself};
 use vesta_xmpp::payload::data_form::{Field, FieldKind, Form, FormKind};
 use vesta_xmpp::payload::disco::{Identity, Info};
@@ -83,6 +84,7 @@ impl Module for UserSearch {
         if let Some(service) = service_address(None, SUBDOMAIN, &hooks.host().domain) {
             hooks.server.item(DiscoItem { jid: service.clone().into(), node: None, name: Some("User search".into()) });
             hooks.signal(CHANGE_SIGNAL, self.clone());
+            hooks.account_renamed(Order::Copies, self.clone());
             hooks.service(service.domain().to_owned(), self);
         }
     }
@@ -122,6 +124,23 @@ impl Hook<Signal> for UserSearch {
             let mut texts = body.children().map(Element::text);
             directory.0.insert(signal.from.clone(), SEARCH_FIELDS.map(|_| texts.next().unwrap_or_default()));
             context.account.cache(directory);
+        }
+        Flow::Continue
+    }
+}
+
+#[async_trait]
+impl Hook<Rename> for UserSearch {
+    async fn on(&self, context: &mut Context<'_>, rename: &mut Rename) -> Flow {
+        if context.account.jid != rename.new {
+            return Flow::Continue;
+        }
+        let stored = match context.read_value(xep0054_vcard::STORAGE_KEY).await {
+            Ok(stored) => stored,
+            Err(error) => return Flow::Reject(error.into()),
+        };
+        if let Some(card) = stored.and_then(|card| parse_stored_xml(&card).ok()) {
+            signal_change(context, &searchable_values(&card));
         }
         Flow::Continue
     }

@@ -18,13 +18,14 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::hooks::{
-    Context, Direction, Filter, FilterDecision, Hooks, IqAnswer, IqHandler, IqRequest, Rules, Scope,
+    Context, Direction, Filter, FilterDecision, Flow, Hook, Hooks, IqAnswer, IqHandler, IqRequest, Order, Rules, Scope,
 };
 use vesta_engine::module::{Module, Spec, Status};
+use vesta_engine::rename::{Rename, StoredValues};
 use vesta_engine::store::Change;
 use vesta_engine::{Slot, StoreError};
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
-use vesta_xmpp::{Element, Envelope, Flags, IqType, Jid, MessageType, StanzaError, StanzaType};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, MessageType, StanzaError, StanzaType};
 
 use crate::entity::inviter;
 use crate::xep0377_spam_reports::SpamReports;
@@ -82,6 +83,8 @@ impl Module for Blocking {
         hooks.iq_get(NAMESPACE, "blocklist", Scope::OwnAccount, self.clone());
         hooks.iq_set(NAMESPACE, "block", Scope::OwnAccount, self.clone());
         hooks.iq_set(NAMESPACE, "unblock", Scope::OwnAccount, self.clone());
+        hooks.account_renamed(Order::Changes, self.clone());
+        hooks.add_rename_rewriter(Some(STORAGE_KEY), rename_in_stored_list);
         hooks.filter(self);
     }
 }
@@ -175,11 +178,7 @@ impl IqHandler for Blocking {
             (_, false) => &list.0 - &items,
         };
         self.save(context, &list, BlockList(changed)).await?;
-        let sessions =
-            context.sessions().into_iter().filter(|session| session.slots.get(LIST_REQUESTED_SLOT).is_some());
-        let push =
-            Envelope::iq(IqType::Set, &context.random_id(), Some(&element_with_jid_items(payload.name(), &items)));
-        context.deliver_to_each(&sessions.map(|session| session.key).collect::<Vec<_>>(), push);
+        push_change(context, payload.name(), &items);
         context.reload_filters().await?;
         if let Some(reports) = self.1.as_ref().filter(|_| payload.name() == "block") {
             reports.store_reports(context, &payload).await?;
@@ -206,7 +205,39 @@ impl Blocking {
         Ok(())
     }
 }
+
+fn push_change(context: &Context<'_>, verb: &str, items: &BTreeSet<String>) {
+    let sessions = context.sessions().into_iter().filter(|session| session.slots.get(LIST_REQUESTED_SLOT).is_some());
+    let push = Envelope::iq(IqType::Set, &context.random_id(), Some(&element_with_jid_items(verb, items)));
+    context.deliver_to_each(&sessions.map(|session| session.key).collect::<Vec<_>>(), push);
+}
 // ANCHOR_END: answer
+
+#[async_trait]
+impl Hook<Rename> for Blocking {
+    /// Tells the account's clients of the change that [`rename_in_stored_list`] makes in the same event.
+    async fn on(&self, context: &mut Context<'_>, rename: &mut Rename) -> Flow {
+        let list = match BlockList::load(context).await {
+            Ok(list) => list,
+            Err(error) => return Flow::Reject(error.into()),
+        };
+        let (old, new): (BTreeSet<_>, BTreeSet<_>) =
+            list.0.iter().filter_map(|it| Some((it.clone(), rename.apply(it)?.to_string()))).unzip();
+        if !old.is_empty() {
+            push_change(context, "block", &new);
+            push_change(context, "unblock", &old);
+        }
+        Flow::Continue
+    }
+}
+
+fn rename_in_stored_list(rename: &Rename, _: &BareJid, values: &mut StoredValues) {
+    if let Some(value) = values.get_mut(STORAGE_KEY) {
+        let line = |jid: &str| rename.apply(jid).map_or_else(|| jid.to_owned(), |new| new.to_string()) + "\n";
+        let lines = BTreeSet::from_iter(String::from_utf8_lossy(value).lines().map(line));
+        *value = String::from_iter(lines).into();
+    }
+}
 
 fn parse_items(payload: &Element) -> Result<BTreeSet<String>, StanzaError> {
     let parse = |item: &Element| {

@@ -14,7 +14,7 @@ use vesta_xmpp::{Envelope, Jid, PresenceType, StanzaType};
 use super::Groups;
 
 /// The account's value that lists the members whom it has asked, one per line.
-const ASKED_KEY: &str = "group-subscriptions";
+pub(super) const ASKED_KEY: &str = "group-subscriptions";
 
 fn send_subscription(context: &Context<'_>, kind: PresenceType, to: &Jid) {
     let stanza = Envelope::new(StanzaType::Presence(kind)).with_from(context.account.jid.clone());

@@ -265,7 +265,11 @@ impl MucService {
     }
 
     /// Loads the context's room with the current members of its groups. Returns `None` if it does not exist.
-    async fn load(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> Result<Option<Room>, StanzaError> {
+    pub(super) async fn load(
+        &self,
+        context: &mut Context<'_>,
+        request: &Arc<Envelope>,
+    ) -> Result<Option<Room>, StanzaError> {
         let mut room = match self.load_stored(context, request).await? {
             Some(room) if room.groups.may_have_changed() => room,
             unchanged => return Ok(unchanged),
@@ -488,7 +492,7 @@ async fn commit_and_send(
 }
 
 /// Applies `effects` and caches the room. After a failure the room is not cached, so the next stanza reloads it.
-async fn apply_effects(
+pub(super) async fn apply_effects(
     context: &mut Context<'_>,
     room: Room,
     request: &Arc<Envelope>,

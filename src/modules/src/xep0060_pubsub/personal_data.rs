@@ -1,6 +1,9 @@
 //! Exports and erases an account's data in nodes that outlive it: its memberships, its name as their creator, and its items.
 
+use std::collections::BTreeSet;
+
 use async_trait::async_trait;
+use vesta_engine::rename::Rename;
 use vesta_engine::{DomainKind, Timestamp};
 use vesta_management::personal_data::{Erasure, Export, PersonalData};
 use vesta_management::{CommandContext, Database, Result, database};
@@ -20,6 +23,25 @@ impl PersonalData for PubsubPersonalData {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         let key = member_key(account);
         export.add_memberships(database, "pubsub", &key, &key).await
+    }
+
+    /// Makes the new address the publisher of the account's items.
+    async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
+        let ([old, new], mut after) = ([&rename.old, &rename.new].map(stored_item_prefix), database::Item::default());
+        loop {
+            let (mut items, mut owners) = (call.database().items_after(&after, old.len()).await?, BTreeSet::new());
+            for item in &items {
+                if item.value_prefix == old && node_of_collection(&item.collection).is_some() {
+                    call.database().rewrite_item_prefix(rename, item, &new).await?;
+                    owners.extend(BareJid::parse(&item.owner));
+                }
+            }
+            for owner in &owners {
+                call.reload_after_rename(owner, rename).await?;
+            }
+            let Some(last) = items.pop() else { return Ok(()) };
+            after = last;
+        }
     }
 
     async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {

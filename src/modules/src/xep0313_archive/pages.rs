@@ -19,7 +19,7 @@ use vesta_xmpp::payload::delay::Delay;
 use vesta_xmpp::payload::forwarded::Forwarded;
 use vesta_xmpp::payload::rsm::{self, Position};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{BareJid, Element, Envelope, Flags, MessageType, StanzaError, StanzaType, ns};
+use vesta_xmpp::{Element, Envelope, Flags, MessageType, StanzaError, StanzaType, ns};
 
 use super::{Config, PAGE_MESSAGES_MAX};
 
@@ -69,6 +69,7 @@ impl IqHandler for QueryHandler {
             payload.child(ns::DATA_FORMS, "x").filter(|_| self.is_searchable).and_then(|it| Form::parse(it).ok());
         let text = form.as_ref().and_then(|form| form.value(FULL_TEXT_FIELD));
         query.unknown_fields.retain(|name| text.is_none() || name != FULL_TEXT_FIELD);
+        context.load_former_names().await?;
         let (results, fin) = self.search(context, &query, text, Some).await?;
         // A session that is available for messages has already received the offline messages.
         if !session.accepts_messages()
@@ -146,14 +147,15 @@ impl QueryHandler {
             return Ok((Vec::new(), count_only_fin(context, &store_query).await?));
         }
         let (messages, complete) = read_page(context, store_query).await?;
-        let archive_id = |message: Option<&StoredMessage>| message.map(|message| ids.format(owner, message.id));
+        let archive_id =
+            |message: Option<&StoredMessage>| message.map(|message| context.format_archive_id(ids, message.id));
         let page = rsm::Page {
             first: archive_id(messages.first()),
             last: archive_id(messages.last()),
             ..rsm::Page::default()
         };
         let redact =
-            |message| Some(result_message(message, query, owner, ids, redact(parse_stored(context, message, ids)?)?));
+            |message| Some(result_message(context, message, query, ids, redact(parse_stored(context, message, ids)?)?));
         let mut results: Vec<_> = messages.iter().filter_map(redact).collect();
         if query.flip_page {
             results.reverse();
@@ -181,7 +183,7 @@ impl QueryHandler {
         let before_ids = [query.before_id.as_ref(), before];
         let requested_ids: Vec<_> =
             [&after_ids[..], &before_ids, &query.ids.iter().map(Some).collect::<Vec<_>>()].concat();
-        let id = |id: Option<&String>| ids.parse(&context.account.jid, id?);
+        let id = |id: Option<&String>| context.parse_archive_id(ids, id?);
         self.check_ids_exist(context, requested_ids.into_iter().filter(Option::is_some).map(id)).await?;
         Ok(StoredQuery {
             view: View::Archived,
@@ -248,8 +250,9 @@ async fn newest_read_id(
     if offline_count == 0 && !fin.complete {
         return Ok(None);
     }
-    let (owner, ids) = (&context.account.jid, context.load_archive_ids().await?);
-    let after_ids = [query.after_id.as_ref(), after].into_iter().flatten().filter_map(|id| ids.parse(owner, id));
+    let ids = context.load_archive_ids().await?;
+    let after_ids =
+        [query.after_id.as_ref(), after].into_iter().flatten().filter_map(|id| context.parse_archive_id(ids, id));
     let query_start = after_ids.chain(start).max();
     // There may be offline messages that the client has seen neither on this page nor on earlier ones.
     if let Some(from) = query_start.filter(|from| offline_count > 0 && session.reads_archive < Some(*from)) {
@@ -259,13 +262,14 @@ async fn newest_read_id(
             return Ok(None);
         }
     }
-    let last = fin.page.last.as_deref().and_then(|id| ids.parse(owner, id));
+    let last = fin.page.last.as_deref().and_then(|id| context.parse_archive_id(ids, id));
     Ok(last.max(query_start))
 }
 
 #[async_trait]
 impl IqHandler for MetadataHandler {
     async fn answer(&self, context: &mut Context<'_>, _: &IqRequest<'_>) -> IqAnswer {
+        context.load_former_names().await?;
         Ok(Some(load_archive_metadata(context).await?))
     }
 }
@@ -281,7 +285,7 @@ async fn archive_bound(context: &Context<'_>, newest: bool) -> Result<Option<Bou
     let found = context.store().log_page(&context.account.jid, &query).await?;
     let ids = context.load_archive_ids().await?;
     Ok(found.first().map(|message| BoundaryMessage {
-        id: ids.format(&context.account.jid, message.id),
+        id: context.format_archive_id(ids, message.id),
         timestamp: archived_at(message),
     }))
 }
@@ -319,7 +323,7 @@ async fn read_page(context: &Context<'_>, store_query: StoredQuery) -> Result<(V
 
 fn parse_stored(context: &Context<'_>, message: &StoredMessage, ids: ArchiveIds) -> Option<Envelope> {
     let owner = &context.account.jid;
-    let stanza = message.parse_with_size_limit(owner, ids, context.limits());
+    let stanza = context.parse_stored_message(ids, message);
     if stanza.is_none() {
         tracing::error!(account = %owner, id = %message.id, "skipping a corrupt archived message; check the database");
     }
@@ -328,18 +332,18 @@ fn parse_stored(context: &Context<'_>, message: &StoredMessage, ids: ArchiveIds)
 
 /// Wraps an archived message in a result message for the client.
 fn result_message(
+    context: &Context<'_>,
     message: &StoredMessage,
     query: &Query,
-    owner: &BareJid,
     ids: ArchiveIds,
     stanza: Envelope,
 ) -> Envelope {
     let delay = Some(Delay { from: None, stamp: archived_at(message), reason: None });
     let forwarded = Forwarded { delay, stanza };
     let mut content = Vec::with_capacity(message.stanza.len() + 512);
-    ArchiveResult { query_id: query.query_id.clone(), id: ids.format(owner, message.id), forwarded }
+    ArchiveResult { query_id: query.query_id.clone(), id: context.format_archive_id(ids, message.id), forwarded }
         .write(&mut content);
-    let mut result = Envelope::new(StanzaType::Message(MessageType::Normal)).with_from(owner.clone());
+    let mut result = Envelope::new(StanzaType::Message(MessageType::Normal)).with_from(context.account.jid.clone());
     result.payload = Some(Name::new(ns::ARCHIVE, "result"));
     result.flags.set(Flags::SESSION_COPY);
     result.content = content.into();

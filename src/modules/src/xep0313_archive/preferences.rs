@@ -33,6 +33,9 @@ pub(super) fn register(default_policy: Policy, addresses_max: usize, hooks: &mut
     let handler = Arc::new(PreferencesHandler { default_policy, addresses_max });
     hooks.iq_get(ns::ARCHIVE, "prefs", Scope::OwnAccount, handler.clone());
     hooks.iq_set(ns::ARCHIVE, "prefs", Scope::OwnAccount, handler);
+    hooks.add_rename_rewriter(Some(STORAGE_KEY), |rename, _, values| {
+        crate::rename::rewrite_xml(rename, values, STORAGE_KEY, "jid")
+    });
 }
 
 /// Whether the account's preferences allow archiving messages to and from `peer`.

@@ -3,6 +3,7 @@
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::rename::Rename;
 use vesta_management::command::Effect;
 use vesta_management::list::{Listing, Page};
 use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData};
@@ -10,9 +11,8 @@ use vesta_management::types::{Account, Time};
 use vesta_management::{CommandContext, Database, Declarations, Result, Role};
 use vesta_xmpp::BareJid;
 
-use super::SUBDOMAIN;
-use super::records::{FILE_KEY_PREFIX, FileRecord};
-use crate::entity::{hash_name, service_address};
+use super::owners::{former_entities, home_entity, records_by_owner};
+use super::records::FileRecord;
 
 pub(crate) fn declare_commands(declarations: &mut Declarations) {
     declarations
@@ -21,20 +21,19 @@ pub(crate) fn declare_commands(declarations: &mut Declarations) {
     declarations.personal_data.push(Box::new(UploadedFiles));
 }
 
-async fn stored_files(database: &dyn Database, account: &BareJid) -> Result<Vec<FileRecord>> {
-    let Some(entity) = service_address(Some(&hash_name(account.as_str())), SUBDOMAIN, account.domain()) else {
-        return Ok(Vec::new());
-    };
+/// The account's files, each with the entity that has its record.
+async fn stored_files(database: &dyn Database, account: &BareJid) -> Result<Vec<(BareJid, FileRecord)>> {
     let mut files = Vec::new();
-    for (_, value) in database.data_with_prefix(&entity, FILE_KEY_PREFIX).await? {
-        files.extend(Some(FileRecord::parse(&value)?).filter(|record| record.is_stored));
+    for entity in former_entities(database, account).await?.into_iter().chain(home_entity(account)) {
+        let (own, _) = records_by_owner(database, &entity, account).await?;
+        files.extend(own.into_iter().filter(|record| record.is_stored).map(|record| (entity.clone(), record)));
     }
     Ok(files)
 }
 
-/// The path segments of the account's folder in the file storage.
-fn account_folder(account: &BareJid) -> Vec<String> {
-    vec![account.domain().into(), hash_name(account.as_str())]
+/// The path segments of an entity's folder in the file storage.
+fn folder(host: &str, entity: &BareJid) -> Vec<String> {
+    vec![host.into(), entity.local().unwrap_or_default().into()]
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -57,7 +56,7 @@ struct File {
 
 async fn list_files(call: CommandContext, ListFiles { account, listing }: ListFiles) -> Result<Page<File>> {
     call.check_account_exists(&account).await?;
-    let file = |FileRecord { id, name, size_bytes: size, expires_at, .. }| File {
+    let file = |(_, FileRecord { id, name, size_bytes: size, expires_at, .. })| File {
         name,
         size,
         expires: expires_at.checked_mul(1_000).map(Time),
@@ -76,10 +75,17 @@ struct UploadedFiles;
 #[async_trait]
 impl PersonalData for UploadedFiles {
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
-        for FileRecord { id, name, .. } in stored_files(database, account).await? {
-            export.add(ExportPart::File { object_path: [account_folder(account), vec![id]].concat(), name }).await?;
+        for (entity, FileRecord { id, name, .. }) in stored_files(database, account).await? {
+            export
+                .add(ExportPart::File { object_path: [folder(account.domain(), &entity), vec![id]].concat(), name })
+                .await?;
         }
         Ok(())
+    }
+
+    async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
+        let Some(entity) = home_entity(&rename.old) else { return Ok(()) };
+        call.update_renamed_address(&entity, rename).await
     }
 
     /// Counts the files now, because their stored metadata is deleted with the account.
@@ -89,7 +95,13 @@ impl PersonalData for UploadedFiles {
     }
 
     async fn erase(&self, call: &CommandContext, erasure: &mut Erasure) -> Result<()> {
-        let deleted = call.delete_files(&account_folder(&erasure.account)).await;
+        let Some(home) = home_entity(&erasure.account) else { return Ok(()) };
+        // The periodic cleanup deletes the files under former names, and those that share a folder with a renamed account's.
+        let (_, others) = records_by_owner(call.database(), &home, &erasure.account).await?;
+        if !others.is_empty() {
+            return Ok(());
+        }
+        let deleted = call.delete_files(&folder(erasure.account.domain(), &home)).await;
         (erasure.deleted_file_count, erasure.remaining_file_count) =
             (erasure.deleted_file_count + deleted, erasure.remaining_file_count.saturating_sub(deleted));
         Ok(())

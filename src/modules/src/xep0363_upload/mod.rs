@@ -13,6 +13,7 @@
 //! | the owner | `<list/>` | a `<file id=''/>` for each file whose bytes must be kept |
 
 pub(crate) mod commands;
+mod owners;
 mod plain;
 mod records;
 mod service;
@@ -101,6 +102,7 @@ impl Module for Upload {
     }
 
     fn register(self: Arc<Self>, hooks: &mut Hooks) {
+        hooks.add_rename_rewriter(None, owners::transfer_files);
         let service = service_address(None, SUBDOMAIN, &hooks.host().domain);
         let Some(service) = service.filter(|_| !self.config.url.is_empty()) else { return };
         hooks.server.item(DiscoItem { jid: service.clone().into(), node: None, name: Some("File upload".into()) });

@@ -26,6 +26,8 @@ pub(crate) struct FileRecord {
     /// The id of the upload attempt that has claimed the slot.
     pub(super) attempt_id: Option<String>,
     pub(crate) is_stored: bool,
+    /// The uploader's current address, if it was renamed after the upload.
+    pub(super) renamed_owner: Option<String>,
 }
 
 pub(super) fn now_seconds(context: &Context<'_>) -> u64 {
@@ -47,12 +49,13 @@ impl FileRecord {
                 expires_at: number("until")?,
                 attempt_id: text("attempt"),
                 is_stored: element.attribute("stored").is_some(),
+                renamed_owner: text("account"),
             })
         };
         record().ok_or_else(|| StoreError::Broken("a file's record is incomplete".into()))
     }
 
-    fn to_element(&self) -> Element {
+    pub(super) fn to_element(&self) -> Element {
         Element::new(INTERNAL_NAMESPACE, "file")
             .with("id", &self.id)
             .with("name", &self.name)
@@ -62,6 +65,7 @@ impl FileRecord {
             .with("until", self.expires_at.to_string())
             .with_optional("attempt", self.attempt_id.as_ref())
             .with_optional("stored", self.is_stored.then_some("true"))
+            .with_optional("account", self.renamed_owner.as_ref())
     }
 
     pub(super) async fn save(&self, context: &Context<'_>) -> Result<(), StoreError> {

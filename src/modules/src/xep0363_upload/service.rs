@@ -11,12 +11,12 @@ use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::disco::{Identity, Info, Items};
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, IqType, Jid, StanzaError, StanzaType, ns};
 
 use super::records::{self, FileRecord};
 use super::token::{self, FileId, Signer};
-use super::{INTERNAL_NAMESPACE, SUBDOMAIN, Upload};
-use crate::entity::{hash_name, service_address};
+use super::{INTERNAL_NAMESPACE, Upload, owners};
+use crate::entity::{hash_name, jid_attribute};
 use crate::refusal::{Refusal, respond};
 
 /// Maximum number of files and unused slots per account.
@@ -28,6 +28,17 @@ const PATH_ESCAPE_SET: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').r
 /// A file's size for the quota. Its name and media type are stored too, so a tiny file counts as their combined length.
 fn counted_bytes(record: &FileRecord) -> u64 {
     record.size_bytes.max((record.name.len() + record.media_type.as_ref().map_or(0, String::len)) as u64)
+}
+
+/// The records that count towards an account's quota. The context is the account's entity.
+async fn counted_records(context: &Context<'_>, account: &BareJid) -> Result<Vec<FileRecord>, StoreError> {
+    let mut counted = records::load_unexpired(context).await?;
+    counted.retain(|record| record.renamed_owner.as_ref().is_none_or(|owner| owner == account.as_str()));
+    for entity in owners::former_entities(context.store(), account).await? {
+        let (own, _) = owners::records_by_owner(context.store(), &entity, account).await?;
+        counted.extend(own.into_iter().filter(|record| record.expires_at > records::now_seconds(context)));
+    }
+    Ok(counted)
 }
 
 #[async_trait]
@@ -55,10 +66,13 @@ impl Service for Upload {
     }
 
     async fn administer(&self, context: &mut Context<'_>, request: &Arc<Envelope>) -> IqAnswer {
-        if !request.payload_element().ok().flatten().is_some_and(|payload| payload.is(INTERNAL_NAMESPACE, "purge")) {
-            return Err(Condition::BadRequest.into());
+        let payload = request.payload_element().ok().flatten().filter(|it| it.is(INTERNAL_NAMESPACE, "purge"));
+        let payload = payload.ok_or(Condition::BadRequest)?;
+        match payload.attribute("account") {
+            Some(_) => owners::purge(context, &jid_attribute(&payload, "account")?.to_bare()).await?,
+            // Routers before protocol version 7 name no account. No account is renamed while they run.
+            None => context.remove_entity().await?,
         }
-        context.remove_entity().await?;
         Ok(None)
     }
 
@@ -83,9 +97,10 @@ impl Service for Upload {
     /// Deletes the account's file records. The files can then no longer be downloaded, and the next sweep deletes their content.
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
         let account = &context.account.jid;
-        let entity = service_address(Some(&hash_name(account.as_str())), SUBDOMAIN, account.domain());
-        if let Some(entity) = entity.filter(|entity| entity.domain() == domain) {
-            context.send_admin_iq(&entity, Element::new(INTERNAL_NAMESPACE, "purge")).await?;
+        let Some(home) = owners::home_entity(account).filter(|entity| entity.domain() == domain) else { return Ok(()) };
+        for entity in owners::former_entities(context.store(), account).await?.into_iter().chain([home]) {
+            let request = Element::new(INTERNAL_NAMESPACE, "purge").with("account", account.as_str());
+            context.send_admin_iq(&entity, request).await?;
         }
         Ok(())
     }
@@ -119,7 +134,7 @@ impl Upload {
         }
         let id = hash_name(&context.random_id());
         let record = self.read_request(request, id, records::now_seconds(context))?;
-        self.check_quota(&records::load_unexpired(context).await?, counted_bytes(&record))?;
+        self.check_quota(&counted_records(context, &from.to_bare()).await?, counted_bytes(&record))?;
         let numbers =
             context.account.jid.local().and_then(token::parse_token_part).zip(token::parse_token_part(&record.id));
         let file = numbers.map(|(owner_id, id)| FileId { owner_id, id }).ok_or(Condition::InternalServerError)?;
@@ -171,6 +186,7 @@ impl Upload {
             expires_at,
             attempt_id: None,
             is_stored: false,
+            renamed_owner: None,
         })
     }
 

@@ -2,15 +2,17 @@
 
 use async_trait::async_trait;
 use vesta_engine::message_store::{StoredId, StoredMessage};
+use vesta_engine::rename::Rename;
 use vesta_engine::{DomainKind, StoreError};
 use vesta_management::error::{Result, none_if_not_found};
 use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData};
 use vesta_management::{CommandContext, Database};
-use vesta_xmpp::{BareJid, Element, Jid, ns};
+use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
 use super::super::removal::erase_request;
 use super::super::room::stored::{is_from_occupant, occupant_id_from_record};
 use super::super::room::{ROOM_KEY, affiliation_key};
+use crate::entity::take_child;
 use crate::erasure::refers_to;
 
 pub(super) struct RoomPersonalData;
@@ -50,6 +52,29 @@ impl PersonalData for RoomPersonalData {
         }
     }
 
+    /// Gives the account's messages its new occupant id, so that they are its own to retract, export and erase, and no later account's.
+    async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
+        let mut messages = RoomMessages::new(call.database(), &rename.old);
+        while let Some((room, page)) = messages.next().await? {
+            if page.is_empty() {
+                continue;
+            }
+            let record = call.database().data(&room, ROOM_KEY).await?.unwrap_or_default();
+            let [Some(old_id), Some(new_id)] =
+                [&rename.old, &rename.new].map(|it| occupant_id_from_record(&record, it))
+            else {
+                continue;
+            };
+            let rewritten = Vec::from_iter(page.into_iter().map(|message| {
+                let stanza = String::from_utf8_lossy(&message.stanza).replace(&old_id, &new_id).into_bytes();
+                (message, with_new_real_jid(&stanza, rename).unwrap_or(stanza))
+            }));
+            call.database().rewrite_messages(rename, &room, &rewritten).await?;
+            call.reload_after_rename(&room, rename).await?;
+        }
+        Ok(())
+    }
+
     /// Whether a room relayed the message for `account`: an invitation, a decline (XEP-0045 §7.8.2) or a private message.
     async fn has_relayed_message(&self, call: &CommandContext, message: &Element, account: &BareJid) -> Result<bool> {
         if message
@@ -69,6 +94,19 @@ impl PersonalData for RoomPersonalData {
             .and_then(|room| occupant_id_from_record(&room, account))
             .is_some_and(|id| is_from_occupant(message, &id)))
     }
+}
+
+/// Replaces the sender's real JID, which a non-anonymous room archives. `None` if the message does not have the old one.
+fn with_new_real_jid(stored: &[u8], rename: &Rename) -> Option<Vec<u8>> {
+    let mut message = Envelope::read_standalone(stored).ok()?;
+    let mut user = take_child(&mut message, ns::MUC_USER, "x")?;
+    let mut item = user.take_child(ns::MUC_USER, "item")?;
+    let address = rename.apply(item.attribute("jid")?)?;
+    item.set("jid", address.as_str());
+    message.append(&user.with_child(item));
+    let mut bytes = Vec::new();
+    message.write_standalone(&mut bytes);
+    Some(bytes)
 }
 
 /// Reads an account's messages from the archives of all rooms, one page at a time.

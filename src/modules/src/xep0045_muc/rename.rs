@@ -1,0 +1,36 @@
+//! Moves a renamed account's affiliation in a room. The engine would move the stored value, but the occupants must hear of it.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Order};
+use vesta_engine::module::Module;
+use vesta_engine::rename::Rename;
+use vesta_xmpp::{Envelope, IqType};
+
+use super::MucService;
+use super::room::ROOM_KEY;
+use super::service::apply_effects;
+use crate::rename::rewrite_xml;
+
+pub(super) fn register(service: Arc<MucService>, hooks: &mut Hooks) {
+    hooks.account_renamed(Order::Changes, service);
+    hooks.add_rename_rewriter(None, |rename, _, values| rewrite_xml(rename, values, ROOM_KEY, "maker"));
+}
+
+#[async_trait]
+impl Hook<Rename> for MucService {
+    async fn on(&self, context: &mut Context<'_>, rename: &mut Rename) -> Flow {
+        let jid = context.account.jid.clone();
+        if !context.hooks.claimed_domains(self.name()).any(|domain| domain == jid.domain()) {
+            return Flow::Continue;
+        }
+        let request = Arc::new(Envelope::iq(IqType::Set, "rename", None).with_from(jid.to_domain()).with_to(jid));
+        let update = async {
+            let Some(mut room) = self.load(context, &request).await? else { return Ok(()) };
+            let effects = room.rename_account(&rename.old, &rename.new);
+            apply_effects(context, room, &request, effects).await
+        };
+        update.await.map_or_else(Flow::Reject, |()| Flow::Continue)
+    }
+}
