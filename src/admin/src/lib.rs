@@ -13,6 +13,7 @@
 //! | `plugins`, [`bridges`] | the tasks of plug-ins, webhooks and rules; bridges' status reports |
 //! | `audit` | the audit log: its entries, their subjects, pseudonyms and retention |
 //! | `erasure`, `mentions` | deletes an account's traces; finds its address in text |
+//! | `rename` | runs the steps of a rename, and completes interrupted ones |
 //! | `cache_epoch` | drops the router's caches after an import |
 //! | `statistics` | the daily roll-ups |
 //! | [`health`], [`http`] | `/readyz` and `/metrics`, which every node serves on another port |
@@ -38,6 +39,7 @@ mod openfire;
 mod peers;
 mod plugins;
 pub mod registry;
+mod rename;
 mod rest;
 pub mod settings;
 mod statistics;

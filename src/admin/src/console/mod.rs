@@ -194,7 +194,7 @@ async fn show_page(request: ConsoleRequest, page: &'static Page) -> Response {
     let action = |name: &&str| {
         let parent_after_removal = parent
             .as_ref()
-            .filter(|_| [".remove", ".erase", ".close", ".delete"].iter().any(|verb| name.ends_with(verb)));
+            .filter(|_| [".remove", ".rename", ".erase", ".close", ".delete"].iter().any(|verb| name.ends_with(verb)));
         form::command_link(
             &request,
             name,

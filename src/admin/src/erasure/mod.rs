@@ -43,6 +43,12 @@ pub(crate) struct Report {
 }
 
 pub(crate) async fn erase(admin: &Call, account: &BareJid, options: Options<'_>) -> Result<Report> {
+    // During a rename, the account's data is spread over two names.
+    for pending in admin.store.pending_renames().await? {
+        if [&pending.rename.old, &pending.rename.new].contains(&account) {
+            crate::rename::complete(&admin.admin, &pending.rename).await?;
+        }
+    }
     let (call, modules) = (admin.to_module_call(), &registry::module_declarations().personal_data);
     let mut erasure = Erasure::new(account.clone(), options.keep_conversations);
     for module in modules {

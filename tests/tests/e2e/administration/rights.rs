@@ -45,6 +45,7 @@ fn revoked_console_sessions_and_tokens_stay_invalid_after_access_is_restored() {
             (&["user lock ANN", "user unlock ANN"], 401),
             (&["role revoke ANN", "role grant ANN administrator"], 401),
             (&["user passwd ANN"], 401),
+            (&["user rename ANN anna", "user rename anna@vesta.example ann"], 401),
         ] {
             let (cookie, api) = log_in(&url).await;
             for command in commands {

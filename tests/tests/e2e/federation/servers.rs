@@ -19,6 +19,25 @@ async fn start_server_pair(ca: &TestCa, settings: &str) -> [SingleServer; 2] {
 }
 
 #[test]
+fn rename_ends_remote_subscriptions_and_asks_for_them_again() {
+    run_async_test(async {
+        let ca = TestCa::new("CA");
+        let [verona, mantua] = start_server_pair(&ca, "").await;
+        let (romeo, juliet) = (verona.endpoints.client_config(ROMEO, 0), mantua.endpoints.client_config(JULIET, 0));
+        vesta_tests::player::subscribe(&romeo, &juliet, true).await;
+        let mut juliet = User::new_online(juliet).await;
+        verona.endpoints.run_ctl(&["user", "rename", ROMEO, "roman"], "").await.expect_success();
+        juliet.expect_stanza(&["type='subscribe'", "from='roman@verona.test'"]).await;
+        let roster = juliet.send_iq("type='get'", "<query xmlns='jabber:iq:roster'/>").await;
+        assert!(roster.contains("subscription='none'"), "{roster}");
+        juliet.send(
+            "<presence type='subscribed' to='roman@verona.test'/><presence type='subscribe' to='roman@verona.test'/>",
+        );
+        juliet.expect_stanza(&["jid='roman@verona.test'", "subscription='both'"]).await;
+    });
+}
+
+#[test]
 fn users_chat_across_servers_with_certificates() {
     run_async_test(async {
         let ca = TestCa::new("CA");

@@ -107,6 +107,37 @@ fn upload_must_match_its_slot_and_active_content_is_served_as_an_attachment() {
 }
 
 #[test]
+fn files_follow_renames_and_keep_their_urls() {
+    run_async_test(async {
+        let mut server = SingleServer::start_with(&server_options("")).await;
+        let web = listener_address(&mut server.process, "http").await;
+        let ctl = async |line: &str| {
+            crate::plugins::run_ctl(&server.endpoints, &line.replace('@', &format!("@{DOMAIN}"))).await
+        };
+        let upload_as_new_romeo = async |name: &str| {
+            let slot = request_slot(&mut online_client(&server.endpoints, "romeo").await, name, 1, "image/png").await;
+            assert_eq!(put_file(web, &slot.put_path, b"x").await, 201);
+            slot.get_path
+        };
+        let own = upload_as_new_romeo("own.png").await;
+        ctl("user rename romeo@ rome").await;
+        let heirs = upload_as_new_romeo("heir.png").await;
+        ctl("user rename rome@ roman").await;
+        for (line, expected) in [("user files roman@", [true, false]), ("user files romeo@", [false, true])] {
+            let files = ctl(line).await;
+            assert_eq!(["own.png", "heir.png"].map(|name| files.contains(name)), expected, "{files}");
+        }
+        for (line, expected) in [("user erase romeo@", [200, 404]), ("user remove roman@", [404, 404])] {
+            ctl(line).await;
+            assert_eq!(
+                [get_file(web, &own, None).await.status(), get_file(web, &heirs, None).await.status()],
+                expected
+            );
+        }
+    });
+}
+
+#[test]
 fn slots_and_files_expire() {
     run_async_test(async {
         let settings = "modules.upload = { slot_seconds = 5, keep_seconds = 5 }\nfiles.sweep_interval = '1s'";
