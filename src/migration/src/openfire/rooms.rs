@@ -82,7 +82,14 @@ fn config_form(row: &Row<'_>) -> Form {
         ),
         field("presencebroadcast", roles.map(|(_, role)| role.into()).collect()),
     ];
-    flags.chain(texts).chain(others).fold(Form::new(FormKind::Submit), Form::with)
+    let nick_rules =
+        [("canregister", "registration"), ("canchangenick", "canchangenick"), ("usereservednick", "reservednick")]
+            .into_iter()
+            .filter(|(column, _)| row.get(column).is_some())
+            .map(|(column, name)| {
+                Field::new(&format!("x-muc#roomconfig_{name}"), [u8::from(row.flag(column)).to_string()])
+            });
+    flags.chain(nick_rules).chain(texts).chain(others).fold(Form::new(FormKind::Submit), Form::with)
 }
 
 fn import_room(context: &mut Context<'_>, jid: BareJid, row: &Row<'_>) -> RowResult<Option<Room>> {
@@ -96,10 +103,6 @@ fn import_room(context: &mut Context<'_>, jid: BareJid, row: &Row<'_>) -> RowRes
     importer.add_changes(&jid, stored.store_changes())?;
     let dropped = [
         (row.number("lockeddate").is_some_and(|time| time > 0), "it is no longer locked"),
-        (
-            row.flag("usereservednick") || row.number("canchangenick") == Some(0),
-            "occupants may use and change any free nickname",
-        ),
         (row.flag("fmucenabled"), "it is not federated with FMUC"),
         (row.text("naturalname").len() > TEXT_BYTES_MAX, "its title is cut to 1,024 bytes"),
         (row.text("roompassword").len() > TEXT_BYTES_MAX, "its password is cut to 1,024 bytes"),
