@@ -46,6 +46,7 @@ async fn rename_user(call: Call, NewName { account, new_name }: NewName) -> Resu
             return done_response(format!("{account} has this name already."));
         }
         check_names(&call, &rename).await?;
+        check_rules(&call, &rename)?;
         check_account(&call, &account).await?;
         rename::begin(&call, &rename).await?;
     }
@@ -64,6 +65,20 @@ async fn check_names(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
         if call.config.admins.contains(name) || !call.router.engine().privileges(name).is_empty() {
             let text = format!("the configuration gives {name} privileges; remove the name there before the rename");
             return Err(ErrorKind::Forbidden.with_detail(text));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a rename that would take the account out of a filter rule.
+fn check_rules(call: &Call, Rename { old, new }: &Rename) -> Result<()> {
+    let has = |list: &[String], name: &Jid| list.iter().any(|it| Jid::parse(it.trim()).is_ok_and(|it| it == *name));
+    for rule in call.configuration.plugins().rules {
+        if [&rule.senders, &rule.recipients].into_iter().any(|list| has(list, old) && !has(list, new)) {
+            return Err(invalid_input(format!(
+                "the rule {} names {old}; add {new} to it before the rename",
+                rule.name
+            )));
         }
     }
     Ok(())

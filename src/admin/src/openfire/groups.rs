@@ -23,8 +23,8 @@ impl Notes {
         for line in strings(&call.run("group.properties", input(call, name)).await?["properties"]) {
             match line.split_once('=') {
                 Some(("description", text)) => notes.description = Some(text.to_owned()),
+                // The importer writes them on one line.
                 Some(("administrators", list)) => notes.administrators.extend(split_addresses(list)),
-                // Release 0.1.1 wrote one line per administrator.
                 Some(("admin", account)) => drop(notes.administrators.insert(account.to_owned())),
                 _ => notes.other_lines.push(line),
             }
@@ -35,9 +35,7 @@ impl Notes {
     async fn save(&self, call: &Call, name: &str) -> Result<()> {
         let mut lines = self.other_lines.clone();
         lines.extend(self.description.as_ref().map(|text| format!("description={text}")));
-        if !self.administrators.is_empty() {
-            lines.push(format!("administrators={}", Vec::from_iter(self.administrators.clone()).join(",")));
-        }
+        lines.extend(self.administrators.iter().map(|account| format!("admin={account}")));
         call.run("group.set-properties", json!({ "domain": call.domain, "name": name, "properties": lines }))
             .await
             .map(drop)
@@ -137,11 +135,10 @@ pub(super) async fn create_unshared(call: &Call, name: &str) -> Result<()> {
     call.run("group.create", json!({ "domain": call.domain, "name": name, "hidden": true })).await.map(drop)
 }
 
-/// Replaces or removes `old` among the group's administrators, if it is one.
-pub(super) async fn replace_administrator(call: &Call, name: &str, old: &str, new: Option<&str>) -> Result<()> {
+/// Removes an account from the group's administrators, if it is one.
+pub(super) async fn remove_administrator(call: &Call, name: &str, account: &str) -> Result<()> {
     let mut notes = Notes::load(call, name).await?;
-    if notes.administrators.remove(old) {
-        notes.administrators.extend(new.map(str::to_owned));
+    if notes.administrators.remove(account) {
         notes.save(call, name).await?;
     }
     Ok(())
@@ -151,7 +148,11 @@ pub(super) async fn list(call: &Call) -> Outcome<Value> {
     let mut groups = Vec::new();
     for row in call.list("group.list", json!({ "domain": call.domain })).await? {
         let notes = Notes::load(call, &text_of(&row["name"])).await?;
-        groups.push(json!({ "name": row["name"], "description": notes.description, "shared": row["hidden"] == false }));
+        // The plug-in's list has no administrators, but that of release 0.1.1 had.
+        let (is_shared, admins) = (row["hidden"] == false, notes.administrators);
+        groups.push(
+            json!({ "name": row["name"], "description": notes.description, "shared": is_shared, "admins": admins }),
+        );
     }
     Ok(json!({ "groups": groups }))
 }

@@ -88,7 +88,7 @@ pub(super) async fn leave(call: &Call, names: &[String]) -> Outcome<()> {
     }
     for name in joined_among(call, &account, names).await? {
         groups::change_members(call, "group.remove", &name, vec![account.clone()]).await?;
-        groups::replace_administrator(call, &name, &account, None).await?;
+        groups::remove_administrator(call, &name, &account).await?;
     }
     Ok(())
 }

@@ -5,7 +5,6 @@ use serde_json::{Value, json};
 
 use super::call::{CONCURRENT_COMMANDS, Call, items, localpart, required, strings};
 use super::failure::{Failure, Outcome};
-use super::{groups, memberships};
 use crate::error::{Result, invalid_input, none_if_not_found};
 use crate::registry::{is_storable_text, text_of};
 use crate::types::matches;
@@ -85,9 +84,6 @@ pub(super) async fn update(call: &Call) -> Outcome<()> {
     }
     if new != old {
         call.run("user.rename", json!({ "account": old, "new_name": localpart(&new) })).await?;
-        for group in memberships::groups_of(call, &new).await? {
-            groups::replace_administrator(call, &group, &old, Some(&new)).await?;
-        }
     }
     save(call, "user.update", &new, properties).await
 }

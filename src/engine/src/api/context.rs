@@ -23,7 +23,7 @@ use crate::data::roster::Roster;
 use crate::data::secrets;
 use crate::data::session::{Activity, Session, SessionChange, SessionKey, Slot};
 use crate::data::settings::Settings;
-use crate::data::store::{Change, Store, StoreError};
+use crate::data::store::{Change, Fence, Store, StoreError};
 use crate::data::time::Timestamp;
 
 /// The context in which a handler processes one event of an account, such as a stanza or a timer.
@@ -133,7 +133,7 @@ impl<'a> Context<'a> {
     }
 
     /// Identifies the leadership of the account's shard.
-    pub fn fence(&self) -> crate::Fence {
+    pub fn fence(&self) -> Fence {
         self.ports.fence()
     }
 

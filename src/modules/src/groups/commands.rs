@@ -113,6 +113,10 @@ struct GroupPersonalData;
 
 #[async_trait]
 impl PersonalData for GroupPersonalData {
+    async fn rename(&self, call: &CommandContext, rename: &vesta_engine::rename::Rename) -> Result<()> {
+        super::rename::update_administrators(call, rename).await
+    }
+
     async fn export(&self, database: &dyn Database, account: &BareJid, export: &mut Export) -> Result<()> {
         export.add_memberships(database, "group", &member_key(account), GROUP_KEY).await
     }

@@ -24,6 +24,13 @@ fn send_subscription(context: &Context<'_>, kind: PresenceType, to: &Jid) {
 }
 
 impl Groups {
+    /// Ends a removed account's subscriptions, which the next owner of its name would inherit.
+    pub(super) async fn cancel_subscriptions(&self, context: &Context<'_>) -> Result<(), StoreError> {
+        let members = self.cache.current(context).await?.index().contacts_on_other_domains(&context.account.jid);
+        members.iter().for_each(|member| send_subscription(context, PresenceType::Unsubscribe, member));
+        Ok(())
+    }
+
     pub(super) async fn update_subscriptions(&self, context: &mut Context<'_>) -> Result<(), StoreError> {
         let mut wanted = self.cache.current(context).await?.index().contacts_on_other_domains(&context.account.jid);
         wanted.retain(|member| context.domain_kind(member.domain()).is_some());

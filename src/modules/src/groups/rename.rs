@@ -9,13 +9,15 @@ use vesta_engine::hooks::{Context, Flow, Hook};
 use vesta_engine::rename::Rename;
 use vesta_engine::service::Service;
 use vesta_engine::store::Change;
+use vesta_management::CommandContext;
 use vesta_xmpp::{Envelope, IqType, Jid, PresenceType, StanzaError, StanzaType};
 
 use super::Groups;
 use super::bookmarks::list::ENTITY_NAME;
 use super::other_domains::ASKED_KEY;
 use super::requests::Request;
-use super::stored::{Header, group_address};
+use super::stored::{Header, SUBDOMAIN, group_address, member_key};
+use crate::entity::stored_values;
 
 #[async_trait]
 impl Hook<Rename> for Groups {
@@ -54,4 +56,23 @@ async fn cancel_remote_subscriptions(context: &mut Context<'_>, rename: &Rename)
         context.send(DeliveryClass::Durable, stanza, &members);
     }
     Ok(context.write(vec![Change::DataRemove { key: ASKED_KEY.into() }]).await?)
+}
+
+/// Updates the properties in which the importer and Openfire's REST API keep the administrators of the account's groups.
+pub(super) async fn update_administrators(call: &CommandContext, rename: &Rename) -> vesta_management::Result<()> {
+    let domain = format!("{SUBDOMAIN}.{}", rename.new.domain());
+    for (group, _) in stored_values(call.database(), &domain, &member_key(&rename.new)).await? {
+        let mut notes = call.properties(&group).await?;
+        let before = notes.properties.clone();
+        for line in &mut notes.properties {
+            if let Some((key @ ("admin" | "administrators"), list)) = line.split_once('=') {
+                let list = format!(",{list},").replace(&format!(",{},", rename.old), &format!(",{},", rename.new));
+                *line = format!("{key}={}", &list[1..list.len() - 1]);
+            }
+        }
+        if notes.properties != before {
+            call.set_properties(&group, &notes).await?;
+        }
+    }
+    Ok(())
 }

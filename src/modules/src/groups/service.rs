@@ -71,6 +71,9 @@ impl Service for Groups {
 
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {
         let account: &Jid = &context.account.jid;
+        if group_address(account.domain(), None).is_some_and(|service| service.domain() == domain) {
+            self.cancel_subscriptions(context).await?;
+        }
         let mut holders = values_by_account(context, domain, &member_key(account)).await?;
         holders.extend(values_by_account(context, domain, &bookmarks::list::account_key(account)).await?);
         for (holder, _) in holders {

@@ -293,3 +293,15 @@ fn oversized_roster_is_refused_with_its_cause() {
     }
     assert_iq_response(&world.connect("juliet@example.com/pc"), "get", "", ROSTER_QUERY, "policy-violation 3200");
 }
+
+#[test]
+fn removed_account_unsubscribes_from_members_on_other_servers() {
+    let world = world("");
+    world.add_remote_domain("far.example");
+    let [juliet] = online_users(&world, ["juliet"]);
+    create_group(&world, "Staff", Sharing::Members, &["juliet", "paris@far.example"]);
+    juliet.disconnects();
+    world.administer("juliet@example.com", AdminCommand::Remove).unwrap();
+    let last = std::iter::from_fn(|| world.take_sent_to_remote()).last().unwrap();
+    assert_eq!(last.kind, StanzaType::Presence(PresenceType::Unsubscribe));
+}

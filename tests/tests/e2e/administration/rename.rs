@@ -262,7 +262,9 @@ fn rename_refuses_bad_names_and_gives_no_privileges() {
         let manager = ApiClient::new(&server.process, access, "user-manager").await;
         let root = ApiClient::new(&server.process, access, "administrator").await;
         root.request_ok(&format!("PUT /users/{BEN}/properties"), json!({ "properties": ["desk=7"] })).await;
+        run_ctl(access, &format!("rule add quiet reject --senders {BEN} --senders bob@vesta.example")).await;
         for (api, old, new, expected) in [
+            (&root, "ben", "bill", 400),
             (&root, "ann", "BEN", 409),
             (&root, "nobody", "anna", 404),
             (&root, "ann", "", 400),
