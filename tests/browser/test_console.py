@@ -81,6 +81,15 @@ def test_a_shared_bookmark_is_created_edited_and_deleted(server: Server, page: P
     run(page, "Delete bookmark", "Deleted the bookmark")
 
 
+def test_a_new_label_keeps_a_group_hidden(server: Server, page: Page) -> None:
+    server.ctl("group", "create", "localhost", "Patients", "--shared-with", "nobody")
+    go(page, "Groups")
+    page.get_by_role("link", name="Patients", exact=True).click()
+    run(page, "Set sharing", "Saved the sharing", Label="Clients")
+    assert "nobody" in server.ctl("group", "get", "localhost", "Patients")
+    assert "now see each other" in server.ctl("group", "configure", "localhost", "Patients")
+
+
 def test_an_administrators_first_day(server, page):
     go(page, "Users")
     run(page, "Create user", "Created romeo", Account="romeo@localhost", Password=PASSWORD)

@@ -157,6 +157,7 @@ def test_local_namesake_is_left_alone(server: Vesta) -> None:
     server.ctl("group", "remove", "localhost", "Sales", "boss")
     assert synchronize(server, shared_groups=["Sales"])["problems"] == []
     assert (list(sharing(server)), list(personal_affiliations(server, ROOM))) == (["Guests", "Sales"], ["boss"])
+    assert "the directory decides" in server.ctl("group", "remove", "localhost", "Sales", "ann", succeeds=False)
 
 
 def test_namesakes_in_the_directory_stay_apart(server: Vesta, directory: Directory) -> None:

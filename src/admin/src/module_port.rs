@@ -69,6 +69,10 @@ impl Server for ModulePort {
         self.admin.send_iq(to, is_set, payload).await
     }
 
+    async fn check_not_synchronized(&self, host: &str, group: &str, room: Option<&BareJid>) -> Result<()> {
+        crate::directory::check_not_synchronized(&self.admin, host, group, room).await
+    }
+
     async fn remove_account(&self, account: &BareJid) -> Result<()> {
         self.admin.run_account_action(account, AccountAction::Remove).await.map(drop)
     }

@@ -37,6 +37,11 @@ pub trait Server: Send + Sync {
     /// is returned as an empty element.
     async fn send_iq(&self, to: &BareJid, is_set: bool, payload: Element) -> Result<Element>;
 
+    /// Fails if a directory decides a group's members, or with `room`, that the room refers to the group.
+    async fn check_not_synchronized(&self, _host: &str, _group: &str, _room: Option<&BareJid>) -> Result<()> {
+        Ok(())
+    }
+
     /// Removes an account.
     async fn remove_account(&self, account: &BareJid) -> Result<()>;
 

@@ -275,8 +275,11 @@ fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, A
     let avatars = Arc::new(xep0398_avatars::Avatars(pep.clone()));
     let bookmarks = Arc::new(xep0402_bookmarks::Bookmarks { pep: pep.clone(), groups: bookmark_source });
     let search = Arc::new(xep0055_search::UserSearch(config.search.clone()));
-    let vcard_extensions =
-        [with_pep(&config.avatars).then(|| avatars.clone() as _), config.search.enabled.then(|| search.clone() as _)];
+    let vcard_extensions = [
+        with_pep(&config.avatars).then(|| avatars.clone() as _),
+        config.search.enabled.then(|| search.clone() as _),
+        config.groups.enabled.then(|| groups.clone() as _),
+    ];
     let vcards =
         xep0054_vcard::VCards::new(&config.vcard).with_extensions(vcard_extensions.into_iter().flatten().collect());
     let private = xep0049_private::PrivateStorage::new(&config.private)

@@ -139,7 +139,7 @@ fn render_form(
     let bulk_input = input_field_for_parameter(command, field).map(|it| &it.name);
     let control = |field: &Field| {
         let mut control = Control::new(field, &request.parameters, 0);
-        if command.name.ends_with(".create") && field.is_kept_if_missing() {
+        if command.name.ends_with(".create") && (field.is_kept_if_missing() || field.name != "domain") {
             control.blank_label = "Default";
         }
         let is_path_parameter = command.path.contains(&format!("{{{}}}", field.name));
@@ -157,7 +157,12 @@ fn render_form(
         command,
         is_destructive: command.effect == Effect::Destructive,
         has_file: command.inputs.iter().any(Field::is_file),
-        controls: command.inputs.iter().filter(|it| Some(&it.name) != bulk_input).map(control).collect(),
+        controls: command
+            .inputs
+            .iter()
+            .filter(|it| Some(&it.name) != bulk_input && it.schema["deprecated"] != true)
+            .map(control)
+            .collect(),
         bulk_values,
         field: field.into(),
         back_path: local_path_or_root(request.parameter("_back").unwrap_or("/commands")).into(),

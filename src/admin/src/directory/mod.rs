@@ -114,3 +114,26 @@ async fn apply_groups(
     groups.remove_unplanned(state, report).await;
     Ok(())
 }
+
+/// Refuses a change that the next synchronization would undo: to a group's members, or the group's removal from `room`.
+pub(crate) async fn check_not_synchronized(
+    admin: &Admin,
+    host: &str,
+    group: &str,
+    room: Option<&vesta_xmpp::BareJid>,
+) -> Result<()> {
+    if !admin.hosts_with_provider(ldap::PROVIDER_NAME).iter().any(|it| it == host) {
+        return Ok(());
+    }
+    let state = load_state(admin, host).await?;
+    let text = match room {
+        None if state.groups.contains(group) => {
+            format!("the directory decides the members of {group:?}; change them there")
+        }
+        Some(room) if state.references.get(room.as_str()).is_some_and(|groups| groups.contains(group)) => {
+            format!("authentication.ldap.room_members puts {group:?} into {room}; remove it there")
+        }
+        _ => return Ok(()),
+    };
+    Err(crate::error::invalid_input(text))
+}

@@ -59,7 +59,7 @@ pub(crate) fn declare(it: &mut Declarations) {
         "group.delete",
         "DELETE /domains/{domain}/groups/{name}",
         UserManager,
-        "Delete group. Its members' accounts stay.",
+        "Delete group. Its rights and bans in rooms end, and so do its bookmarks. The accounts stay.",
         delete,
     );
     it.add_command(
@@ -135,6 +135,10 @@ pub struct Group {
 fn resolve_group_address(call: &CommandContext, domain: &str, name: Option<&str>) -> Result<BareJid> {
     call.check_host(domain)?;
     group_address(domain, name).ok_or_else(|| invalid_input(format!("the domain {domain} is too long to have groups")))
+}
+
+pub(crate) async fn is_member(call: &CommandContext, host: &str, group: &str, user: &Jid) -> Result<bool> {
+    Ok(call.database().data(&resolve_group_address(call, host, Some(group))?, &member_key(user)).await?.is_some())
 }
 
 impl Group {
@@ -311,6 +315,7 @@ struct EditableFields {
     /// Its name in rosters. Empty for the group's name.
     label: Option<String>,
     /// The same as sharing with nobody.
+    #[schemars(extend("deprecated" = true))]
     hidden: Option<bool>,
     #[serde(flatten)]
     sharing: SharingFields,
@@ -351,8 +356,9 @@ struct RosterSharing {
     group: Group,
     /// Its name in rosters. Default: the group's name.
     label: Option<String>,
-    /// The same as sharing with nobody.
+    /// Shares it with nobody. Without this and `shared_with`, a hidden group becomes visible to its members.
     #[serde(default)]
+    #[schemars(extend("deprecated" = true))]
     hidden: bool,
     #[serde(flatten)]
     sharing: SharingFields,
@@ -362,11 +368,14 @@ async fn configure_sharing(
     call: CommandContext,
     RosterSharing { group, label, hidden, sharing }: RosterSharing,
 ) -> Result<Done> {
-    // An omitted `hidden` reads as false, and must not undo an explicit "nobody".
-    let hidden = Some(hidden).filter(|is_hidden| *is_hidden || sharing.shared_with.is_none());
-    let sharing = sharing.apply_to(&group.header(&call).await?.sharing, hidden)?;
+    // In release 0.1.1, omitting `hidden` reveals the group. That holds only for a request without the newer fields.
+    let hidden = Some(hidden)
+        .filter(|is_hidden| *is_hidden || (sharing.shared_with.is_none() && sharing.viewer_groups.is_none()));
+    let before = group.header(&call).await?.sharing;
+    let sharing = sharing.apply_to(&before, hidden)?;
+    let note = if before == Sharing::Nobody && sharing != before { " Its members now see each other." } else { "" };
     group.set_sharing(&call, label, sharing).await?;
-    done_response(format!("Saved the sharing of {:?}.", group.name))
+    done_response(format!("Saved the sharing of {:?}.{note}", group.name))
 }
 
 async fn delete(call: CommandContext, group: Group) -> Result<Done> {
@@ -414,11 +423,13 @@ pub(super) fn parse_account(name: &str, domain: &Domain) -> Result<Jid> {
 }
 
 async fn add_members(call: CommandContext, members: Members) -> Result<Done> {
+    call.check_not_synchronized(members.group.domain.as_str(), &members.group.name, None).await?;
     members.group.change_members(&call, Request::Add, members.addresses()?).await?;
     done_response(format!("Added {} to {:?}.", members.accounts.len(), members.group.name))
 }
 
 async fn remove_members(call: CommandContext, members: Members) -> Result<Done> {
+    call.check_not_synchronized(members.group.domain.as_str(), &members.group.name, None).await?;
     members.group.change_members(&call, Request::Remove, members.addresses()?).await?;
     done_response(format!("Removed {} from {:?}.", members.accounts.len(), members.group.name))
 }

@@ -5,7 +5,7 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `stored` | a group and its stored form |
+//! | `stored`, `names` | a group and its stored form; its members' names in rosters |
 //! | `index`, `cache` | a host's groups in memory, and how a router keeps them current |
 //! | `notices` | whose roster and presence a change affects |
 //! | `requests`, `service`, `publish` | the requests to a group; storing a change; telling routers, rooms and accounts |
@@ -19,6 +19,7 @@ pub mod bookmarks;
 mod cache;
 pub mod commands;
 mod index;
+mod names;
 mod notices;
 mod other_domains;
 mod publish;

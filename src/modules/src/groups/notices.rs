@@ -51,10 +51,15 @@ impl Notice {
 }
 
 /// The notices for a change from `before` to `after`, each with its recipients. `index` supplies the other groups.
-pub(super) fn plan(index: &GroupIndex, before: &LoadedGroup, after: &LoadedGroup) -> Vec<(Audience, Notice)> {
+pub(super) fn plan(
+    index: &GroupIndex,
+    before: &LoadedGroup,
+    after: &LoadedGroup,
+    renamed: &BTreeSet<Jid>,
+) -> Vec<(Audience, Notice)> {
     let members = [before, after].map(|group| Audience::from_iter(group.members().iter().cloned()));
     let viewers = [before, after].map(|group| index.audience(group));
-    let mut notices = Vec::new();
+    let mut notices = vec![(viewers[1].clone(), Notice { contacts: renamed.clone(), ..Notice::default() })];
     for (saw, sees) in [(true, true), (true, false), (false, true)] {
         let class = viewers[0].combine(&viewers[1], |old, new| (old, new) == (saw, sees));
         let is_relabelled = before.roster.name != after.roster.name;

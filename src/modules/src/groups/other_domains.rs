@@ -46,6 +46,10 @@ impl Groups {
                 let kind = if wanted.contains(member) { PresenceType::Subscribe } else { PresenceType::Unsubscribe };
                 send_subscription(context, kind, member);
             }
+            let has_asked = context.roster().await?.get(member).is_some_and(|item| item.pending_in.is_some());
+            if !wanted.contains(member) && !has_asked && !context.presence_is_visible_to(member).await? {
+                send_subscription(context, PresenceType::Unsubscribed, member);
+            }
         }
         let (key, value) = (ASKED_KEY.into(), Vec::from_iter(wanted.iter().map(Jid::as_str)).join("\n").into());
         context

@@ -70,14 +70,17 @@ pub(super) struct PendingChange {
     pub(super) before: Header,
     pub(super) added: BTreeSet<Jid>,
     pub(super) removed: BTreeSet<Jid>,
+    /// The members whose name in rosters has changed.
+    pub(super) renamed: BTreeSet<Jid>,
 }
 
 impl PendingChange {
     pub(super) fn to_store_change(&self) -> Change {
-        let record = self
-            .before
-            .to_element("")
-            .with_children([member_list("added", &self.added), member_list("removed", &self.removed)]);
+        let record = self.before.to_element("").with_children([
+            member_list("added", &self.added),
+            member_list("removed", &self.removed),
+            member_list("renamed", &self.renamed),
+        ]);
         Change::DataPut { key: PENDING_CHANGE_KEY.into(), value: record.to_bytes("") }
     }
 
@@ -87,7 +90,12 @@ impl PendingChange {
         };
         let record = parse_stored_xml(&value)?;
         let list = |name| record.child(NAMESPACE, name).map_or(Ok(BTreeSet::new()), members_of);
-        Ok(Some(Self { before: Header::parse(&record), added: list("added")?, removed: list("removed")? }))
+        Ok(Some(Self {
+            before: Header::parse(&record),
+            added: list("added")?,
+            removed: list("removed")?,
+            renamed: list("renamed")?,
+        }))
     }
 
     /// Publishes the change in the group's context. An unreachable router or room does not keep the others from learning of it.
@@ -105,7 +113,7 @@ impl PendingChange {
             signal_members(context, &before, &after);
         } else {
             let has_told_routers = tell_other_routers(context, &event.to_element()).await;
-            let notices = notices::plan(&groups.index(), &before, &after);
+            let notices = notices::plan(&groups.index(), &before, &after, &self.renamed);
             for (mut to, notice) in notices {
                 to.exceptions.retain(|it| it.domain() == context.host.domain);
                 for part in notice.encode() {

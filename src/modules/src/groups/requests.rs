@@ -30,6 +30,11 @@ pub(super) enum Request {
         old: Jid,
         new: Jid,
     },
+    /// Sets a member's name in rosters.
+    SetName {
+        member: Jid,
+        name: String,
+    },
     /// Publishes the last change again, if that was interrupted.
     Publish,
     Delete,
@@ -44,6 +49,7 @@ impl Request {
             Request::Remove(_) => "remove",
             Request::Configure { .. } => "configure",
             Request::Replace { .. } => "replace",
+            Request::SetName { .. } => "set-name",
             Request::Publish => "publish",
             Request::Delete => "delete",
         }
@@ -56,6 +62,7 @@ impl Request {
             Request::Add(members) | Request::Remove(members) => member_list(self.verb(), members),
             Request::Configure { label, sharing } => sharing.add_to(empty.with_optional("label", label.as_ref())),
             Request::Replace { old, new } => empty.with("old", old.as_str()).with("new", new.as_str()),
+            Request::SetName { member, name } => empty.with("jid", member.as_str()).with("name", name),
             Request::Show | Request::Publish | Request::Delete => empty,
         }
     }
@@ -69,6 +76,9 @@ impl Request {
             "remove" => Request::Remove(members_of(element)?),
             "configure" => Request::Configure { label: text("label"), sharing: Sharing::parse(element) },
             "replace" => Request::Replace { old: jid_attribute(element, "old")?, new: jid_attribute(element, "new")? },
+            "set-name" => {
+                Request::SetName { member: jid_attribute(element, "jid")?, name: text("name").unwrap_or_default() }
+            }
             "publish" => Request::Publish,
             "delete" => Request::Delete,
             _ => return Err(Condition::BadRequest.into()),

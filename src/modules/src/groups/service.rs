@@ -108,7 +108,7 @@ impl Groups {
         group: &LoadedGroup,
         request: Request,
     ) -> Result<(), StanzaError> {
-        let (mut header, mut roster_name) = (group.header.clone(), String::new());
+        let (mut header, mut roster_name) = (group.header.clone(), None);
         let mut change = PendingChange { before: header.clone(), ..PendingChange::default() };
         match request {
             Request::Delete => {
@@ -117,8 +117,11 @@ impl Groups {
             Request::Add(members) => change.added = &members - group.members(),
             Request::Remove(members) => change.removed = &members & group.members(),
             Request::Replace { old, new } if old != new && group.members().contains(&old) => {
-                roster_name = group.roster.names.get(&old).cloned().unwrap_or_default();
+                roster_name = group.roster.names.get(&old).cloned();
                 (change.added, change.removed) = (&BTreeSet::from([new]) - group.members(), [old].into());
+            }
+            Request::SetName { member, name } if group.members().contains(&member) => {
+                (change.renamed, roster_name) = ([member].into(), Some(name))
             }
             Request::Configure { label, sharing } => {
                 label
@@ -131,17 +134,26 @@ impl Groups {
                 }
                 (header.label, header.sharing) = (label, sharing);
             }
-            Request::Replace { .. } | Request::Create { .. } | Request::Show | Request::Publish => {}
+            Request::Replace { .. }
+            | Request::SetName { .. }
+            | Request::Create { .. }
+            | Request::Show
+            | Request::Publish => {}
         }
-        if header == group.header && change.added.is_empty() && change.removed.is_empty() {
+        if header == group.header && change.added.is_empty() && change.removed.is_empty() && change.renamed.is_empty() {
             return Ok(());
         }
         if change.added.len() > change.removed.len() || (group.roster.is_hidden && header.sharing != Sharing::Nobody) {
             self.check_size(&header.sharing, group.members().len() + change.added.len())?;
         }
         check_members(context, &change.added).await?;
+        let written = Vec::from_iter(&change.added | &change.renamed);
+        let names = match roster_name {
+            Some(name) => vec![name],
+            None => super::names::read_names(context, &written).await?,
+        };
         let added =
-            change.added.iter().map(|it| Change::DataPut { key: member_key(it), value: roster_name.clone().into() });
+            written.iter().zip(names).map(|(it, name)| Change::DataPut { key: member_key(it), value: name.into() });
         let removed = change.removed.iter().map(|it| Change::DataRemove { key: member_key(it) });
         let writes = added
             .chain(removed)

@@ -30,40 +30,56 @@ impl SharedWith {
 
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct SharingFields {
-    /// Whose rosters show the group. `groups` means its members and those of the viewer groups. A new group is shared with its members.
+    /// Whose rosters show the group. "groups" means its members and those of the viewer groups. A new group is shared with its members.
     pub(super) shared_with: Option<SharedWith>,
     /// The other groups whose members see it.
-    viewer_groups: Option<Vec<String>>,
+    pub(super) viewer_groups: Option<Vec<String>>,
 }
 
 impl SharingFields {
-    /// The new sharing. Only fields that differ from `current` count, so that a caller can read a group, change one and write all back.
+    /// The new sharing. Only an explicit request reveals a group that is shared with nobody.
     pub(super) fn apply_to(self, current: &Sharing, hidden: Option<bool>) -> Result<Sharing> {
         let (old_mode, old_viewers) = (SharedWith::of(current), BTreeSet::from_iter(current.viewer_groups().cloned()));
-        let hidden = hidden.filter(|is_hidden| *is_hidden != (old_mode == SharedWith::Nobody));
         let viewers = self.viewer_groups.map_or_else(|| old_viewers.clone(), BTreeSet::from_iter);
         let has_new_viewers = viewers != old_viewers && !viewers.is_empty();
-        let mode = match (self.shared_with.filter(|mode| *mode != old_mode), hidden) {
-            (Some(mode), Some(true)) if mode != SharedWith::Nobody => {
-                return Err(invalid_input("a hidden group is shared with nobody"));
+        let mode = match (self.shared_with, hidden) {
+            (Some(mode), Some(is_hidden)) if is_hidden != (mode == SharedWith::Nobody) => {
+                return Err(invalid_input("hidden and shared_with contradict each other; give only shared_with"));
             }
             (Some(mode), _) => mode,
             (None, Some(true)) => SharedWith::Nobody,
-            (None, _) if has_new_viewers && self.shared_with.is_none() => SharedWith::Groups,
-            (None, Some(false)) => SharedWith::Members,
-            (None, None) => old_mode,
+            (None, Some(false)) if old_mode == SharedWith::Nobody => SharedWith::Members,
+            (None, _) if has_new_viewers && old_mode == SharedWith::Members => SharedWith::Groups,
+            (None, _) => old_mode,
         };
         match mode {
             SharedWith::Groups if viewers.is_empty() => {
                 Err(invalid_input("sharing with groups needs at least one viewer group"))
             }
             SharedWith::Groups => Ok(Sharing::Groups(viewers)),
-            _ if has_new_viewers => {
-                Err(invalid_input("viewer groups apply only if the group is shared with \"groups\""))
-            }
+            _ if has_new_viewers => Err(invalid_input(
+                "viewer groups apply only if the group is shared with \"groups\", which also shows its members to each other",
+            )),
             SharedWith::Nobody => Ok(Sharing::Nobody),
             SharedWith::Members => Ok(Sharing::Members),
             SharedWith::Everybody => Ok(Sharing::Everybody),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ambiguous_request_does_not_reveal_a_hidden_group() {
+        let apply = |shared_with, viewer_groups, hidden| {
+            SharingFields { shared_with, viewer_groups }.apply_to(&Sharing::Nobody, hidden)
+        };
+        assert!(apply(Some(SharedWith::Nobody), None, Some(false)).is_err());
+        assert!(apply(Some(SharedWith::Everybody), None, Some(true)).is_err());
+        assert!(apply(None, Some(vec!["Doctors".into()]), None).is_err());
+        assert_eq!(apply(None, None, None), Ok(Sharing::Nobody));
+        assert_eq!(apply(None, None, Some(false)), Ok(Sharing::Members));
     }
 }

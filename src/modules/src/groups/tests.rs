@@ -249,6 +249,7 @@ fn member_on_another_domain_is_asked_once_and_is_approved_without_a_roster_item(
     romeo.sends("<presence><show>dnd</show></presence>");
     assert_receives(&juliet, &["away"]);
     assert_receives(&romeo, &["dnd"]);
+    assert_iq_response(&romeo, "get", "", ROSTER_QUERY, "juliet@ !'to' !'from' !'both'");
 }
 
 #[test]
@@ -304,4 +305,20 @@ fn removed_account_unsubscribes_from_members_on_other_servers() {
     world.administer("juliet@example.com", AdminCommand::Remove).unwrap();
     let last = std::iter::from_fn(|| world.take_sent_to_remote()).last().unwrap();
     assert_eq!(last.kind, StanzaType::Presence(PresenceType::Unsubscribe));
+}
+
+#[test]
+fn roster_name_comes_from_the_vcard_and_follows_an_administrators_change() {
+    let world = world("");
+    let [juliet, romeo] = online_users(&world, ["juliet", "romeo"]);
+    let card = |name: &str| format!("<vCard xmlns='vcard-temp'><FN>{name}</FN></vCard>");
+    send_iq(&juliet, "set", "", &card("Capulet"));
+    create_group(&world, "Staff", Sharing::Everybody, &["juliet"]);
+    assert_receives(&romeo, &["name='Capulet'", "<presence"]);
+    send_iq(&juliet, "set", "", &card("Prince"));
+    romeo.receives_nothing();
+    let request =
+        format!("<as-owner xmlns='{}'>{}</as-owner>", vesta_engine::admin_requests::NAMESPACE, card("Montague"));
+    world.send_admin_iq("juliet@example.com", true, &request).unwrap();
+    assert_receives(&romeo, &["name='Montague'"]);
 }

@@ -1,0 +1,63 @@
+//! Members' names in rosters, which come from their vCards.
+//!
+//! A name follows the changes of administrators and directories only. A user's own change would cost a push to everybody who sees the group.
+
+use async_trait::async_trait;
+use futures_util::future::try_join_all;
+use vesta_engine::StoreError;
+use vesta_engine::hooks::Context;
+use vesta_xmpp::{Element, Jid, StanzaError, ns};
+
+use super::Groups;
+use super::requests::Request;
+use super::stored::{NAME_BYTES_MAX, group_address};
+use crate::xep0054_vcard::{STORAGE_KEY, VCardExtension};
+
+const CONCURRENT_READS_MAX: usize = 32;
+
+fn full_name(card: &Element) -> String {
+    let text = card.child(ns::VCARD, "FN").map(Element::text).unwrap_or_default();
+    let name = Vec::from_iter(text.split_whitespace()).join(" ");
+    name[..name.floor_char_boundary(NAME_BYTES_MAX)].to_owned()
+}
+
+/// The name of each member. It is empty for one without a readable vCard at the group's host.
+pub(super) async fn read_names(context: &Context<'_>, members: &[Jid]) -> Result<Vec<String>, StoreError> {
+    let mut names = Vec::new();
+    for batch in members.chunks(CONCURRENT_READS_MAX) {
+        names.extend(try_join_all(Vec::from_iter(batch.iter().map(|member| read_name(context, member)))).await?);
+    }
+    Ok(names)
+}
+
+async fn read_name(context: &Context<'_>, member: &Jid) -> Result<String, StoreError> {
+    if member.domain() != context.host.domain {
+        return Ok(String::new());
+    }
+    let card = context.store().data(&member.to_bare(), STORAGE_KEY).await?;
+    Ok(card.and_then(|card| Element::parse(&card).ok()).as_ref().map(full_name).unwrap_or_default())
+}
+
+#[async_trait]
+impl VCardExtension for Groups {
+    async fn before_save(&self, context: &mut Context<'_>, card: &Element) -> Result<(), StanzaError> {
+        if context.session.is_some() || context.has_routers_before_version_7() {
+            return Ok(());
+        }
+        let (member, name) = (Jid::from(context.account.jid.clone()), full_name(card));
+        let groups = Vec::from_iter(self.cache.current(context).await?.index().groups_of(&member).cloned());
+        for group in groups {
+            if group.roster.names.get(&member).map_or("", String::as_str) != name
+                && let Some(address) = group_address(&context.host.domain, Some(&group.header.name))
+            {
+                context
+                    .send_admin_iq(
+                        &address,
+                        Request::SetName { member: member.clone(), name: name.clone() }.to_element(),
+                    )
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+}
