@@ -109,13 +109,16 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
         }
         Action::Affiliation { room, account, affiliation, reason } => {
             let (member, to) = (parse_address(account)?.to_string(), affiliation.to_ascii_lowercase());
-            call_command(
+            let answer = call_command(
                 server,
                 "room.affiliation",
                 json!({ "room": room, "member": member, "affiliation": to, "reason": reason }),
             )
             .await?;
             output::print_line(format_args!("{account} is {affiliation} of {room} from now on."));
+            if let Some((_, note)) = answer["message"].as_str().and_then(|message| message.split_once(". ")) {
+                output::print_error_line(note);
+            }
         }
         Action::Kick { room, nick, reason } => {
             call_command(server, "room.kick", json!({ "room": room, "nick": nick, "reason": reason })).await?;

@@ -5,13 +5,13 @@ use serde::{Deserialize, Serialize};
 use vesta_management::Role::{Operator, Viewer};
 use vesta_management::error::{Result, invalid_input, not_found_error};
 use vesta_management::list::{Listing, Page};
-use vesta_management::types::{Done, Room, done_response};
+use vesta_management::types::{Domain, Done, Room, done_response};
 use vesta_management::{CommandContext, Declarations};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::Affiliation;
 
 use super::super::GroupAffiliation;
-use super::{check_room, send_to_room, services};
+use super::{affiliations_of, check_room, send_to_room, services};
 use crate::entity::{parse_stored_xml, stored_values};
 use crate::groups::commands::Group;
 use crate::groups::{REFERENCE_KEY_PREFIX, reference_key};
@@ -71,7 +71,7 @@ struct NewAffiliation {
     room: Room,
     /// The name of a group of the room's domain.
     group: String,
-    /// `outcast` bans the group's members. `none` removes the group from the room.
+    /// "outcast" bans the group's members. "none" removes the group from the room.
     #[schemars(extend("enum" = ["member", "admin", "owner", "outcast", "none"]))]
     affiliation: String,
 }
@@ -82,8 +82,33 @@ async fn set_affiliation(
 ) -> Result<Done> {
     let affiliation =
         Affiliation::from_name(&name).ok_or_else(|| invalid_input(format!("{name:?} is not an affiliation")))?;
-    set_group_affiliation(&call, &room, &GroupAffiliation { group: group.clone(), affiliation }).await?;
-    done_response(format!("The affiliation of the group {group:?} is now {name}."))
+    let is_referenced = groups_of(&call, &room).await?.iter().any(|it| it.group == group);
+    let host = call.engine().host_of(room.domain()).and_then(|host| BareJid::parse(host).ok());
+    let group = Group { domain: Domain(host.ok_or_else(|| not_found_error(format!("room {room}")))?), name: group };
+    let members = if is_referenced && affiliation == Affiliation::None {
+        call.check_not_synchronized(group.domain.as_str(), &group.name, Some(&room)).await?;
+        Default::default()
+    } else {
+        group.members(&call).await?
+    };
+    let mut exempt = Vec::new();
+    if affiliation == Affiliation::Outcast {
+        let personal = affiliations_of(&call, &room).await?.into_iter();
+        exempt.extend(
+            personal
+                .filter(|(user, own)| *own != affiliation && members.contains(user.as_str()))
+                .map(|it| it.0.to_string()),
+        );
+    }
+    set_group_affiliation(&call, &room, &GroupAffiliation { group: group.name.clone(), affiliation }).await?;
+    let note = match exempt.len() {
+        0 => String::new(),
+        count => format!(
+            " A personal affiliation exempts {count} of its members, including {}.",
+            exempt[..count.min(10)].join(", ")
+        ),
+    };
+    done_response(format!("The affiliation of the group {:?} is now {name}.{note}", group.name))
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -110,4 +135,19 @@ async fn list_rooms(call: CommandContext, RoomsQuery { group, listing }: RoomsQu
         }
     }
     listing.search_and_page(rows, |it| it.room.to_string())
+}
+
+/// A sentence that names the groups through which a user has an affiliation with a room. Empty if there are none.
+pub(super) async fn describe_groups_of(call: &CommandContext, room: &BareJid, user: &BareJid) -> Result<String> {
+    let (host, mut found) = (call.engine().host_of(room.domain()).unwrap_or_default().to_owned(), Vec::new());
+    for GroupAffiliation { group, affiliation } in groups_of(call, room).await? {
+        if crate::groups::commands::is_member(call, &host, &group, user).await? {
+            found.push(format!("{group:?} ({})", affiliation.name()));
+        }
+    }
+    Ok(if found.is_empty() {
+        String::new()
+    } else {
+        format!(" The user keeps the affiliation of a group: {}.", found.join(", "))
+    })
 }

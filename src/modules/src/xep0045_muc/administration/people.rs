@@ -158,9 +158,13 @@ async fn set_affiliation(
 ) -> Result<Done> {
     let to = Affiliation::from_name(&affiliation)
         .ok_or_else(|| invalid_input(format!("{affiliation:?} is not an affiliation")))?;
+    let note = match to {
+        Affiliation::None => super::groups::describe_groups_of(&call, &room, &member.to_bare()).await?,
+        _ => String::new(),
+    };
     let item = Item { affiliation: Some(to), jid: Some(member.to_bare().into()), reason, ..Item::default() };
     send_to_room(&call, &room, true, admin::Query { items: vec![item] }.to_element()).await?;
-    done_response(format!("The affiliation of {member} is now {affiliation}."))
+    done_response(format!("The affiliation of {member} is now {affiliation}.{note}"))
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -149,7 +149,11 @@ impl Room {
                 Change::Role { nick, new_role: to } => self.set_role(&nick, to, update, &mut effects),
                 Change::Affiliation { user, new_affiliation: to, nick } => {
                     let is_new = self.affiliation(&user.clone().into()) < Affiliation::Member;
-                    self.set_affiliation(&user, to, nick, &update, &mut effects);
+                    let (personal, nick) = match self.repeats_group_affiliation(requester, &user, to) {
+                        true => (Affiliation::None, nick.or_else(|| self.reserved_nick(&user).map(str::to_owned))),
+                        false => (to, nick),
+                    };
+                    self.set_affiliation(&user, personal, nick, &update, &mut effects);
                     if invites && is_new && to == Affiliation::Member {
                         self.invite_member(&user, requester, &mut effects);
                     }
@@ -262,7 +266,7 @@ impl Room {
                 if to == Affiliation::None {
                     self.check_not_only_by_group(&user)?;
                 }
-                let nick = item.nick.clone().filter(|_| item.jid.is_some());
+                let nick = item.nick.clone().filter(|_| item.jid.is_some() && to != Affiliation::None);
                 if let Some(nick) = nick.as_deref().filter(|nick| !nick.is_empty()) {
                     self.check_nick_available(nick, &user)?;
                 }
@@ -317,7 +321,8 @@ impl Room {
         let from = self.listed_affiliation(person);
         let Affiliate { nick: old_nick, hats, .. } = self.affiliates.remove(person).unwrap_or_default();
         let affiliate = match to {
-            Affiliation::None => Affiliate { hats, ..Affiliate::default() },
+            // A member through a group can have a reserved nick.
+            Affiliation::None => Affiliate { hats, nick: nick.filter(|nick| !nick.is_empty()), ..Affiliate::default() },
             // A banned user loses their reserved nick.
             Affiliation::Outcast => Affiliate { affiliation: to, nick: None, reason, hats },
             _ => Affiliate { affiliation: to, nick: nick.or(old_nick).filter(|nick| !nick.is_empty()), reason, hats },

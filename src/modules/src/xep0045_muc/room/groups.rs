@@ -108,6 +108,15 @@ impl Room {
         }
     }
 
+    /// Whether a client grants what a group gives the user already. That is not stored, or it would outlast the user's membership: clients
+    /// cannot tell personal entries from those of groups.
+    pub(super) fn repeats_group_affiliation(&self, requester: &Jid, user: &Jid, granted: Affiliation) -> bool {
+        requester.as_str() != self.jid.domain()
+            && granted >= Affiliation::Member
+            && granted == self.groups.affiliation(user)
+            && granted != self.personal_affiliation(user.bare_str())
+    }
+
     /// All affiliation lists, with the members of the groups.
     pub(super) fn listed_affiliations(&self) -> BTreeMap<BareJid, Affiliation> {
         let groups = self.groups.resolved.iter().flatten().rev();

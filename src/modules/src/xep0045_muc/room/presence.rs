@@ -188,11 +188,13 @@ impl Room {
 
     /// Whether the nick is reserved for another account (§7.10).
     pub(super) fn is_reserved_by_other(&self, nick: &str, account: &str) -> bool {
-        self.affiliates.iter().any(|(owner, it)| {
-            it.nick.as_deref() == Some(nick)
-                && owner.as_str() != account
-                && self.affiliation(owner) >= Affiliation::Member
-        })
+        let holders = || {
+            self.affiliates.iter().filter(|(owner, it)| {
+                it.nick.as_deref() == Some(nick) && self.affiliation(owner) >= Affiliation::Member
+            })
+        };
+        // There are two if one of them was out of the room's groups when the other reserved the nick.
+        holders().next().is_some() && holders().all(|(owner, _)| owner.as_str() != account)
     }
 
     /// Changes an occupant's nick (§7.6), for all sessions that share it. If the account already has the new nick, the two occupants are

@@ -95,3 +95,27 @@ fn groups_give_and_take_moderation_and_ban_their_members_across_leader_changes()
     add_members(&world, "outcast", &["romeo"]);
     assert_receives(&romeo, &["unavailable '301'"]);
 }
+
+#[test]
+fn clients_edits_and_reserved_nicks_do_not_outlast_the_group() {
+    let world = world("");
+    let [juliet, romeo, paris] = online_users(&world, ["juliet", "romeo", "paris"]);
+    create_group(&world, "Staff", Sharing::Nobody, &["romeo", "paris"]);
+    create_room(&world, &juliet);
+    grant(&world, "Staff", "member");
+    let set = |user: &str, to: &str| {
+        send_iq(
+            &juliet,
+            "set",
+            ROOM,
+            &admin_query(&format!("affiliation='{to}' jid='{user}@example.com' nick='lover'")),
+        )
+    };
+    ["admin", "member", "member"].into_iter().for_each(|to| set("romeo", to));
+    assert!(join(&paris, "lover").contains("conflict"));
+    remove_members(&world, "Staff", &["romeo"]);
+    assert!(join(&romeo, "lover").contains("registration-required"));
+    set("paris", "member");
+    add_members(&world, "Staff", &["romeo"]);
+    assert!(join(&paris, "lover").contains("'110'"));
+}
