@@ -58,6 +58,9 @@ def test_refused_requests_leave_nothing_behind(api: Api) -> None:
         ("POST chatrooms", 400, {"roomName": "r", "allowPM": "friends"}),
         ("POST chatrooms", 400, {"roomName": "r", "maxUsers": -1}),
         ("POST chatrooms", 400, {"roomName": "r@rooms.localhost/x"}),
+        ("POST chatrooms?servicename=junk", 400, {"roomName": "r", "allowPM": "friends"}),
+        ("POST chatrooms?servicename=junk", 400, {"roomName": "r", "subject": "x" * 9000}),
+        ("PUT chatrooms/r?servicename=junk", 400, {"naturalName": "x" * 9000}),
         ("POST chatrooms/r/invite/ann", 404, {}),
         ("GET chatrooms/r/chathistory", 404, None),
         ("POST chatservices", 409, {"serviceName": "pubsub"}),
@@ -73,13 +76,14 @@ def test_refused_requests_leave_nothing_behind(api: Api) -> None:
 
 def test_room_follows_its_groups(server: Server, api: Api) -> None:
     api.send("POST groups", 201, {"name": "Staff", "members": ["ann", "bob"]})
-    api.send("POST chatrooms", 201, {"roomName": "ward", "outcasts": ["bob", "spam.example"]})
+    api.send("POST chatrooms", 201, {"roomName": "ward", "outcasts": ["bob", "john.doe"]})
+    server.ctl("room", "set-affiliations", ROOM, "outcast", "spam.example")
     ann = server.connect("ann@localhost")
     join(ann, "A")
     api.send("PUT chatrooms/ward", 200, {"membersOnly": True, "memberGroups": ["Staff"]})
     assert len(api.get("chatrooms/ward/occupants")["occupants"]) == 1
     room = api.get("chatrooms/ward")
-    assert (room["members"], room["outcasts"]) == ([], ["bob@localhost", "spam.example"])
+    assert (room["members"], room["outcasts"]) == ([], ["bob@localhost", "john.doe@localhost", "spam.example"])
     assert "ann@localhost" in api.get("chatrooms/ward?expandGroups=True")["members"]
     api.send("PUT chatrooms/ward", 200, room)
     api.send("PUT chatrooms/ward/members", 201, api.get("chatrooms/ward/members"))
@@ -160,8 +164,10 @@ def test_vcard_routes_keep_the_name_and_email_address(api: Api) -> None:
 def test_another_username_renames(server: Server, api: Api) -> None:
     api.send("POST groups", 201, {"name": "Staff", "admins": ["ann"]})
     assert api.exception("PUT users/ann", 409, {"username": "bob", "name": "B"}) == "UserAlreadyExistsException"
+    api.send("PUT users/ann", 400, {"username": "anne", "name": "A", "password": "x" * 5000})
+    assert "name" not in api.get("users/ann")
     api.send("PUT users/ann", 400, {"username": "ann@far.example"})
-    api.send("PUT users/ann", 200, {"username": "Anne", "name": "Anne"})
+    api.send("PUT users/ann", 200, {"username": "Anne", "name": "Anne", "password": PASSWORD})
     api.send("GET users/ann", 404)
     assert api.get("users/anne")["name"] == "Anne" and api.get("groups/Staff")["admins"] == ["anne@localhost"]
     server.connect("anne@localhost")
@@ -176,13 +182,90 @@ def test_properties_change_settings_and_hide_secrets(server: Server, api: Api) -
     api.send("POST system/properties", 400, {"key": "conversation.maxAge", "value": "long"})
     api.send("POST system/properties", 409, {"key": "xmpp.domain", "value": "new.example"})
     secrets = {"ldap.adminPassword": "hush", "plugin.restapi.secret": "hush", "db": "postgres://a:hush@db.example/x"}
-    for key, value in secrets.items():
+    secrets |= dict.fromkeys(["x.apiKey.prod", "plugin.fcm.key", "plugin.x.authorization", "ssl.keypass"], "hush")
+    secrets |= {"a": "https://h.test/?apikey=hush", "b": "jdbc:oracle:thin:scott/hush@db:1521:x", "c": "Bearer hush"}
+    plain = {"my.bypass": "lan", "my.token.ttl": "3600", "jdbcAuthProvider.passwordType": "bcrypt"}
+    plain |= {"unrecognized": "hush", "motto": "Password resets, SLA=4h"}
+    for key, value in (secrets | plain).items():
         api.send("POST system/properties", 201, {"key": key, "value": value})
     log = api.get("logs/security")
     for item in api.get("system/properties")["property"]:
         assert (item["value"] == "(hidden)") == (item["key"] in secrets)
         api.send("POST system/properties", 201, item)
     assert api.get("logs/security") == log and "hush" not in f"{log}{server.log.read_text()}"
+
+
+def test_viewer_reads_service_descriptions_but_no_properties(server: Server, api: Api) -> None:
+    service = {"serviceName": "passwords", "description": "Password resets, SLA=4h", "hidden": False}
+    api.send("POST chatservices", 201, service)
+    viewer = Api(server, server.ctl("token", "create", "a", "viewer").split()[-1])
+    assert service in viewer.get("chatservices")["chatService"]
+    viewer.send("GET system/properties", 403)
+    viewer.send("GET system/properties/xmpp.domain", 403)
+
+
+@pytest.mark.parametrize("fields", [{}, {"logEnabled": False}])
+def test_room_has_a_history_with_or_without_an_archive(server: Server, api: Api, fields: dict[str, bool]) -> None:
+    api.send("POST chatrooms", 201, {"roomName": "ward"} | fields)
+    assert api.get("chatrooms/ward")["logEnabled"] == (not fields)
+    ann = server.connect("ann@localhost")
+    join(ann, "A")
+    for body in ["First", "Second"]:
+        ann.send(f"<message to='{ROOM}' type='groupchat'><body>{body}</body></message>", body)
+    history = api.get("chatrooms/ward/chathistory")["message"]
+    assert [it["body"] for it in history] == ["First", "Second"]
+    assert history[0]["from"] == f"{ROOM}/A" and history[0]["delay_stamp"].startswith("20")
+    assert "Second" in server.ctl("room", "join-history", ROOM)
+
+
+def test_group_cannot_capture_the_rights_of_an_account(api: Api) -> None:
+    api.send("POST users/ann/groups/bob", 201)
+    api.send("POST chatrooms", 201, {"roomName": "ward", "memberGroups": ["bob"]})
+    api.send("POST chatrooms/ward/owners/bob", 201)
+    api.send("PUT chatrooms/ward/members", 201, api.get("chatrooms/ward/members"))
+    room = api.get("chatrooms/ward")
+    assert (room["owners"], room["ownerGroups"]) == (["bob@localhost"], [])
+    assert (room["members"], room["memberGroups"]) == ([], ["bob"])
+    api.send("POST chatrooms/ward/invite/bob")
+    assert [api.get(f"archive/messages/unread/{name}@localhost")["count"] for name in ["ann", "bob"]] == [0, 1]
+
+
+def test_former_group_administrators_are_ordinary_members(api: Api) -> None:
+    api.send("POST groups", 201, {"name": "Staff", "admins": ["ann", "bob"]})
+    api.send("DELETE users/bob")
+    assert api.get("groups")["groups"][0]["admins"] == ["ann@localhost"]
+    api.add_users("bob")
+    api.send("POST users/bob/groups/Staff", 201)
+    assert api.get("groups/Staff")["admins"] == ["ann@localhost"]
+    api.send("PUT groups/Staff", 200, {"admins": []})
+    assert api.get("groups/Staff")["members"] == ["ann@localhost", "bob@localhost"]
+
+
+def test_input_that_the_plugin_accepts(api: Api) -> None:
+    limits = {"plugin.httpfileupload.maxFileSize": "-1", "ldap.pagedResultsSize": "500", "conversation.maxAge": "0"}
+    for key, expected in limits.items():
+        for value in ["7", "-1"]:
+            api.send("POST system/properties", 201, {"key": key, "value": value})
+        assert api.get(f"system/properties/{key}")["value"] == expected
+    api.send("PUT chatrooms/ward", 200, {"allowPM": "ANYONE", "broadcastPresenceRoles": ["Moderator"]})
+    card = "<?xml version='1.0'?><!-- <vCard> --><vCard version='2.0'><FN><![CDATA[<!--A-->]]></FN><!-- b --></vCard>"
+    api.send("PUT users/ann/vcard", 200, card)
+    assert api.get("users/ann")["name"] == "<!--A-->"
+
+
+def test_errors_name_the_callers_field(api: Api) -> None:
+    fields = {"maxUsers": -1, "allowPM": "x", "broadcastPresenceRoles": ["x"], "naturalName": "x" * 9000}
+    for field, value in fields.items():
+        assert field in api.send("PUT chatrooms/ward", 400, {field: value}).json()["message"]
+    for value in ["-2", "long", "9" * 12]:
+        error = api.send("POST system/properties", 400, {"key": "conversation.maxAge", "value": value}).text
+        assert "conversation.maxAge" in error and "u32" not in error
+
+
+def test_json_wins_at_equal_weight(api: Api) -> None:
+    for weight, expected in [("", "application/json"), (";q=0.9", "application/xml")]:
+        api.headers["Accept"] = f"application/xml, application/json{weight}"
+        assert api.send("GET users").headers["Content-Type"] == expected
 
 
 def test_userservice_is_off_by_default(api: Api) -> None:
@@ -200,6 +283,7 @@ def test_userservice(tmp_path: Path) -> None:
             ("update&name=Ann&groups=B,C", "ok"),
             (f"update&name=Eve&groups={'x' * 300}", "IllegalArgumentException"),
             ("update&name=%00&groups=D", "IllegalArgumentException"),
+            (f"update&password={'x' * 2000}&groups=D", "IllegalArgumentException"),
             ("usergrouplist", "<groupname>B</groupname><groupname>C</groupname>"),
             ("add_roster&item_jid=b@far.example&subscription=3", "ok"),
             ("update_roster&item_jid=b@far.example&name=B", "ok"),

@@ -30,9 +30,8 @@ pub(crate) fn redacted_input(command: &Command, input: &Input) -> String {
     let is_secret = |text: &str| text.to_lowercase().contains("roomsecret");
     let sets_secret = input.get("name").is_some_and(|name| is_secret(&text_of(name)))
         || input.get("key").is_some_and(|key| crate::settings::SECRET_KEYS.contains(&text_of(key).as_str()));
-    let text = |name: &str| input.get(name).map(text_of).unwrap_or_default();
-    let sets_secret = sets_secret
-        || (command.name == "property.set" && crate::commands::properties::is_secret(&text("key"), &text("value")));
+    // Any property may hold a secret that its key does not suggest.
+    let sets_secret = sets_secret || command.name == "property.set";
     let entries = input.iter().map(|(name, value)| {
         let is_hidden = command.input(name).is_some_and(|field| field.format == "password" || field.is_file())
             || (name == "value" && sets_secret)

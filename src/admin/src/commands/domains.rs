@@ -197,13 +197,21 @@ pub(super) async fn change_setting(call: &Call, domain: &Option<Domain>, key: &s
         return Err(ErrorKind::Forbidden
             .with_detail(format!("your role is limited to {own}, so you cannot give rights to {other}")));
     }
-    let subdomains = value.filter(|_| key == "modules.muc.additional_services").unwrap_or_default();
+    let subdomains = value.filter(|_| key == rooms::ADDITIONAL_SERVICES_SETTING).unwrap_or_default();
     let is_subdomain = |name: &str| {
         BareJid::parse(&format!("{name}.host")).is_ok_and(|it| it.local().is_none())
             && !name.split('.').any(str::is_empty)
     };
     if let Some(name) = subdomains.split([',', '\n']).map(str::trim).find(|it| !it.is_empty() && !is_subdomain(it)) {
         return Err(invalid_input(format!("{name:?} is not a subdomain, such as \"conference\"")));
+    }
+    // A longer list, as from an import, may stay or shrink.
+    let count = |list: &str| list.split([',', '\n']).filter(|name| !name.trim().is_empty()).count();
+    if count(subdomains) > rooms::ADDITIONAL_SERVICES_MAX.max(count(&setting.value)) {
+        return Err(invalid_input(format!(
+            "a domain can have {} additional room services",
+            rooms::ADDITIONAL_SERVICES_MAX
+        )));
     }
     if setting.source == Source::File && value.is_some() {
         return Err(

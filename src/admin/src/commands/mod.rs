@@ -14,6 +14,7 @@ pub(crate) mod federation;
 mod identity;
 mod personal_data;
 pub(crate) mod properties;
+mod property_secrets;
 mod rosters;
 pub(crate) mod sessions;
 mod user_import;

@@ -1,9 +1,13 @@
 //! Commands for a domain's properties: values that scripts store, and that have no effect. They are rows of the run-time settings.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::access::Role::{Administrator, Viewer};
+use super::property_secrets::is_secret;
+use crate::Admin;
+use crate::access::Role::Administrator;
 use crate::error::{Result, invalid_input, not_found_error};
 use crate::registry::{Call, Registry};
 use crate::settings::PROPERTY_KEY_PREFIX;
@@ -17,7 +21,7 @@ const VALUE_BYTES_MAX: usize = 4_096;
 
 pub(super) fn register(registry: &mut Registry) {
     let text = "Properties. Lists the values that scripts have stored for a domain.";
-    registry.add("property.list", "GET /domains/{domain}/properties", Viewer, text, list);
+    registry.add("property.list", "GET /domains/{domain}/properties", Administrator, text, list);
     let text = "Set property. It has no effect. Of a secret, only the key is stored.";
     registry.add("property.set", "PUT /domains/{domain}/properties/{key}", Administrator, text, set);
     registry.add(
@@ -29,18 +33,21 @@ pub(super) fn register(registry: &mut Registry) {
     );
 }
 
-/// Whether the key suggests a secret, or the value is a connection string with a password.
-pub(crate) fn is_secret(key: &str, value: &str) -> bool {
-    const WORDS: [&str; 7] = ["passw", "passphrase", "pwd", "secret", "token", "credential", "connectionstring"];
-    const ENDINGS: [&str; 9] =
-        ["pass", "salt", "apikey", "accesskey", "privatekey", "serverkey", "cookiekey", "encryptionkey", "signingkey"];
-    let (key, value) = (key.to_lowercase().replace(['.', '_', '-'], ""), value.to_lowercase());
-    let authority = value.split_once("://").and_then(|(_, rest)| rest.split('/').next());
-    let is_suspect = WORDS.iter().any(|word| key.contains(word) || (value.contains(word) && value.contains('=')))
-        || ENDINGS.iter().any(|ending| key.ends_with(ending))
-        || authority.is_some_and(|authority| authority.contains('@'))
-        || value.contains("private key-----");
-    is_suspect && !matches!(value.as_str(), "" | "true" | "false")
+/// The key of a room service's description. A description is never a secret, and viewers may read it.
+pub(crate) fn description_key(service: &str) -> String {
+    format!("chatservice.{service}.description")
+}
+
+fn described_service(key: &str) -> Option<&str> {
+    key.strip_prefix("chatservice.")?.strip_suffix(".description")
+}
+
+/// The descriptions of a domain's room services, by subdomain.
+pub(crate) async fn service_descriptions(admin: &Admin, domain: &str) -> Result<BTreeMap<String, String>> {
+    let entries = admin.load_setting_entries().await?.into_iter().filter(|entry| entry.scope == domain);
+    Ok(entries
+        .filter_map(|it| Some((described_service(it.key.strip_prefix(PROPERTY_KEY_PREFIX)?)?.to_owned(), it.value)))
+        .collect())
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -95,7 +102,7 @@ async fn set(call: Call, NewValue { target: OneProperty { domain, key }, value }
         return Err(invalid_input(format!("a domain can have {PROPERTIES_PER_DOMAIN_MAX} properties")));
     }
     // Nothing would ever read a secret, so the database need not hold it.
-    let value = if is_secret(&key, &value) { HIDDEN } else { &value };
+    let value = if described_service(&key).is_none() && is_secret(&key, &value) { HIDDEN } else { &value };
     call.put_entry(domain.as_str(), &format!("{PROPERTY_KEY_PREFIX}{key}"), Some(value)).await?;
     done_response(format!("Saved {key}."))
 }

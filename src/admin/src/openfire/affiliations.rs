@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::call::{BATCH_SIZE, Call, bare_jid, strings};
+use super::call::{BATCH_SIZE, Call, strings};
 use super::failure::{Failure, Outcome};
 use super::{groups, invitations, services};
 use crate::error::{Result, none_if_not_found};
@@ -87,31 +87,32 @@ impl Affiliations {
         Ok(())
     }
 
-    /// Resolves a JID or a user name. Among outcasts, a name with a dot is a domain unless it is a user's.
-    async fn resolve_address(&self, call: &Call, name: &str, affiliation: &str) -> Result<Holder> {
-        let (account, literal) = (call.account_jid(name)?, Holder::Address(name.to_owned()));
-        if self.0.contains_key(&literal) {
-            return Ok(literal);
-        }
-        let is_domain = affiliation == "outcast"
-            && name.contains('.')
-            && !name.contains('@')
-            && !self.0.contains_key(&Holder::Address(account.clone()))
-            && none_if_not_found(call.run("user.properties", json!({ "account": account })).await)?.is_none();
-        Ok(Holder::Address(if is_domain { bare_jid(name)? } else { account }))
+    /// Resolves a JID or a user name. A name is a domain only if that domain has the affiliation already.
+    fn resolve_address(&self, call: &Call, name: &str, affiliation: &str) -> Result<Holder> {
+        let literal = Holder::Address(name.to_owned());
+        if self.of(&literal) == affiliation { Ok(literal) } else { call.account_jid(name).map(Holder::Address) }
     }
 
-    /// The users and groups that an affiliation route names. As in Openfire, a group takes precedence over a user of the same name.
+    /// The users and groups that an affiliation route names.
     async fn named_holders(&self, call: &Call) -> Result<Vec<Holder>> {
         if !call.path("groupname").is_empty() {
             return Ok(vec![Holder::existing_group(call, call.path("groupname")).await?]);
         }
-        let mut holders = Vec::new();
+        let (mut holders, affiliation) = (Vec::new(), requested_affiliation(call));
         for name in call.path_or_list("jid", call.path("affiliation")) {
-            holders.push(match !name.contains('@') && groups::exists(call, &name).await? {
-                true => Holder::Group(name),
-                false => self.resolve_address(call, &name, requested_affiliation(call)).await?,
-            });
+            let mut listed = vec![Holder::Group(name.clone()), Holder::Address(name.clone())];
+            listed.retain(|holder| self.of(holder) == affiliation);
+            let address = self.resolve_address(call, &name, affiliation);
+            if call.path("jid").is_empty() && !listed.is_empty() {
+                // A script may write back the list that it has read, whose entries must keep their meaning.
+                holders.extend(listed);
+            } else if !address.as_ref().is_ok_and(|it| self.0.contains_key(it))
+                && groups::is_meant_by(call, &name).await?
+            {
+                holders.push(Holder::Group(name));
+            } else {
+                holders.push(address?);
+            }
         }
         Ok(holders)
     }
@@ -123,7 +124,7 @@ impl Affiliations {
             let (users, groups) = (&room[format!("{affiliation}s")], &room[format!("{affiliation}Groups")]);
             let mut holders = BTreeSet::new();
             for name in strings(users) {
-                holders.insert(self.resolve_address(call, &name, affiliation).await?);
+                holders.insert(self.resolve_address(call, &name, affiliation)?);
             }
             for name in strings(groups) {
                 holders.insert(Holder::existing_group(call, &name).await?);

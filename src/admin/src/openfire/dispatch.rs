@@ -96,12 +96,13 @@ async fn run_to_completion<T: Send + 'static>(admin: &Admin, handler: BoxFuture<
     outcome.await.map_err(|_| ErrorKind::Unavailable.with_detail("the router is stopping"))
 }
 
-/// Whether `Accept` prefers JSON to XML. `None` if it names neither.
+/// Whether `Accept` gives JSON at least the weight of XML. `None` if it names neither.
 fn accepts_json(headers: &HeaderMap) -> Option<bool> {
     let accept = header_text(headers, header::ACCEPT).to_lowercase();
     let quality = |range: &str| range.split_once("q=").and_then(|(_, it)| it.trim().parse().ok()).unwrap_or(1.0_f32);
-    let ranges = accept.rsplit(',').filter(|range| range.contains("json") || range.contains("xml"));
-    ranges.max_by(|one, other| quality(one).total_cmp(&quality(other))).map(|range| range.contains("json"))
+    let weight = |format: &str| accept.split(',').filter(|range| range.contains(format)).map(quality).reduce(f32::max);
+    let (json, xml) = (weight("json"), weight("xml"));
+    json.or(xml).map(|_| json >= xml && json > Some(0.0))
 }
 
 fn xml_response(text: String) -> Response {

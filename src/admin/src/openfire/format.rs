@@ -55,10 +55,24 @@ pub(super) fn xml_text(element: &Element) -> String {
 pub(super) fn parse_body(entity: &'static Entity, text: &str) -> Result<Value> {
     let value = match text.trim_start_matches('\u{feff}').trim() {
         "" => Value::Null,
-        xml if xml.starts_with('<') => from_xml(&parse_document(xml)?),
+        xml if xml.starts_with('<') => from_xml(&parse_xml(xml)?),
         json => serde_json::from_str(json).map_err(|error| invalid_input(format!("invalid JSON: {error}")))?,
     };
     decode(entity.0, &Type::Object(entity), &value)
+}
+
+/// Parses an XML document. Unlike a stanza, it may have comments.
+pub(super) fn parse_xml(mut text: &str) -> Result<Element> {
+    let mut kept = String::new();
+    while let Some(start) = text.find("<!") {
+        let is_comment = text[start..].starts_with("<!--");
+        let terminator = if is_comment { "-->" } else { "]]>" };
+        let Some(length) = text[start..].find(terminator) else { break };
+        let end = start + length + terminator.len();
+        kept.push_str(&text[..if is_comment { start } else { end }]);
+        text = &text[end..];
+    }
+    parse_document(&(kept + text))
 }
 
 fn from_xml(element: &Element) -> Value {

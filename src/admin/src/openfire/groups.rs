@@ -82,7 +82,7 @@ impl Group {
         };
         let mut new = self.clone();
         new.notes.administrators = accounts("admins", self.administrators())?;
-        new.members = &accounts("members", self.ordinary_members())? | &new.notes.administrators;
+        new.members = &accounts("members", self.members.clone())? | &new.notes.administrators;
         new.notes.description = call.body["description"].as_str().map(str::to_owned).or(new.notes.description);
         new.is_shared = call.body["shared"].as_bool().unwrap_or(self.is_shared);
         Ok(new)
@@ -113,6 +113,16 @@ pub(super) fn input(call: &Call, name: &str) -> Value {
 
 pub(super) async fn exists(call: &Call, name: &str) -> Result<bool> {
     Ok(none_if_not_found(call.run("group.get", input(call, name)).await)?.is_some())
+}
+
+/// Whether a name that may be a user's or a group's means the group. An account wins, or a user manager could capture its rights by
+/// creating a group.
+pub(super) async fn is_meant_by(call: &Call, name: &str) -> Result<bool> {
+    if name.contains('@') || !exists(call, name).await? {
+        return Ok(false);
+    }
+    let Ok(account) = call.account_jid(name) else { return Ok(true) };
+    Ok(none_if_not_found(call.run("user.properties", json!({ "account": account })).await)?.is_none())
 }
 
 pub(super) async fn names(call: &Call) -> Result<Vec<String>> {
@@ -147,7 +157,11 @@ pub(super) async fn remove_administrator(call: &Call, name: &str, account: &str)
 pub(super) async fn list(call: &Call) -> Outcome<Value> {
     let mut groups = Vec::new();
     for row in call.list("group.list", json!({ "domain": call.domain })).await? {
-        let notes = Notes::load(call, &text_of(&row["name"])).await?;
+        let name = text_of(&row["name"]);
+        let mut notes = Notes::load(call, &name).await?;
+        if !notes.administrators.is_empty() {
+            notes.administrators = &members(call, &name).await? & &notes.administrators;
+        }
         // The plug-in's list has no administrators, but that of release 0.1.1 had.
         let (is_shared, admins) = (row["hidden"] == false, notes.administrators);
         groups.push(

@@ -15,7 +15,7 @@ pub(super) async fn invite(call: &Call) -> Outcome<()> {
     call.run("room.subject", json!({ "room": room })).await?;
     let (mut named, mut in_groups) = (BTreeSet::new(), BTreeSet::new());
     for name in call.path_or_list("jid", "jidsToInvite") {
-        if !name.contains('@') && groups::exists(call, &name).await? {
+        if groups::is_meant_by(call, &name).await? {
             in_groups.extend(groups::members(call, &name).await?);
         } else {
             named.insert(call.account_jid(&name)?);

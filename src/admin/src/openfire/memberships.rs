@@ -48,6 +48,8 @@ pub(super) async fn join(call: &Call, names: &[String]) -> Outcome<()> {
             if create_if_missing(call, name).await? {
                 created.push(name.clone());
             }
+            // The group's properties still name an administrator who has left by other means than this API.
+            groups::remove_administrator(call, name, &account).await?;
             groups::change_members(call, "group.add", name, vec![account.clone()]).await?;
             added.push(name.clone());
         }

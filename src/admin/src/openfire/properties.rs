@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::call::{Call, required};
 use super::failure::{Failure, Outcome};
+use crate::ErrorKind;
 use crate::commands::properties::HIDDEN;
 use crate::error::{Result, invalid_input, not_found_error};
 use crate::registry::text_of;
@@ -14,6 +15,9 @@ const DOMAIN_PROPERTY: &str = "xmpp.domain";
 /// Turns on sign-up, for which its module must be enabled too.
 const SIGN_UP_PROPERTY: &str = "register.inband";
 const SIGN_UP_MODULE_SETTING: &str = "modules.registration.enabled";
+const FILE_SIZE_PROPERTY: &str = "plugin.httpfileupload.maxFileSize";
+/// Stands for no limit. Clients are told the size, and this is the largest integer that JavaScript reads exactly.
+const UNLIMITED_FILE_SIZE: &str = "9007199254740991";
 
 /// The properties that are settings of the caller's domain.
 const DOMAIN_SETTINGS: [(&str, &str); 18] = [
@@ -25,7 +29,7 @@ const DOMAIN_SETTINGS: [(&str, &str); 18] = [
     ("xmpp.pep.enabled", "modules.pep.enabled"),
     ("xmpp.pubsub.enabled", "modules.pubsub.enabled"),
     ("plugin.search.serviceEnabled", "modules.search.enabled"),
-    ("plugin.httpfileupload.maxFileSize", "modules.upload.file_bytes_max"),
+    (FILE_SIZE_PROPERTY, "modules.upload.file_bytes_max"),
     ("ldap.baseDN", "authentication.ldap.base_dn"),
     ("ldap.adminDN", "authentication.ldap.bind_dn"),
     ("ldap.adminPassword", "authentication.ldap.bind_password"),
@@ -60,6 +64,9 @@ async fn load_all(call: &Call) -> Result<BTreeMap<String, String>> {
     if settings.get(SIGN_UP_MODULE_SETTING).is_some_and(|value| value == "false") {
         all.insert(SIGN_UP_PROPERTY.into(), "false".into());
     }
+    if all.get(FILE_SIZE_PROPERTY).is_some_and(|size| size == UNLIMITED_FILE_SIZE) {
+        all.insert(FILE_SIZE_PROPERTY.into(), "-1".into());
+    }
     all.insert(DOMAIN_PROPERTY.into(), call.domain.clone());
     Ok(all)
 }
@@ -84,7 +91,26 @@ pub(super) async fn set(call: &Call) -> Outcome<()> {
     if value == Some(HIDDEN) {
         return Err(invalid_input(format!("{HIDDEN} stands for a secret, and is not a value")).into());
     }
-    write(call, key, value).await
+    // In Openfire, -1 turns a limit off. Vesta always reads a directory in pages, so it uses its default size.
+    let value = match (key, value.map(str::trim)) {
+        (FILE_SIZE_PROPERTY, Some("-1")) => Some(UNLIMITED_FILE_SIZE),
+        ("conversation.maxAge", Some("-1")) => Some("0"),
+        ("ldap.pagedResultsSize", Some("-1" | "0")) => None,
+        _ => value,
+    };
+    write(call, key, value).await.map_err(|mut failure| {
+        if failure.error.kind == ErrorKind::Invalid {
+            // The configuration's parser names the Rust type of a number.
+            let is_bad_number = ["u16", "u32", "u64"].iter().any(|name| failure.error.detail.contains(name));
+            let cause = if is_bad_number {
+                "it must be a whole number within the setting's range"
+            } else {
+                &failure.error.detail
+            };
+            failure.error.detail = format!("{key} is invalid: {cause}");
+        }
+        failure
+    })
 }
 
 pub(super) async fn update(call: &Call) -> Outcome<()> {
@@ -106,6 +132,7 @@ async fn write(call: &Call, key: &str, value: Option<&str>) -> Outcome<()> {
         _ if key == DOMAIN_PROPERTY => Err(Failure::conflict("a domain cannot be renamed")),
         (Some(setting), _) => {
             if key == SIGN_UP_PROPERTY && value.is_none_or(|value| value.eq_ignore_ascii_case("true")) {
+                setting_change(call, Some(&call.domain), setting, value).await?;
                 write_setting(call, Some(&call.domain), SIGN_UP_MODULE_SETTING, value).await?;
             }
             write_setting(call, Some(&call.domain), setting, value).await
@@ -120,17 +147,23 @@ async fn write(call: &Call, key: &str, value: Option<&str>) -> Outcome<()> {
 }
 
 async fn write_setting(call: &Call, domain: Option<&str>, key: &str, value: Option<&str>) -> Outcome<()> {
+    if let Some(input) = setting_change(call, domain, key, value).await? {
+        call.run(if value.is_some() { "setting.set" } else { "setting.reset" }, input).await?;
+    }
+    Ok(())
+}
+
+/// Checks that a setting can change, and returns the command's input. `None` if the configuration file has this value already.
+async fn setting_change(call: &Call, domain: Option<&str>, key: &str, value: Option<&str>) -> Outcome<Option<Value>> {
     let rows = call.list("setting.list", json!({ "domain": domain, "search": key })).await?;
     let Some(current) = rows.into_iter().find(|row| row["key"] == key) else {
-        return Err(crate::ErrorKind::Forbidden.with_detail(format!("{key} needs a role for all domains")).into());
+        return Err(ErrorKind::Forbidden.with_detail(format!("{key} needs a role for all domains")).into());
     };
     let is_flag = current["value"] == "true" || current["value"] == "false";
     let value = value.map(|value| if is_flag { value.to_lowercase() } else { value.to_owned() });
-    if current["source"] != "file" {
-        let command = if value.is_some() { "setting.set" } else { "setting.reset" };
-        call.run(command, json!({ "domain": domain, "key": key, "value": value })).await?;
-    } else if current["value"].as_str() != value.as_deref() {
+    let is_in_file = current["source"] == "file";
+    if is_in_file && current["value"].as_str() != value.as_deref() {
         return Err(Failure::conflict(format!("{key} is set in the configuration file, which takes precedence")));
     }
-    Ok(())
+    Ok((!is_in_file).then(|| json!({ "domain": domain, "key": key, "value": value })))
 }

@@ -4,7 +4,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
 
 use super::affiliations::Affiliations;
-use super::call::{CONCURRENT_COMMANDS, Call, items, localpart, required};
+use super::call::{CONCURRENT_COMMANDS, Call, items, localpart, required, strings};
 use super::failure::Outcome;
 use super::services::{self, requested_room, room_address};
 use crate::error::{Result, invalid_input, none_if_not_found, not_found_error};
@@ -12,26 +12,35 @@ use crate::registry::text_of;
 use crate::types::matches;
 
 /// Openfire's fields, each with the room commands' field for the same value.
-const VALUE_FIELDS: [(&str, &str); 6] = [
+const VALUE_FIELDS: [(&str, &str); 7] = [
     ("naturalName", "title"),
     ("description", "description"),
     ("subject", "subject"),
     ("maxUsers", "occupants_max"),
+    ("logEnabled", "archived"),
     ("allowPM", "private_messages_from"),
     ("broadcastPresenceRoles", "presence_of"),
 ];
 /// Like [`VALUE_FIELDS`], for the fields that are false in a new room unless the request sets them.
-const FLAG_FIELDS: [(&str, &str); 9] = [
+const FLAG_FIELDS: [(&str, &str); 8] = [
     ("publicRoom", "public"),
     ("registrationEnabled", "registration"),
     ("canOccupantsChangeSubject", "participants_change_subject"),
     ("canOccupantsInvite", "members_invite"),
     ("canChangeNickname", "nickname_changes"),
-    ("logEnabled", "archived"),
     ("loginRestrictedToNickname", "reserved_nickname_only"),
     ("membersOnly", "members_only"),
     ("moderated", "moderated"),
 ];
+/// The XEP-0045 form fields that a room's refusal may name, each with Openfire's field.
+const FORM_FIELDS: [(&str, &str); 4] = [
+    ("muc#roomconfig_roomname", "naturalName"),
+    ("muc#roomconfig_roomdesc", "description"),
+    ("muc#roomconfig_roomsecret", "password"),
+    ("muc#roomconfig_maxusers", "maxUsers"),
+];
+/// The first protocol version whose rooms answer `room.join-history`.
+const JOIN_HISTORY_FEATURE_LEVEL: u32 = 7;
 /// The number of newest messages in a room's history.
 const HISTORY_LENGTH: usize = 100;
 
@@ -83,8 +92,17 @@ async fn details(call: &Call, row: &Value) -> Result<Value> {
     Ok(room)
 }
 
+/// Normalizes a field's value, which must be one of `choices` in any case.
+fn parse_choice(field: &str, value: &str, choices: &[&'static str]) -> Result<&'static str> {
+    let choice = choices.iter().copied().find(|choice| choice.eq_ignore_ascii_case(value.trim()));
+    choice.ok_or_else(|| invalid_input(format!("{field} must be one of {}", choices.join(", "))))
+}
+
 /// The input of `room.create` or `room.update` for a room entity.
-fn command_input(room: &str, fields: &Value, default_flag: Option<bool>) -> Value {
+fn command_input(room: &str, fields: &Value, default_flag: Option<bool>) -> Result<Value> {
+    if fields["maxUsers"].as_i64().is_some_and(i64::is_negative) {
+        return Err(invalid_input("maxUsers must not be negative; 0 means the service's limit"));
+    }
     let mut input = json!({ "room": room });
     // Clients send an empty list of roles when their caller gives none.
     for (field, name) in VALUE_FIELDS.into_iter().filter(|(field, _)| fields[field] != json!([])) {
@@ -93,6 +111,13 @@ fn command_input(room: &str, fields: &Value, default_flag: Option<bool>) -> Valu
     for (field, name) in FLAG_FIELDS {
         input[name] = fields[field].as_bool().or(default_flag).into();
     }
+    let senders = ["anyone", "participants", "moderators", "none"];
+    input["private_messages_from"] =
+        required(fields, "allowPM").ok().map(|it| parse_choice("allowPM", it, &senders)).transpose()?.into();
+    for (index, role) in strings(&input["presence_of"]).iter().enumerate() {
+        input["presence_of"][index] =
+            parse_choice("broadcastPresenceRoles", role, &["moderator", "participant", "visitor"])?.into();
+    }
     input["logging_notice"] = input["archived"].clone();
     input["real_addresses_for"] = fields["canAnyoneDiscoverJID"]
         .as_bool()
@@ -100,19 +125,35 @@ fn command_input(room: &str, fields: &Value, default_flag: Option<bool>) -> Valu
         .into();
     input["password_protected"] = fields["password"].as_str().map(|password| !password.is_empty()).into();
     input["password"] = required(fields, "password").ok().into();
-    input
+    Ok(input)
+}
+
+/// Runs `room.create` or `room.update`. An error names the caller's field.
+async fn save(call: &Call, command: &str, input: Value) -> Result<Value> {
+    call.run(command, input).await.map_err(|mut error| {
+        for (name, field) in FORM_FIELDS {
+            error.detail = error.detail.replace(name, field);
+        }
+        error
+    })
 }
 
 async fn create_room(call: &Call, room: &str, fields: &Value) -> Outcome<()> {
     let empty = Affiliations::default();
     let mut affiliations = empty.with_fields(call, fields).await?;
     affiliations.add_default_owner(call);
-    services::create_requested(call).await?;
-    call.run("room.create", command_input(room, fields, Some(false))).await?;
-    if let Err(failure) = empty.change_to(&affiliations, call, room).await {
-        return Err(failure.after_rollback(call.run("room.close", json!({ "room": room })).await));
+    let input = command_input(room, fields, Some(false))?;
+    let is_new_service = services::create_requested(call).await?;
+    let steps = async {
+        save(call, "room.create", input).await?;
+        let Err(failure) = empty.change_to(&affiliations, call, room).await else { return Outcome::Ok(()) };
+        Err(failure.after_rollback(call.run("room.close", json!({ "room": room })).await))
+    };
+    match steps.await {
+        Ok(()) => empty.invite_newcomers(&affiliations, call, room).await,
+        Err(failure) if is_new_service => Err(failure.after_rollback(services::remove_requested(call).await)),
+        Err(failure) => Err(failure),
     }
-    empty.invite_newcomers(&affiliations, call, room).await
 }
 
 pub(super) async fn create(call: &Call) -> Outcome<()> {
@@ -149,14 +190,14 @@ pub(super) async fn update(call: &Call) -> Outcome<()> {
     }
     let old = Affiliations::load(call, &room).await?;
     let new = old.with_fields(call, fields).await?;
-    let mut input = command_input(&room, fields, None);
+    let mut input = command_input(&room, fields, None)?;
     input["persistent"] = fields["persistent"].as_bool().filter(|is_persistent| *is_persistent).into();
     // Close the room only after the new members are listed, or it would remove those who are in it.
     let is_members_only = input["members_only"] == true;
     if is_members_only {
         input["members_only"] = Value::Null;
     }
-    let saved = call.run("room.update", input).await?;
+    let saved = save(call, "room.update", input).await?;
     old.change_to(&new, call, &room).await?;
     if is_members_only && saved["members_only"] == false {
         call.run("room.update", json!({ "room": room, "members_only": true })).await?;
@@ -196,9 +237,13 @@ pub(super) async fn participants(call: &Call) -> Outcome<Value> {
 
 pub(super) async fn history(call: &Call) -> Outcome<Value> {
     let room = requested_room(call)?;
-    call.run("room.subject", json!({ "room": room })).await?;
-    let newest =
-        call.admin.call_list_command(&call.caller, "room.history", json!({ "room": room }), HISTORY_LENGTH).await?;
+    let input = json!({ "room": room });
+    let is_archived = call.run("room.get", input.clone()).await?["archived"] == true;
+    let newest = if is_archived || call.admin.router.feature_level() < JOIN_HISTORY_FEATURE_LEVEL {
+        call.admin.call_list_command(&call.caller, "room.history", input, HISTORY_LENGTH).await?
+    } else {
+        items(&call.run("room.join-history", input).await?["messages"]).to_vec()
+    };
     let messages = newest.iter().rev().map(|it| {
         json!({ "to": room, "from": it["from"], "type": "groupchat", "body": it["body"], "delay_stamp": it["time"], "delay_from": room })
     });

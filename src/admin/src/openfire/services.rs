@@ -9,6 +9,7 @@ use vesta_xmpp::BareJid;
 use super::call::{Call, required};
 use super::failure::{Failure, Outcome};
 use super::properties;
+use crate::commands::properties::{description_key, service_descriptions};
 use crate::error::{Result, invalid_input, not_found_error};
 use crate::{ErrorKind, settings};
 
@@ -58,10 +59,6 @@ pub(super) fn requested_room(call: &Call) -> Outcome<String> {
     Ok(room_address(call, call.path("roomName"))?)
 }
 
-fn description_key(name: &str) -> String {
-    format!("chatservice.{name}.description")
-}
-
 async fn list_setting(call: &Call, key: &str) -> Result<Vec<String>> {
     let value = properties::load(call, "setting.list", Some(&call.domain)).await?.remove(key).unwrap_or_default();
     Ok(value.split_terminator(", ").map(str::to_lowercase).collect())
@@ -80,10 +77,10 @@ async fn set_listed(call: &Call, key: &str, name: &str, is_listed: bool) -> Resu
 
 pub(super) async fn list(call: &Call) -> Outcome<Value> {
     let hidden = list_setting(call, HIDDEN_SERVICES_SETTING).await?;
-    let stored = properties::load(call, "property.list", Some(&call.domain)).await?;
+    let stored = service_descriptions(&call.admin, &call.domain).await?;
     let rows = services(&call.admin.unrestricted_module_call(), &call.domain)?.into_iter().map(|service| {
         let name = subdomain(call, &service).to_owned();
-        let description = stored.get(&description_key(&name)).unwrap_or(&name);
+        let description = stored.get(&name).unwrap_or(&name);
         json!({ "serviceName": name, "description": description, "hidden": hidden.contains(&name) })
     });
     Ok(json!({ "chatService": Value::from_iter(rows) }))
@@ -98,12 +95,21 @@ pub(super) async fn create(call: &Call) -> Outcome<()> {
     add(call, name, call.body["description"].as_str(), call.body["hidden"] == true).await
 }
 
-/// Creates the service that the query names, unless it exists.
-pub(super) async fn create_requested(call: &Call) -> Outcome<()> {
+/// Creates the service that the query names, unless it exists. Returns whether it is new.
+pub(super) async fn create_requested(call: &Call) -> Outcome<bool> {
     match find(call, requested_name(call))? {
-        Some(_) => Ok(()),
-        None => add(call, requested_name(call), None, false).await,
+        Some(_) => Ok(false),
+        None => add(call, requested_name(call), None, false).await.map(|()| true),
     }
+}
+
+/// Undoes [`create_requested`], unless a concurrent request has created a room at the service.
+pub(super) async fn remove_requested(call: &Call) -> Result<()> {
+    let (address, _permit) = (address(call, requested_name(call))?, CREATION.acquire().await);
+    let suffix = format!("@{address}");
+    let rooms = call.list_field("room.list", json!({ "domain": call.domain }), "room").await?;
+    let is_used = rooms.iter().any(|room| room.ends_with(&suffix));
+    set_listed(call, ADDITIONAL_SERVICES_SETTING, subdomain(call, &address), is_used).await
 }
 
 async fn add(call: &Call, name: &str, description: Option<&str>, is_hidden: bool) -> Outcome<()> {

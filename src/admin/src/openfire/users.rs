@@ -2,9 +2,12 @@
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
+use vesta_engine::login::INTERNAL_PROVIDER;
+use vesta_xmpp::Secret;
 
 use super::call::{CONCURRENT_COMMANDS, Call, items, localpart, required, strings};
 use super::failure::{Failure, Outcome};
+use crate::ErrorKind;
 use crate::error::{Result, invalid_input, none_if_not_found};
 use crate::registry::{is_storable_text, text_of};
 use crate::types::matches;
@@ -83,9 +86,38 @@ pub(super) async fn update(call: &Call) -> Outcome<()> {
         return Err(invalid_input("a user cannot move to another domain").into());
     }
     if new != old {
-        call.run("user.rename", json!({ "account": old, "new_name": localpart(&new) })).await?;
+        check_password(call, &old).await?;
+        rename(call, &old, &new).await?;
     }
     save(call, "user.update", &new, properties).await
+}
+
+/// Fails if the body has a password that the account cannot get. A request with several steps checks this before the first.
+pub(super) async fn check_password(call: &Call, account: &str) -> Result<()> {
+    let Ok(password) = required(&call.body, "password") else { return Ok(()) };
+    let user = call.run("user.show", json!({ "account": account })).await?;
+    let is_internal = user["provider"].as_str().is_none_or(|provider| provider == INTERNAL_PROVIDER);
+    let engine = call.admin.router.engine();
+    match engine.login_policy(account.rsplit('@').next().unwrap_or_default()) {
+        Some(policy) if is_internal && policy.has(INTERNAL_PROVIDER) => {
+            policy.passwords.check_usable(&Secret::from(password)).map_err(invalid_input)
+        }
+        _ => Err(invalid_input(format!("an identity provider manages the password of {account}"))),
+    }
+}
+
+/// Saves the body's name and email address first, because they may be refused, and a rename ends sessions and tokens permanently.
+async fn rename(call: &Call, old: &str, new: &str) -> Outcome<()> {
+    let user = call.run("user.show", json!({ "account": old })).await?;
+    call.run("user.update", json!({ "account": old, "name": call.body["name"], "email": call.body["email"] })).await?;
+    match call.run("user.rename", json!({ "account": old, "new_name": localpart(new) })).await {
+        // An interrupted rename continues by itself.
+        Err(error) if error.kind != ErrorKind::Unavailable => {
+            let profile = json!({ "account": old, "name": text_of(&user["name"]), "email": text_of(&user["email"]) });
+            Err(Failure::from(error).after_rollback(call.run("user.update", profile).await))
+        }
+        outcome => Ok(outcome.map(drop)?),
+    }
 }
 
 async fn run_on_account(call: &Call, command: &str) -> Outcome<()> {

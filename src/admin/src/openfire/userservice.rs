@@ -106,6 +106,7 @@ async fn update_user(call: &Call) -> Outcome<()> {
     }
     let (wanted, mut others) = (group_names(call), memberships::groups_of(call, &call.account()?).await?);
     others.retain(|name| !wanted.contains(name));
+    users::check_password(call, &call.account()?).await?;
     memberships::join(call, &wanted).await?;
     users::update(call).await?;
     memberships::leave(call, &others).await

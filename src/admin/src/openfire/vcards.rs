@@ -5,7 +5,7 @@ use vesta_xmpp::{Element, ns};
 
 use super::call::Call;
 use super::failure::Outcome;
-use super::format::xml_text;
+use super::format::{parse_xml, xml_text};
 use crate::error::Result;
 use crate::registry::text_of;
 use crate::types::parse_document;
@@ -21,9 +21,12 @@ pub(super) async fn show(call: &Call) -> Outcome<Option<String>> {
 }
 
 pub(super) async fn replace(call: &Call) -> Outcome<()> {
-    // The plug-in also accepts a vCard without its namespace.
-    let text = text_of(&call.body).replacen("<vCard>", &format!("<vCard xmlns='{}'>", ns::VCARD), 1);
-    save(call, parse_document(&text)?).await
+    let mut card = parse_xml(&text_of(&call.body))?;
+    // The plug-in also accepts a vCard without its namespace. The fields must inherit it, so the text is parsed again.
+    if card.is("", "vCard") {
+        card = parse_document(&xml_text(&card).replacen("<vCard", &format!("<vCard xmlns='{}'", ns::VCARD), 1))?;
+    }
+    save(call, card).await
 }
 
 pub(super) async fn delete(call: &Call) -> Outcome<()> {

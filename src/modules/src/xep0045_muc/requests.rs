@@ -61,6 +61,9 @@ impl MucService {
             (ns::MUC_ADMIN, false) => {
                 reply_with(room.list_admin_items(from, &admin::Query::parse(&payload)?)?.to_element())
             }
+            (admin_requests::NAMESPACE, false) if is_from_service && payload.name() == "join-history" => {
+                reply_with(room.join_history())
+            }
             (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == "invite" => {
                 room.invite_for_service(&payload).map(|(effects, banned)| (effects, Some(banned)))
             }

@@ -1,4 +1,4 @@
-//! The parts of Openfire's REST API that differ in a cluster, and the limits of stored properties.
+//! The parts of Openfire's REST API that differ in a cluster, and the limits of stored properties and room services.
 
 use serde_json::{Value, json};
 use vesta_tests::deployment::{Cluster, DOMAIN, SingleServer};
@@ -49,6 +49,19 @@ fn oversized_property_is_refused() {
         for (key_size, value_size, status) in [(255, 4096, 200), (256, 1, 400), (1, 4097, 400)] {
             let route = format!("PUT /domains/{DOMAIN}/properties/{}", "k".repeat(key_size));
             assert_eq!(api.request(&route, json!({ "value": "v".repeat(value_size) })).await.0, status);
+        }
+    });
+}
+
+#[test]
+fn room_service_past_the_limit_is_refused() {
+    run_async_test(async {
+        let server = SingleServer::start_with(&server_options("")).await;
+        let api = ApiClient::new(&server.process, &server.endpoints, "administrator").await;
+        for (count, status) in [(100, 200), (101, 400)] {
+            let names = Vec::from_iter((0..count).map(|number| format!("service{number}")));
+            let input = json!({ "domain": DOMAIN, "value": names.join(",") });
+            assert_eq!(api.request("PUT /settings/modules.muc.additional_services", input).await.0, status);
         }
     });
 }

@@ -26,7 +26,8 @@ const LIMITS_PAGE: &str = include_str!("../../../../docs/operators/limits.md");
 const MEMORY_BYTES_MAX: u64 = 160 << 20;
 
 /// Limits that other tests cover, each with that test's name. They affect the whole process, take long to reach or cause no refusal.
-const LIMITS_TESTED_ELSEWHERE: [(&str, &str); 40] = [
+const LIMITS_TESTED_ELSEWHERE: [(&str, &str); 41] = [
+    ("room services added at run time", "room_service_past_the_limit_is_refused"),
     ("stored [system properties](openfire-api.md#system-properties)", "oversized_property_is_refused"),
     ("room messages for a [hibernating session](mobile.md#sleeping-phones)", "busy_room_loses_its_oldest_messages"),
     ("a response to a request", "large_iq_result_is_delivered"),

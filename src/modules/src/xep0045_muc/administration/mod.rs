@@ -7,11 +7,13 @@
 //! | `people` | occupants and affiliations |
 //! | `batches` | invitations and affiliations for many users at once |
 //! | `groups` | the affiliations of groups |
+//! | `history` | the messages that joining users get |
 //! | `personal_data` | an account's affiliations and messages in exports and erasures |
 
 mod batches;
 mod configuration;
 mod groups;
+mod history;
 mod people;
 mod personal_data;
 mod rooms;
@@ -28,6 +30,8 @@ pub use self::people::{affiliations_of, set_affiliations};
 const MODULE_NAME: &str = "muc";
 /// The run-time setting that lists a host's further room services.
 pub const ADDITIONAL_SERVICES_SETTING: &str = "modules.muc.additional_services";
+/// The maximum number of services in [`ADDITIONAL_SERVICES_SETTING`].
+pub const ADDITIONAL_SERVICES_MAX: usize = 100;
 /// The run-time setting that lists the room services that service discovery omits.
 pub const HIDDEN_SERVICES_SETTING: &str = "modules.muc.hidden_services";
 
@@ -36,6 +40,7 @@ pub(crate) fn declare(declarations: &mut Declarations) {
     people::declare(declarations);
     batches::declare(declarations);
     groups::declare(declarations);
+    history::declare(declarations);
     declarations.personal_data.push(Box::new(personal_data::RoomPersonalData));
 }
 

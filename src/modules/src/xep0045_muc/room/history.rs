@@ -4,12 +4,14 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use vesta_engine::Timestamp;
+use vesta_engine::admin_requests::NAMESPACE;
 use vesta_engine::message_store::StoredId;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::delay::Delay;
 use vesta_xmpp::payload::muc::join::HistoryRequest;
 use vesta_xmpp::{BareJid, Element, Envelope, Flags, ns};
 
+use super::Room;
 use super::messages::sets_subject;
 
 /// The maximum number of messages that a room keeps in memory (P7). Older messages are available from the archive.
@@ -98,6 +100,22 @@ impl History {
         }
         selected.reverse();
         selected
+    }
+}
+
+impl Room {
+    /// Answers the admin request `join-history`: the messages with a body that a joining user can get, newest first.
+    pub(in super::super) fn join_history(&self) -> Element {
+        let messages = self.history.0.iter().rev().filter(|(_, message)| !sets_subject(message));
+        let items = messages.take(self.config.history_messages_max as usize).filter_map(|(at, message)| {
+            let message = message.to_element().ok()?;
+            let item = Element::new(NAMESPACE, "item").with("time", at.0.to_string());
+            Some(
+                item.with_optional("from", message.attribute("from"))
+                    .with_text(message.child(ns::CLIENT, "body")?.text()),
+            )
+        });
+        Element::new(NAMESPACE, "join-history").with_children(items)
     }
 }
 
