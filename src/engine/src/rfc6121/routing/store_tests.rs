@@ -303,7 +303,7 @@ fn store_is_queried_for_unacked_messages_even_while_unavailable() {
     world.store().set_unavailable(true);
     world.store().take_calls();
     assert!(juliet.resend_stored(&[StoredId(7)]).is_err());
-    assert_eq!(world.store().take_calls(), ["log_page"]);
+    assert_eq!(world.store().take_calls(), ["data_keys"]);
 }
 
 /// The sender gets the error even while messages from the recipient are pending, although other stanzas from that address queue behind them
