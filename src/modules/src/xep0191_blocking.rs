@@ -215,7 +215,7 @@ fn push_change(context: &Context<'_>, verb: &str, items: &BTreeSet<String>) {
 
 #[async_trait]
 impl Hook<Rename> for Blocking {
-    /// Tells the account's clients of the change that [`rename_in_stored_list`] makes in the same event.
+    /// Tells the account's clients of the change that `rename_in_stored_list` makes in the same event.
     async fn on(&self, context: &mut Context<'_>, rename: &mut Rename) -> Flow {
         let list = match BlockList::load(context).await {
             Ok(list) => list,
