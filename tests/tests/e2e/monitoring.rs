@@ -91,11 +91,13 @@ async fn check_queries(cluster: &Cluster, prometheus: &Prometheus) {
     assert_eq!(rooms.stop_and_check().await, []);
 }
 
-/// Checks that an alert's expression is false, causes the fault, and waits until it is true.
+/// Waits until an alert's expression is false, causes the fault, and waits until it is true.
 async fn assert_alert_fires(prometheus: &Prometheus, alert: &str, fault: impl Future<Output = ()>) {
     let (_, expression) =
         prometheus.alert_rules().await.into_iter().find(|(name, _)| name == alert).expect("the alert");
-    assert_eq!(prometheus.query_values(&expression).await, [0.0; 0], "{alert} is true in a healthy cluster");
+    // The previous fault can make it true for a moment: a killed router's shards have no leader until their elections end.
+    let is_false = async || prometheus.query_values(&expression).await.is_empty().then_some(());
+    poll_until(&format!("{alert} to be false before its fault"), is_false).await;
     fault.await;
     poll_until(alert, async || prometheus.query_values(&expression).await.pop()).await;
 }
