@@ -10,9 +10,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use vesta_engine::message_store::StoredMessage;
 use vesta_engine::rename::{PendingRename, Rename, RenameStep};
 use vesta_engine::{Store, admin_requests};
 use vesta_management::CommandContext;
+use vesta_storage::traces::MessageCursor;
 use vesta_xmpp::{BareJid, Element};
 
 use crate::error::{Error, ErrorKind, Result};
@@ -72,7 +74,29 @@ async fn run_remaining_steps(admin: &Arc<Admin>, rename: &Rename) -> Result<()> 
     for module in &registry::module_declarations().personal_data {
         module.rename(&call, rename).await?;
     }
+    update_relayed_messages(admin, &call, rename).await?;
     Ok(admin.store.finish_rename(rename).await?)
+}
+
+/// Attributes to the new name the messages that modules relayed to other accounts, so that an erasure finds them.
+async fn update_relayed_messages(admin: &Admin, call: &CommandContext, rename: &Rename) -> Result<()> {
+    let (hosts, mut next) = (admin.hosts(), Some(MessageCursor::default()));
+    while let Some(after) = next {
+        let messages;
+        (messages, next) = admin.store.scan_messages_for_mentions(&hosts, &rename.old, after).await?;
+        for message in messages {
+            for module in &registry::module_declarations().personal_data {
+                if let Some(new) = module.rename_in_relayed_message(call, &message.stanza, rename).await?
+                    && let Ok(owner) = BareJid::from_prepared(&message.owner)
+                {
+                    let old = StoredMessage { id: message.id, archived: false, stanza: message.stanza.into() };
+                    call.database().rewrite_messages(rename, &owner, &[(old, new)]).await?;
+                    break;
+                }
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Updates each account and service entity that has the old address. The search repeats, because a holder may be renamed meanwhile.

@@ -37,6 +37,16 @@ pub trait PersonalData: Send + Sync {
         Ok(())
     }
 
+    /// Returns the new bytes of a message in another account's archive, if the module relayed it on behalf of the renamed account.
+    async fn rename_in_relayed_message(
+        &self,
+        _call: &CommandContext,
+        _stanza: &[u8],
+        _rename: &Rename,
+    ) -> Result<Option<Vec<u8>>> {
+        Ok(None)
+    }
+
     /// Whether the module relayed this message, which is in another account's archive, on behalf of the erased account.
     async fn has_relayed_message(
         &self,

@@ -231,6 +231,35 @@ fn renamed_user_keeps_everything_in_a_cluster() {
 }
 
 #[test]
+fn erasure_finds_what_rooms_relayed_before_a_rename() {
+    run_async_test(async {
+        let server = SingleServer::start().await;
+        let access = &server.endpoints;
+        let [mut ann, mut ben, _cat] = Box::pin(create_users(access)).await;
+        access.add_user(&account_jid("dan")).await;
+        run_ctl(access, &format!("room configure {DEN} whois=anyone")).await;
+        join(&mut ann, DEN).await;
+        ben.send(&format!("<presence to='{DEN}/Ben'><x xmlns='{}'/></presence>", ns::MUC)).await;
+        wait_for_text(&mut ben, "<subject").await;
+        let invite = format!("<invite to='{}'><reason>come in</reason></invite>", account_jid("dan"));
+        ann.send(&format!("<message to='{DEN}'><x xmlns='{}'>{invite}</x></message>", ns::MUC_USER)).await;
+        chat(&mut ann, &format!("{DEN}/Ben"), "whisper").await;
+        wait_for_text(&mut ben, "whisper").await;
+        run_ctl(access, &format!("user rename {OLD} anna")).await;
+
+        let query = "<query xmlns='urn:xmpp:mam:2'/>";
+        run_ctl(access, &format!("user erase {OLD}")).await;
+        assert_has(&set(&mut ben, "", query).await, "whisper");
+        run_ctl(access, &format!("user erase {NEW}")).await;
+        assert!(!set(&mut ben, "", query).await.contains("whisper"));
+        let mut dan = TestClient::new_logged_in("dan", access.client_config(&account_jid("dan"), 0)).await;
+        chat(&mut ben, &account_jid("dan"), "later").await;
+        dan.send("<presence/>").await;
+        assert_has(&to_xml(&dan.wait_for("a message", |it| it.name() == "message").await), "later");
+    });
+}
+
+#[test]
 fn rename_moves_the_data_of_disabled_modules() {
     run_async_test(async {
         let server = SingleServer::start().await;

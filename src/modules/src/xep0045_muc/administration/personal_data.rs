@@ -67,7 +67,7 @@ impl PersonalData for RoomPersonalData {
             };
             let rewritten = Vec::from_iter(page.into_iter().map(|message| {
                 let stanza = String::from_utf8_lossy(&message.stanza).replace(&old_id, &new_id).into_bytes();
-                (message, with_new_real_jid(&stanza, rename).unwrap_or(stanza))
+                (message, with_new_real_jid(&stanza, "item", "jid", rename).unwrap_or(stanza))
             }));
             call.database().rewrite_messages(rename, &room, &rewritten).await?;
             call.reload_after_rename(&room, rename).await?;
@@ -85,24 +85,42 @@ impl PersonalData for RoomPersonalData {
         {
             return Ok(true);
         }
-        let is_at_service =
-            |from: &Jid| call.engine().routes().domains(DomainKind::Service).any(|it| it == from.domain());
-        let from = message.attribute("from").and_then(|from| Jid::parse(from).ok()).filter(is_at_service);
-        let Some(from) = from else { return Ok(false) };
-        let room = call.database().data(&from.to_bare(), ROOM_KEY).await?;
-        Ok(room
-            .and_then(|room| occupant_id_from_record(&room, account))
-            .is_some_and(|id| is_from_occupant(message, &id)))
+        let id = sending_room(call, message).await?.and_then(|room| occupant_id_from_record(&room, account));
+        Ok(id.is_some_and(|id| is_from_occupant(message, &id)))
+    }
+
+    async fn rename_in_relayed_message(
+        &self,
+        call: &CommandContext,
+        stanza: &[u8],
+        rename: &Rename,
+    ) -> Result<Option<Vec<u8>>> {
+        let Ok(message) = Element::parse(stanza) else { return Ok(None) };
+        let record = sending_room(call, &message).await?.unwrap_or_default();
+        Ok(match [&rename.old, &rename.new].map(|it| occupant_id_from_record(&record, it)) {
+            [Some(old_id), Some(new_id)] if is_from_occupant(&message, &old_id) => {
+                Some(String::from_utf8_lossy(stanza).replace(&old_id, &new_id).into_bytes())
+            }
+            _ => ["invite", "decline"].into_iter().find_map(|child| with_new_real_jid(stanza, child, "from", rename)),
+        })
     }
 }
 
-/// Replaces the sender's real JID, which a non-anonymous room archives. `None` if the message does not have the old one.
-fn with_new_real_jid(stored: &[u8], rename: &Rename) -> Option<Vec<u8>> {
+/// The stored record of the local room that sent the message.
+async fn sending_room(call: &CommandContext, message: &Element) -> Result<Option<Vec<u8>>> {
+    let is_at_service = |from: &Jid| call.engine().routes().domains(DomainKind::Service).any(|it| it == from.domain());
+    let from = message.attribute("from").and_then(|from| Jid::parse(from).ok()).filter(is_at_service);
+    let Some(from) = from else { return Ok(None) };
+    Ok(call.database().data(&from.to_bare(), ROOM_KEY).await?.map(Vec::from))
+}
+
+/// Replaces the sender's real JID in a child of the `muc#user` element. `None` if the message does not have the old one.
+fn with_new_real_jid(stored: &[u8], child: &str, attribute: &str, rename: &Rename) -> Option<Vec<u8>> {
     let mut message = Envelope::read_standalone(stored).ok()?;
     let mut user = take_child(&mut message, ns::MUC_USER, "x")?;
-    let mut item = user.take_child(ns::MUC_USER, "item")?;
-    let address = rename.apply(item.attribute("jid")?)?;
-    item.set("jid", address.as_str());
+    let mut item = user.take_child(ns::MUC_USER, child)?;
+    let address = rename.apply(item.attribute(attribute)?)?;
+    item.set(attribute, address.as_str());
     message.append(&user.with_child(item));
     let mut bytes = Vec::new();
     message.write_standalone(&mut bytes);
