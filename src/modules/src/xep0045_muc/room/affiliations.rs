@@ -122,7 +122,14 @@ impl Room {
         if query.items.is_empty() {
             return Err(Condition::BadRequest.into());
         }
-        if query.items.len() > CHANGES_PER_REQUEST_MAX || self.affiliates.len() + query.items.len() > AFFILIATIONS_MAX {
+        // Count only new entries, so that a full list can still shrink.
+        let is_new = |item: &&Item| {
+            item.affiliation.is_some_and(|it| it != Affiliation::None)
+                && item.jid.as_ref().is_none_or(|jid| !self.affiliates.contains_key(&jid.to_bare()))
+        };
+        if query.items.len() > CHANGES_PER_REQUEST_MAX
+            || query.items.iter().filter(is_new).count() > AFFILIATIONS_MAX.saturating_sub(self.affiliates.len())
+        {
             let text = format!(
                 "The limits are {CHANGES_PER_REQUEST_MAX} changes per request and {AFFILIATIONS_MAX} affiliations per room."
             );
