@@ -57,6 +57,10 @@ impl Server for ModulePort {
         self.caller.front_end == Caller::ctl().front_end
     }
 
+    fn caller_has_role(&self, role: vesta_management::Role) -> bool {
+        self.caller.grant.role >= role
+    }
+
     fn caller_identity(&self) -> Option<(&BareJid, CredentialGeneration)> {
         self.caller.account.as_ref().zip(self.caller.credential_generation)
     }

@@ -8,9 +8,9 @@ use vesta_engine::rename::{Rename, RenameStep};
 use vesta_engine::{Engine, Timestamp, admin_requests};
 use vesta_xmpp::{BareJid, Element};
 
-use crate::Database;
 use crate::error::{ErrorKind, Result, invalid_input, not_found_error};
 use crate::types::Properties;
+use crate::{Database, Role};
 
 /// A handler's interface to the router that runs it, including the identity of the caller.
 #[async_trait]
@@ -26,6 +26,11 @@ pub trait Server: Send + Sync {
 
     /// Whether the caller is `vesta ctl`, whose user has access to the server's own files or certificates.
     fn is_cli_caller(&self) -> bool;
+
+    /// Whether the caller has this role or a higher one.
+    fn caller_has_role(&self, _role: Role) -> bool {
+        self.is_cli_caller()
+    }
 
     /// The caller's account and credential generation. Any credential that the caller issues must record them.
     fn caller_identity(&self) -> Option<(&BareJid, CredentialGeneration)>;

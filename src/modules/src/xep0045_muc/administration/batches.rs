@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_engine::admin_requests::NAMESPACE;
-use vesta_management::Role::Operator;
+use vesta_management::Role::{Operator, UserManager};
 use vesta_management::error::{Result, invalid_input};
 use vesta_management::types::{Account, Address, Done, Room, done_response};
 use vesta_management::{CommandContext, Declarations};
@@ -13,8 +13,9 @@ use vesta_xmpp::payload::muc::{Affiliation, Item, admin};
 use super::send_to_room;
 
 pub(super) fn declare(it: &mut Declarations) {
-    let text = "Invite. The room sends an invitation to each user who is not banned. Affiliations do not change.";
-    it.add_command("room.invite", "POST /rooms/{room}/invitations", Operator, text, invite);
+    let text = "Invite. The room sends an invitation to each user who is not banned. Affiliations do not change. \
+                A user manager's invitation omits the room's password.";
+    it.add_command("room.invite", "POST /rooms/{room}/invitations", UserManager, text, invite);
     let text = "Set affiliations. Gives up to 500 users the same affiliation, without inviting them.";
     it.add_command("room.set-affiliations", "POST /rooms/{room}/affiliations", Operator, text, set_affiliations);
 }
@@ -39,7 +40,10 @@ struct Invited {
 
 async fn invite(call: CommandContext, Invitations { room, users, reason }: Invitations) -> Result<Invited> {
     let items = Vec::from_iter(users.iter().map(|user| Element::new(NAMESPACE, "user").with_text(user.as_str())));
-    let request = Element::new(NAMESPACE, "invite").with_optional("reason", reason).with_children(items);
+    let request = Element::new(NAMESPACE, "invite")
+        .with_optional("reason", reason)
+        .with_optional("with-password", call.caller_has_role(Operator).then_some("true"))
+        .with_children(items);
     let banned = Vec::from_iter(send_to_room(&call, &room, true, request).await?.children().map(Element::text));
     Ok(Invited { sent: users.len().saturating_sub(banned.len()), banned })
 }

@@ -85,7 +85,13 @@ impl Room {
                     &mut effects,
                 );
             }
-            effects.send_to(to, Envelope { id: stanza.id.clone(), ..self.invitation_message(&from, invitation) });
+            effects.send_to(
+                to,
+                Envelope {
+                    id: stanza.id.clone(),
+                    ..self.invitation_message(&from, invitation, self.config.password())
+                },
+            );
         }
         Ok(effects)
     }
@@ -102,8 +108,9 @@ impl Room {
             }
         }
         let invitation = Invitation { reason: request.attribute("reason").map(str::to_owned), ..Invitation::default() };
+        let password = request.attribute("with-password").and(self.config.password());
         let (message, mut effects) =
-            (self.invitation_message(&self.jid.clone().into(), &invitation), Effects::default());
+            (self.invitation_message(&self.jid.clone().into(), &invitation, password), Effects::default());
         to.iter().for_each(|user| effects.send_to(user, message.clone()));
         Ok((effects, banned))
     }
@@ -112,14 +119,17 @@ impl Room {
     pub(super) fn invite_member(&self, person: &BareJid, inviter: &Jid, effects: &mut Effects) {
         if self.config.is_members_only && self.occupant_by_account(person.as_str()).is_none() {
             let from = self.occupant(inviter).map_or_else(|| self.jid.clone().into(), |it| it.address.clone().into());
-            effects.send_to(&person.clone().into(), self.invitation_message(&from, &Invitation::default()));
+            effects.send_to(
+                &person.clone().into(),
+                self.invitation_message(&from, &Invitation::default(), self.config.password()),
+            );
         }
     }
 
     /// The message for the invitee. It also carries an equivalent direct invitation (XEP-0249), for clients that do not support mediated
     /// invitations.
-    fn invitation_message(&self, from: &Jid, original: &Invitation) -> Envelope {
-        let password = self.config.password().map(str::to_owned);
+    fn invitation_message(&self, from: &Jid, original: &Invitation, password: Option<&str>) -> Envelope {
+        let password = password.map(str::to_owned);
         let direct = Element::new(ns::DIRECT_INVITATION, "x")
             .with("jid", self.jid.as_str())
             .with_optional("password", password.as_deref())
