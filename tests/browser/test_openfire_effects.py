@@ -76,6 +76,7 @@ def test_refused_requests_leave_nothing_behind(api: Api) -> None:
 
 def test_room_follows_its_groups(server: Server, api: Api) -> None:
     api.send("POST groups", 201, {"name": "Staff", "members": ["ann", "bob"]})
+    api.add_users("john.doe")
     api.send("POST chatrooms", 201, {"roomName": "ward", "outcasts": ["bob", "john.doe"]})
     server.ctl("room", "set-affiliations", ROOM, "outcast", "spam.example")
     ann = server.connect("ann@localhost")
@@ -93,6 +94,44 @@ def test_room_follows_its_groups(server: Server, api: Api) -> None:
     ann.send("", "321")
     api.send("PUT chatrooms/ward", 200, {"persistent": False})
     assert api.get("chatrooms/ward") == room
+
+
+def test_ambiguous_ban_covers_the_domain_and_the_user(api: Api) -> None:
+    for _ in range(2):
+        api.send("PUT chatrooms/ward", 200, {"outcasts": ["Spam.example"], "members": ["jane.roe"]})
+        room = api.get("chatrooms/ward")
+        assert room["outcasts"] == ["spam.example", "spam.example@localhost"]
+        assert room["members"] == ["jane.roe@localhost"]
+    api.send("DELETE chatrooms/ward/outcasts/spam.example")
+    assert api.get("chatrooms/ward/outcasts") == {"outcasts": []}
+
+
+def test_room_change_that_hits_a_limit_is_undone(api: Api) -> None:
+    def long_addresses(prefix: str) -> list[str]:
+        return [f"{prefix}{number:01000}@far.example" for number in range(900)]
+
+    api.send("POST chatrooms", 201, {"roomName": "ward", "owners": ["ann"], "naturalName": "Ward"})
+    for prefix in "abcd":
+        api.send("POST chatrooms/ward/members", 201, {"members": long_addresses(prefix)})
+    room = api.get("chatrooms/ward")
+    change = {"naturalName": "New", "subject": "New", "moderated": True, "maxUsers": 5, "owners": ["bob"]}
+    for route, body in [
+        ("POST chatrooms/ward/members", {"members": long_addresses("e")}),
+        ("PUT chatrooms/ward", change | {"outcasts": long_addresses("e")}),
+        ("PUT chatrooms/ward", change | {"password": "x" * 9000}),
+        ("PUT chatrooms/ward", change | {"subject": "x" * 9000}),
+    ]:
+        api.send(route, 400, body)
+        changed = [field for field, value in api.get("chatrooms/ward").items() if value != room.get(field)]
+        assert changed == [], route
+
+
+def test_user_manager_invites_without_revealing_the_password(server: Server, api: Api) -> None:
+    ann = server.connect("ann@localhost")
+    api.send("POST chatrooms", 201, {"roomName": "ward", "password": "sesame"})
+    token = server.ctl("token", "create", "helpdesk", "user-manager").split()[-1]
+    Api(server, token).send("POST chatrooms/ward/invite/ann", 200, {"reason": "Rounds"})
+    ann.send("", f"</invite></x><x xmlns='jabber:x:conference' jid='{ROOM}' reason='Rounds'/>")
 
 
 def test_owners_can_be_replaced_but_not_removed(api: Api) -> None:

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
+use vesta_xmpp::BareJid;
 
-use super::call::{BATCH_SIZE, Call, strings};
+use super::call::{Call, batches, strings};
 use super::failure::{Failure, Outcome};
 use super::{groups, invitations, services};
 use crate::error::{Result, none_if_not_found};
@@ -87,10 +88,22 @@ impl Affiliations {
         Ok(())
     }
 
-    /// Resolves a JID or a user name. A name is a domain only if that domain has the affiliation already.
-    fn resolve_address(&self, call: &Call, name: &str, affiliation: &str) -> Result<Holder> {
-        let literal = Holder::Address(name.to_owned());
-        if self.of(&literal) == affiliation { Ok(literal) } else { call.account_jid(name).map(Holder::Address) }
+    /// Resolves a JID or a user name. A ban of a name like `spam.example` that no account has covers both the domain and that user.
+    async fn resolve_addresses(&self, call: &Call, name: &str, affiliation: &str) -> Result<Vec<Holder>> {
+        let account = call.account_jid(name);
+        let domain = BareJid::parse(name.trim()).ok().filter(|it| it.local().is_none()).map(|it| it.to_string());
+        let meanings = Vec::from_iter(account.iter().chain(&domain).cloned().map(Holder::Address));
+        let listed = Vec::from_iter(meanings.iter().filter(|it| self.of(it) == affiliation).cloned());
+        if !listed.is_empty() {
+            return Ok(listed);
+        }
+        let account = account?;
+        let may_be_domain = affiliation == "outcast" && domain.is_some_and(|it| it.contains('.'));
+        Ok(if may_be_domain && !call.account_exists(&account).await? {
+            meanings
+        } else {
+            vec![Holder::Address(account)]
+        })
     }
 
     /// The users and groups that an affiliation route names.
@@ -102,16 +115,19 @@ impl Affiliations {
         for name in call.path_or_list("jid", call.path("affiliation")) {
             let mut listed = vec![Holder::Group(name.clone()), Holder::Address(name.clone())];
             listed.retain(|holder| self.of(holder) == affiliation);
-            let address = self.resolve_address(call, &name, affiliation);
+            let addresses = self.resolve_addresses(call, &name, affiliation).await;
             if call.path("jid").is_empty() && !listed.is_empty() {
                 // A script may write back the list that it has read, whose entries must keep their meaning.
+                if listed.contains(&Holder::Address(name)) {
+                    holders.extend(addresses?);
+                }
                 holders.extend(listed);
-            } else if !address.as_ref().is_ok_and(|it| self.0.contains_key(it))
+            } else if !addresses.iter().flatten().any(|it| self.0.contains_key(it))
                 && groups::is_meant_by(call, &name).await?
             {
                 holders.push(Holder::Group(name));
             } else {
-                holders.push(address?);
+                holders.extend(addresses?);
             }
         }
         Ok(holders)
@@ -124,7 +140,7 @@ impl Affiliations {
             let (users, groups) = (&room[format!("{affiliation}s")], &room[format!("{affiliation}Groups")]);
             let mut holders = BTreeSet::new();
             for name in strings(users) {
-                holders.insert(self.resolve_address(call, &name, affiliation)?);
+                holders.extend(self.resolve_addresses(call, &name, affiliation).await?);
             }
             for name in strings(groups) {
                 holders.insert(Holder::existing_group(call, &name).await?);
@@ -156,14 +172,29 @@ impl Affiliations {
         candidates.0.keys().filter(|it| new.of(it) == affiliation && self.of(it) != affiliation).cloned().collect()
     }
 
-    /// Applies the differences. Grants come before removals, so that the room keeps an owner and no member is removed in between.
+    /// Applies the differences, or none of them.
     pub(super) async fn change_to(&self, new: &Self, call: &Call, room: &str) -> Outcome<()> {
         self.check_owner_remains(new)?;
+        let Err(error) = self.apply_differences(new, call, room).await else { return Ok(()) };
+        Err(Failure::from(error).after_rollback(self.undo_change_to(new, call, room).await))
+    }
+
+    /// Undoes the part of a change to `new` that was applied. Concurrent changes to other holders stay.
+    pub(super) async fn undo_change_to(&self, new: &Self, call: &Call, room: &str) -> Result<()> {
+        let current = Self::load(call, room).await?;
+        let is_changed = |holder: &Holder| self.of(holder) != new.of(holder);
+        let kept = current.0.iter().filter(|(holder, _)| !is_changed(holder));
+        let restored = kept.chain(self.0.iter().filter(|(holder, _)| is_changed(holder)));
+        let restored = Self(restored.map(|(holder, it)| (holder.clone(), it.clone())).collect());
+        current.apply_differences(&restored, call, room).await
+    }
+
+    /// Grants come before removals, so that the room keeps an owner and no member is removed in between.
+    pub(super) async fn apply_differences(&self, new: &Self, call: &Call, room: &str) -> Result<()> {
         for affiliation in ["owner", "admin", "member", "outcast", "none"] {
             let (groups, users): (Vec<_>, Vec<_>) =
                 self.newly(new, affiliation).into_iter().partition(|it| matches!(it, Holder::Group(_)));
-            for batch in users.chunks(BATCH_SIZE) {
-                let users = Vec::from_iter(batch.iter().map(Holder::name));
+            for users in batches(&Vec::from_iter(users.iter().map(Holder::name))) {
                 call.run("room.set-affiliations", json!({ "room": room, "users": users, "affiliation": affiliation }))
                     .await?;
             }

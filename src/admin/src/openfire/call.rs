@@ -8,7 +8,7 @@ use vesta_xmpp::{BareJid, Jid};
 
 use crate::Admin;
 use crate::access::Caller;
-use crate::error::{Result, invalid_input};
+use crate::error::{Result, invalid_input, none_if_not_found};
 use crate::registry::text_of;
 
 /// The maximum number of items in one list response. These routes have no paging.
@@ -16,7 +16,7 @@ pub(super) const LIST_ITEMS_MAX: usize = 100_000;
 /// The maximum number of commands that run concurrently to build one list.
 pub(super) const CONCURRENT_COMMANDS: usize = 8;
 /// The number of addresses per command, for a change that concerns many users.
-pub(super) const BATCH_SIZE: usize = 250;
+const BATCH_SIZE: usize = 250;
 
 /// The parameters of a query string or a form.
 pub(super) struct Query(pub(super) Vec<(String, String)>);
@@ -107,10 +107,20 @@ impl Call {
         account.ok_or_else(|| invalid_input(format!("{name:?} is neither a user name nor a user's address")))
     }
 
+    pub(super) async fn account_exists(&self, account: &str) -> Result<bool> {
+        Ok(none_if_not_found(self.run("user.properties", serde_json::json!({ "account": account })).await)?.is_some())
+    }
+
     /// The account that the path names.
     pub(super) fn account(&self) -> Result<String> {
         self.account_jid(self.path("username"))
     }
+}
+
+/// Splits addresses into lists that one command accepts, by their number and by the 64 KiB of a field.
+pub(super) fn batches<T: AsRef<str>>(addresses: &[T]) -> std::slice::Chunks<'_, T> {
+    let longest = addresses.iter().map(|it| it.as_ref().len()).max().unwrap_or(0);
+    addresses.chunks((60_000 / (longest + 3)).clamp(1, BATCH_SIZE))
 }
 
 /// A text field that must not be empty.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::call::{BATCH_SIZE, Call, required, strings};
+use super::call::{Call, batches, required, strings};
 use super::failure::{Failure, Outcome};
 use crate::error::{Result, invalid_input, none_if_not_found};
 use crate::registry::text_of;
@@ -122,7 +122,7 @@ pub(super) async fn is_meant_by(call: &Call, name: &str) -> Result<bool> {
         return Ok(false);
     }
     let Ok(account) = call.account_jid(name) else { return Ok(true) };
-    Ok(none_if_not_found(call.run("user.properties", json!({ "account": account })).await)?.is_none())
+    Ok(!call.account_exists(&account).await?)
 }
 
 pub(super) async fn names(call: &Call) -> Result<Vec<String>> {
@@ -135,7 +135,7 @@ pub(super) async fn members(call: &Call, name: &str) -> Result<BTreeSet<String>>
 
 /// Runs `group.add` or `group.remove`.
 pub(super) async fn change_members(call: &Call, command: &str, name: &str, accounts: Vec<String>) -> Result<()> {
-    for batch in accounts.chunks(BATCH_SIZE) {
+    for batch in batches(&accounts) {
         call.run(command, json!({ "domain": call.domain, "name": name, "accounts": batch })).await?;
     }
     Ok(())

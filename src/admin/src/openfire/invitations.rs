@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 
-use super::call::{BATCH_SIZE, Call, strings};
+use super::call::{Call, batches, strings};
 use super::failure::Outcome;
 use super::{groups, services};
 use crate::ErrorKind;
@@ -38,7 +38,7 @@ pub(super) async fn send(
     reason: Option<&str>,
 ) -> Result<Vec<String>> {
     let mut banned = Vec::new();
-    for batch in Vec::from_iter(users).chunks(BATCH_SIZE) {
+    for batch in batches(&Vec::from_iter(users)) {
         let output = call.run("room.invite", json!({ "room": room, "users": batch, "reason": reason })).await?;
         banned.extend(strings(&output["banned"]));
     }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::affiliations::Affiliations;
 use super::call::{CONCURRENT_COMMANDS, Call, items, localpart, required, strings};
-use super::failure::Outcome;
+use super::failure::{Failure, Outcome};
 use super::services::{self, requested_room, room_address};
 use crate::error::{Result, invalid_input, none_if_not_found, not_found_error};
 use crate::registry::text_of;
@@ -146,8 +146,8 @@ async fn create_room(call: &Call, room: &str, fields: &Value) -> Outcome<()> {
     let is_new_service = services::create_requested(call).await?;
     let steps = async {
         save(call, "room.create", input).await?;
-        let Err(failure) = empty.change_to(&affiliations, call, room).await else { return Outcome::Ok(()) };
-        Err(failure.after_rollback(call.run("room.close", json!({ "room": room })).await))
+        let Err(error) = empty.apply_differences(&affiliations, call, room).await else { return Outcome::Ok(()) };
+        Err(Failure::from(error).after_rollback(call.run("room.close", json!({ "room": room })).await))
     };
     match steps.await {
         Ok(()) => empty.invite_newcomers(&affiliations, call, room).await,
@@ -192,15 +192,29 @@ pub(super) async fn update(call: &Call) -> Outcome<()> {
     let new = old.with_fields(call, fields).await?;
     let mut input = command_input(&room, fields, None)?;
     input["persistent"] = fields["persistent"].as_bool().filter(|is_persistent| *is_persistent).into();
-    // Close the room only after the new members are listed, or it would remove those who are in it.
-    let is_members_only = input["members_only"] == true;
-    if is_members_only {
-        input["members_only"] = Value::Null;
+    let mut previous = json!({ "room": room });
+    let saved = call.run("room.get", previous.clone()).await?;
+    // These come last. A room that closes before its new members are listed would remove them, and a password cannot be read to restore it.
+    let mut access = json!({ "room": room });
+    for name in ["members_only", "password_protected", "password"] {
+        access[name] = input[name].take();
     }
-    let saved = save(call, "room.update", input).await?;
-    old.change_to(&new, call, &room).await?;
-    if is_members_only && saved["members_only"] == false {
-        call.run("room.update", json!({ "room": room, "members_only": true })).await?;
+    for (name, value) in saved.as_object().into_iter().flatten().filter(|(name, _)| !input[name].is_null()) {
+        previous[name] = value.clone();
+    }
+    save(call, "room.update", input).await?;
+    let steps = async {
+        old.change_to(&new, call, &room).await?;
+        if access["password"].is_null()
+            && ["members_only", "password_protected"].iter().all(|it| access[it].is_null() || access[it] == saved[it])
+        {
+            return Ok(());
+        }
+        let Err(error) = save(call, "room.update", access).await else { return Outcome::Ok(()) };
+        Err(Failure::from(error).after_rollback(old.undo_change_to(&new, call, &room).await))
+    };
+    if let Err(failure) = steps.await {
+        return Err(failure.after_rollback(call.run("room.update", previous).await));
     }
     // An empty room that became temporary would be destroyed at once, with its archive.
     if fields["persistent"] == false && saved["persistent"] == true && !occupant_rows(call).await?.is_empty() {
