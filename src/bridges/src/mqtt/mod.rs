@@ -32,6 +32,7 @@ use vesta_common::secret::{self, Hidden};
 
 use self::broker::{Limits, Reason};
 use self::echoes::Echoes;
+use self::filter::Filter;
 use self::outbox::Outbox;
 use self::packet::{Login, Message, Packet, PacketReader, SESSION_EXPIRY_SECONDS};
 use self::relay::Relay;
@@ -91,6 +92,8 @@ pub struct Config {
     /// `[{ subscribe = "alarms/#", publish = "commands", room = "alarms@rooms.example.com" }]`. In place of `room`, a route can have
     /// `node`, `chat` or `presence`.
     pub routes: Vec<RouteConfig>,
+    /// Filters of removed routes that the broker's session still has, such as `["$share/chat/alarms/#"]`.
+    pub unsubscribe: Vec<String>,
 }
 
 pub(crate) struct Mqtt {
@@ -99,6 +102,7 @@ pub(crate) struct Mqtt {
     login: Login,
     relay: Relay,
     subscriptions: Subscriptions,
+    removed_filters: Vec<Filter>,
     outbox: Outbox,
     echoes: Echoes,
 }
@@ -151,8 +155,14 @@ impl Protocol for Mqtt {
             .map_err(|error| format!("the client id, user or password is unusable: {error}"))?;
         let relay = Relay::new(config.routes.iter().map(Route::new).collect::<Result<_, _>>()?);
         let links = relay.routes.iter().map(Route::to_link).collect();
+        let parse =
+            |text: &String| Filter::parse(text).ok_or_else(|| format!("{text:?} in unsubscribe is not a topic filter"));
+        let removed_filters = config.unsubscribe.iter().map(parse).collect::<Result<_, _>>()?;
         let (subscriptions, outbox, echoes) = Default::default();
-        Ok((Self { version: config.version, endpoint, login, relay, subscriptions, outbox, echoes }, links))
+        Ok((
+            Self { version: config.version, endpoint, login, relay, subscriptions, removed_filters, outbox, echoes },
+            links,
+        ))
     }
 
     async fn run_session(&mut self, xmpp: &Arc<XmppHandle>, events: &mut Events) -> Result<Infallible, String> {
@@ -313,6 +323,7 @@ impl Mqtt {
             xmpp.status.set_problem(Some(link), Part::Remote, None);
         }
         self.subscriptions.on_connect(&xmpp.status, &self.relay.routes, limits, has_session);
+        self.removed_filters.iter().for_each(|filter| self.subscriptions.leftovers.push(filter.clone()));
         if let Some(topic) = self.login.will_topic.clone() {
             let online =
                 Message { topic, payload: b"online".into(), retain: self.login.is_will_retained, ..Message::default() };

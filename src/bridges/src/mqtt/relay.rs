@@ -32,7 +32,7 @@ impl Relay {
         let mut links = subscriptions.routes_for(&self.routes, message);
         if links.is_empty() && subscriptions.is_stale(message) {
             let cause = format!(
-                "a message for a removed route has arrived; change client_id if that continues (topic {})",
+                "a message for a removed route has arrived; if that continues, add its filter to unsubscribe (topic {})",
                 message.topic
             );
             xmpp.drop_message(&Origin::remote(None, None), DropReason::NoTarget, &cause);

@@ -70,6 +70,17 @@ fn removed_route_is_unsubscribed() {
 }
 
 #[test]
+fn removed_shared_route_is_unsubscribed_by_name() {
+    run_async_test(async {
+        let mut setup = Setup::new("5").await;
+        setup.start_bridge(&["$share/chat/alarms/#"]).await.kill().await;
+        setup.config += "\nunsubscribe = ['$share/chat/alarms/#']";
+        let _bridge = setup.start_bridge(&["new"]).await;
+        setup.broker.process().wait_for_log(&format!("mqtt.{DOMAIN} $share/chat/alarms/#")).await;
+    });
+}
+
+#[test]
 #[ignore = "relays more messages than the receive window holds: tests/run --full bridges"]
 fn backlog_survives_a_change_of_routes() {
     run_async_test(async {
