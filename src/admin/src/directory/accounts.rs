@@ -58,7 +58,7 @@ pub(super) async fn synchronize_accounts<'a>(
         None => listing.disabled_accounts.contains(*account),
     });
     let changed = listing.users.iter().filter(|(account, user)| match accounts.get(*account) {
-        Some(link) => link.as_ref() != Some(&user.identity.to_stored_bytes()),
+        Some(link) => !link.as_ref().is_some_and(|link| user.identity.is_stored_as(link)),
         None => to_create.contains(account),
     });
     let updates = to_disable

@@ -12,8 +12,25 @@ use super::provider::Outcome;
 /// The namespace of administrators' account requests, such as `<provision/>`.
 pub const NAMESPACE: &str = "urn:vesta:account";
 pub(crate) const LINK_KEY_PREFIX: &str = "identity:";
-/// Precedes the shared id in [`Identity::subject`]. XML cannot hold this character, so no stored subject contains it.
-const SHARED_ID_SEPARATOR: char = '\0';
+/// Precedes the second value in [`Identity::subject`] and [`Identity::password_stamp`], because the released struct cannot gain fields.
+/// XML cannot hold this character, so no stored value contains it.
+const SEPARATOR: char = '\0';
+
+fn split_values(field: &str) -> (&str, Option<&str>) {
+    field.split_once(SEPARATOR).map_or((field, None), |(first, second)| (first, Some(second)))
+}
+
+fn set_second_value(field: &mut String, value: Option<&str>) {
+    if let Some(value) = value {
+        *field = format!("{}{SEPARATOR}{value}", split_values(field).0);
+    }
+}
+
+/// Whether the difference between two provider links shows that the user has a new password.
+pub(crate) fn has_password_changed(before: &Element, after: &Element) -> bool {
+    before.attribute("password") != after.attribute("password")
+        || before.attribute("keys").zip(after.attribute("keys")).is_some_and(|(before, after)| before != after)
+}
 
 /// A user, as an external provider describes them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +43,7 @@ pub struct Identity {
     /// [`Identity::with_shared_id`] appends a second id.
     pub subject: String,
     /// A value that changes with the user's password. A change ends the user's sessions and tokens. May be empty.
+    /// [`Identity::with_key_stamp`] appends a second value.
     pub password_stamp: String,
     /// vCard fields by their path, such as `FN` or `EMAIL/USERID`.
     pub profile: Vec<(String, String)>,
@@ -37,6 +55,9 @@ pub fn identity_key(provider: &str) -> String {
 }
 
 impl Identity {
+    /// The password stamp of a user whose directory withholds it. The stored stamp stays, and no session ends.
+    pub const WITHHELD_STAMP: &str = "\u{1}";
+
     /// Creates an identity with only the provider and the account set.
     pub fn new(provider: &str, account: BareJid) -> Self {
         let (subject, password_stamp, profile) = Default::default();
@@ -46,20 +67,34 @@ impl Identity {
     /// Adds the id that all of the user's credentials share, for a provider whose subject varies between them.
     #[must_use]
     pub fn with_shared_id(mut self, id: Option<&str>) -> Self {
-        if let Some(id) = id {
-            self.subject = format!("{}{SHARED_ID_SEPARATOR}{id}", self.ids().0);
-        }
+        set_second_value(&mut self.subject, id);
         self
     }
 
-    /// The subject and the shared id.
-    fn ids(&self) -> (&str, Option<&str>) {
-        self.subject.split_once(SHARED_ID_SEPARATOR).map_or((&self.subject, None), |(subject, id)| (subject, Some(id)))
+    /// Adds a value that changes with the user's Kerberos keys. Its appearance ends no sessions, because release 0.1.1 omits it.
+    #[must_use]
+    pub fn with_key_stamp(mut self, stamp: Option<&str>) -> Self {
+        set_second_value(&mut self.password_stamp, stamp);
+        self
     }
 
-    fn add_ids_to(&self, element: Element) -> Element {
-        let (subject, id) = self.ids();
-        id.into_iter().fold(element.with("subject", subject), |element, id| element.with("shared-id", id))
+    fn is_stamp_withheld(&self) -> bool {
+        split_values(&self.password_stamp).0 == Self::WITHHELD_STAMP
+    }
+
+    fn add_ids_and_stamps_to(&self, element: Element) -> Element {
+        let ((subject, id), (password, keys)) = (split_values(&self.subject), split_values(&self.password_stamp));
+        let password = if self.is_stamp_withheld() { "" } else { password };
+        [("subject", Some(subject)), ("shared-id", id), ("password", Some(password)), ("keys", keys)]
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, value?)))
+            .fold(element, |element, (name, value)| element.with(name, value))
+    }
+
+    /// Whether provisioning would leave an account's stored provider link as it is.
+    pub fn is_stored_as(&self, link: &[u8]) -> bool {
+        self.to_stored_bytes() == link
+            || Element::parse(link).is_ok_and(|link| self.updated_link(&link).is_some_and(|it| it == link))
     }
 
     /// Whether an account's stored provider link is for this user, or for nobody yet.
@@ -70,15 +105,20 @@ impl Identity {
     /// The link that replaces `link`, or `None` if that is another user's. The stored subject never changes, because routers of earlier
     /// releases compare nothing else.
     pub(crate) fn updated_link(&self, link: &Element) -> Option<Element> {
+        let mut merged = self.clone();
+        if self.is_stamp_withheld() {
+            merged.password_stamp = link.attribute("password").unwrap_or_default().into();
+        }
+        let merged = merged.with_key_stamp(split_values(&self.password_stamp).1.or(link.attribute("keys")));
         let Some(stored_subject) = link.attribute("subject").filter(|it| !it.is_empty()) else {
-            return Some(self.to_stored_element());
+            return Some(merged.to_stored_element());
         };
-        let ((subject, id), stored_id) = (self.ids(), link.attribute("shared-id"));
+        let ((subject, id), stored_id) = (split_values(&self.subject), link.attribute("shared-id"));
         let is_same_user = match (id, stored_id) {
             (Some(id), Some(stored_id)) => id == stored_id,
             _ => subject == stored_subject || id == Some(stored_subject) || stored_id == Some(subject),
         };
-        let merged = Self { subject: stored_subject.into(), ..self.clone() }.with_shared_id(id.or(stored_id));
+        let merged = Self { subject: stored_subject.into(), ..merged }.with_shared_id(id.or(stored_id));
         is_same_user.then(|| merged.to_stored_element())
     }
 
@@ -89,7 +129,7 @@ impl Identity {
 
     pub(crate) fn to_stored_element(&self) -> Element {
         let profile: String = self.profile.iter().map(|(path, value)| format!("{path}\0{value}\0")).collect();
-        let record = self.add_ids_to(Element::new("", "identity")).with("password", &self.password_stamp);
+        let record = self.add_ids_and_stamps_to(Element::new("", "identity"));
         record.with("profile", encode_base64(&Hash::Sha256.compute_digest(profile.as_bytes())[..12]))
     }
 
@@ -104,8 +144,9 @@ impl Identity {
             .profile
             .iter()
             .map(|(path, value)| Element::new(NAMESPACE, "field").with("path", path).with_text(value));
-        let request = self.add_ids_to(Element::new(NAMESPACE, "provision").with("provider", &self.provider));
-        request.with("password", &self.password_stamp).with_children(fields)
+        let request = self.add_ids_and_stamps_to(Element::new(NAMESPACE, "provision").with("provider", &self.provider));
+        let request = if self.is_stamp_withheld() { request.with("stamp-withheld", "true") } else { request };
+        request.with_children(fields)
     }
 
     pub(crate) fn from_request(account: BareJid, request: &Element) -> Self {
@@ -115,10 +156,11 @@ impl Identity {
             provider,
             account,
             subject,
-            password_stamp,
+            password_stamp: request.attribute("stamp-withheld").map_or(password_stamp, |_| Self::WITHHELD_STAMP.into()),
             profile: request.children().map(|it| (text(it, "path"), it.text())).collect(),
         }
         .with_shared_id(request.attribute("shared-id"))
+        .with_key_stamp(request.attribute("keys"))
     }
 }
 

@@ -77,8 +77,10 @@ fn parse_time(text: &str) -> Option<DateTime> {
 
 /// A value that changes with the user's password. Empty if the directory records no changes.
 fn password_stamp(entry: &SearchEntry) -> String {
-    let password = PASSWORD_CHANGE_ATTRIBUTES.iter().find_map(|attribute| first_value(entry, attribute));
-    sanitize_vcard_field(&String::from_iter(password.into_iter().chain(first_value(entry, KEY_CHANGE_ATTRIBUTE))))
+    match PASSWORD_CHANGE_ATTRIBUTES.iter().find_map(|attribute| first_value(entry, attribute)) {
+        None if withheld_attributes(entry).contains(&"pwdLastSet") => Identity::WITHHELD_STAMP.into(),
+        value => sanitize_vcard_field(value.unwrap_or_default()),
+    }
 }
 
 /// The attributes that every user in Active Directory has, but the server has withheld. Empty for other directories.
@@ -167,7 +169,8 @@ impl Ldap {
                 password_stamp: password_stamp(entry),
                 profile: self.config.vcard.fields().map(field).collect(),
                 ..Identity::new(super::PROVIDER_NAME, account)
-            };
+            }
+            .with_key_stamp(first_value(entry, KEY_CHANGE_ATTRIBUTE).map(sanitize_vcard_field).as_deref());
             User {
                 dn: entry.dn.clone(),
                 identity,

@@ -118,6 +118,13 @@ fn compat_tree_primary_groups_and_expiry_are_understood() {
         let access = &server.endpoints;
         assert_eq!(synchronize(access).await["problems"], json!([]));
         assert_eq!(listed_names(access, "group show vesta.example Staff").await, ["ann", "ben", "cleo"]);
+        // As after an upgrade, the first value of the attribute is no change.
+        let mut cleo = TestClient::new_online("cleo", ldap_user_config(access, "cleo")).await;
+        slapd
+            .modify_entry("uid=cleo", "changetype: modify\nadd: krbLastPwdChange\nkrbLastPwdChange: 20190101000000Z")
+            .await;
+        synchronize(access).await;
+        cleo.ping().await;
         for (name, attribute, value, reason) in [
             ("ann", "shadowExpire", "1", "disabled"),
             ("ben", "krbPrincipalExpiration", "20200101000000Z", "disabled"),

@@ -7,7 +7,7 @@ use super::revocation::RevocationCause;
 use super::{admin_requests, lifecycle, ownership, revocation};
 use crate::api::hooks::{AccountError, Context};
 use crate::data::access::AccountAccess;
-use crate::data::identity::{DirectoryLookup, Identity, identity_key};
+use crate::data::identity::{DirectoryLookup, Identity, has_password_changed, identity_key};
 use crate::data::ports::OutcomeUnknown;
 use crate::data::store::{AccessChange, Change, StoreError};
 
@@ -74,7 +74,7 @@ pub(crate) async fn provision(
         fill_vcard(context, &identity.profile).await?;
     }
     let was_empty_link = old_link == Some(Identity::new(provider, identity.account.clone()).to_stored_element());
-    if differs("password") && !was_empty_link {
+    if old_link.as_ref().is_some_and(|before| has_password_changed(before, &new_link)) && !was_empty_link {
         revocation::increment_credential_generation(context, RevocationCause::Password, AccessChange::default())
             .await?;
     }
