@@ -80,7 +80,8 @@ fn account_from_username(name: &str, host: &str) -> Option<BareJid> {
 fn account_with_localpart(name: &str, host: &str) -> Option<BareJid> {
     let account = Jid::from_parts(Some(name), host, None).ok()?.as_bare()?;
     // The Ohm, Kelvin and Angstrom signs have ordinary letters as their lower case.
-    let is_same = account.local()? == name.to_lowercase() && !name.contains(['\u{2126}', '\u{212a}', '\u{212b}']);
+    let is_same = account.local()?.chars().eq(name.chars().flat_map(char::to_lowercase))
+        && !name.contains(['\u{2126}', '\u{212a}', '\u{212b}']);
     is_same.then_some(account)
 }
 

@@ -73,7 +73,10 @@ impl Ldap {
     /// An account's possible values of the user name attribute, which may be escaped or not.
     fn directory_names(&self, account: &BareJid) -> BTreeSet<String> {
         let local = account.local().unwrap_or_default();
-        BTreeSet::from([unescape_local(local), local.to_owned()].map(|name| name + &self.username_suffix))
+        // The lower case of `İ` has two characters, which directories do not match with it.
+        let spellings = |name: String| [name.replace("i\u{307}", "İ"), name];
+        let names = [unescape_local(local), local.to_owned()].into_iter().flat_map(spellings);
+        names.map(|name| name + &self.username_suffix).collect()
     }
 
     fn filter_for(&self, account: &BareJid) -> String {
