@@ -108,6 +108,7 @@ pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str, confirmed: Optio
         let mut removal = preview.missing_users(&existing);
         let are_groups_known = !listing.has_partial_groups
             && report.record_failure("the groups", preview.add_groups_and_roles(&mut removal).await).is_some();
+        let allows_role_changes = removal.allows_role_changes();
         pending = removal
             .into_pending(config.removal_percent_max, pending.as_ref())
             .filter(|it| Some(it.id.as_str()) != confirmed);
@@ -121,9 +122,12 @@ pub(crate) async fn synchronize(admin: &Arc<Admin>, host: &str, confirmed: Optio
         state = load_state(admin, host).await?;
         state.directory_size =
             directory_size(listing).filter(|_| !keeps_missing).or(state.directory_size).or(Some(state.report.users));
+        if (pending.is_none() || allows_role_changes) && are_groups_known {
+            let may_change = |account: &BareJid| pending.is_none() || listing.users.contains_key(account);
+            report.record_failure("the roles", roles::apply_roles(admin, host, &plan, may_change).await);
+        }
         if pending.is_none() && are_groups_known {
             state.directory_group_count = listing.group_names().len();
-            report.record_failure("the roles", roles::apply_roles(admin, host, &plan).await);
             apply_groups(admin, domain, &plan, &mut state, &mut report).await?;
         }
     }

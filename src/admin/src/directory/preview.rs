@@ -98,10 +98,20 @@ impl Preview<'_> {
         let is_counted = |name: &str| removal.groups.items.iter().any(|it| it.eq_ignore_ascii_case(name));
         removal.missing_role_groups =
             groups.iter().filter(|name| self.listing.group(name).is_err() && !is_counted(name)).count();
+        let (groups_before, groups_now) = removal.directory_group_counts;
+        let is_complete = |name: &str| {
+            self.listing.group(name).is_ok()
+                && (groups_now >= groups_before || !self.listing.may_lack_nested_groups(name))
+        };
+        removal.revoked_roles = groups.iter().all(|name| is_complete(name)).then(BTreeSet::new);
         for (account, stored, source) in self.admin.store.roles_of_host(self.domain.as_str()).await? {
             if source == PROVIDER_NAME && !groups.is_empty() {
                 let is_lost = !self.plan.roles.contains_key(&account) && !self.is_disabled(&account);
-                removal.roles.count(format_args!("{account} ({})", stored.role), is_lost);
+                let role = format!("{account} ({})", stored.role);
+                removal.roles.count(&role, is_lost);
+                if let Some(revoked) = &mut removal.revoked_roles {
+                    revoked.extend((is_lost && self.listing.users.contains_key(&account)).then_some(role));
+                }
             }
         }
         Ok(())

@@ -35,6 +35,8 @@ pub(super) struct Removal {
     /// Memberships of groups and rooms.
     pub(super) memberships: Loss,
     pub(super) roles: Loss,
+    /// The lost roles of users who stay in the directory. `None` if a missing group could be the cause.
+    pub(super) revoked_roles: Option<BTreeSet<String>>,
     /// The users who stay in the directory, but lose a membership.
     pub(super) leaving_members: BTreeSet<String>,
     /// The number of groups that confer a role, that the directory lacks, and that are not among `groups`.
@@ -77,10 +79,19 @@ impl PendingRemoval {
 }
 
 impl Removal {
+    /// Whether the roles of the users who stay in the directory may change while the rest waits.
+    pub(super) fn allows_role_changes(&self) -> bool {
+        let is_few = |count: usize| count <= 1 || count < MASS_REMOVAL_MIN.min(self.roles.total);
+        self.revoked_roles.as_ref().is_some_and(|roles| is_few(roles.len()))
+    }
+
     /// Returns the part that must wait, if any. A `previous` removal keeps waiting while it shrinks, because a replica fills gradually.
     pub(super) fn into_pending(mut self, percent_max: u8, previous: Option<&PendingRemoval>) -> Option<PendingRemoval> {
         if percent_max >= 100 {
             return None;
+        }
+        if let Some(revoked) = self.revoked_roles.as_ref().filter(|_| self.allows_role_changes()) {
+            self.roles.items = &self.roles.items - revoked;
         }
         let exceeds = |lost: usize, total: usize| lost > 1 && lost * 100 > total * usize::from(percent_max);
         let is_mass = |loss: &Loss| loss.items.len() >= MASS_REMOVAL_MIN && exceeds(loss.items.len(), loss.total);

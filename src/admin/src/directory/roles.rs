@@ -5,6 +5,7 @@ use std::collections::btree_map::Entry;
 
 use vesta_identity::ldap::PROVIDER_NAME;
 use vesta_storage::roles::StoredRole;
+use vesta_xmpp::BareJid;
 
 use super::plan::Plan;
 use crate::Admin;
@@ -12,7 +13,12 @@ use crate::access::Grant;
 use crate::error::Result;
 
 /// Grants and revokes the roles that come from directory groups. A role that an administrator has granted is not changed.
-pub(super) async fn apply_roles(admin: &Admin, host: &str, plan: &Plan<'_>) -> Result<()> {
+pub(super) async fn apply_roles(
+    admin: &Admin,
+    host: &str,
+    plan: &Plan<'_>,
+    may_change: impl Fn(&BareJid) -> bool,
+) -> Result<()> {
     let (domain, mut changes) = (admin.role_scope(host).unwrap_or_default(), BTreeMap::new());
     for (account, role) in &plan.roles {
         changes.insert((*account).clone(), Some(StoredRole { role: (*role).into(), domain: domain.into() }));
@@ -24,6 +30,7 @@ pub(super) async fn apply_roles(admin: &Admin, host: &str, plan: &Plan<'_>) -> R
             _ => {}
         }
     }
+    changes.retain(|account, _| may_change(account));
     let mut outcome = Ok(());
     for (account, role) in changes {
         let grant = role.as_ref().map(Grant::from_stored).transpose()?;

@@ -77,26 +77,32 @@ impl DirectoryListing {
     /// # Errors
     /// No group or several groups have that name.
     pub fn group(&self, name: &str) -> Result<(&str, BTreeSet<&BareJid>), String> {
-        let mut to_visit = self.find_groups(name);
-        let dn = match to_visit[..] {
+        let index = match self.find_groups(name)[..] {
             [] => return Err(format!("the directory has no group {name:?}")),
-            [index] => self.groups[index].dn.as_str(),
+            [index] => index,
             _ => return Err(format!("several groups are called {name:?}; name one by its DN")),
         };
-        let (mut seen, mut members) = (HashSet::new(), BTreeSet::new());
+        let members = self.with_nested_groups(vec![index]).flat_map(|group| {
+            group.member_dns.iter().filter_map(|dn| self.users_by_dn.get(dn)).chain(&group.member_uid_accounts)
+        });
+        Ok((&self.groups[index].dn, members.filter(|account| self.users.contains_key(*account)).collect()))
+    }
+
+    /// Whether a group, or one nested in it, names a member that may be a missing group.
+    pub fn may_lack_nested_groups(&self, name: &str) -> bool {
+        let mut members = self.with_nested_groups(self.find_groups(name)).flat_map(|group| &group.member_dns);
+        self.follows_nested_groups
+            && members.any(|dn| !self.users_by_dn.contains_key(dn) && !self.groups_by_dn.contains_key(dn))
+    }
+
+    fn with_nested_groups(&self, mut to_visit: Vec<usize>) -> impl Iterator<Item = &Group> {
+        let mut seen = HashSet::new();
         while let Some(index) = to_visit.pop() {
-            if seen.insert(index) {
-                let group = &self.groups[index];
-                if self.follows_nested_groups {
-                    to_visit.extend(group.member_dns.iter().filter_map(|dn| self.groups_by_dn.get(dn)));
-                }
-                members.extend(
-                    group.member_dns.iter().filter_map(|dn| self.users_by_dn.get(dn)).chain(&group.member_uid_accounts),
-                );
+            if seen.insert(index) && self.follows_nested_groups {
+                to_visit.extend(self.groups[index].member_dns.iter().filter_map(|dn| self.groups_by_dn.get(dn)));
             }
         }
-        members.retain(|account| self.users.contains_key(*account));
-        Ok((dn, members))
+        seen.into_iter().map(|index| &self.groups[index])
     }
 
     /// The `cn` of the group with this name or DN.

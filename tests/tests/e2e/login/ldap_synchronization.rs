@@ -179,3 +179,70 @@ fn replica_without_groups_does_not_revoke_the_only_administrator() {
         assert!(listed_names(access, "role list").await.is_empty(), "one deleted group is no mass removal");
     });
 }
+
+#[test]
+fn role_is_revoked_while_a_mass_removal_waits() {
+    run_async_test(async {
+        let directory = tempfile::tempdir().unwrap();
+        let ca = Ca::new(directory.path(), "ca");
+        let groups = group_ldif("Staff", (0..7).map(|it| format!("uid=u{it}")))
+            + &group_ldif("Inner", ["uid=u0", "uid=u1"])
+            + &group_ldif("Admins", ["cn=Inner"]);
+        let slapd = Slapd::start(&ca, &(people(7) + &groups)).await;
+        let (urls, keys) =
+            ([format!("ldap://{}", slapd.ldap_address)], "shared_groups = ['Staff']\nroles.administrator = ['Admins']");
+        let server = start_synchronized(&ldap_options(&ca, &urls, keys)).await;
+        let access = &server.endpoints;
+        slapd.modify_entry("cn=Staff", "changetype: delete").await;
+        let pending = synchronize(access).await["pending_removal"].take();
+        assert_eq!(pending["groups"], 1);
+        slapd.modify_entry("cn=Inner", &replace_members("u0")).await;
+        assert_eq!(synchronize(access).await["pending_removal"], pending);
+        assert_eq!(listed_names(access, "role list").await, ["u0"]);
+
+        slapd.modify_entry("cn=Inner", "changetype: delete").await;
+        synchronize(access).await;
+        assert_eq!(listed_names(access, "role list").await, ["u0"], "an unfilled replica may lack a nested group");
+    });
+}
+
+#[test]
+fn withheld_password_date_ends_no_session() {
+    run_async_test(async {
+        let directory = tempfile::tempdir().unwrap();
+        let ca = Ca::new(directory.path(), "ca");
+        let slapd =
+            Slapd::start(&ca, &people(1).replace("objectClass:", "objectClass: extensibleObject\nobjectClass:")).await;
+        let schema = "dn: cn=windows,cn=schema,cn=config\nobjectClass: olcSchemaConfig\n\
+            olcAttributeTypes: ( 2.999.1 NAME 'pwdLastSet' SYNTAX 1.3.6.1.4.1.1466.115.121.1.27 )\n\
+            olcAttributeTypes: ( 2.999.2 NAME 'userAccountControl' SYNTAX 1.3.6.1.4.1.1466.115.121.1.27 )";
+        slapd.apply("cn=config", schema).await;
+        let modify = async |change: &str| slapd.modify_entry("uid=u0", &format!("changetype: modify\n{change}")).await;
+        modify("add: userAccountControl\nuserAccountControl: 512\n-\nadd: pwdLastSet\npwdLastSet: 1").await;
+        let server = start_synchronized(&ldap_options(&ca, &[format!("ldap://{}", slapd.ldap_address)], "")).await;
+        let access = &server.endpoints;
+        let mut client = TestClient::new_online("client", ldap_user_config(access, "u0")).await;
+        for change in ["delete: pwdLastSet", "add: pwdLastSet\npwdLastSet: 1", "delete: pwdLastSet"] {
+            modify(change).await;
+            assert_eq!(synchronize(access).await["updated"], 0);
+            TestClient::new_online("second", ldap_user_config(access, "u0")).await;
+            client.ping().await;
+        }
+        modify("add: pwdLastSet\npwdLastSet: 2").await;
+        synchronize(access).await;
+        assert_closed_with(&mut client, "password has been changed").await;
+    });
+}
+
+#[test]
+fn names_with_irregular_lower_case_log_in() {
+    run_async_test(async {
+        let directory = tempfile::tempdir().unwrap();
+        let (ca, names) = (Ca::new(directory.path(), "ca"), ["İrem", "ΟΔΟΣ", "Νίκος"]);
+        let slapd = Slapd::start(&ca, &names.map(|it| person_ldif(it).replace("mail:", "description:")).concat()).await;
+        let server = start_synchronized(&ldap_options(&ca, &[format!("ldap://{}", slapd.ldap_address)], "")).await;
+        for name in names {
+            TestClient::new_online(name, ldap_user_config(&server.endpoints, name)).await.ping().await;
+        }
+    });
+}
