@@ -139,6 +139,12 @@ impl Tables for LiveDatabase {
         self.quoted_table_names.contains_key(table)
     }
 
+    fn table_names(&self) -> Vec<String> {
+        let mut names = Vec::from_iter(self.quoted_table_names.keys().cloned());
+        names.sort();
+        names
+    }
+
     fn count(&mut self, table: &str) -> Result<u64> {
         let (Some(quoted), mut count) = (self.quoted_table_names.get(table), 0) else { return Ok(0) };
         self.query(format!("SELECT COUNT(*) AS count FROM {quoted}"), &mut |row| {

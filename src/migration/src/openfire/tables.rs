@@ -13,6 +13,8 @@ pub(super) type RowCallback<'a> = dyn FnMut(std::result::Result<&Row<'_>, String
 
 pub(super) trait Tables {
     fn has_table(&self, table: &str) -> bool;
+    /// The names of all tables, including those of plug-ins, in alphabetical order.
+    fn table_names(&self) -> Vec<String>;
     /// Counts a table's rows. Returns 0 if the table does not exist.
     fn count(&mut self, table: &str) -> Result<u64>;
     /// Calls `each` for every row, grouped by the `order` columns. Does nothing if the table does not exist.

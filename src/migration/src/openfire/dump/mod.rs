@@ -240,6 +240,12 @@ impl Tables for Dump {
         self.tables.contains_key(table)
     }
 
+    fn table_names(&self) -> Vec<String> {
+        let mut names = Vec::from_iter(self.tables.keys().cloned());
+        names.sort();
+        names
+    }
+
     fn count(&mut self, table: &str) -> Result<u64> {
         Ok(self.tables.get(table).map_or(0, |table| table.ranges.iter().map(|range| range.row_count).sum()))
     }
