@@ -1,6 +1,6 @@
 //! The logic that all imports share: account conflicts, batching, password hashing, and the settings that imported data needs.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::JoinHandle;
@@ -18,6 +18,8 @@ use vesta_storage::import::{Row, UNFINISHED_IMPORT_KEY};
 use vesta_xmpp::sasl::{Hash, scram};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, Secret, StanzaType};
 
+use crate::duplicates::RecentRows;
+use crate::rename::{RenameMap, Renames};
 use crate::writer::{Batch, BatchWriter};
 use crate::xml::{self, SkipReason};
 use crate::{Report, Result};
@@ -47,7 +49,15 @@ pub trait Progress {
     fn advance(&self, amount: u64);
 }
 
+struct NoProgress;
+
+impl Progress for NoProgress {
+    fn begin(&self, _total: u64) {}
+    fn advance(&self, _amount: u64) {}
+}
+
 /// The options of an import.
+#[derive(Clone)]
 pub struct Options {
     /// Identifies the input. An interrupted import resumes if this is unchanged.
     pub source_id: String,
@@ -99,6 +109,10 @@ pub struct Importer {
     /// `None` in a dry run for a database that does not exist yet.
     pub(crate) store: Option<Arc<SqlStore>>,
     accounts: HashMap<BareJid, AccountState>,
+    /// The rename map, until [`Importer::plan_renames`] turns it into `renames`.
+    pub(crate) rename_map: Option<RenameMap>,
+    pub(crate) renames: Renames,
+    recent_rows: RecentRows,
     batch: Batch,
     batch_bytes: usize,
     pending_passwords: Vec<(BareJid, Secret)>,
@@ -121,6 +135,7 @@ impl Importer {
         store: Option<Arc<SqlStore>>,
         options: Options,
         progress: Box<dyn Progress>,
+        report: Report,
     ) -> Result<Self> {
         let (mut accounts, mut writer_thread, mut room_secret_seed) =
             (HashMap::new(), None, Secret::new(random_bytes::<32>()));
@@ -129,17 +144,20 @@ impl Importer {
         }
         if let Some(store) = store.as_ref().filter(|_| !options.dry_run) {
             room_secret_seed = runtime.block_on(store.deployment_secret("import", random_bytes()))?;
-            let writer = runtime.block_on(store.import_writer(options.source_id.clone(), options.now))?;
+            let mut writer = runtime.block_on(store.import_writer(options.source_id.clone(), options.now))?;
+            if !accounts.values().any(|state| matches!(state, AccountState::Unfinished(_))) {
+                writer.reject_duplicates();
+            }
             let batch_writer = BatchWriter {
                 runtime: runtime.clone(),
                 writer,
-                report: Report::default(),
+                report: report.new_part(),
                 rejected_accounts: Default::default(),
             };
             let (sender, batches) = sync_channel(1);
             writer_thread = Some((sender, std::thread::spawn(move || batch_writer.run(batches))));
         }
-        let (report, batch, batch_bytes, pending_passwords, settings) = Default::default();
+        let (batch, batch_bytes, pending_passwords, settings) = Default::default();
         Ok(Self {
             options,
             report,
@@ -147,6 +165,9 @@ impl Importer {
             runtime,
             store,
             accounts,
+            rename_map: None,
+            renames: Renames::None,
+            recent_rows: RecentRows::default(),
             batch,
             batch_bytes,
             pending_passwords,
@@ -154,6 +175,17 @@ impl Importer {
             settings,
             room_secret_seed,
         })
+    }
+
+    /// An importer with the same options, but without a database or any output.
+    pub(crate) fn silent_copy(&self) -> Result<Self> {
+        let options = Options { dry_run: true, ..self.options.clone() };
+        Self::new(self.runtime.clone(), None, options, Box::new(NoProgress), Report::default())
+    }
+
+    /// Gives the input's accounts and rooms the names in `map`.
+    pub fn set_rename_map(&mut self, map: RenameMap) {
+        self.rename_map = Some(map);
     }
 
     /// Creates an account or service entity (such as a room), and returns whether this import may write its data. `kind` is its category in
@@ -193,7 +225,10 @@ impl Importer {
         self.report.record_imported(kind, 1);
         self.accounts.insert(jid.clone(), AccountState::Importing);
         if !matches!(state, Some(AccountState::Unfinished(_))) {
-            self.add_row(jid, Row::Account { created, replaces })?;
+            // Without a flush in between, so that a renamed account never exists without its origin.
+            self.batch.push((jid.clone(), Row::Account { created, replaces }));
+            self.add_changes(jid, self.renames.origin_change(jid))?;
+            self.flush_if_full()?;
         }
         Ok(true)
     }
@@ -208,6 +243,10 @@ impl Importer {
         self.accounts.get(jid) == Some(&AccountState::Importing)
     }
 
+    pub(crate) fn has_skipped_existing(&self) -> bool {
+        self.accounts.values().any(|state| *state == AccountState::Skipped)
+    }
+
     pub(crate) fn was_skipped(&self, jid: &BareJid) -> bool {
         self.accounts.get(jid) == Some(&AccountState::Skipped)
     }
@@ -215,6 +254,12 @@ impl Importer {
     /// Whether the account existed, and was complete, before this import.
     pub(crate) fn exists(&self, jid: &BareJid) -> bool {
         self.accounts.get(jid) == Some(&AccountState::Exists)
+    }
+
+    /// Whether a domain or its services had complete accounts or entities. Valid until this import has created its first one.
+    pub(crate) fn had_accounts_within(&self, domain: &str) -> bool {
+        let suffix = format!(".{domain}");
+        self.accounts.keys().any(|jid| self.exists(jid) && (jid.domain() == domain || jid.domain().ends_with(&suffix)))
     }
 
     /// Whether the account is in the database or in this import.
@@ -247,13 +292,20 @@ impl Importer {
         HEXLOWER.encode(&scram::server_signature(Hash::Sha256, &self.room_secret_seed, room.as_str().as_bytes()))
     }
 
-    pub(crate) fn add_row(&mut self, jid: &BareJid, row: Row) -> Result<()> {
+    pub(crate) fn add_row(&mut self, jid: &BareJid, mut row: Row) -> Result<()> {
+        if !self.recent_rows.admit(jid, &mut row, &mut self.report) {
+            return Ok(());
+        }
         self.batch_bytes += match &row {
             Row::Change(Change::Log(entry)) => entry.stanza.len(),
             Row::Change(Change::DataPut { value, .. } | Change::ItemPut { value, .. }) => value.len(),
             _ => 0,
         };
         self.batch.push((jid.clone(), row));
+        self.flush_if_full()
+    }
+
+    fn flush_if_full(&mut self) -> Result<()> {
         if self.batch.len() >= BATCH_ROWS_MAX || self.batch_bytes >= BATCH_BYTES_MAX { self.flush() } else { Ok(()) }
     }
 
@@ -278,25 +330,6 @@ impl Importer {
         self.report.record_imported("contacts", item.listed.into());
         self.report.record_imported("subscription requests", item.pending_in.is_some().into());
         self.add_row(account, Row::Change(Change::RosterPut { version: 0, item }))
-    }
-
-    /// Imports the default privacy list as the block list.
-    pub(crate) fn add_privacy_list(&mut self, account: &BareJid, list: &Element, is_default: bool) -> Result<()> {
-        let subject = format!("{account} {:?}", list.attribute("name").unwrap_or_default());
-        if !is_default {
-            self.report.record_skipped("privacy lists", subject, "only the default list becomes the block list");
-            return Ok(());
-        }
-        let (blocked, has_other_rules): (BTreeSet<_>, _) = xml::denied_addresses(list);
-        if has_other_rules {
-            self.report.record_changed(
-                "privacy lists",
-                subject,
-                "denied addresses are blocked entirely, and other rules are dropped",
-            );
-        }
-        self.report.record_imported("blocked addresses", blocked.len());
-        self.add_changes(account, (!blocked.is_empty()).then(|| stored::put_block_list(&blocked)))
     }
 
     pub(crate) fn add_pep_nodes(

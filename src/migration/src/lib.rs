@@ -5,16 +5,26 @@
 //! | [`openfire`] | the import from Openfire's database |
 //! | [`xep0227`] | the portable format of XEP-0227, in both directions |
 //! | [`users`] | users from a CSV file |
+//! | [`backup`] | backups, their check, and their restore |
 //! | [`personal`] | one account's data and files as a ZIP archive |
-//! | `importer`, `writer` | shared by all imports: existing accounts, batches, resumption |
-//! | `report`, `xml` | the final report; checks of imported XML |
+//! | `privacy` | privacy lists as block lists, in both directions |
+//! | `importer`, `duplicates`, `writer` | shared by all imports: existing accounts, batches, resumption |
+//! | `rename` | new names for accounts and rooms |
+//! | `delimited` | the syntax of CSV |
+//! | `report`, `report_file`, `xml` | the final report; checks of imported XML |
 //!
 //! The functions block. They run on a thread outside the runtime whose [`tokio::runtime::Handle`] they are given.
 
+pub mod backup;
+mod delimited;
+mod duplicates;
 mod importer;
 pub mod openfire;
 pub mod personal;
+mod privacy;
+mod rename;
 mod report;
+mod report_file;
 pub mod users;
 mod writer;
 pub mod xep0227;
@@ -23,6 +33,7 @@ mod xml;
 use std::path::Path;
 
 pub use importer::{HostServices, Importer, Options, Progress};
+pub use rename::RenameMap;
 pub use report::{Line, Outcome, Report};
 
 /// Why an import or export has stopped.

@@ -2,12 +2,31 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::report_file::ReportFile;
+
 /// The maximum number of items that the report names for each reason. Further ones are only counted.
 const SUBJECTS_PER_REASON_MAX: usize = 100;
+/// The kinds whose items each need the operator's decision, so that the report names them all.
+const FULLY_LISTED_KINDS: [&str; 7] = [
+    "access restrictions",
+    "run-time settings",
+    "properties",
+    "room service properties",
+    "tables",
+    "columns",
+    "renames",
+];
+/// Bounds the memory for a fully listed kind.
+const FULL_LIST_MAX: usize = 20_000;
+const SUBJECT_CHARS_MAX: usize = 200;
 /// The maximum number of distinct reasons. Further ones share one line.
 const REASONS_MAX: usize = 1_000;
 
@@ -34,19 +53,63 @@ pub struct Line {
     pub count: u64,
     /// Why the items were changed or skipped.
     pub reason: String,
-    /// The names of the first 100 changed or skipped items.
+    /// The names of the first 100 changed or skipped items. Settings, columns and renames are all named.
     pub subjects: Vec<String>,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    outcome: Outcome,
+    kind: &'static str,
+    reason: String,
+}
+
+#[derive(Debug, Default)]
+struct Items {
+    count: u64,
+    subjects: Vec<String>,
+    is_truncated: bool,
 }
 
 /// The report of an import.
 #[derive(Debug, Default)]
-pub struct Report(BTreeMap<(Outcome, &'static str, String), (u64, Vec<String>)>);
+pub struct Report {
+    items: BTreeMap<Key, Items>,
+    file: Option<Arc<Mutex<ReportFile>>>,
+}
 
 impl Report {
+    /// A report that also writes every changed and skipped item to a CSV file. End it with [`Report::finish_file`].
+    pub fn with_file(path: &Path) -> io::Result<Self> {
+        Ok(Self { items: BTreeMap::new(), file: Some(Arc::new(Mutex::new(ReportFile::create(path)?))) })
+    }
+
+    /// Adds the numbers of imported items to the file, if there is one, and flushes it.
+    pub fn finish_file(&self) -> io::Result<()> {
+        for (key, items) in self.items.iter().filter(|(key, _)| key.outcome == Outcome::Imported) {
+            self.write_to_file(key, items.count, "");
+        }
+        self.file.as_ref().map_or(Ok(()), |file| file.lock().finish())
+    }
+
+    fn write_to_file(&self, key: &Key, count: u64, subject: &str) {
+        if let Some(file) = &self.file {
+            let outcome = format!("{:?}", key.outcome).to_lowercase();
+            file.lock().write([
+                &outcome,
+                key.kind,
+                &count.to_string(),
+                &to_printable(subject),
+                &to_printable(&key.reason),
+            ]);
+        }
+    }
+
     /// Counts `count` imported items of one kind.
     pub fn record_imported(&mut self, kind: &'static str, count: usize) {
         if count > 0 {
-            self.0.entry((Outcome::Imported, kind, String::new())).or_default().0 += count as u64;
+            self.items.entry(Key { outcome: Outcome::Imported, kind, reason: String::new() }).or_default().count +=
+                count as u64;
         }
     }
 
@@ -61,16 +124,30 @@ impl Report {
     }
 
     fn record(&mut self, outcome: Outcome, kind: &'static str, subject: &dyn Display, reason: String) {
-        let mut key = (outcome, kind, reason);
-        if self.0.len() >= REASONS_MAX && !self.0.contains_key(&key) {
-            key.2 = "other reasons".into();
+        let key = Key { outcome, kind, reason };
+        let subject = subject.to_string();
+        self.write_to_file(&key, 1, &subject);
+        self.add(
+            key,
+            Items { count: 1, subjects: vec![subject.chars().take(SUBJECT_CHARS_MAX).collect()], is_truncated: false },
+        );
+    }
+
+    fn add(&mut self, mut key: Key, new: Items) {
+        let is_fully_listed = FULLY_LISTED_KINDS.contains(&key.kind);
+        let reasons_max = if is_fully_listed { FULL_LIST_MAX } else { REASONS_MAX };
+        let subjects_max = if is_fully_listed { FULL_LIST_MAX } else { SUBJECTS_PER_REASON_MAX };
+        if self.items.len() >= reasons_max && key.outcome != Outcome::Imported && !self.items.contains_key(&key) {
+            key.reason = "other reasons".into();
         }
-        let (count, subjects) = self.0.entry(key).or_default();
-        *count += 1;
-        if subjects.len() < SUBJECTS_PER_REASON_MAX {
-            let subject = subject.to_string().chars().take(200).collect();
-            if !subjects.contains(&subject) {
-                subjects.push(subject);
+        let items = self.items.entry(key).or_default();
+        items.count += new.count;
+        items.is_truncated |= new.is_truncated;
+        for subject in new.subjects {
+            if items.subjects.len() >= subjects_max {
+                items.is_truncated = true;
+            } else if !items.subjects.contains(&subject) {
+                items.subjects.push(subject);
             }
         }
     }
@@ -82,26 +159,53 @@ impl Report {
         } else {
             format!("{key} = {value} at {domain}")
         };
-        let (count, subjects) =
-            self.0.entry((Outcome::Changed, "run-time settings", "the imported data needs them".into())).or_default();
-        if !subjects.contains(&text) {
-            *count += 1;
-            subjects.push(text);
+        let key =
+            Key { outcome: Outcome::Changed, kind: "run-time settings", reason: "the imported data needs them".into() };
+        if !self.items.get(&key).is_some_and(|items| items.subjects.contains(&text)) {
+            self.write_to_file(&key, 1, &text);
+            self.add(key, Items { count: 1, subjects: vec![text], is_truncated: false });
         }
     }
 
-    pub(crate) fn merge(&mut self, other: Report) {
-        self.0.extend(other.0);
+    /// An empty report that writes to the same file, and that is merged into this one later.
+    pub(crate) fn new_part(&self) -> Self {
+        Self { items: BTreeMap::new(), file: self.file.clone() }
+    }
+
+    /// Adds the items of a report from [`Report::new_part`].
+    pub(crate) fn merge(&mut self, part: Report) {
+        part.items.into_iter().for_each(|(key, items)| self.add(key, items));
+    }
+
+    /// Whether the report omits the names of some items.
+    pub fn is_truncated(&self) -> bool {
+        self.items.values().any(|items| items.is_truncated)
+    }
+
+    /// The main cause, if the import has neither added anything nor updated an account.
+    pub fn why_nothing_is_imported(&self) -> Option<String> {
+        let is_update = |key: &Key| key.outcome == Outcome::Changed && key.kind == "accounts";
+        if self.items.keys().any(|key| key.outcome == Outcome::Imported || is_update(key)) {
+            return None;
+        }
+        let skipped = self
+            .items
+            .iter()
+            .filter(|(key, _)| key.outcome == Outcome::Skipped && !FULLY_LISTED_KINDS.contains(&key.kind));
+        Some(match skipped.max_by_key(|(key, items)| (key.kind == "accounts", items.count)) {
+            Some((key, _)) => format!("skipped {}: {}", key.kind, to_printable(&key.reason)),
+            None => "the input has no accounts".into(),
+        })
     }
 
     /// The report's lines, ordered by outcome and kind.
     pub fn lines(&self) -> impl Iterator<Item = Line> {
-        self.0.iter().map(|((outcome, kind, reason), (count, subjects))| Line {
-            outcome: *outcome,
-            kind,
-            count: *count,
-            reason: reason.clone(),
-            subjects: subjects.clone(),
+        self.items.iter().map(|(key, items)| Line {
+            outcome: key.outcome,
+            kind: key.kind,
+            count: items.count,
+            reason: key.reason.clone(),
+            subjects: items.subjects.clone(),
         })
     }
 }
@@ -117,16 +221,32 @@ impl Display for Report {
             writeln!(out, "Imported: nothing")?;
         }
         let mut heading = None;
-        for Line { outcome, kind, count, reason, subjects } in self.lines() {
+        for (Key { outcome, kind, reason }, Items { count, subjects, is_truncated }) in &self.items {
             if heading.replace(outcome) != Some(outcome) {
                 writeln!(out, "{outcome:?}:")?;
             }
-            writeln!(out, "{count:>9} {kind}{}{}", if reason.is_empty() { "" } else { ": " }, to_printable(&reason))?;
+            writeln!(out, "{count:>9} {kind}{}{}", if reason.is_empty() { "" } else { ": " }, to_printable(reason))?;
             subjects.iter().try_for_each(|subject| writeln!(out, "{:12}{}", "", to_printable(subject)))?;
-            if subjects.len() == SUBJECTS_PER_REASON_MAX && count > SUBJECTS_PER_REASON_MAX as u64 {
+            if *is_truncated {
                 writeln!(out, "{:12}and more", "")?;
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn merge_adds_counts_and_subjects() {
+        let mut report = Report::default();
+        let mut part = report.new_part();
+        report.record_skipped("rows", "one", "bad");
+        part.record_skipped("rows", "two", "bad");
+        report.merge(part);
+        let line = report.lines().next().unwrap();
+        assert_eq!((line.count, line.subjects.join(" ").as_str()), (2, "one two"));
     }
 }

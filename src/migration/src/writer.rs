@@ -9,6 +9,7 @@ use vesta_storage::import::{Row, WriteError, Writer};
 use vesta_xmpp::BareJid;
 
 use crate::Report;
+use crate::duplicates::COUNTED_ROWS;
 
 pub(crate) type Batch = Vec<(BareJid, Row)>;
 
@@ -42,7 +43,7 @@ impl BatchWriter {
         match &batch[..] {
             [] => return Err(StoreError::Broken(reason)),
             [(account, row)] => {
-                self.report.record_skipped("rows that are counted as imported", account, reason);
+                self.report.record_skipped(COUNTED_ROWS, account, reason);
                 self.rejected_accounts.extend(matches!(row, Row::Account { .. }).then(|| account.clone()));
             }
             _ => {

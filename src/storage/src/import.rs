@@ -81,7 +81,11 @@ enum Statement {
     Item,
 }
 
-static STATEMENTS: LazyLock<[BulkStatement; 12]> = LazyLock::new(|| {
+static IDEMPOTENT_STATEMENTS: LazyLock<[BulkStatement; 12]> = LazyLock::new(|| statements("ON CONFLICT DO NOTHING"));
+static STRICT_STATEMENTS: LazyLock<[BulkStatement; 12]> = LazyLock::new(|| statements(""));
+
+/// `on_duplicate` is the conflict clause for the tables in which two rows with one key can hold different data.
+fn statements(on_duplicate: &str) -> [BulkStatement; 12] {
     use ColumnType::{Boolean, Integer, OptionalBytes as Bytes, OptionalText, Text};
     let bulk =
         |columns: &[(&str, ColumnType)], sql: &str| BulkStatement::new(&[&[("account", Text)], columns].concat(), sql);
@@ -123,17 +127,17 @@ static STATEMENTS: LazyLock<[BulkStatement; 12]> = LazyLock::new(|| {
         insert("credentials", &keys, &format!("ON CONFLICT (account, hash) DO UPDATE SET {key_assignments}")),
         insert("account_locks", &[], ignore_conflicts),
         insert("admin_roles", &[("role", Text), ("domain", Text)], ignore_conflicts),
-        insert("account_properties", &[("properties", Text)], ignore_conflicts),
+        insert("account_properties", &[("properties", Text)], on_duplicate),
         insert("account_activity", &[("domain", Text), ("seen_at", Integer), ("client", Text)], ignore_conflicts),
-        insert("roster_items", &contact, ignore_conflicts),
-        insert("account_data", &[("key", Text), ("value", Bytes)], ignore_conflicts),
+        insert("roster_items", &contact, on_duplicate),
+        insert("account_data", &[("key", Text), ("value", Bytes)], on_duplicate),
         insert(
             "collection_items",
             &[("collection", Text), ("key", Text), ("place", Integer), ("value", Bytes)],
-            ignore_conflicts,
+            on_duplicate,
         ),
     ]
-});
+}
 
 /// Writes an import's rows over a dedicated database connection.
 pub struct Writer {
@@ -141,12 +145,14 @@ pub struct Writer {
     source: String,
     /// The roster version of imported accounts. It differs from any version that a client may have cached from the old server.
     roster_version: u64,
+    ignores_duplicates: bool,
 }
 
 impl SqlStore {
     /// Opens a connection for an import. `source` names the import, and must stay the same when the import is run again.
     pub async fn import_writer(&self, source: String, now: Timestamp) -> Result<Writer, StoreError> {
-        Ok(Writer { connection: self.reader.ready_database()?.connect().await?, source, roster_version: now.0 })
+        let connection = self.reader.ready_database()?.connect().await?;
+        Ok(Writer { connection, source, ignores_duplicates: true, roster_version: now.0 })
     }
 
     /// Whether another Vesta process uses this PostgreSQL database. Always `false` on SQLite.
@@ -161,6 +167,11 @@ impl SqlStore {
 }
 
 impl Writer {
+    /// Rejects rows whose key is taken, instead of ignoring them. For an import that resumes nothing.
+    pub fn reject_duplicates(&mut self) {
+        self.ignores_duplicates = false;
+    }
+
     /// Writes all rows or none.
     pub async fn write(&mut self, rows: &[(BareJid, Row)]) -> Result<(), WriteError> {
         self.connection.begin().await?;
@@ -183,7 +194,8 @@ impl Writer {
             _ => (String::new(), Vec::new()),
         };
         let encoded: Vec<(String, Vec<Option<Vec<u8>>>)> = rows.iter().map(encode).collect();
-        let (mut values, mut messages): ([Vec<Value<'_>>; 12], _) = (Default::default(), PendingEntries::new(true));
+        let mut values: [Vec<Value<'_>>; 12] = Default::default();
+        let mut messages = PendingEntries::new(self.ignores_duplicates);
         for ((account, row), (groups, alternatives)) in rows.iter().zip(&encoded) {
             let domain = Value::Text(account.domain());
             macro_rules! add_row {
@@ -253,7 +265,8 @@ impl Writer {
                 Row::Change(_) => return Err(DatabaseFault::Broken("an import can only add data".into())),
             }
         }
-        for (statement, values) in STATEMENTS.iter().zip(&values).filter(|(_, values)| !values.is_empty()) {
+        let statements = if self.ignores_duplicates { &IDEMPOTENT_STATEMENTS } else { &STRICT_STATEMENTS };
+        for (statement, values) in statements.iter().zip(&values).filter(|(_, values)| !values.is_empty()) {
             self.connection.execute_bulk(statement, values).await?;
         }
         messages.flush(&mut self.connection).await
