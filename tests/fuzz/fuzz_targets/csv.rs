@@ -3,6 +3,12 @@
 #![no_main]
 
 #[allow(dead_code, reason = "the target uses a part of the file")]
+#[path = "../../../src/migration/src/delimited.rs"]
+mod delimited;
+#[allow(dead_code, reason = "the target uses a part of the file")]
+#[path = "../../../src/migration/src/users/header.rs"]
+mod header;
+#[allow(dead_code, reason = "the target uses a part of the file")]
 #[path = "../../../src/migration/src/users/table.rs"]
 mod table;
 
@@ -10,7 +16,7 @@ use std::fmt::Display;
 
 use libfuzzer_sys::fuzz_target;
 
-// Stubs for the items that `table` imports from its own crate.
+// Stubs for the items that these files import from their own crate.
 enum Error {
     Input(String),
 }
@@ -29,7 +35,7 @@ fuzz_target!(|input: &[u8]| {
     let mut last = 0;
     let outcome = table::read(input, &mut Report, &mut |row| {
         assert!(std::mem::replace(&mut last, row.line) < row.line);
-        row.get(table::Column::Account).map(drop).ok_or_else(String::new)
+        row.get(header::Column::Account).map(drop).ok_or_else(String::new)
     });
     if let Err(Error::Input(reason)) = outcome {
         assert!(!reason.is_empty());

@@ -1,188 +1,108 @@
-//! Finds the encoding, the separator and the header of a CSV file.
+//! Reads the rows of a user list, and checks that they fit its header.
 
-use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 
-use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
-
-use crate::{Error, Report, Result};
-
-/// The maximum size of a CSV file.
-pub const FILE_BYTES_MAX: usize = 64 << 20;
-/// How many non-empty lines are searched for the header.
-const HEADER_LINES_MAX: usize = 30;
-const SEPARATORS: [u8; 4] = *b",;\t|";
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Column {
-    Account,
-    Password,
-    Domain,
-    Name,
-    GivenName,
-    FamilyName,
-    Email,
-}
-
-impl Column {
-    /// Recognizes a column by its heading, ignoring case, spaces and punctuation.
-    fn from_heading(heading: &str) -> Option<Self> {
-        Some(match heading.to_lowercase().replace(|it: char| !it.is_alphanumeric(), "").as_str() {
-            "username" | "user" | "account" | "jid" | "login" | "userid" | "uid" => Self::Account,
-            "password" | "passwd" | "pass" => Self::Password,
-            "domain" | "host" => Self::Domain,
-            "name" | "fullname" | "displayname" => Self::Name,
-            "firstname" | "givenname" => Self::GivenName,
-            "lastname" | "familyname" | "surname" => Self::FamilyName,
-            "email" | "mail" | "emailaddress" => Self::Email,
-            _ => return None,
-        })
-    }
-}
+use super::header::{Column, Header, Heading};
+use crate::delimited::{self, Cell, Record, Records, STRAY_QUOTE, UNCLOSED_QUOTE, line_error};
+use crate::{Report, Result};
 
 pub(super) struct Row<'a> {
     pub(super) line: usize,
-    header: &'a Header,
-    fields: &'a csv::StringRecord,
+    pub(super) header: &'a Header,
+    cells: &'a [Cell<'a>],
 }
 
 impl Row<'_> {
-    /// The row's value in `column`, or `None` if it is empty. A password keeps its outer spaces, unless the header shows that fields are
-    /// padded.
+    pub(super) fn cell(&self, column: Column) -> Option<&Cell<'_>> {
+        self.cells.get(self.header.position(column)?).filter(|cell| !cell.is_blank())
+    }
+
+    /// The trimmed value in `column`, unless it is empty.
     pub(super) fn get(&self, column: Column) -> Option<&str> {
-        let text = self.fields.get(self.header.columns.iter().position(|it| *it == Some(column))?)?;
-        Some(if column == Column::Password && !self.header.is_padded { text } else { text.trim() })
-            .filter(|it| !it.is_empty())
+        self.cell(column).map(|cell| cell.text.trim())
+    }
+
+    /// Each heading with its trimmed value.
+    pub(super) fn values(&self) -> impl Iterator<Item = (&Heading, &str)> {
+        self.header.headings.iter().zip(self.cells.iter().map(|cell| cell.text.trim()))
+    }
+
+    fn repeats_header(&self) -> bool {
+        let is_heading = |column| self.get(column).is_some_and(|text| Heading::new(text).column == Some(column));
+        self.values().all(|(heading, value)| heading.text.trim() == value)
+            || (is_heading(Column::Account) && is_heading(Column::Password))
     }
 }
 
-struct Header {
-    separator: u8,
-    columns: Vec<Option<Column>>,
-    is_padded: bool,
+/// The numbers of cells that a row may have. In any other row, a value may have moved to another column.
+struct Width {
+    min: usize,
+    max: usize,
 }
 
-fn line_error(line: usize, reason: impl std::fmt::Display) -> Error {
-    Error::Input(format!("line {line}: {reason}"))
-}
-
-fn decode<'a>(bytes: &'a [u8], report: &mut Report) -> Result<Cow<'a, str>> {
-    if bytes.len() > FILE_BYTES_MAX {
-        return Err(Error::Input("the file is larger than 64 MiB; split it".into()));
-    }
-    if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0") {
-        return Err(Error::Input("this is a spreadsheet file; save it as CSV".into()));
-    }
-    let (encoding, start) = Encoding::for_bom(bytes).unwrap_or(match bytes {
-        [0, _, ..] => (UTF_16BE, 0),
-        [_, 0, ..] => (UTF_16LE, 0),
-        _ => (UTF_8, 0),
-    });
-    let (text, has_errors) = encoding.decode_without_bom_handling(&bytes[start..]);
-    if !has_errors {
-        return Ok(text);
-    }
-    let line = text.split('\u{fffd}').next().unwrap_or_default().matches('\n').count() + 1;
-    if start > 0 || encoding != UTF_8 || text.contains(|it: char| !it.is_ascii() && it != '\u{fffd}') {
-        return Err(line_error(
-            line,
-            format_args!("the file is partly {}, and partly not; save it as UTF-8", encoding.name()),
-        ));
-    }
-    report.record_changed(
-        "files",
-        format_args!("line {line}"),
-        "not UTF-8, so it was read as Windows-1252 (Western European)",
-    );
-    Ok(WINDOWS_1252.decode_without_bom_handling(bytes).0)
-}
-
-fn reader(text: &str, separator: u8) -> csv::Reader<&[u8]> {
-    csv::ReaderBuilder::new().delimiter(separator).has_headers(false).flexible(true).from_reader(text.as_bytes())
-}
-
-/// Parses a line as the header. Returns `None` unless it has a user name column and a password column.
-fn parse_header(number: usize, line: &str, report: &mut Report) -> Result<Option<Header>> {
-    for separator in SEPARATORS {
-        let Some(Ok(headings)) = reader(line, separator).into_records().next() else { continue };
-        let columns = Vec::from_iter(headings.iter().map(Column::from_heading));
-        if !columns.contains(&Some(Column::Account)) || !columns.contains(&Some(Column::Password)) {
-            continue;
+impl Width {
+    /// Allows for ignored last columns that no row has, and for trailing separators that most rows have.
+    fn measure(header: &Header, records: Records<'_>) -> Result<Self> {
+        let mut rows_by_width = BTreeMap::<usize, usize>::new();
+        for record in records {
+            *rows_by_width.entry(record?.cells.len()).or_default() += 1;
         }
-        for (index, (heading, column)) in headings.iter().zip(&columns).enumerate() {
-            match columns[..index].iter().position(|other| other == column) {
-                _ if heading.trim().is_empty() => {}
-                _ if column.is_none() => report.record_skipped("columns", heading, "unknown"),
-                Some(first) => {
-                    return Err(line_error(
-                        number,
-                        format_args!("the columns {:?} and {heading:?} mean the same; keep one", &headings[first]),
-                    ));
-                }
-                None => {}
+        let widest = rows_by_width.keys().max().copied().unwrap_or_default();
+        let usual = rows_by_width.iter().rev().max_by_key(|(_, rows)| **rows).map_or(0, |(width, _)| *width);
+        let up_to_last = |test: fn(&Heading) -> bool| header.headings.iter().rposition(test).map_or(0, |it| it + 1);
+        let named = up_to_last(|it| !it.text.trim().is_empty());
+        let used = up_to_last(|it| it.column.is_some());
+        Ok(Self { min: named.min(widest).max(used), max: header.headings.len().max(usual) })
+    }
+
+    fn check(&self, row: &Row<'_>) -> std::result::Result<(), String> {
+        let separator = row.header.separator;
+        let has_extra_values = !row.cells.iter().skip(row.header.headings.len()).all(Cell::is_blank);
+        match row.cells.len() {
+            count if count > self.max || has_extra_values => {
+                Err(format!("more fields than the header; put a field with {separator:?} in quotation marks"))
+            }
+            count if count >= self.min => Ok(()),
+            1 => Err(format!("only one field; the header's separator is {separator:?}")),
+            _ => Err(format!("fewer fields than the header; write {separator:?} also for an empty field")),
+        }
+    }
+}
+
+/// Receives a row, and may return the reason to skip it.
+type RowCallback<'a> = dyn FnMut(&Row<'_>) -> std::result::Result<(), String> + 'a;
+
+/// Calls `each` with every row that fits the header, and reports the others.
+pub(super) fn read(bytes: &[u8], report: &mut Report, each: &mut RowCallback<'_>) -> Result<()> {
+    let text = delimited::decode(bytes, report)?;
+    let header = Header::find(&text, report)?;
+    let body = text.splitn(header.line + 1, '\n').nth(header.line).unwrap_or_default();
+    let records = Records::new(body, header.separator, header.line + 1);
+    let width = Width::measure(&header, records.clone())?;
+    if records.clone().next().is_none() {
+        report.record_skipped("files", format_args!("line {}", header.line), "no rows follow the header");
+    }
+    let mut unnamed_columns = BTreeSet::new();
+    for record in records {
+        let Record { line, cells, has_stray_quote } = record?;
+        for (number, (heading, cell)) in (1..).zip(header.headings.iter().zip(&cells)) {
+            if heading.column.is_some() && cell.text.contains('\n') {
+                return Err(line_error(line, UNCLOSED_QUOTE));
+            }
+            if heading.text.trim().is_empty() && !cell.is_blank() && unnamed_columns.insert(number) {
+                report.record_skipped("columns", number, "the column has no heading");
             }
         }
-        let is_padded = headings
-            .iter()
-            .zip(&columns)
-            .any(|(heading, column)| *column == Some(Column::Password) && heading != heading.trim())
-            || headings.iter().skip(1).all(|heading| heading.starts_with(' '));
-        return Ok(Some(Header { separator, columns, is_padded }));
-    }
-    Ok(None)
-}
-
-/// Calls `each` with every row that is not empty. If `each` returns an error, the row is reported as skipped.
-pub(super) fn read(
-    bytes: &[u8],
-    report: &mut Report,
-    each: &mut dyn FnMut(&Row<'_>) -> std::result::Result<(), String>,
-) -> Result<()> {
-    let text = decode(bytes, report)?.replace("\r\n", "\n").replace('\r', "\n") + "\n";
-    let lines = || (1..).zip(text.split_inclusive('\n'));
-    let mut candidates =
-        lines().filter(|(_, line)| line.contains(char::is_alphanumeric)).take(HEADER_LINES_MAX).peekable();
-    let first = candidates.peek().ok_or_else(|| Error::Input("the file is empty".into()))?.0;
-    let found = candidates
-        .find_map(|(number, line)| parse_header(number, line, report).map(|it| Some((number, it?))).transpose())
-        .transpose()?;
-    let (header_line, header) = found.ok_or_else(|| {
-        line_error(first, "expected a header with the columns \"username\" and \"password\" here or in the next lines")
-    })?;
-    let body = &text[lines().take(header_line).map(|(_, line)| line.len()).sum()..];
-    let (mut records, mut fields) = (reader(body, header.separator), csv::StringRecord::new());
-    let (mut line, mut start) = (header_line + 1, 0);
-    while records.read_record(&mut fields).map_err(|error| line_error(line, error))? {
-        let raw = &body[start..records.position().byte() as usize];
-        let row = Row { line: line + raw.len() - raw.trim_start_matches('\n').len(), header: &header, fields: &fields };
-        (line, start) = (line + raw.matches('\n').count(), start + raw.len());
-        let has_unclosed_quote = |(field, column): (&str, Option<&Option<Column>>)| {
-            field.contains('\n') && (column.is_some_and(Option::is_some) || raw.matches('"').count() % 2 == 1)
-        };
-        if fields.iter().enumerate().any(|(index, field)| has_unclosed_quote((field, header.columns.get(index)))) {
-            return Err(line_error(
-                row.line,
-                "a quotation mark is not closed, so the following lines would be part of one field",
-            ));
-        }
-        if fields.iter().all(|field| field.trim().is_empty()) {
-            continue;
-        }
-        let has_extra_fields = fields.iter().skip(header.columns.len()).any(|field| !field.trim().is_empty());
-        let outcome = match fields.len() {
-            _ if has_extra_fields => Err(format!(
-                "more fields than the header; put a field with {:?} in quotation marks",
-                char::from(header.separator)
-            )),
-            1 => Err(format!("only one field; the header's separator is {:?}", char::from(header.separator))),
-            _ if row.get(Column::Account).and_then(Column::from_heading) == Some(Column::Account)
-                && row.get(Column::Password).and_then(Column::from_heading) == Some(Column::Password) =>
-            {
-                Err("repeats the header".into())
-            }
-            _ => each(&row),
+        let row = Row { line, header: &header, cells: &cells };
+        let outcome = if has_stray_quote {
+            Err(STRAY_QUOTE.into())
+        } else if row.repeats_header() {
+            Err("repeats the header".into())
+        } else {
+            width.check(&row).and_then(|()| each(&row))
         };
         if let Err(reason) = outcome {
-            report.record_skipped("rows", format_args!("line {}", row.line), reason);
+            report.record_skipped("rows", format_args!("line {line}"), reason);
         }
     }
     Ok(())

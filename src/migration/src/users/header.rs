@@ -1,0 +1,227 @@
+//! Finds a user list's header, and decides what each column means.
+
+use crate::delimited::{Records, SEPARATORS, line_error};
+use crate::{Error, Report, Result};
+
+/// How many non-empty lines are searched for the header.
+const HEADER_LINES_MAX: usize = 30;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Column {
+    Account,
+    Password,
+    /// If filled, the source does not use the password column as plain text.
+    PasswordEncoding,
+    Domain,
+    Name,
+    GivenName,
+    FamilyName,
+    Email,
+    Enabled,
+    Disabled,
+    Status,
+    /// Active Directory's `userAccountControl` flags.
+    AccountControl,
+    Expiry,
+    /// Tells users from a directory's groups, computers and contacts.
+    ObjectClass,
+}
+
+/// The headings of each column, in lower case and without punctuation. If a file has several for one column, the earlier row wins, and two
+/// from the same row are ambiguous.
+const HEADINGS: &[(Column, &str)] = &[
+    (Column::Account, "username user account jid login"),
+    (Column::Account, "samaccountname prewindows2000logonname userlogonnameprewindows2000"),
+    (Column::Account, "uid"),
+    (Column::Account, "userprincipalname upn userlogonname benutzeranmeldename"),
+    (Column::Account, "userid"),
+    (Column::Account, "loginname logonname accountname benutzername usuario nombredeusuario nomdutilisateur"),
+    (Column::Password, "password passwd pass verbatimpassword"),
+    (Column::Password, "plainpassword initialpassword temporarypassword accountpassword passwordprofile pwd"),
+    (Column::Password, "passwort kennwort contraseña motdepasse"),
+    (Column::PasswordEncoding, "passwordhashfunction encryptedpassword"),
+    (Column::Domain, "domain host"),
+    (Column::Name, "displayname anzeigename"),
+    (Column::Name, "fullname"),
+    (Column::Name, "name"),
+    (Column::GivenName, "firstname givenname"),
+    (Column::FamilyName, "lastname familyname surname"),
+    (Column::FamilyName, "sn"),
+    (Column::Email, "email emailaddress"),
+    (Column::Email, "mail"),
+    (Column::Email, "primaryemail emailadresse"),
+    (Column::Enabled, "enabled isenabled accountenabled active isactive aktiviert aktiv"),
+    (Column::Disabled, "disabled isdisabled accountdisabled inactive deactivated deaktiviert suspended archived"),
+    (
+        Column::Disabled,
+        "locked islocked lockedout nsaccountlock gesperrt blocked blockcredential blocksignin blocksigninyesno",
+    ),
+    (Column::Status, "status userstatus accountstatus newstatus"),
+    (Column::AccountControl, "useraccountcontrol"),
+    (Column::Expiry, "accountexpires"),
+    (Column::Expiry, "accountexpirationdate"),
+    (Column::ObjectClass, "objectclass"),
+    (Column::ObjectClass, "type typ"),
+];
+/// Headings that only a directory's export has.
+const DIRECTORY_HEADINGS: &str = "samaccountname prewindows2000logonname userprincipalname userlogonname orgunitpath";
+
+/// Whether `word` is in a list that is separated by spaces.
+pub(super) fn is_among(word: &str, list: &str) -> bool {
+    list.split(' ').any(|it| it == word)
+}
+
+pub(super) fn normalize(text: &str) -> String {
+    text.to_lowercase().replace(|it: char| !it.is_alphanumeric(), "")
+}
+
+fn rank_of(key: &str) -> Option<usize> {
+    HEADINGS.iter().position(|(_, list)| is_among(key, list))
+}
+
+pub(super) struct Heading {
+    pub(super) text: String,
+    /// The text in the form that [`HEADINGS`] uses.
+    key: String,
+    /// `None` if the column is ignored.
+    pub(super) column: Option<Column>,
+}
+
+impl Heading {
+    pub(super) fn new(text: &str) -> Self {
+        // Entra ID writes `User name [userPrincipalName] Required`, Google `Password [Required]`, and Okta `user.login`.
+        let (label, rest) = text.trim().split_once('[').unwrap_or((text.trim(), ""));
+        let attribute = normalize(rest.split(']').next().unwrap_or_default());
+        let key = match label.split_once('.') {
+            // The question above this attribute is "Block sign in", so "Yes" means disabled.
+            _ if attribute == "accountenabled" && !label.is_empty() => "blocksignin".into(),
+            _ if rank_of(&attribute).is_some() => attribute,
+            Some(("user" | "profile", name)) if rank_of(&normalize(label)).is_none() => normalize(name),
+            _ => normalize(label),
+        };
+        Self { text: text.into(), column: rank_of(&key).map(|rank| HEADINGS[rank].0), key }
+    }
+}
+
+pub(super) struct Header {
+    pub(super) line: usize,
+    pub(super) separator: char,
+    pub(super) headings: Vec<Heading>,
+}
+
+impl Header {
+    pub(super) fn find(text: &str, report: &mut Report) -> Result<Self> {
+        let lines = (1..).zip(text.lines()).filter(|(_, line)| line.contains(char::is_alphanumeric));
+        let lines = Vec::from_iter(lines.take(HEADER_LINES_MAX));
+        let (first_line, _) = *lines.first().ok_or_else(|| Error::Input("the file is empty".into()))?;
+        if let Some(remedy) = other_format(text) {
+            return Err(Error::Input(remedy.into()));
+        }
+        let candidates =
+            || lines.iter().flat_map(|(number, line)| SEPARATORS.map(|it| Self::parse(*number, line, it))).flatten();
+        let is_name_list = lines.iter().all(|(_, line)| !line.contains(SEPARATORS));
+        let found = candidates()
+            .find(|it| it.has(Column::Password) || it.is_from_directory())
+            .or_else(|| candidates().find(|it| it.headings.iter().filter_map(|it| it.column).count() > 1))
+            .or_else(|| candidates().find(|it| is_name_list && it.line == first_line));
+        let mut header = found.ok_or_else(|| {
+            line_error(
+                first_line,
+                "expected a header with the columns \"username\" and \"password\" here or in the next lines",
+            )
+        })?;
+        header.choose_columns(report)?;
+        Ok(header)
+    }
+
+    /// Returns `None` unless a heading names the account.
+    fn parse(line: usize, text: &str, separator: char) -> Option<Self> {
+        let record = Records::new(text, separator, line).next()?.ok().filter(|it| !it.has_stray_quote)?;
+        if record.cells.len() == 1 && text.contains(SEPARATORS) {
+            return None;
+        }
+        let header = Self { line, separator, headings: record.cells.iter().map(|it| Heading::new(&it.text)).collect() };
+        header.position(Column::Account).is_some().then_some(header)
+    }
+
+    /// Keeps the best heading for each column, and reports the others.
+    fn choose_columns(&mut self, report: &mut Report) -> Result<()> {
+        self.headings.iter().filter(|it| it.column.is_none() && !it.text.trim().is_empty()).for_each(|heading| {
+            report.record_skipped("columns", heading.text.trim(), "unknown");
+        });
+        let mut ranked = Vec::from_iter(self.headings.iter_mut().filter(|it| {
+            // Each of these columns can close an account, so all of them count.
+            !matches!(it.column, None | Some(Column::Enabled | Column::Disabled | Column::Status))
+        }));
+        ranked.sort_by_cached_key(|it| rank_of(&it.key));
+        for rivals in ranked.chunk_by_mut(|one, other| one.column == other.column) {
+            let [best, others @ ..] = rivals else { continue };
+            for other in others {
+                if rank_of(&other.key) == rank_of(&best.key) {
+                    let reason = format!("the columns {:?} and {:?} mean the same; keep one", best.text, other.text);
+                    return Err(line_error(self.line, reason));
+                }
+                report.record_skipped(
+                    "columns",
+                    other.text.trim(),
+                    format!("the column {:?} is used instead", best.text.trim()),
+                );
+                other.column = None;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn position(&self, column: Column) -> Option<usize> {
+        let find = |column| self.headings.iter().position(|it| it.column == Some(column));
+        match find(column) {
+            // Google Workspace names its accounts by their email addresses.
+            None if column == Column::Account && self.has_email_as_account() => find(Column::Email),
+            found => found,
+        }
+    }
+
+    fn has_email_as_account(&self) -> bool {
+        self.headings.iter().any(|it| it.key == "primaryemail" || it.text.trim() == "Email Address [Required]")
+    }
+
+    pub(super) fn has(&self, column: Column) -> bool {
+        self.position(column).is_some()
+    }
+
+    /// Whether one of the normalized headings in `list` is present.
+    pub(super) fn has_heading(&self, list: &str) -> bool {
+        self.headings.iter().any(|it| is_among(&it.key, list))
+    }
+
+    pub(super) fn is_from_directory(&self) -> bool {
+        self.has_heading(DIRECTORY_HEADINGS) || self.has_email_as_account()
+    }
+
+    /// Whether the file has spaces around its separators.
+    pub(super) fn is_padded(&self) -> bool {
+        self.headings.iter().any(|it| it.column == Some(Column::Password) && it.text != it.text.trim())
+            || self.headings.iter().skip(1).all(|it| it.text.starts_with(' '))
+    }
+}
+
+/// Recognizes the text formats that users have in place of a user list, and returns the remedy.
+fn other_format(text: &str) -> Option<&'static str> {
+    let is_preamble = |line: &str| line.is_empty() || line.starts_with('#') || line.starts_with("version:");
+    let first = text.lines().map(str::trim).find(|line| !is_preamble(line))?;
+    if first.starts_with("dn:") {
+        Some(
+            "this is an LDIF file; export CSV with `csvde -f users.csv -r objectCategory=user`, or connect the directory by LDAP",
+        )
+    } else if first.starts_with('<') && !first.contains(SEPARATORS) {
+        Some("this is XML or HTML; save a spreadsheet as CSV, or read a server's export with `vesta import xep0227`")
+    } else if first == "[" || first.trim_start_matches(['[', ' ']).starts_with('{') {
+        Some("this is JSON; convert it to CSV with a header, for example with the filter @csv of jq")
+    } else if normalize(first) == "nametypedescription" {
+        Some(
+            "this list has no logon names; add the column \"Pre-Windows 2000 Logon Name\" to the view, and export it again",
+        )
+    } else {
+        None
+    }
+}
