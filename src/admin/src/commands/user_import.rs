@@ -4,15 +4,16 @@ use futures_util::{StreamExt, stream};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::json;
-use vesta_engine::Store;
-use vesta_migration::users::{self, User};
+use vesta_engine::{Store, Timestamp};
+use vesta_migration::users::{self, Target, User};
 use vesta_migration::{Line, Report};
 
 use crate::ErrorKind;
 use crate::access::Role::UserManager;
+use crate::access::tokens::random_secret;
 use crate::error::{Result, invalid_input};
 use crate::registry::{Call, Registry};
-use crate::types::{Domain, File, Page};
+use crate::types::{Domain, File, Page, now};
 use vesta_modules::xep0054_vcard::commands::{check_enabled, fetch_vcard};
 
 /// The maximum number of users in one import. A larger import would exceed the request timeout.
@@ -53,8 +54,12 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
                 .clone(),
         )
     };
-    let users = users::read(&input.file, input.domain.as_str(), &rules, &mut report)
-        .map_err(|error| invalid_input(error.to_string()))?;
+    let users = users::read(
+        &input.file,
+        &Target { domain: input.domain.as_str(), rules: &rules, now: Timestamp(now()) },
+        &mut report,
+    )
+    .map_err(|error| invalid_input(error.to_string()))?;
     if users.len() > USERS_PER_IMPORT_MAX {
         return Err(invalid_input(format!(
             "the file has {} users, and the limit is 2,000; use `vesta import csv`",
@@ -67,8 +72,10 @@ async fn import(call: Call, input: Import) -> Result<Page<Line>> {
         .buffered(CONCURRENT_IMPORTS);
     while let Some((outcome, user)) = outcomes.next().await {
         match outcome {
-            Ok(true) => report.record_imported("accounts", 1),
-            Ok(false) => report.record_changed("accounts", user.report_label, "got the new password and profile"),
+            Ok(is_new) => {
+                report.record_imported("accounts", is_new.into());
+                user.report_changes(is_new, &mut report);
+            }
             Err(error) => report.record_skipped("accounts", user.report_label, error.detail),
         }
     }
@@ -86,14 +93,11 @@ async fn import_user(call: &Call, input: &Import, user: &User) -> Result<bool> {
         check_enabled(&call.to_module_call(), user.account.domain())?;
     }
     if !input.dry_run {
-        let command = if is_new { "user.add" } else { "user.passwd" };
-        call.admin
-            .call_with_json(
-                &call.caller,
-                command,
-                json!({ "account": user.account.as_str(), "password": user.password }),
-            )
-            .await?;
+        if is_new {
+            create_account(call, user).await?;
+        } else {
+            update_access(call, user).await?;
+        }
         if has_profile && let Some(card) = user.vcard(Some(fetch_vcard(&call.to_module_call(), &user.account).await?)) {
             call.send_iq_as_owner(&user.account, true, card).await?;
         }
@@ -102,4 +106,35 @@ async fn import_user(call: &Call, input: &Import, user: &User) -> Result<bool> {
         }
     }
     Ok(is_new)
+}
+
+async fn create_account(call: &Call, user: &User) -> Result<()> {
+    // `user.add` needs a password, so a user without one gets one that nobody knows. The suffix has every character class.
+    let password = match &user.password {
+        Some(password) => password.clone(),
+        None => format!("{}aA1!", random_secret()?),
+    };
+    let mut input = json!({ "account": user.account.as_str(), "password": password });
+    if user.is_locked {
+        input["locked"] = true.into();
+    }
+    call.admin.call_with_json(&call.caller, "user.add", input).await.map(drop)
+}
+
+/// Applies the file's lock and password. A file never unlocks an account.
+async fn update_access(call: &Call, user: &User) -> Result<()> {
+    let account = user.account.as_str();
+    if user.is_locked {
+        call.admin.call_with_json(&call.caller, "user.lock", json!({ "account": account })).await?;
+    }
+    if let Some(password) = &user.password {
+        call.admin
+            .call_with_json(&call.caller, "user.passwd", json!({ "account": account, "password": password }))
+            .await?;
+    } else {
+        // This command authorizes and audits the change of the email address, which can receive a password reset.
+        let profile = json!({ "account": account, "name": user.name, "email": user.email });
+        call.admin.call_with_json(&call.caller, "user.update", profile).await?;
+    }
+    Ok(())
 }

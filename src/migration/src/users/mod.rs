@@ -1,93 +1,56 @@
 //! Imports users from a CSV file.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `header`, `table` | the columns, and the rows that fit them |
+//! | `artifacts` | text in place of a value, such as `#NAME?` |
+//! | `password`, `state`, `user` | the meaning of one row |
 
+mod artifacts;
+mod header;
+mod password;
+mod state;
 mod table;
+mod user;
 
 use std::collections::HashMap;
 
 use vesta_engine::Store;
 use vesta_engine::login::PasswordRules;
 use vesta_modules::stored;
-use vesta_xmpp::{BareJid, Element, Jid, Secret, ns};
+use vesta_storage::import::Row;
+use vesta_xmpp::{Element, Secret, ns};
 
-pub use self::table::FILE_BYTES_MAX;
-use self::table::{Column, Row};
-use crate::{Importer, Report, Result, xml};
+pub use self::user::{Target, User};
+pub use crate::delimited::FILE_BYTES_MAX;
+use crate::rename::Renames;
+use crate::{Importer, Report, Result};
 
-/// A valid user from one row of the CSV file.
-#[derive(Debug)]
-pub struct User {
-    /// Identifies the row in the report.
-    pub report_label: String,
-    /// The account.
-    pub account: BareJid,
-    /// The password.
-    pub password: String,
-    /// The full name.
-    pub name: Option<String>,
-    /// The email address.
-    pub email: Option<String>,
-}
-
-impl User {
-    /// A vCard with this user's name and email address.
-    pub fn vcard(&self, old: Option<Element>) -> Option<Element> {
-        let card = old.unwrap_or_else(|| Element::new(ns::VCARD, "vCard"));
-        (self.name.is_some() || self.email.is_some())
-            .then(|| xml::with_profile(card, self.name.as_deref(), self.email.as_deref(), true))
-    }
-}
-
-/// Parses a CSV file. `domain` applies to user names without a domain. `rules` returns the password rules of each domain that may have
-/// users. Bad rows go to the report.
+/// Parses a CSV file. Bad rows go to the report.
 ///
 /// # Errors
 /// The file is ambiguous or has no header.
-pub fn read(
-    bytes: &[u8],
-    domain: &str,
-    rules: &dyn Fn(&str) -> Option<PasswordRules>,
-    report: &mut Report,
-) -> Result<Vec<User>> {
-    let (mut users, mut first_line_by_account) = (Vec::new(), HashMap::new());
-    table::read(bytes, report, &mut |row| {
-        let user = parse_user(row, domain)?;
-        let rules = rules(user.account.domain())
-            .ok_or_else(|| format!("{} is not a domain with passwords here", user.account.domain()))?;
-        rules
-            .check_usable(&Secret::from(user.password.as_str()))
-            .map_err(|reason| format!("the password is refused: {reason}"))?;
-        match *first_line_by_account.entry(user.account.clone()).or_insert(row.line) {
-            line if line == row.line => users.push(user),
-            line => return Err(format!("the account is also in line {line}")),
-        }
-        Ok(())
-    })?;
-    Ok(users)
+pub fn read(bytes: &[u8], target: &Target<'_>, report: &mut Report) -> Result<Vec<User>> {
+    read_renamed(bytes, target, &Renames::default(), report)
 }
 
-fn parse_user(row: &Row, default_domain: &str) -> std::result::Result<User, String> {
-    let name = row.get(Column::Account).ok_or("the user name is empty")?;
-    let domain = row.get(Column::Domain).unwrap_or(default_domain);
-    let account = if name.contains('@') {
-        BareJid::parse(name)
-    } else {
-        Jid::from_parts(Some(name), domain, None).map(|jid| jid.to_bare())
-    };
-    let account = account.map_err(|error| format!("invalid address: {error}"))?;
-    let parts =
-        Vec::from_iter([Column::GivenName, Column::FamilyName].into_iter().filter_map(|column| row.get(column)));
-    let name = row
-        .get(Column::Name)
-        .map(xml::sanitize)
-        .or_else(|| (!parts.is_empty()).then(|| xml::sanitize(&parts.join(" "))));
-    let password = row.get(Column::Password).ok_or("the password is empty")?.to_owned();
-    Ok(User {
-        report_label: format!("line {}: {account}", row.line),
-        account,
-        password,
-        name,
-        email: row.get(Column::Email).map(xml::sanitize),
-    })
+fn read_renamed(bytes: &[u8], target: &Target<'_>, renames: &Renames, report: &mut Report) -> Result<Vec<User>> {
+    let mut users: Vec<User> = Vec::new();
+    let mut first_rows = HashMap::new();
+    table::read(bytes, report, &mut |row| {
+        let user = User::parse(row, target, renames)?;
+        let (index, line) = *first_rows.entry(user.account.clone()).or_insert((users.len(), row.line));
+        let Some(first) = users.get_mut(index) else {
+            users.push(user);
+            return Ok(());
+        };
+        if user.is_locked && !first.is_locked {
+            first.is_locked = true;
+            first.notes.extend(state::State::Closed.note());
+        }
+        Err(format!("the account is also in line {line}"))
+    })?;
+    Ok(users)
 }
 
 /// Imports a file into the database. With `overwrite`, an existing account gets the new password and profile, and keeps the rest.
@@ -97,41 +60,44 @@ pub fn import(
     domain: &str,
     rules: &dyn Fn(&str) -> Option<PasswordRules>,
 ) -> Result<()> {
-    let mut report = Report::default();
-    let users = read(bytes, domain, rules, &mut report)?;
+    let target = Target { domain, rules, now: importer.options.now };
+    importer.plan_renames(|survey| read_renamed(bytes, &target, survey, &mut Report::default()).map(drop))?;
+    let mut report = importer.report.new_part();
+    let users = read_renamed(bytes, &target, &importer.renames, &mut report)?;
     importer.report.merge(report);
     importer.progress.begin(users.len() as u64);
-    for user in users {
-        importer.progress.advance(1);
-        if importer.options.overwrite && importer.exists(&user.account) {
-            update_existing(importer, &user)?;
-        } else if importer.create_account_or_entity(
-            "accounts",
-            &user.account,
-            &user.report_label,
-            importer.options.now,
-        )? {
-            importer.add_changes(
-                &user.account,
-                user.vcard(None).map(|card| stored::put_element(stored::VCARD_KEY, &card)),
-            )?;
-        } else {
-            continue;
-        }
-        importer.add_password(&user.account, Secret::from(user.password.as_str()))?;
+    users.iter().try_for_each(|user| import_user(importer, user))
+}
+
+fn import_user(importer: &mut Importer, user: &User) -> Result<()> {
+    importer.progress.advance(1);
+    let account = &user.account;
+    let is_update = importer.options.overwrite && importer.exists(account);
+    if is_update {
+        update_existing(importer, user)?;
+    } else if importer.create_account_or_entity("accounts", account, &user.report_label, importer.options.now)? {
+        importer.add_changes(account, user.vcard(None).map(|card| stored::put_element(stored::VCARD_KEY, &card)))?;
+    } else {
+        return Ok(());
     }
-    Ok(())
+    user.report_changes(!is_update, &mut importer.report);
+    if user.is_locked {
+        importer.add_row(account, Row::Locked)?;
+    }
+    user.password.as_deref().map_or(Ok(()), |password| importer.add_password(account, Secret::from(password)))
 }
 
 fn update_existing(importer: &mut Importer, user: &User) -> Result<()> {
-    importer.report.record_changed("accounts", &user.report_label, "got the new password and profile");
     let Some(store) = importer.store.as_ref().filter(|_| !importer.options.dry_run) else { return Ok(()) };
     Ok(importer.runtime.block_on(async {
         let old = store.data(&user.account, stored::VCARD_KEY).await?.and_then(|value| Element::parse(&value).ok());
         if let Some(card) = user.vcard(old) {
             store.put_value_unfenced(&user.account, stored::VCARD_KEY, Some(&card.to_bytes(ns::CLIENT))).await?;
         }
-        // Revoke the FAST tokens, which must not outlive the old password.
+        if user.password.is_none() && !user.is_locked {
+            return Ok(());
+        }
+        // Revoke the FAST tokens, which must not outlive the old password or a lock.
         store.put_value_unfenced(&user.account, "devices", None).await
     })?)
 }

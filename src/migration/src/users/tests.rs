@@ -4,10 +4,17 @@ use super::*;
 
 fn parse(bytes: &[u8]) -> Result<(Vec<String>, String)> {
     let mut report = Report::default();
+    let rules = |domain: &str| (domain == "example.com").then(PasswordRules::default);
     let users =
-        read(bytes, "example.com", &|domain| (domain == "example.com").then(PasswordRules::default), &mut report)?;
-    let describe =
-        |user: &User| format!("{} {:?} {:?}", user.account, user.password, user.name.as_deref().unwrap_or_default());
+        read(bytes, &Target { domain: "example.com", rules: &rules, now: vesta_engine::Timestamp(0) }, &mut report)?;
+    let describe = |user: &User| {
+        format!(
+            "{} {:?} {:?}",
+            user.account,
+            user.password.as_deref().unwrap(),
+            user.name.as_deref().unwrap_or_default()
+        )
+    };
     Ok((users.iter().map(describe).collect(), report.to_string()))
 }
 

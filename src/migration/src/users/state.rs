@@ -1,0 +1,112 @@
+//! Decides whether a row is a user, and whether the source lets that user log in.
+
+use vesta_engine::Timestamp;
+
+use super::header::{Column, is_among, normalize};
+use super::table::Row;
+
+const YES: &str = "true t yes y 1 x on wahr ja vrai oui verdadero sí si vero waar verdadeiro sim истина да";
+const NO: &str = "false f no n 0 off falsch nein faux non falso onwaar nee não ложь нет";
+const OPEN_STATES: &str = "active enabled aktiv aktiviert actif activo recovery passwordreset passwordexpired";
+const CLOSED_STATES: &str = "inactive disabled suspended archived deactivated deprovisioned staged provisioned \
+                             pendinguseraction locked lockedout blocked deleted expired";
+const OTHER_OBJECTS: &str = "computer contact kontakt group sicherheitsgruppe verteilergruppe organizational \
+                             organizationalunit container builtindomain domaindns foreignsecurityprincipal";
+
+/// The flags ACCOUNTDISABLE and LOCKOUT of `userAccountControl`.
+const CLOSED_FLAGS: u32 = 0x2 | 0x10;
+/// The flags of trust, workstation and server accounts.
+const MACHINE_FLAGS: u32 = 0x800 | 0x1000 | 0x2000;
+/// `accountExpires` counts in units of 100 ns from the year 1601.
+const TICKS_PER_MS: f64 = 10_000.0;
+const MS_FROM_1601_TO_1970: f64 = 11_644_473_600_000.0;
+/// "Never" is 0 or `i64::MAX`, which a spreadsheet rounds.
+const NEVER_TICKS_MIN: f64 = 9e18;
+
+/// An account's state at the source. Of several, the greatest applies.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum State {
+    Open,
+    ExpiresLater,
+    /// The column with this heading has an unknown value.
+    Unknown(String),
+    Closed,
+}
+
+impl State {
+    /// `None` if the file has no column for the state.
+    pub(super) fn of(row: &Row<'_>, now: Timestamp) -> Option<Self> {
+        let states = row.values().filter_map(|(heading, value)| {
+            let state = match heading.column? {
+                // An empty `Enabled` is unknown: Get-ADUser writes it when it may not read the attribute.
+                Column::Disabled | Column::Status | Column::Expiry if value.is_empty() => Some(Self::Open),
+                Column::Enabled | Column::Status => Self::from_word(value, YES, NO),
+                Column::Disabled => Self::from_word(value, NO, YES),
+                Column::AccountControl => {
+                    parse_flags(value).map(|flags| if flags & CLOSED_FLAGS == 0 { Self::Open } else { Self::Closed })
+                }
+                Column::Expiry => Self::from_expiry(value, now),
+                _ => return None,
+            };
+            Some(state.unwrap_or_else(|| Self::Unknown(heading.text.trim().into())))
+        });
+        states.max()
+    }
+
+    fn from_word(value: &str, open: &str, closed: &str) -> Option<Self> {
+        let word = normalize(value);
+        if is_among(&word, open) || is_among(&word, OPEN_STATES) {
+            return Some(Self::Open);
+        }
+        (is_among(&word, closed) || is_among(&word, CLOSED_STATES)).then_some(Self::Closed)
+    }
+
+    fn from_expiry(value: &str, now: Timestamp) -> Option<Self> {
+        let ticks: f64 = value.replace(',', ".").parse().ok()?;
+        Some(if ticks == 0.0 || ticks >= NEVER_TICKS_MIN {
+            Self::Open
+        } else if ticks / TICKS_PER_MS - MS_FROM_1601_TO_1970 > now.0 as f64 {
+            Self::ExpiresLater
+        } else {
+            Self::Closed
+        })
+    }
+
+    pub(super) fn is_locked(&self) -> bool {
+        *self > Self::ExpiresLater
+    }
+
+    /// The report's line for an account in this state.
+    pub(super) fn note(&self) -> Option<String> {
+        match self {
+            Self::Open => None,
+            Self::ExpiresLater => Some("the account no longer expires; lock it at that time".into()),
+            Self::Unknown(heading) => Some(format!(
+                "locked, because the value in the column {heading:?} is not understood; unlock it if it is in use"
+            )),
+            Self::Closed => Some("locked, because it is disabled or expired in the file".into()),
+        }
+    }
+}
+
+fn parse_flags(value: &str) -> Option<u32> {
+    value.strip_prefix("0x").map_or_else(|| value.parse(), |digits| u32::from_str_radix(digits, 16)).ok()
+}
+
+/// Fails for the other objects in a directory's export.
+pub(super) fn check_is_user(row: &Row<'_>) -> Result<(), &'static str> {
+    let name = row.get(Column::Account).unwrap_or_default().to_lowercase();
+    let class = row.get(Column::ObjectClass).unwrap_or_default().to_lowercase();
+    let flags = row.get(Column::AccountControl).and_then(parse_flags).unwrap_or_default();
+    let is_other_object = class.split([' ', ';']).any(|word| is_among(word, OTHER_OBJECTS));
+    let is_service = flags & MACHINE_FLAGS != 0 || name.ends_with('$') || name == "krbtgt";
+    if (is_other_object || is_service) && (row.header.is_from_directory() || row.header.has_heading("objectclass")) {
+        Err("not a user, but a computer, group or other object of the directory")
+    } else if name.contains("#ext#@") {
+        Err("a guest from another organization")
+    } else if row.header.has_heading("passwordprofile") && name == "chris@contoso.com" {
+        Err("the template's example row")
+    } else {
+        Ok(())
+    }
+}
