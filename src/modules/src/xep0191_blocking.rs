@@ -1,6 +1,6 @@
 //! XEP-0191: Blocking Command (version 1.3).
 //!
-//! An account's block list is stored under one key, and acts as a [`Filter`] on all the account's stanzas. The engine applies filters
+//! An account's block list acts as a [`Filter`] on all the account's stanzas. The engine applies filters
 //! before it archives or stores a message, to presence in both directions, and to room traffic.
 //!
 //! | stanza | from a blocked address | to a blocked address |
@@ -10,6 +10,8 @@
 //! | room message, or an invitation through a room | dropped, because a room may remove an occupant who returns errors | |
 //!
 //! In a room, people are known by their occupant JID, so blocking someone there means blocking `room@service/nick`.
+
+mod list;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,11 +24,13 @@ use vesta_engine::hooks::{
 };
 use vesta_engine::module::{Module, Spec, Status};
 use vesta_engine::rename::{Rename, StoredValues};
-use vesta_engine::store::Change;
 use vesta_engine::{Slot, StoreError};
 use vesta_xmpp::stanza_error::{Condition, ErrorType};
-use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, MessageType, StanzaError, StanzaType};
+use vesta_xmpp::{BareJid, Element, Envelope, Flags, IqType, Jid, MessageType, PresenceType, StanzaError, StanzaType};
 
+pub(crate) use self::list::STORAGE_KEY;
+pub use self::list::{BlockList, Traffic};
+use self::list::{EXCEPTION_PREFIX, HAS_EXCEPTIONS_KEY};
 use crate::entity::inviter;
 use crate::xep0377_spam_reports::SpamReports;
 
@@ -41,8 +45,6 @@ pub const SPEC: Spec = Spec {
 };
 
 const NAMESPACE: &str = "urn:xmpp:blocking";
-/// The list's key in the store. Its value has one prepared JID per line.
-pub(crate) const STORAGE_KEY: &str = "blocklist";
 const LIST_BYTES_MAX: usize = 256 * 1024;
 /// The per-session flag that is set once a session has requested the block list, and therefore gets pushes (§3.3).
 const LIST_REQUESTED_SLOT: Slot = Slot(191);
@@ -90,9 +92,6 @@ impl Module for Blocking {
 }
 // ANCHOR_END: register
 
-#[derive(Debug, Default)]
-struct BlockList(BTreeSet<String>);
-
 impl BlockList {
     /// Loads the account's block list. An empty list is not cached here, because the engine itself caches that an account has no filter
     /// rules.
@@ -101,14 +100,27 @@ impl BlockList {
             return Ok(list.clone());
         }
         let Some(stored) = context.read_value(STORAGE_KEY).await? else { return Ok(Arc::default()) };
-        let list = Arc::new(Self(String::from_utf8_lossy(&stored).lines().map(str::to_owned).collect()));
+        let mut list = Self::default();
+        list.read_stored(STORAGE_KEY, &stored);
+        if context.read_value(HAS_EXCEPTIONS_KEY).await?.is_some() {
+            for (key, value) in context.store().data_with_prefix(&context.account.jid, EXCEPTION_PREFIX).await? {
+                list.read_stored(&key, &value);
+            }
+        }
+        let list = Arc::new(list);
         context.account.cache(list.clone());
         Ok(list)
     }
+}
 
-    /// §6: an item matches the full JID, the bare JID or the domain.
-    fn contains(&self, jid: &Jid) -> bool {
-        [jid.as_str(), jid.bare_str(), jid.domain()].into_iter().any(|form| self.0.contains(form))
+fn traffic_of(direction: Direction, stanza: &Envelope) -> Traffic {
+    use PresenceType::{Available, Unavailable};
+    match (direction, stanza.kind) {
+        (Direction::Inbound, StanzaType::Message(_)) => Traffic::Message,
+        (Direction::Inbound, StanzaType::Iq(_)) => Traffic::Iq,
+        (Direction::Inbound, StanzaType::Presence(Available | Unavailable)) => Traffic::PresenceIn,
+        (Direction::Outbound, StanzaType::Presence(Available | Unavailable)) => Traffic::PresenceOut,
+        _ => Traffic::Other,
     }
 }
 
@@ -117,23 +129,24 @@ impl BlockList {
 impl Filter for Blocking {
     async fn load(&self, context: &mut Context<'_>) -> Result<Option<Arc<dyn Rules>>, StoreError> {
         let list = BlockList::load(context).await?;
-        Ok((!list.0.is_empty()).then_some(list as _))
+        Ok((!list.items.is_empty()).then_some(list as _))
     }
 }
 
 impl Rules for BlockList {
     fn named_accounts(&self) -> Option<Vec<Jid>> {
-        Some(self.0.iter().filter_map(|jid| Jid::from_prepared(jid).ok()).filter(|jid| !jid.is_full()).collect())
+        Some(self.addresses().filter_map(|jid| Jid::from_prepared(jid).ok()).filter(|jid| !jid.is_full()).collect())
     }
 
     fn size_bytes(&self) -> usize {
-        self.0.iter().map(|jid| 2 * size_of::<String>() + jid.len()).sum()
+        self.addresses().map(|jid| 2 * size_of::<String>() + jid.len()).sum()
     }
 
     fn check(&self, direction: Direction, peer: &Jid, stanza: &Envelope) -> FilterDecision {
+        let is_blocked = |jid: &Jid| !self.allows(jid.as_str(), traffic_of(direction, stanza));
         let error = match (direction, stanza.kind) {
-            (Direction::Inbound, _) if inviter(stanza).is_some_and(|inviter| self.contains(&inviter)) => None,
-            _ if !self.contains(peer) => return FilterDecision::Pass,
+            (Direction::Inbound, _) if inviter(stanza).is_some_and(|inviter| is_blocked(&inviter)) => None,
+            _ if !is_blocked(peer) => return FilterDecision::Pass,
             (Direction::Outbound, _) => blocked_error(stanza),
             // The room's subject completes the join sequence, so it passes even if a blocked occupant has set it.
             (_, StanzaType::Message(MessageType::Groupchat))
@@ -166,18 +179,19 @@ impl IqHandler for Blocking {
             if let Some(session) = context.session {
                 context.set_slot(session, LIST_REQUESTED_SLOT, Some(Default::default())).await?;
             }
-            return Ok(Some(element_with_jid_items("blocklist", &list.0)));
+            return Ok(Some(element_with_jid_items("blocklist", &list.items)));
         }
         let items = parse_items(&payload)?;
-        let changed = match (payload.name(), items.is_empty()) {
+        let mut changed = BlockList::clone(&list);
+        match (payload.name(), items.is_empty()) {
             ("block", true) => {
                 return Err(StanzaError::new(Condition::BadRequest).with_text("Specify at least one address to block."));
             }
-            ("block", false) => &list.0 | &items,
-            (_, true) => BTreeSet::new(),
-            (_, false) => &list.0 - &items,
-        };
-        self.save(context, &list, BlockList(changed)).await?;
+            ("block", false) => changed.block(&items),
+            (_, true) => changed = BlockList::default(),
+            (_, false) => changed.unblock(&items),
+        }
+        self.save(context, &list, changed).await?;
         push_change(context, payload.name(), &items);
         context.reload_filters().await?;
         if let Some(reports) = self.1.as_ref().filter(|_| payload.name() == "block") {
@@ -189,18 +203,20 @@ impl IqHandler for Blocking {
 
 impl Blocking {
     async fn save(&self, context: &mut Context<'_>, before: &BlockList, list: BlockList) -> Result<(), StanzaError> {
-        let value: String = list.0.iter().flat_map(|jid| [jid, "\n"]).collect();
+        let count = list.addresses().count();
+        let bytes: usize = list.addresses().map(|jid| jid.len() + 1).sum();
         // A list that exceeds the limit, because the limit was lowered, can still be shortened.
-        if list.0.len() > before.0.len() && (list.0.len() > self.0.items_max || value.len() > LIST_BYTES_MAX) {
+        if count > before.addresses().count() && (count > self.0.items_max || bytes > LIST_BYTES_MAX) {
             let text = format!("The block list is limited to {} addresses and 256 KiB.", self.0.items_max);
             return Err(StanzaError::new(Condition::PolicyViolation).with_text(text));
         }
-        let key = STORAGE_KEY.to_owned();
-        let change =
-            if value.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value: value.into() } };
+        let changes = list.changes_from(before);
+        if changes.is_empty() {
+            return Ok(());
+        }
         // Drop the cached list first, because a write that reports failure may still have been committed.
         context.account.forget_cached::<Arc<BlockList>>();
-        context.write(vec![change]).await?;
+        context.write(changes).await?;
         context.account.cache(Arc::new(list));
         Ok(())
     }
@@ -222,7 +238,7 @@ impl Hook<Rename> for Blocking {
             Err(error) => return Flow::Reject(error.into()),
         };
         let (old, new): (BTreeSet<_>, BTreeSet<_>) =
-            list.0.iter().filter_map(|it| Some((it.clone(), rename.apply(it)?.to_string()))).unzip();
+            list.items.iter().filter_map(|it| Some((it.clone(), rename.apply(it)?.to_string()))).unzip();
         if !old.is_empty() {
             push_change(context, "block", &new);
             push_change(context, "unblock", &old);
