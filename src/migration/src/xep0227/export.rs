@@ -9,6 +9,7 @@ use vesta_engine::service::REMOVE_WHEN_EMPTY_KEY;
 use vesta_engine::store::AccountRecord;
 use vesta_engine::{Store, StoreError};
 use vesta_modules::stored;
+use vesta_modules::xep0191_blocking::BlockList;
 use vesta_storage::SqlStore;
 use vesta_storage::administration::values::StoredItem;
 use vesta_storage::import::UNFINISHED_IMPORT_KEY;
@@ -16,8 +17,8 @@ use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::sasl::{Hash, encode_base64};
 use vesta_xmpp::{BareJid, Element, Envelope, ns};
 
-use super::{NS_PIE, NS_PIE_MAM, NS_PRIVACY, NS_VESTA, credentials, nodes};
-use crate::{Error, HostServices, Result, xml};
+use super::{NS_PIE, NS_PIE_MAM, NS_VESTA, credentials, nodes};
+use crate::{Error, HostServices, Result, privacy, xml};
 
 const PAGE_SIZE: u32 = 500;
 /// The key of the value that lists an account's clients. The FAST tokens in it work only in this deployment.
@@ -183,10 +184,15 @@ impl Exporter<'_> {
         for request in roster.iter().filter_map(|item| item.pending_in.as_ref()) {
             elements.push(parse(account, request)?);
         }
-        for (key, value) in self.runtime.block_on(self.store.all_data(account))? {
+        let mut values = self.runtime.block_on(self.store.all_data(account))?;
+        let mut block_list = BlockList::default();
+        values.retain(|(key, value)| !block_list.read_stored(key, value));
+        if !block_list.items().is_empty() {
+            elements.push(privacy::export(&block_list));
+        }
+        for (key, value) in values {
             match key.as_str() {
                 stored::VCARD_KEY | stored::PRIVATE_XML_KEY => elements.push(parse(account, &value)?),
-                stored::BLOCK_LIST_KEY => elements.push(privacy_list(&String::from_utf8_lossy(&value))),
                 DEVICES_KEY if self.dialect == Dialect::Personal => {
                     elements.push(without_tokens(&parse(account, &value)?))
                 }
@@ -309,21 +315,6 @@ fn roster_item(item: &RosterItem) -> Element {
         .with_optional("ask", item.pending_out.then_some("subscribe"))
         .with_optional("approved", item.approved.then_some("true"))
         .with_children(item.groups.iter().map(|group| Element::new(ns::ROSTER, "group").with_text(group)))
-}
-
-/// The block list as the default privacy list (XEP-0191 §5).
-fn privacy_list(jids: &str) -> Element {
-    let item = |(order, jid): (usize, &str)| {
-        Element::new(NS_PRIVACY, "item")
-            .with("type", "jid")
-            .with("value", jid)
-            .with("action", "deny")
-            .with("order", order.to_string())
-    };
-    let named = |element| Element::new(NS_PRIVACY, element).with("name", "blocked");
-    Element::new(NS_PRIVACY, "query")
-        .with_child(named("default"))
-        .with_child(named("list").with_children(jids.lines().enumerate().map(item)))
 }
 
 fn without_tokens(devices: &Element) -> Element {
