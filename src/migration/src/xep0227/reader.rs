@@ -1,36 +1,46 @@
 //! Reads a large XML document one element at a time.
 
 use std::fs::File;
-use std::io::{BufRead, BufReader, Read, Take};
+use std::io::{BufRead, Read, Take};
 use std::path::{Path, PathBuf};
 
 use quick_xml::events::Event;
 use vesta_engine::Timestamp;
-use vesta_xmpp::Element;
 use vesta_xmpp::element::DEPTH_MAX;
+use vesta_xmpp::{Element, ns};
 
+use super::encoding::{Utf8Input, repair_characters};
+use crate::rename::Renames;
 use crate::{Error, Result, input_error};
 
 /// The largest element that is read as a whole, such as a roster.
 const ELEMENT_BYTES_MAX: u64 = 48 << 20;
 
 /// An element whose start tag has been read, but not yet its end tag.
+#[derive(Clone)]
 struct OpenElement {
     /// The start tag's original text.
     start_tag: String,
     name: String,
+    /// The attribute `xml:base`.
+    base: Option<String>,
 }
 
 pub(super) struct Reader {
-    path: PathBuf,
+    pub(super) path: PathBuf,
     /// The file's modification time, used for data that has no timestamp.
     pub(super) modified_at: Timestamp,
-    xml: quick_xml::Reader<Take<BufReader<File>>>,
+    xml: quick_xml::Reader<Take<Utf8Input<File>>>,
     buffer: Vec<u8>,
     open_elements: Vec<OpenElement>,
     /// The namespace declarations in each open element, as a start tag.
     namespace_scopes: Vec<String>,
     reported_position: u64,
+    renames: Renames,
+    /// Whether any element has been entered.
+    pub(super) has_elements: bool,
+    /// Whether a forbidden character was replaced. The caller resets it when it has reported that.
+    pub(super) has_replaced_characters: bool,
 }
 
 impl Reader {
@@ -40,10 +50,7 @@ impl Reader {
         let modified_at = file.metadata().and_then(|it| it.modified()).map_err(failed)?;
         let modified_at =
             Timestamp(modified_at.duration_since(std::time::UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64));
-        let mut input = BufReader::with_capacity(1 << 16, file);
-        if matches!(input.fill_buf().map_err(failed)?, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
-            return Err(input_error(path, "the file is UTF-16; save it as UTF-8"));
-        }
+        let input = Utf8Input::new(file).map_err(failed)?;
         let mut xml = quick_xml::Reader::from_reader(input.take(ELEMENT_BYTES_MAX));
         xml.config_mut().expand_empty_elements = true;
         Ok(Self {
@@ -54,12 +61,20 @@ impl Reader {
             open_elements: Vec::new(),
             namespace_scopes: Vec::new(),
             reported_position: 0,
+            renames: Renames::None,
+            has_elements: false,
+            has_replaced_characters: false,
         })
+    }
+
+    /// Renames the addresses in every element that is read.
+    pub(super) fn with_renames(self, renames: &Renames) -> Self {
+        Self { renames: renames.clone(), ..self }
     }
 
     pub(super) fn error(&self, reason: impl std::fmt::Display) -> Error {
         let position = self.xml.buffer_position();
-        let before = File::open(&self.path).map(|file| BufReader::new(file).take(position));
+        let before = File::open(&self.path).and_then(Utf8Input::new).map(|input| input.take(position));
         let line =
             before.map_or(0, |it| it.bytes().map_while(std::io::Result::ok).filter(|byte| *byte == b'\n').count()) + 1;
         input_error(&self.path, format_args!("line {line}, byte {position}: {reason}"))
@@ -67,7 +82,24 @@ impl Reader {
 
     /// The bytes that were read since the last call.
     pub(super) fn take_progress(&mut self) -> u64 {
-        self.xml.buffer_position() - std::mem::replace(&mut self.reported_position, self.xml.buffer_position())
+        let position = self.xml.get_ref().get_ref().position;
+        position - std::mem::replace(&mut self.reported_position, position)
+    }
+
+    /// How the file deviates from its declared encoding, as far as it has been read.
+    pub(super) fn encoding_repair(&self) -> Option<&'static str> {
+        self.xml.get_ref().get_ref().repair
+    }
+
+    /// Whether the unread text begins with `prefix`.
+    pub(super) fn starts_with(&mut self, prefix: &str) -> Result<bool> {
+        let text = self.xml.get_mut().fill_buf().map_err(|error| input_error(&self.path, error))?;
+        Ok(text.starts_with(prefix.as_bytes()))
+    }
+
+    /// The `xml:base` attributes of the entered elements, the outermost first.
+    pub(super) fn bases(&self) -> impl Iterator<Item = &str> {
+        self.open_elements.iter().filter_map(|it| it.base.as_deref())
     }
 
     /// Reads one XML parser event, and appends it to `copy`. Returns by how much the depth has changed, or `None` at the end of the file.
@@ -79,8 +111,11 @@ impl Reader {
             }
             Ok(Event::Start(tag)) => {
                 copy.extend(["<", &tag, ">"]);
-                self.open_elements
-                    .push(OpenElement { start_tag: String::from(&*tag), name: tag.name().into_inner().into() });
+                self.open_elements.push(OpenElement {
+                    start_tag: String::from(&*tag),
+                    name: tag.name().into_inner().into(),
+                    base: None,
+                });
                 Ok(Some(1))
             }
             Ok(Event::End(tag)) => {
@@ -94,7 +129,9 @@ impl Reader {
             Ok(event) => {
                 match &event {
                     Event::Text(text) => copy.push_str(text),
-                    Event::CData(text) => copy.extend(["<![CDATA[", text, "]]>"]),
+                    Event::CData(text) => {
+                        copy.push_str(&text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;"))
+                    }
                     Event::GeneralRef(name) => copy.extend(["&", name, ";"]),
                     _ => {}
                 }
@@ -119,10 +156,14 @@ impl Reader {
                 _ => return Ok(None),
             }
         }
-        let Some(OpenElement { start_tag, name }) = self.open_elements.last() else { return Ok(None) };
+        self.has_elements = true;
+        let Some(OpenElement { start_tag, name, .. }) = self.open_elements.last().cloned() else { return Ok(None) };
         let start_element = self
             .parse(&format!("<{start_tag}/>"), self.namespace_scopes.len())
             .map_err(|reason| self.error(format_args!("<{name}>: {reason}")));
+        if let (Ok(element), Some(open)) = (&start_element, self.open_elements.last_mut()) {
+            open.base = element.attribute_namespaced(ns::XML, "base").map(str::to_owned);
+        }
         let tag = quick_xml::events::BytesStart::from_content(start_tag.as_str(), name.len());
         let declarations = tag.attributes().flatten().filter(|it| it.key.as_namespace_binding().is_some());
         let declarations = String::from_iter(
@@ -154,17 +195,18 @@ impl Reader {
     }
 
     /// Parses an element within the namespace declarations of its `ancestors`.
-    fn parse(&self, text: &str, ancestors: usize) -> std::result::Result<Element, String> {
+    fn parse(&mut self, text: &str, ancestors: usize) -> std::result::Result<Element, String> {
         let scopes =
             Vec::from_iter(self.namespace_scopes[..ancestors].iter().map(String::as_str).filter(|it| !it.is_empty()));
         let wrapped = [&scopes.concat(), text, &"</w>".repeat(scopes.len())].concat();
+        let wrapped = repair_characters(&wrapped, &mut self.has_replaced_characters);
         let root = Element::parse(wrapped.as_bytes()).map_err(|error| format!("invalid XML: {error}"))?;
         let unwrap = |mut wrapper: Element, _: &&str| {
             let (namespace, name) =
                 wrapper.children().next().map(|it| (it.namespace().to_owned(), it.name().to_owned()))?;
             wrapper.take_child(&namespace, &name)
         };
-        scopes.iter().try_fold(root, unwrap).ok_or_else(|| "invalid XML".into())
+        scopes.iter().try_fold(self.renames.element(root), unwrap).ok_or_else(|| "invalid XML".into())
     }
 }
 
