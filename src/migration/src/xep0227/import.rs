@@ -1,65 +1,90 @@
-//! Imports the outer structure of XEP-0227 input: files, includes, hosts, and Vesta's services.
+//! Imports the outer structure of XEP-0227 input: files and hosts.
 
-use std::collections::HashSet;
-use std::path::{Component, Path, PathBuf};
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
 
-use vesta_engine::Timestamp;
-use vesta_engine::store::Change;
 use vesta_storage::import::Row;
-use vesta_xmpp::{BareJid, Element, Jid};
+use vesta_xmpp::{BareJid, Element};
 
+use super::includes::Files;
 use super::reader::Reader;
-use super::user::{self, parse_stored_value};
-use super::{NS_PIE, NS_PIE_MAM, NS_VESTA};
-use crate::importer::MessageCategory;
-use crate::{Importer, Result, input_error, xml};
+use super::unknown::{Shape, UnknownParts};
+use super::{NS_PIE, NS_VESTA, access, openfire_plugin, user};
+use crate::{Importer, Result, input_error};
 
-const NS_XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
 /// The namespace of XEP-0227 before version 1.0.
 const LEGACY_NS_PIE: &str = "http://www.xmpp.org/extensions/xep-0227.html#ns";
-/// The longest chain of files that include each other.
-const INCLUDE_DEPTH_MAX: usize = 8;
-const GROUP_HEADER_KEY: &str = "group";
 
-struct Import<'a> {
-    importer: &'a mut Importer,
-    visited_files: HashSet<PathBuf>,
-    total_bytes: u64,
-    include_depth: usize,
+pub(super) struct Import<'a> {
+    pub(super) importer: &'a mut Importer,
+    pub(super) files: Files,
+    pub(super) unknown: UnknownParts,
     /// Whether a room or a group is imported. Both refer to groups by name.
-    may_refer_to_groups: bool,
+    pub(super) may_refer_to_groups: bool,
     /// The names of the groups that are skipped because they exist.
-    existing_groups: Vec<String>,
+    pub(super) existing_groups: Vec<String>,
+}
+
+/// A file's root element. Files are imported in this order, so that a file comes before those that it includes.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Root {
+    ServerData,
+    Host,
+    OpenfirePlugin,
+    Other,
+}
+
+impl Root {
+    fn of(element: &Element) -> Self {
+        match (element.namespace(), element.name()) {
+            (NS_PIE | LEGACY_NS_PIE, "server-data") => Self::ServerData,
+            (NS_PIE | LEGACY_NS_PIE, "host") => Self::Host,
+            (_, "Openfire" | "Wildfire") => Self::OpenfirePlugin,
+            _ => Self::Other,
+        }
+    }
+
+    /// An unreadable file counts as `Other`. Its error appears when it is imported.
+    fn of_file(path: &Path) -> Self {
+        let root = Reader::open(path).and_then(|mut reader| reader.next_child());
+        root.ok().flatten().as_ref().map_or(Self::Other, Self::of)
+    }
 }
 
 /// Imports files, and the `.xml` files in directories.
 pub fn import(importer: &mut Importer, paths: &[PathBuf]) -> Result<()> {
-    let mut files = Vec::new();
-    for path in paths {
-        if !path.is_dir() {
-            files.push(path.clone());
-            continue;
-        }
-        let entries = std::fs::read_dir(path).and_then(|entries| entries.map(|it| Ok(it?.path())).collect());
-        let mut found: Vec<PathBuf> = entries.map_err(|error| input_error(path, error))?;
-        found.retain(|file| file.extension().is_some_and(|it| it.eq_ignore_ascii_case("xml")));
-        found.sort();
-        if found.is_empty() {
-            return Err(input_error(path, "the directory has no .xml files"));
-        }
-        files.extend(found);
-    }
-    let total_bytes = files.iter().map(|file| file_size(file)).sum::<Result<_>>()?;
-    importer.progress.begin(total_bytes);
+    import_with_domain(importer, paths, None)
+}
+
+/// Like [`import()`], with the domain for files in the own format of Openfire's export plug-in, which names none.
+pub fn import_with_domain(importer: &mut Importer, paths: &[PathBuf], domain: Option<&str>) -> Result<()> {
+    let mut first_pass = importer.silent_copy()?;
+    importer.plan_renames(move |survey| {
+        first_pass.renames = survey.clone();
+        import_files(&mut first_pass, paths, domain)
+    })?;
+    import_files(importer, paths, domain)?;
+    importer.report_stale_references();
+    Ok(())
+}
+
+fn import_files(importer: &mut Importer, paths: &[PathBuf], domain: Option<&str>) -> Result<()> {
+    let mut paths = list_files(paths)?;
+    paths.sort_by_cached_key(|path| Root::of_file(path));
+    let files = Files {
+        total_bytes: paths.iter().map(|path| file_size(path)).sum::<Result<_>>()?,
+        named: paths.iter().map(|path| canonical(path)).collect::<Result<_>>()?,
+        ..Files::default()
+    };
+    importer.progress.begin(files.total_bytes);
     let mut import = Import {
         importer,
-        visited_files: HashSet::new(),
-        total_bytes,
-        include_depth: 0,
+        files,
+        unknown: UnknownParts::default(),
         may_refer_to_groups: false,
         existing_groups: Vec::new(),
     };
-    files.iter().try_for_each(|file| import.import_file(file, None))?;
+    paths.iter().try_for_each(|path| import.import_file(path, domain))?;
     if import.may_refer_to_groups {
         for name in import.existing_groups {
             let reason =
@@ -70,150 +95,125 @@ pub fn import(importer: &mut Importer, paths: &[PathBuf]) -> Result<()> {
     Ok(())
 }
 
-/// Reads the rest of a group's `<entity/>`, and returns the name in its header.
-fn read_group_name(reader: &mut Reader) -> Result<Option<String>> {
-    let mut name = None;
-    while reader.next_child()?.is_some() {
-        if let Ok(value) = reader.read_element()?
-            && value.attribute("key") == Some(GROUP_HEADER_KEY)
-            && let Ok(header) = Element::parse(value.text().as_bytes())
-        {
-            name = header.attribute("name").map(str::to_owned);
+fn list_files(paths: &[PathBuf]) -> Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    for path in paths {
+        if !path.is_dir() {
+            files.push(path.clone());
+            continue;
         }
+        let entries = std::fs::read_dir(path).and_then(|entries| entries.map(|it| Ok(it?.path())).collect());
+        let mut found: Vec<PathBuf> = entries.map_err(|error| input_error(path, error))?;
+        found.retain(|file| !file.is_dir() && file.extension().is_some_and(|it| it.eq_ignore_ascii_case("xml")));
+        found.sort();
+        if found.is_empty() {
+            return Err(input_error(path, "the directory has no .xml files"));
+        }
+        files.extend(found);
     }
-    Ok(name)
+    Ok(files)
 }
 
-fn file_size(path: &Path) -> Result<u64> {
+pub(super) fn file_size(path: &Path) -> Result<u64> {
     std::fs::metadata(path).map(|it| it.len()).map_err(|error| input_error(path, error))
 }
 
+fn canonical(path: &Path) -> Result<PathBuf> {
+    path.canonicalize().map_err(|error| input_error(path, error))
+}
+
 impl Import<'_> {
-    fn import_file(&mut self, path: &Path, host: Option<&BareJid>) -> Result<()> {
-        if !self.visited_files.insert(path.canonicalize().map_err(|error| input_error(path, error))?) {
-            self.importer.progress.advance(if self.include_depth == 0 { file_size(path)? } else { 0 });
+    fn import_file(&mut self, path: &Path, domain: Option<&str>) -> Result<()> {
+        let is_first = self.files.visited.is_empty();
+        let file = canonical(path)?;
+        if !self.files.visited.insert(file.clone()) {
             return Ok(());
         }
-        if self.include_depth > 0 {
-            self.total_bytes += file_size(path)?;
-            self.importer.progress.begin(self.total_bytes);
+        self.files.root = file.parent().unwrap_or(&file).into();
+        self.files.open = vec![file];
+        let mut reader = Reader::open(path)?.with_renames(&self.importer.renames);
+        openfire_plugin::report_limits_of_xep0227(self, &mut reader)?;
+        match reader.next_child()?.map(|root| (Root::of(&root), root)) {
+            Some((Root::ServerData | Root::Host, root)) => self.import_outer_element(&mut reader, &root)?,
+            Some((Root::OpenfirePlugin, root)) => openfire_plugin::import(self, &mut reader, &root, domain)?,
+            Some((Root::Other, _)) if !is_first => {
+                let reason = "not an export's main file, and nothing that is imported includes it";
+                self.importer.report.record_skipped("files", path.display(), reason);
+                return Ok(());
+            }
+            _ => return Err(input_error(path, format_args!("not XEP-0227: expected <server-data xmlns='{NS_PIE}'>"))),
         }
-        let mut reader = Reader::open(path)?;
-        let root = reader
-            .next_child()?
-            .filter(|root| [NS_PIE, LEGACY_NS_PIE].contains(&root.namespace()) || self.include_depth > 0);
-        let root = root
-            .ok_or_else(|| input_error(path, format_args!("not XEP-0227: expected <server-data xmlns='{NS_PIE}'>")))?;
-        self.import_element(&mut reader, path, &root, host)?;
+        self.finish_file(&mut reader);
         reader.next_child()?.map_or(Ok(()), |_| Err(reader.error("there is more than one root element")))
     }
 
-    fn import_children(&mut self, reader: &mut Reader, path: &Path, host: Option<&BareJid>) -> Result<()> {
-        while let Some(child) = reader.next_child()? {
-            self.import_element(reader, path, &child, host)?;
-            self.importer.progress.advance(reader.take_progress());
+    /// Reports the repairs that a file has needed.
+    pub(super) fn finish_file(&mut self, reader: &mut Reader) {
+        let name = reader.path.display().to_string();
+        self.files.open.pop();
+        self.report_replaced_characters(reader, &name);
+        if let Some(reason) = reader.encoding_repair() {
+            self.importer.report.record_changed("files", name, reason);
         }
-        Ok(())
     }
 
-    fn import_element(
-        &mut self,
-        reader: &mut Reader,
-        path: &Path,
-        element: &Element,
-        host: Option<&BareJid>,
-    ) -> Result<()> {
-        let text = |name| element.attribute(name).unwrap_or_default();
-        match (element.namespace(), element.name(), host) {
-            (NS_XINCLUDE, "include", _) => {
-                let target = Path::new(text("href"));
-                let is_inside =
-                    target.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
-                if !is_inside || text("href").contains("://") || self.include_depth == INCLUDE_DEPTH_MAX {
-                    return Err(reader.error(format_args!(
-                        "cannot include {target:?}: only files in this directory or below, at most 8 deep"
-                    )));
-                }
-                self.include_depth += 1;
-                self.import_file(&path.with_file_name(target), host)?;
-                self.include_depth -= 1;
-            }
-            (_, "server-data", None) => return self.import_children(reader, path, None),
-            (_, "host", None) | (NS_VESTA, "services", None) => match BareJid::parse(text("jid")) {
-                Ok(host) if host.local().is_none() => return self.import_children(reader, path, Some(&host)),
-                _ => self.importer.report.record_skipped("hosts", text("jid"), "not a domain"),
-            },
-            (_, "user", Some(host)) => match Jid::from_parts(Some(text("name")), host.domain(), None) {
-                Ok(account) => return user::import(self.importer, reader, &account.to_bare(), element),
-                Err(error) => {
-                    self.importer.report.record_skipped("accounts", text("name"), format!("invalid address: {error}"))
-                }
-            },
-            (NS_VESTA, "entity", Some(host)) => return self.import_entity(reader, host, element),
-            (_, name, _) => self.importer.report.record_skipped(
-                "elements",
-                format_args!("<{name}> in {}", path.display()),
-                "unknown here",
-            ),
+    pub(super) fn report_replaced_characters(&mut self, reader: &mut Reader, owner: &dyn Display) {
+        if std::mem::take(&mut reader.has_replaced_characters) {
+            self.importer.report.record_changed("texts", owner, "characters that XML forbids are replaced with U+FFFD");
         }
+    }
+
+    /// Reports the parts of `element` that `shape` lacks.
+    pub(super) fn check_shape(&mut self, owner: &dyn Display, element: &Element, shape: &Shape) {
+        self.unknown.check(&mut self.importer.report, owner, element, shape);
+    }
+
+    /// Reports and skips the element that was just entered.
+    pub(super) fn skip_unknown(&mut self, reader: &mut Reader, element: &Element) -> Result<()> {
+        let subject = format!("<{}> in {}", element.name(), reader.path.display());
+        self.importer.report.record_skipped("elements", subject, "unknown here");
         reader.skip()
     }
 
-    fn import_entity(&mut self, reader: &mut Reader, host: &BareJid, start_element: &Element) -> Result<()> {
-        let (text, importer) = (|name| start_element.attribute(name).unwrap_or_default(), &mut *self.importer);
-        let (kind, subdomain) = match text("kind") {
-            "room" => ("rooms", text("service").to_owned()),
-            "node" => ("pubsub nodes", importer.ensure_host(host.as_str()).pubsub_subdomain),
-            _ => ("groups", vesta_modules::groups::SUBDOMAIN.into()),
-        };
-        let jid = match Jid::from_parts(Some(text("name")), &format!("{subdomain}.{host}"), None) {
-            Ok(jid) => jid.to_bare(),
-            Err(error) => {
-                importer.report.record_skipped(kind, text("name"), format!("invalid address: {error}"));
-                return reader.skip();
+    fn import_outer_element(&mut self, reader: &mut Reader, element: &Element) -> Result<()> {
+        match (element.namespace(), element.name()) {
+            (_, "server-data") => {
+                self.check_shape(&reader.path.display(), element, &Shape::container("server-data", ""));
+                self.visit_children(reader, &mut |import, reader, child| import.import_outer_element(reader, child))
             }
-        };
-        let is_existing_group = kind == "groups" && importer.exists(&jid);
-        if !importer.create_account_or_entity(
-            kind,
-            &jid,
-            jid.as_str(),
-            text("created").parse().map_or(reader.modified_at, Timestamp),
-        )? {
-            if !is_existing_group {
-                return reader.skip();
-            }
-            self.existing_groups.push(read_group_name(reader)?.unwrap_or_else(|| jid.to_string()));
-            return Ok(());
+            (_, "host") | (NS_VESTA, "services") => self.import_host(reader, element),
+            _ => self.skip_unknown(reader, element),
         }
-        self.may_refer_to_groups |= kind != "pubsub nodes";
-        if kind == "rooms" {
-            importer.ensure_room_service(host.as_str(), &subdomain);
-        }
-        while let Some(child) = reader.next_child()? {
-            if child.is(NS_PIE_MAM, "archive") {
-                user::import_messages(importer, reader, &jid, MessageCategory::RoomHistory)?;
-                continue;
+    }
+
+    fn import_host(&mut self, reader: &mut Reader, element: &Element) -> Result<()> {
+        let name = element.attribute("jid").unwrap_or_default();
+        let Some(host) = BareJid::parse(name).ok().filter(|host| host.local().is_none()) else {
+            self.importer.report.record_skipped("hosts", name, "not a domain");
+            return reader.skip();
+        };
+        self.check_shape(&host, element, &Shape::container("host", "jid"));
+        let mut accounts = Vec::new();
+        let mut is_disabled = false;
+        self.visit_children(reader, &mut |import, reader, child| match (child.namespace(), child.name()) {
+            (NS_PIE | LEGACY_NS_PIE | "", "user") => {
+                user::import(import, reader, &host, child).map(|it| accounts.extend(it))
             }
-            match reader.read_element()?.and_then(|element| entity_row(&element)) {
-                Ok(row) => importer.add_row(&jid, row)?,
-                Err(reason) => importer.report.record_skipped("values", &jid, reason),
+            (NS_VESTA, "entity") => {
+                import.check_shape(&host, child, &Shape::container("entity", "kind service name created"));
+                import.import_entity(reader, &host, child)
+            }
+            _ => {
+                is_disabled |= access::disables_host(child);
+                import.skip_unknown(reader, child)
+            }
+        })?;
+        if is_disabled {
+            for account in &accounts {
+                access::report_lock(self.importer, account, "its host was disabled");
+                self.importer.add_row(account, Row::Locked)?;
             }
         }
         Ok(())
     }
-}
-
-fn entity_row(element: &Element) -> std::result::Result<Row, xml::SkipReason> {
-    let (text, value) =
-        (|name| element.attribute(name).unwrap_or_default().to_owned(), parse_stored_value(element)?.into());
-    Ok(match element.name() {
-        "value" => Row::Change(Change::DataPut { key: text("key"), value }),
-        "properties" => Row::Properties(element.text()),
-        "item" => {
-            let position = text("position").parse().map_err(|_| "the item's position is not a number")?;
-            Row::Change(Change::ItemPut { collection: text("collection"), key: text("key"), position, value })
-        }
-        _ => return Err("unknown element".into()),
-    })
 }

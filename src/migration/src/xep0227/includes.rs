@@ -1,0 +1,163 @@
+//! Follows `<xi:include/>` among the children of `<server-data/>`, `<host/>` and `<user/>` (XEP-0227 §5). Deeper ones are users' data.
+
+use std::collections::HashSet;
+use std::path::{Component, Path, PathBuf};
+
+use percent_encoding::percent_decode_str;
+use vesta_xmpp::Element;
+
+use super::import::{Import, file_size};
+use super::reader::Reader;
+use crate::{Result, input_error};
+
+const NS_XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
+/// The longest chain of includes.
+const DEPTH_MAX: usize = 8;
+
+/// Handles an element that was just entered, and reads or skips the rest of it.
+pub(super) type Visitor<'v> = dyn FnMut(&mut Import<'_>, &mut Reader, &Element) -> Result<()> + 'v;
+
+/// The files of an import, by their canonical paths.
+#[derive(Default)]
+pub(super) struct Files {
+    /// The export's directory. No include leaves it.
+    pub(super) root: PathBuf,
+    /// The files that the command names, or that are in a directory that it names.
+    pub(super) named: HashSet<PathBuf>,
+    pub(super) visited: HashSet<PathBuf>,
+    /// Inside a `<user/>`, the files that it has included. Several users may include the same file.
+    pub(super) visited_by_user: Option<HashSet<PathBuf>>,
+    /// The chain of files that are being read.
+    pub(super) open: Vec<PathBuf>,
+    pub(super) total_bytes: u64,
+}
+
+enum Target {
+    File(PathBuf),
+    Missing,
+    Forbidden,
+}
+
+/// Resolves a URI reference against a directory, without access to the file system.
+fn join(directory: &Path, reference: &str) -> PathBuf {
+    let mut path = directory.to_owned();
+    for part in Path::new(reference).components() {
+        if part == Component::ParentDir {
+            path.pop();
+        } else {
+            path.push(part);
+        }
+    }
+    path
+}
+
+fn has_scheme(reference: &str) -> bool {
+    reference.contains(":/") || reference.starts_with("file:")
+}
+
+impl Files {
+    fn resolve(&self, reader: &Reader, href: &str) -> Target {
+        let decode = |reference: &str| percent_decode_str(reference).decode_utf8_lossy().into_owned();
+        let mut directory = self.open.last().and_then(|file| file.parent()).unwrap_or(&self.root).to_owned();
+        for base in reader.bases() {
+            directory = join(&directory, &decode(base.trim_end_matches(|it| it != '/')));
+        }
+        let standard = join(&directory, &decode(href));
+        if reader.bases().chain([href]).any(has_scheme) || !standard.starts_with(&self.root) {
+            return Target::Forbidden;
+        }
+        // Tigase writes the platform's paths, not escaped and relative to the export's directory.
+        let others = [join(&directory, href), join(&self.root, href), join(&self.root, &href.replace('\\', "/"))];
+        let mut candidates = [standard].into_iter().chain(others).filter(|path| path.starts_with(&self.root));
+        match candidates.find_map(|path| path.canonicalize().ok()) {
+            Some(path) if path.starts_with(&self.root) && path.is_file() => Target::File(path),
+            Some(_) => Target::Forbidden,
+            None => Target::Missing,
+        }
+    }
+}
+
+impl Import<'_> {
+    /// Visits the remaining children of the current element, with each include replaced by its content.
+    pub(super) fn visit_children(&mut self, reader: &mut Reader, visit: &mut Visitor<'_>) -> Result<()> {
+        while let Some(child) = reader.next_child()? {
+            if child.is(NS_XINCLUDE, "include") {
+                self.include(reader, &child, visit)?;
+            } else {
+                visit(self, reader, &child)?;
+            }
+            self.importer.progress.advance(reader.take_progress());
+        }
+        Ok(())
+    }
+
+    fn include(&mut self, reader: &mut Reader, include: &Element, visit: &mut Visitor<'_>) -> Result<()> {
+        let href = include.attribute("href").unwrap_or_default();
+        let subject = format!("{href} in {}", reader.path.display());
+        if include.attribute("xpointer").is_some() || include.attribute("parse").is_some_and(|it| it != "xml") {
+            let reason = "only whole XML files can be included; remove the attributes parse and xpointer";
+            self.importer.report.record_skipped("includes", subject, reason);
+            return self.visit_fallback(reader, visit).map(drop);
+        }
+        match self.files.resolve(reader, href) {
+            Target::File(path) if self.files.open.len() <= DEPTH_MAX => {
+                self.include_file(path, &subject, visit)?;
+                reader.skip()
+            }
+            Target::Missing => {
+                if !self.visit_fallback(reader, visit)? {
+                    return Err(reader.error(format_args!(
+                        "cannot include {href:?}: the file is missing or inaccessible; copy the whole export, and import its main file"
+                    )));
+                }
+                self.importer.report.record_changed(
+                    "includes",
+                    subject,
+                    "the file is missing, so the fallback is imported",
+                );
+                Ok(())
+            }
+            _ => Err(reader.error(format_args!(
+                "cannot include {href:?}: only files in this directory or below, at most {DEPTH_MAX} deep"
+            ))),
+        }
+    }
+
+    /// Reads the rest of an include, and returns whether it has a fallback.
+    fn visit_fallback(&mut self, reader: &mut Reader, visit: &mut Visitor<'_>) -> Result<bool> {
+        let mut has_fallback = false;
+        while let Some(child) = reader.next_child()? {
+            if child.is(NS_XINCLUDE, "fallback") && !has_fallback {
+                has_fallback = true;
+                self.visit_children(reader, visit)?;
+            } else {
+                self.skip_unknown(reader, &child)?;
+            }
+        }
+        Ok(has_fallback)
+    }
+
+    fn include_file(&mut self, path: PathBuf, subject: &str, visit: &mut Visitor<'_>) -> Result<()> {
+        let files = &mut self.files;
+        let is_first_visit = files.visited.insert(path.clone());
+        let is_new = files.visited_by_user.as_mut().map_or(is_first_visit, |visited| visited.insert(path.clone()));
+        if !is_new || files.open.contains(&path) {
+            let reason = "the file is included repeatedly or in a loop, and is imported once";
+            self.importer.report.record_skipped("includes", subject, reason);
+            return Ok(());
+        }
+        if !is_first_visit || !files.named.contains(&path) {
+            files.total_bytes += file_size(&path)?;
+            self.importer.progress.begin(files.total_bytes);
+        }
+        let mut reader = Reader::open(&path)?.with_renames(&self.importer.renames);
+        files.open.push(path);
+        // Tigase's pep.xml has two root elements.
+        self.visit_children(&mut reader, visit)?;
+        if !reader.has_elements {
+            return Err(input_error(&reader.path, "the included file has no XML elements; export it again"));
+        }
+        self.finish_file(&mut reader);
+        Ok(())
+    }
+}
