@@ -10,20 +10,27 @@
 //! | `<services/>` | `<server-data/>` | a host's rooms, groups and pubsub nodes, each an `<entity/>` |
 //! | `<item/>` | `<entity/>` | an item of a collection, as stored |
 
+mod access;
 mod credentials;
+mod encoding;
 mod export;
 mod import;
+mod includes;
+mod messages;
 mod nodes;
+mod openfire_plugin;
 mod reader;
+mod services;
+mod timestamps;
+mod unknown;
 mod user;
 
 pub(crate) use credentials::parse_verifier;
 pub use export::{Dialect, Exporter};
-pub use import::import;
+pub use import::{import, import_with_domain};
 pub(crate) use reader::read_document;
 
 const NS_PIE: &str = "urn:xmpp:pie:0";
 const NS_PIE_MAM: &str = "urn:xmpp:pie:0#mam";
-const NS_PRIVACY: &str = "jabber:iq:privacy";
 /// The namespace of Vesta's additions.
 pub const NS_VESTA: &str = "urn:vesta:pie:0";

@@ -4,12 +4,28 @@ use std::collections::BTreeMap;
 
 use vesta_engine::Timestamp;
 use vesta_modules::stored::{Item, NodeSnapshot};
-use vesta_xmpp::payload::data_form::Form;
+use vesta_xmpp::payload::data_form::{Field, Form};
 use vesta_xmpp::{BareJid, Element, ns};
 
 use super::NS_VESTA;
+use super::import::Import;
+use super::unknown::Shape;
 use crate::Report;
 use crate::xml::{self, SkipReason};
+
+const ACCESS_MODEL: &str = "pubsub#access_model";
+const ACCESS_MODELS: [&str; 5] = ["open", "presence", "roster", "authorize", "whitelist"];
+const AFFILIATIONS: [&str; 6] = ["owner", "publisher", "publish-only", "member", "none", "outcast"];
+
+const PARTS: &[Shape] = &[
+    Shape::new("configure", "node time", &[Shape::opaque("x")]),
+    Shape::new("affiliations", "node", &[Shape::new("affiliation", "jid affiliation", &[])]),
+    Shape::new("subscriptions", "node", &[Shape::new("subscription", "jid subscription subscribed", &[])]),
+    Shape::new("items", "node", &[Shape::container("item", "id publisher time")]),
+    // Tigase writes an archive of earlier items for each node. Only its content is reported.
+    Shape::new("archive", "node", &[]),
+];
+pub(super) const PUBSUB: Shape = Shape::new("pubsub", "", PARTS);
 
 fn with_time(mut element: Element, time: Timestamp) -> Element {
     element.set_namespaced(NS_VESTA, "time", &time.0.to_string());
@@ -48,7 +64,7 @@ pub(super) fn to_elements(nodes: Vec<NodeSnapshot>) -> [Element; 2] {
     [owner, items]
 }
 
-/// Adds the content of a `<pubsub/>` element, either configuration or items, to `nodes`.
+/// Adds the content of a `<pubsub/>` element, either configuration or items, to `nodes`. The caller reports unknown elements.
 pub(super) fn read(
     pubsub: &Element,
     account: &BareJid,
@@ -57,13 +73,14 @@ pub(super) fn read(
     report: &mut Report,
 ) {
     for part in pubsub.children() {
+        let Some(shape) = PUBSUB.of_child(part) else { continue };
         let Some(name) = part.attribute("node").filter(|name| !name.is_empty() && xml::sanitize(name) == *name) else {
             report.record_skipped("PEP nodes", account, "the node's name is missing or invalid");
             continue;
         };
         let node = nodes.entry(name.into()).or_insert_with(|| NodeSnapshot::new(name, account.clone(), now));
         node.created_at = time_of(part).unwrap_or(node.created_at);
-        for child in part.children() {
+        for child in part.children().filter(|child| shape.of_child(child).is_some()) {
             if let Err(reason) = add_to_node(node, child, now) {
                 report.record_skipped(
                     "parts of PEP nodes",
@@ -79,10 +96,24 @@ fn add_to_node(node: &mut NodeSnapshot, element: &Element, now: Timestamp) -> Re
     xml::check_payload(element)?;
     let text = |name| element.attribute(name).unwrap_or_default();
     match element.name() {
-        "x" => node.options = Form::parse(element).map_err(|error| error.to_string())?,
-        "affiliation" => node.affiliations.push((xml::parse_jid(text("jid"))?.to_bare(), text("affiliation").into())),
-        "subscription" if text("subscription") == "none" => {}
-        "subscription" => node.subscriptions.push((xml::parse_jid(text("jid"))?, text("subscription") == "pending")),
+        // The form's type has no meaning here, and may be missing.
+        "x" => {
+            node.options = Form::parse(&element.clone().with("type", "submit")).map_err(|error| error.to_string())?
+        }
+        "affiliation" => {
+            let name = text("affiliation").replace('_', "-");
+            if !AFFILIATIONS.contains(&name.as_str()) {
+                return Err("unknown affiliation".into());
+            }
+            node.affiliations.push((xml::parse_jid(text("jid"))?.to_bare(), name));
+        }
+        "subscription" => match text("subscription") {
+            "none" => {}
+            // Prosody names the attribute `subscribed`, and exports only active subscriptions.
+            "subscribed" | "" => node.subscriptions.push((xml::parse_jid(text("jid"))?, false)),
+            "pending" => node.subscriptions.push((xml::parse_jid(text("jid"))?, true)),
+            _ => return Err("the subscription is neither active nor pending".into()),
+        },
         "item" if text("id").is_empty() => return Err("the item has no id".into()),
         "item" => node.items.push(Item {
             id: text("id").into(),
@@ -93,5 +124,38 @@ fn add_to_node(node: &mut NodeSnapshot, element: &Element, now: Timestamp) -> Re
         }),
         _ => return Err("unknown element".into()),
     }
+    if element.name() == "item" && element.children().count() > 1 {
+        return Err("an item keeps only its first payload".into());
+    }
     Ok(())
+}
+
+/// Makes a node private unless its access model is known, and reports its unknown options.
+pub(super) fn check_options(import: &mut Import<'_>, node: &mut NodeSnapshot) {
+    let report = &mut import.importer.report;
+    // Prosody writes a field without a value for an option that has PEP's default.
+    let is_known = node.options.field(ACCESS_MODEL).is_some_and(|field| match &field.values[..] {
+        [] => true,
+        [model] => ACCESS_MODELS.contains(&model.as_str()),
+        _ => false,
+    });
+    node.options.fields.retain(|field| field.values.iter().any(|value| !value.is_empty()));
+    if !is_known {
+        node.options.fields.retain(|field| field.name.as_deref() != Some(ACCESS_MODEL));
+        node.options.fields.push(Field::new(ACCESS_MODEL, ["whitelist"]));
+        let reason = "its access model is missing or unreadable, so the node is private until its owner configures it";
+        report.record_changed("PEP nodes", format_args!("{} {}", node.creator, node.name), reason);
+    }
+    for name in node.unknown_options() {
+        report.record_skipped(
+            "options of PEP nodes",
+            import.unknown.subject(&node.creator, name.into()),
+            "unknown option",
+        );
+    }
+}
+
+/// Whether everybody may read the node, as everybody may read a vCard.
+pub(super) fn is_public(node: &NodeSnapshot) -> bool {
+    node.options.value(ACCESS_MODEL) == Some("open")
 }

@@ -1,119 +1,260 @@
 //! Imports one `<user/>`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use vesta_engine::Timestamp;
-use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_engine::roster::{RosterItem, Subscription};
-use vesta_engine::store::{Change, Credentials, Verifier};
+use vesta_engine::store::Change;
 use vesta_modules::stored::{self, NodeSnapshot};
 use vesta_modules::xep0054_vcard::vcard4;
 use vesta_storage::import::Row;
-use vesta_xmpp::payload::date_time::DateTime;
-use vesta_xmpp::sasl::{Hash, decode_base64};
+use vesta_xmpp::sasl::decode_base64;
 use vesta_xmpp::{BareJid, Element, Jid, PresenceType, Secret, StanzaType, ns};
 
+use super::access::{Access, NS_EJABBERD_BAN};
 use super::credentials::{self, NS_PIE_SCRAM};
+use super::import::Import;
+use super::messages::MessageList;
 use super::reader::Reader;
-use super::{NS_PIE_MAM, NS_PRIVACY, NS_VESTA, nodes};
-use crate::importer::{MessageCategory, message_entry};
+use super::unknown::Shape;
+use super::{NS_PIE_MAM, NS_VESTA, nodes, timestamps};
+use crate::importer::MessageCategory;
+use crate::privacy::{self, Contact, NS_PRIVACY};
 use crate::xml::{self, SkipReason};
-use crate::{Importer, Result};
+use crate::{Importer, Report, Result};
 
 const ROLES: [&str; 4] = ["viewer", "user-manager", "operator", "administrator"];
+const PRIVATE_XML_BYTES_MAX: usize = 1 << 20;
+const NS_TIGASE_PLAIN: &str = "tigase:xep-0227:sasl:0#plain";
+
+const USER: Shape = Shape::container("user", "name password status disabled locked enabled created");
+const SCRAM: Shape = Shape::new(
+    "scram-credentials",
+    "mechanism",
+    &[
+        Shape::text("iter-count"),
+        Shape::text("salt"),
+        Shape::text("stored-key"),
+        Shape::text("server-key"),
+        Shape::new("alternative", "stored-key server-key", &[]),
+    ],
+);
+const CONTACT: Shape = Shape::new("item", "jid name subscription ask approved", &[Shape::text("group")]);
+const PRIVACY_LIST: Shape = Shape::new("list", "name", &[Shape::container("item", "type value action order")]);
+
+/// The children of `<user/>` with their namespaces, except for the lists of messages. `None` matches every namespace.
+const CHILDREN: &[(Option<&str>, Shape)] = &[
+    (Some(NS_PIE_SCRAM), SCRAM),
+    (Some(NS_TIGASE_PLAIN), Shape::new("plain-credentials", "mechanism", &[Shape::text("password")])),
+    (Some(ns::ROSTER), Shape::new("query", "ver version", &[CONTACT])),
+    (None, Shape::opaque("presence")),
+    (Some(ns::VCARD), Shape::opaque("vCard")),
+    (Some(ns::PRIVATE), Shape::container("query", "")),
+    (Some(NS_PRIVACY), Shape::new("query", "", &[Shape::opaque("default"), Shape::opaque("active"), PRIVACY_LIST])),
+    (Some(ns::PUBSUB), nodes::PUBSUB),
+    (Some(ns::PUBSUB_OWNER), nodes::PUBSUB),
+    (
+        Some(NS_VESTA),
+        Shape::new("account", "created seen locked role role-domain", &[Shape::text("properties"), SCRAM]),
+    ),
+    (Some(NS_VESTA), Shape::new("value", "key encoding", &[])),
+];
+
+fn shape_of(child: &Element) -> Option<&'static Shape> {
+    let found = CHILDREN.iter().find(|(namespace, shape)| child.is(namespace.unwrap_or(child.namespace()), shape.name));
+    found.map(|(_, shape)| shape)
+}
 
 /// Data collected from several children of `<user/>`. It is written when the element ends.
-#[derive(Default)]
-struct PendingUser {
-    verifiers: BTreeMap<Hash, Verifier>,
+pub(super) struct PendingUser {
+    pub(super) account: BareJid,
+    pub(super) access: Access,
+    /// The time for data that has none.
+    default_time: Timestamp,
     roster: BTreeMap<Jid, RosterItem>,
     vcard: Option<Element>,
-    private_xml: Option<Element>,
+    private_xml: Vec<Element>,
     nodes: BTreeMap<String, NodeSnapshot>,
-    privacy_lists: Option<Element>,
+    /// The children of the privacy `<query/>`.
+    privacy: Vec<Element>,
     rows: Vec<Row>,
     is_from_vesta: bool,
 }
 
+/// Imports the `<user/>` that was just entered. Returns its account, unless that is skipped.
 pub(super) fn import(
-    importer: &mut Importer,
+    import: &mut Import<'_>,
     reader: &mut Reader,
-    account: &BareJid,
+    host: &BareJid,
     start_element: &Element,
-) -> Result<()> {
-    // Reuse the interrupted run's time, so that messages without a timestamp get the same ids even if the file was edited since.
-    reader.modified_at = importer.previous_creation_time(account).unwrap_or(reader.modified_at);
-    if !importer.create_account_or_entity("accounts", account, account.as_str(), reader.modified_at)? {
-        return reader.skip();
+) -> Result<Option<BareJid>> {
+    let name = start_element.attribute("name").unwrap_or_default();
+    let Some(mut user) = PendingUser::create(import.importer, host, name, reader.modified_at)? else {
+        return reader.skip().map(|()| None);
+    };
+    let account = user.account.clone();
+    import.check_shape(&account, start_element, &USER);
+    user.access.read_attributes(start_element);
+    if let Some((.., created)) = start_element.attributes().find(|(_, name, _)| *name == "created") {
+        user.set_creation_time(import.importer, created);
     }
-    importer.ensure_host(account.domain());
-    let mut user = PendingUser::default();
-    while let Some(child) = reader.next_child()? {
-        match (child.namespace(), child.name()) {
-            (_, "offline-messages") => import_messages(importer, reader, account, MessageCategory::Offline)?,
-            (NS_PIE_MAM, "archive") => import_messages(importer, reader, account, MessageCategory::Archive)?,
-            (namespace, name) => {
-                if let Err(reason) = reader
-                    .read_element()?
-                    .and_then(|element| user.add_element(importer, account, element, reader.modified_at))
-                {
-                    importer.report.record_skipped(
-                        "elements",
-                        format_args!("{account} <{name} xmlns='{namespace}'>"),
-                        reason,
-                    );
-                }
-            }
-        }
-    }
-    user.write(importer, account, start_element.attribute("password").filter(|password| !password.is_empty()))
+    let mut offline = MessageList::new(&account, MessageCategory::Offline, user.default_time);
+    let mut archive = MessageList::new(&account, MessageCategory::Archive, user.default_time);
+    import.files.visited_by_user = Some(HashSet::new());
+    import.visit_children(reader, &mut |import, reader, child| match (child.namespace(), child.name()) {
+        (_, "offline-messages") => offline.import(import, reader, child),
+        (NS_PIE_MAM, "archive") => archive.import(import, reader, child),
+        _ => user.read_child(import, reader, child),
+    })?;
+    import.files.visited_by_user = None;
+    import.report_replaced_characters(reader, &account);
+    user.write(import)?;
+    Ok(Some(account))
 }
 
 impl PendingUser {
-    fn add_element(
-        &mut self,
+    /// Creates the account, or reports why it is skipped.
+    pub(super) fn create(
         importer: &mut Importer,
-        account: &BareJid,
-        element: Element,
-        now: Timestamp,
-    ) -> std::result::Result<(), SkipReason> {
+        host: &BareJid,
+        name: &str,
+        file_time: Timestamp,
+    ) -> Result<Option<Self>> {
+        let account = match importer.renames.new_address(name, host.domain()) {
+            Ok(account) => account,
+            Err(reason) => {
+                importer.report.record_skipped("accounts", name, reason);
+                return Ok(None);
+            }
+        };
+        // Reuse the interrupted run's time, so that messages without a timestamp get the same ids even if the file was edited since.
+        let default_time = importer.previous_creation_time(&account).unwrap_or(file_time);
+        if !importer.create_account_or_entity("accounts", &account, account.as_str(), default_time)? {
+            return Ok(None);
+        }
+        importer.ensure_host(account.domain());
+        Ok(Some(Self {
+            account,
+            access: Access { name: name.into(), ..Access::default() },
+            default_time,
+            roster: BTreeMap::new(),
+            vcard: None,
+            private_xml: Vec::new(),
+            nodes: BTreeMap::new(),
+            privacy: Vec::new(),
+            rows: Vec::new(),
+            is_from_vesta: false,
+        }))
+    }
+
+    pub(super) fn set_creation_time(&mut self, importer: &mut Importer, text: &str) {
+        match timestamps::parse(text) {
+            Some(time) => self.rows.push(Row::Created(time.at)),
+            None => importer.report.record_changed(
+                "accounts",
+                &self.account,
+                "its time of creation is unreadable; it has the file's",
+            ),
+        }
+    }
+
+    fn report_skipped(&self, report: &mut Report, element: &Element, reason: SkipReason) {
+        let subject = format!("{} <{} xmlns='{}'>", self.account, element.name(), element.namespace());
+        report.record_skipped("elements", subject, reason);
+    }
+
+    fn read_child(&mut self, import: &mut Import<'_>, reader: &mut Reader, start_element: &Element) -> Result<()> {
+        let Some(shape) = shape_of(start_element) else {
+            import.unknown.record_element(&mut import.importer.report, &self.account, start_element);
+            return reader.skip();
+        };
+        // The lock holds even if the element's content is invalid.
+        if start_element.is(NS_VESTA, "account") && start_element.attribute("locked").is_some() {
+            self.rows.push(Row::Locked);
+        }
+        if start_element.is(ns::PRIVATE, "query") {
+            import.check_shape(&self.account, start_element, shape);
+            return self.read_private_xml(&mut import.importer.report, reader);
+        }
+        match reader.read_element()? {
+            Ok(element) => {
+                import.check_shape(&self.account, &element, shape);
+                self.add_element(import, element);
+            }
+            Err(reason) => self.report_skipped(&mut import.importer.report, start_element, reason),
+        }
+        Ok(())
+    }
+
+    /// Reads each element separately, so that an invalid one loses no others and hides no ban.
+    fn read_private_xml(&mut self, report: &mut Report, reader: &mut Reader) -> Result<()> {
+        let mut bytes: usize = self.private_xml.iter().map(|it| it.to_bytes("").len()).sum();
+        while let Some(child) = reader.next_child()? {
+            let element = reader.read_element()?.and_then(|it| xml::check_payload(&it).map(|()| it));
+            let size = element.as_ref().map_or(0, |it| it.to_bytes("").len());
+            match element {
+                // Lifting a ban leaves an empty element.
+                Ok(ban) if ban.namespace() == NS_EJABBERD_BAN && ban.children().next().is_none() => {}
+                _ if child.namespace() == NS_EJABBERD_BAN => self.access.closure = Some("it was banned".into()),
+                Ok(_) if bytes + size > PRIVATE_XML_BYTES_MAX => {
+                    self.report_skipped(report, &child, "larger than 1 MiB".into())
+                }
+                Ok(element) => {
+                    bytes += size;
+                    self.private_xml.push(element);
+                }
+                Err(reason) => self.report_skipped(report, &child, reason),
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a child of `<user/>`, or reports why it is skipped.
+    pub(super) fn add_element(&mut self, import: &mut Import<'_>, element: Element) {
+        if let Err(reason) = self.try_add_element(&mut import.importer.report, &element) {
+            self.report_skipped(&mut import.importer.report, &element, reason);
+        }
+    }
+
+    fn try_add_element(&mut self, report: &mut Report, element: &Element) -> std::result::Result<(), SkipReason> {
         match (element.namespace(), element.name()) {
-            (NS_PIE_SCRAM, "scram-credentials") => self.verifiers.extend([credentials::from_element(&element)?]),
+            (NS_PIE_SCRAM, "scram-credentials") => self.access.verifiers.extend([credentials::from_element(element)?]),
+            (NS_TIGASE_PLAIN, "plain-credentials") => self.access.password = Some(parse_tigase_password(element)?),
             (ns::ROSTER, "query") => {
-                for item in element.children() {
+                for item in element.children().filter(|child| child.name() == "item") {
                     if let Err(reason) = self.add_contact(item) {
-                        importer.report.record_skipped(
-                            "contacts",
-                            format_args!("{account} {}", item.attribute("jid").unwrap_or_default()),
-                            reason,
-                        );
+                        let subject = format!("{} {}", self.account, item.attribute("jid").unwrap_or_default());
+                        report.record_skipped("contacts", subject, reason);
                     }
                 }
             }
-            (_, "presence") => {
-                let request = xml::to_client_stanza(&element)?;
-                let from =
-                    request.sender_bare_jid().filter(|_| request.kind == StanzaType::Presence(PresenceType::Subscribe));
-                let from = from.ok_or("not a subscription request with a sender")?;
-                let request = request.with_from(from.clone()).with_to(account.clone());
-                self.roster_entry(from.into()).pending_in = Some(xml::serialize(&request).into());
-            }
+            (_, "presence") => self.add_request(element)?,
             (ns::VCARD, "vCard") => {
-                xml::check_payload(&element)?;
-                self.vcard = Some(element);
+                xml::check_payload(element)?;
+                if self.vcard.replace(element.clone()).is_some() {
+                    return Err("a later vCard replaces it".into());
+                }
             }
-            (ns::PRIVATE, "query") => self.private_xml = xml::check_payload(&element).map(|()| Some(element))?,
-            (NS_PRIVACY, "query") => self.privacy_lists = Some(element),
+            (NS_PRIVACY, "query") => self.privacy.extend(element.children().cloned()),
             (ns::PUBSUB | ns::PUBSUB_OWNER, "pubsub") => {
-                nodes::read(&element, account, now, &mut self.nodes, &mut importer.report)
+                nodes::read(element, &self.account, self.default_time, &mut self.nodes, report)
             }
-            (NS_VESTA, "account") => self.add_account_element(&element)?,
+            (NS_VESTA, "account") => self.add_account_element(report, element)?,
             (NS_VESTA, "value") => {
                 let key = element.attribute("key").ok_or("the value has no key")?.into();
-                self.rows.push(Row::Change(Change::DataPut { key, value: parse_stored_value(&element)?.into() }));
+                self.rows.push(Row::Change(Change::DataPut { key, value: parse_stored_value(element)?.into() }));
             }
             _ => return Err("unknown element".into()),
         }
+        Ok(())
+    }
+
+    fn add_request(&mut self, presence: &Element) -> std::result::Result<(), SkipReason> {
+        let request = xml::to_client_stanza(presence)?;
+        let from = request.sender_bare_jid().filter(|_| request.kind == StanzaType::Presence(PresenceType::Subscribe));
+        let from = from.ok_or("not a subscription request with a sender")?;
+        let request = request.with_from(from.clone()).with_to(self.account.clone());
+        self.roster_entry(from.into()).pending_in = Some(xml::serialize(&request).into());
         Ok(())
     }
 
@@ -134,14 +275,11 @@ impl PendingUser {
 
     fn add_contact(&mut self, element: &Element) -> std::result::Result<(), SkipReason> {
         let text = |name| element.attribute(name).unwrap_or_default();
-        let subscription = match text("subscription") {
-            "" | "none" => Subscription::None,
-            "to" => Subscription::To,
-            "from" => Subscription::From,
-            "both" => Subscription::Both,
-            other => return Err(format!("unknown subscription {other:?}")),
-        };
+        let subscription = privacy::parse_subscription(text("subscription"))?;
         let item = self.roster_entry(xml::parse_jid(text("jid"))?);
+        if item.listed {
+            return Err("duplicate entry in the input".into());
+        }
         (item.subscription, item.listed, item.approved) =
             (subscription, true, matches!(text("approved"), "true" | "1"));
         item.pending_out =
@@ -155,28 +293,54 @@ impl PendingUser {
         Ok(())
     }
 
-    fn add_account_element(&mut self, element: &Element) -> std::result::Result<(), SkipReason> {
+    fn add_account_element(&mut self, report: &mut Report, element: &Element) -> std::result::Result<(), SkipReason> {
         let time = |name| element.attribute(name)?.parse().ok().map(Timestamp);
         self.is_from_vesta = true;
         let role = element.attribute("role").filter(|role| ROLES.contains(role));
-        self.rows.extend(element.attribute("locked").map(|_| Row::Locked));
+        if role != element.attribute("role") {
+            report.record_skipped("roles", &self.account, "unknown role");
+        }
         self.rows.extend(time("created").map(Row::Created).into_iter().chain(time("seen").map(Row::Seen)));
         self.rows.extend(
             role.map(|role| Row::Role(role.into(), element.attribute("role-domain").unwrap_or_default().into())),
         );
         self.rows.extend(element.child(NS_VESTA, "properties").map(|it| Row::Properties(it.text())));
         for child in element.children().filter(|child| child.namespace() == NS_PIE_SCRAM) {
-            self.verifiers.extend([credentials::from_element(child)?]);
+            self.access.verifiers.extend([credentials::from_element(child)?]);
         }
         Ok(())
     }
 
-    fn write(self, importer: &mut Importer, account: &BareJid, password: Option<&str>) -> Result<()> {
+    fn write_privacy_lists(&self, importer: &mut Importer) -> Result<()> {
+        if self.privacy.is_empty() {
+            return Ok(());
+        }
+        let contact = |item: &RosterItem| Contact { subscription: item.subscription, groups: item.groups.clone() };
+        let contacts = self.roster.values().map(|item| (item.contact.to_bare(), contact(item))).collect();
+        let mut default = self.privacy.iter().find(|it| it.name() == "default").and_then(|it| it.attribute("name"));
+        for list in self.privacy.iter().filter(|it| it.name() == "list") {
+            let is_default = default.take_if(|name| list.attribute("name") == Some(*name)).is_some();
+            privacy::import(importer, &self.account, list, is_default, &contacts)?;
+        }
+        if let Some(name) = default.filter(|name| !name.is_empty()) {
+            importer.report.record_skipped(
+                "privacy lists",
+                format_args!("{} {name:?}", self.account),
+                "the default list is not in the input",
+            );
+        }
+        Ok(())
+    }
+
+    pub(super) fn write(mut self, import: &mut Import<'_>) -> Result<()> {
+        self.nodes.values_mut().for_each(|node| nodes::check_options(import, node));
+        let (importer, account) = (&mut *import.importer, &self.account);
+        self.write_privacy_lists(importer)?;
         self.rows.into_iter().try_for_each(|row| importer.add_row(account, row))?;
         let from_vcard4 = self
             .nodes
             .get(vcard4::NODE)
-            .filter(|_| !self.is_from_vesta)
+            .filter(|node| !self.is_from_vesta && nodes::is_public(node))
             .and_then(|node| node.items.last()?.payload.as_ref())
             .map(vcard4::to_vcard_temp);
         importer.report.record_imported("vCards", (self.vcard.is_some() || from_vcard4.is_some()).into());
@@ -185,46 +349,23 @@ impl PendingUser {
             self.vcard.or(from_vcard4).map(|card| stored::put_element(stored::VCARD_KEY, &card)),
         )?;
         self.roster.into_values().try_for_each(|item| importer.add_contact(account, item))?;
-        if let Some(query) = &self.privacy_lists {
-            let default = query.child(NS_PRIVACY, "default").and_then(|it| it.attribute("name"));
-            for list in query.children().filter(|child| child.name() == "list") {
-                importer.add_privacy_list(account, list, default.is_some() && list.attribute("name") == default)?;
-            }
-        }
-        if let Some(private) = self.private_xml.as_ref().filter(|query| query.children().next().is_some()) {
-            importer.report.record_imported("private XML elements", private.children().count());
-            importer.add_changes(account, [stored::put_element(stored::PRIVATE_XML_KEY, private)])?;
-        }
+        importer.report.record_imported("private XML elements", self.private_xml.len());
+        let private =
+            (!self.private_xml.is_empty()).then(|| Element::new(ns::PRIVATE, "query").with_children(self.private_xml));
+        importer
+            .add_changes(account, private.iter().map(|query| stored::put_element(stored::PRIVATE_XML_KEY, query)))?;
         if !self.nodes.is_empty() {
-            importer.add_pep_nodes(account, self.nodes.into_values().collect(), self.private_xml.as_ref())?;
+            importer.add_pep_nodes(account, self.nodes.into_values().collect(), private.as_ref())?;
         }
         // Write the credentials last, so that nobody can log in to a partly imported account.
-        match password {
-            Some(password) => match parse_ejabberd_keys(password) {
-                Some(verifier) => {
-                    importer.add_verifiers(account, Credentials { verifiers: [(Hash::Sha1, verifier)].into() })
-                }
-                None => importer.add_password(account, Secret::from(password)),
-            },
-            None if self.verifiers.is_empty() => {
-                importer.report.record_changed(
-                    "accounts",
-                    account,
-                    "no password in the input; it needs a new one, or an external provider",
-                );
-                Ok(())
-            }
-            None => importer.add_verifiers(account, Credentials { verifiers: self.verifiers }),
-        }
+        self.access.write(importer, account)
     }
 }
 
-/// Older versions of ejabberd write SCRAM keys as the password `scram:STORED,SERVER,SALT,ITERATIONS`.
-fn parse_ejabberd_keys(password: &str) -> Option<Verifier> {
-    let [stored, server, salt, iterations] = password.strip_prefix("scram:")?.split(',').collect::<Vec<_>>()[..] else {
-        return None;
-    };
-    credentials::parse_verifier(Hash::Sha1, iterations, [salt, stored, server]).ok()
+fn parse_tigase_password(credentials: &Element) -> std::result::Result<Secret, SkipReason> {
+    let encoded = credentials.child(NS_TIGASE_PLAIN, "password").map(Element::text).unwrap_or_default();
+    let password = decode_base64(encoded.trim()).ok().filter(|bytes| !bytes.is_empty());
+    Ok(Secret::new(password.ok_or("the password is empty or not base64")?))
 }
 
 /// The bytes of a `<value/>` or `<item/>`.
@@ -233,78 +374,4 @@ pub(super) fn parse_stored_value(element: &Element) -> std::result::Result<Vec<u
         Some(_) => decode_base64(element.text().trim()).map_err(|_| "invalid base64".into()),
         None => Ok(element.text().into()),
     }
-}
-
-/// Imports the children of `<offline-messages/>` or `<archive/>`.
-pub(super) fn import_messages(
-    importer: &mut Importer,
-    reader: &mut Reader,
-    owner: &BareJid,
-    list: MessageCategory,
-) -> Result<()> {
-    let kind = match list {
-        MessageCategory::Archive => "archived messages",
-        MessageCategory::Offline => "offline messages",
-        MessageCategory::RoomHistory => "room messages",
-    };
-    let mut number = 0;
-    while reader.next_child()?.is_some() {
-        number += 1;
-        match reader
-            .read_element()?
-            .and_then(|element| parse_message(importer, owner, &element, list, number, reader.modified_at))
-        {
-            Ok(entry) => {
-                importer.report.record_imported(kind, 1);
-                importer.add_changes(owner, [Change::Log(entry)])?;
-            }
-            Err(reason) => importer.report.record_skipped(kind, format_args!("{owner} number {number}"), reason),
-        }
-        importer.progress.advance(reader.take_progress());
-    }
-    Ok(())
-}
-
-fn parse_message(
-    importer: &Importer,
-    owner: &BareJid,
-    element: &Element,
-    list: MessageCategory,
-    number: u64,
-    now: Timestamp,
-) -> std::result::Result<MessageEntry, SkipReason> {
-    let (delay_parent, stanza, old_id) = match list {
-        MessageCategory::Offline => {
-            let is_own =
-                |it: &&Element| it.is(ns::STANZA_ID, "stanza-id") && it.attribute("by") == Some(owner.as_str());
-            (element, element, element.children().find(is_own).and_then(|it| it.attribute("id")))
-        }
-        _ => {
-            let forwarded = element.child(ns::FORWARD, "forwarded").ok_or("no <forwarded/>")?;
-            (
-                forwarded,
-                forwarded.children().find(|it| it.name() == "message").ok_or("no <message/>")?,
-                element.attribute("id"),
-            )
-        }
-    };
-    let stamp =
-        delay_parent.children().filter(|it| it.is(ns::DELAY, "delay")).last().and_then(|it| it.attribute("stamp"));
-    let parse = |stamp| {
-        DateTime::parse(stamp).and_then(|time| u64::try_from(time.0).ok()).map(Timestamp).ok_or("its time is invalid")
-    };
-    let at = stamp.map_or(Ok(now), parse)?;
-    let new_id = importer.message_id(list, at, number)?;
-    // Keep ids that Vesta itself exported. An offline message and its archived copy then become one entry again.
-    let own_id = old_id
-        .and_then(|id| u64::from_str_radix(id, 16).ok())
-        .map(StoredId)
-        .filter(|id| id.arrival_time() == at && at.0 > 0);
-    let mut stanza = xml::to_client_stanza(stanza)?;
-    if list == MessageCategory::Offline {
-        stanza.to.get_or_insert_with(|| owner.clone().into());
-    }
-    let peer = stanza.from.clone().filter(|_| list == MessageCategory::RoomHistory);
-    let entry = message_entry(owner, own_id.unwrap_or(new_id), stanza, peer, list)?;
-    Ok(MessageEntry { archived: entry.archived || own_id.is_some(), ..entry })
 }

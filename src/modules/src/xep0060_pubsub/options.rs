@@ -210,6 +210,11 @@ impl Options {
     }
 }
 
+/// Whether a form field names a node option.
+pub(super) fn is_option_field(field: &Field) -> bool {
+    field_definition(field).is_some()
+}
+
 fn field_definition(field: &Field) -> Option<&'static (&'static str, OptionKind, &'static str, &'static str)> {
     let name = field.name.as_deref()?.strip_prefix(FIELD_PREFIX)?;
     OPTION_FIELDS.iter().find(|row| row.0 == name)

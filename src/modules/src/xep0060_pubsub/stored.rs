@@ -39,6 +39,12 @@ impl NodeSnapshot {
         Self { name: name.into(), creator, created_at, options, affiliations, subscriptions, items }
     }
 
+    /// The names of the fields in [`NodeSnapshot::options`] that are not node options here.
+    pub fn unknown_options(&self) -> impl Iterator<Item = &str> {
+        let unknown = self.options.fields.iter().filter(|field| !super::options::is_option_field(field));
+        unknown.filter_map(|field| field.name.as_deref()).filter(|name| *name != "FORM_TYPE")
+    }
+
     fn members(&self) -> BTreeMap<BareJid, Member> {
         let mut members: BTreeMap<_, Member> = BTreeMap::new();
         for (jid, name) in &self.affiliations {
