@@ -3,16 +3,18 @@
 //! Openfire gives a user the strongest of their own affiliation and their groups'. In Vesta the personal one wins, so one that a group
 //! outranks is left out.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 use vesta_modules::xep0045_muc::{GroupAffiliation, ImportedAffiliation};
 use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::Affiliation;
 
-use super::Import;
+use super::access::bare_jid;
 use super::group_tables::{AFFILIATION_TABLES, Groups, Origin, find_group, group_name};
 use super::rooms::Room;
-use crate::{Importer, Report, Result, xml};
+use super::tables::Row;
+use super::{Context, Import, RowResult};
+use crate::{Importer, Report, Result};
 
 const KIND: &str = "room affiliations";
 
@@ -27,46 +29,113 @@ struct RoomAffiliations {
     people: BTreeMap<BareJid, ImportedAffiliation>,
     /// The keys are those of [`Groups`].
     groups: BTreeMap<String, Affiliation>,
+    /// Whether a group is banned whose members Vesta will not learn.
+    has_unenforceable_ban: bool,
+    /// Whether the room had an owner in Openfire.
+    had_owner: bool,
 }
 
-pub(super) fn import(import: &mut Import<'_>, rooms: &HashMap<i64, Room>, groups: &mut Groups) -> Result<()> {
-    let mut all: BTreeMap<&BareJid, RoomAffiliations> = BTreeMap::new();
+pub(super) fn import(import: &mut Import<'_>, rooms: &mut BTreeMap<i64, Room>, groups: &mut Groups) -> Result<()> {
+    let mut all: BTreeMap<BareJid, RoomAffiliations> = BTreeMap::new();
     for table in AFFILIATION_TABLES {
         import.for_each_row(table, KIND, &["roomid", "jid"], |context, row| {
             let room =
                 &row.number("roomid").and_then(|id| rooms.get(&id)).ok_or("their room is not imported")?.stored.jid;
-            let affiliation = match row.number("affiliation") {
-                Some(10) => Affiliation::Owner,
-                Some(20) => Affiliation::Admin,
-                None | Some(30) => Affiliation::Member,
-                Some(40) => Affiliation::Outcast,
-                Some(_) => return Err("unknown affiliation".into()),
+            let affiliation = match table {
+                "ofmucmember" => Affiliation::Member,
+                _ => read_affiliation(row, room, &mut context.importer.report)?,
             };
-            let lists = all.entry(room).or_default();
-            let Some(name) = group_name(row.text("jid")) else {
-                lists.add_person(xml::parse_jid(row.text("jid"))?.to_bare(), affiliation, row.clean_text("nickname"));
-                return Ok(());
-            };
-            let (name, group) =
-                find_group(groups, &name).ok_or_else(|| format!("the group {name:?} is not in the database"))?;
-            if group.imported_name.is_some() {
-                let known = lists.groups.entry(name.clone()).or_insert(affiliation);
-                *known = std::cmp::max_by_key(*known, affiliation, strength);
-            } else if group.origin == Origin::Database {
-                let reason = "the group is not imported, so each of its members has a personal affiliation";
-                context.importer.report.record_changed(KIND, format_args!("{name} in {room}"), reason);
-                group.members.iter().for_each(|member| lists.add_person(member.clone(), affiliation, None));
-            } else {
-                return Err(format!("the group {name:?} is not imported").into());
+            let lists = all.entry(room.clone()).or_default();
+            lists.had_owner |= affiliation == Affiliation::Owner;
+            match group_name(row.text("jid")) {
+                Some(name) => lists.add_group(groups, &name, affiliation, room, &mut context.importer.report),
+                None => lists.add_address(context, row, affiliation, room),
             }
-            Ok(())
         })?;
     }
-    all.into_iter().try_for_each(|(room, lists)| lists.save(import.context.importer, room, groups))?;
-    report_service_administrators(import)
+    for room in rooms.values_mut() {
+        let Some(lists) = all.remove(&room.stored.jid) else { continue };
+        if lists.has_unenforceable_ban {
+            room.closing_cause = Some("it bans a group whose members are not in the database");
+        }
+        lists.save(import.context.importer, &room.stored.jid, groups)?;
+    }
+    Ok(())
+}
+
+fn read_affiliation(row: &Row<'_>, room: &BareJid, report: &mut Report) -> RowResult<Affiliation> {
+    match row.number("affiliation") {
+        Some(10) => Ok(Affiliation::Owner),
+        Some(20) => Ok(Affiliation::Admin),
+        Some(40) => Ok(Affiliation::Outcast),
+        // Openfire ignores other numbers too. It reads members only from `ofMucMember`.
+        Some(_) => Err("unknown affiliation".into()),
+        None => {
+            let reason = "the affiliation cannot be read, so it becomes a ban";
+            report.record_changed(KIND, format_args!("{} in {room}", row.text("jid")), reason);
+            Ok(Affiliation::Outcast)
+        }
+    }
 }
 
 impl RoomAffiliations {
+    fn add_address(
+        &mut self,
+        context: &mut Context<'_>,
+        row: &Row<'_>,
+        affiliation: Affiliation,
+        room: &BareJid,
+    ) -> RowResult {
+        let jid = bare_jid(row, "jid")?;
+        if affiliation != Affiliation::Outcast {
+            context.check_grantee(&jid)?;
+        } else if jid.local().is_none() {
+            let reason = "the ban of a domain applies to all its users who have no other affiliation";
+            context.importer.report.record_changed(KIND, format_args!("{jid} in {room}"), reason);
+        }
+        self.add_person(jid, affiliation, row.clean_text("nickname"));
+        Ok(())
+    }
+
+    fn add_group(
+        &mut self,
+        groups: &Groups,
+        name: &str,
+        affiliation: Affiliation,
+        room: &BareJid,
+        report: &mut Report,
+    ) -> RowResult {
+        let (name, group) =
+            find_group(groups, name).ok_or_else(|| format!("the group {name:?} is not in the database"))?;
+        if affiliation == Affiliation::Outcast {
+            match group.origin {
+                Origin::Database => {
+                    group.removed_members.iter().for_each(|it| self.add_person(it.clone(), affiliation, None))
+                }
+                Origin::Directory if group.imported_name.is_some() => {
+                    let reason = "the ban takes effect at the directory's first synchronization; wait for that before users log in";
+                    report.record_changed(KIND, format_args!("{name} in {room}"), reason);
+                }
+                _ => self.has_unenforceable_ban = true,
+            }
+        }
+        if group.imported_name.is_some() {
+            let known = self.groups.entry(name.clone()).or_insert(affiliation);
+            *known = std::cmp::max_by_key(*known, affiliation, strength);
+        } else if group.origin == Origin::Database {
+            let reason = "the group is not imported, so each of its members has a personal affiliation";
+            report.record_changed(KIND, format_args!("{name} in {room}"), reason);
+            group.members.iter().for_each(|member| self.add_person(member.clone(), affiliation, None));
+        } else {
+            return Err(format!("the group {name:?} is not imported").into());
+        }
+        Ok(())
+    }
+
+    fn has_owner(&self) -> bool {
+        self.people.values().map(|it| &it.affiliation).chain(self.groups.values()).any(|it| *it == Affiliation::Owner)
+    }
+
     fn add_person(&mut self, jid: BareJid, affiliation: Affiliation, nick: Option<String>) {
         let person = self.people.entry(jid.clone()).or_insert(ImportedAffiliation { jid, affiliation, nick: None });
         person.affiliation = std::cmp::max_by_key(person.affiliation, affiliation, strength);
@@ -85,7 +154,14 @@ impl RoomAffiliations {
                 report.record_changed(KIND, describe(group), reason);
                 return false;
             }
-            for group in stronger().filter(|(name, _)| groups[*name].origin != Origin::Database) {
+            let may_be_in = |name: &String| groups[name].origin != Origin::Database;
+            let is_local = room.domain().ends_with(&format!(".{}", jid.domain()));
+            if let Some(ban) = stronger().find(|(name, it)| is_local && may_be_in(name) && **it == Affiliation::Outcast) {
+                let reason = "a personal membership would override the external group's ban; grant it again if the user is not in that group";
+                report.record_skipped(KIND, describe(ban), reason);
+                return false;
+            }
+            for group in stronger().filter(|(name, _)| may_be_in(name)) {
                 let reason = "the personal affiliation now overrides the external group's; remove it if the user is in that group";
                 report.record_changed(KIND, describe(group), reason);
             }
@@ -95,6 +171,13 @@ impl RoomAffiliations {
 
     fn save(mut self, importer: &mut Importer, room: &BareJid, groups: &mut Groups) -> Result<()> {
         self.remove_outranked_people(room, groups, &mut importer.report);
+        if self.had_owner && !self.has_owner() {
+            importer.report.record_changed(
+                "rooms",
+                room,
+                "none of its owners is imported; name one with `vesta ctl room affiliation`",
+            );
+        }
         importer.report.record_imported(KIND, self.people.len() + self.groups.len());
         for (name, affiliation) in self.groups {
             let Some(group) = groups.get_mut(&name) else { continue };
@@ -104,19 +187,4 @@ impl RoomAffiliations {
         }
         importer.add_changes(room, self.people.into_values().map(ImportedAffiliation::into_store_change))
     }
-}
-
-/// Reports the users and groups that own all rooms of one service. Vesta has one such list, of accounts, for all its services.
-fn report_service_administrators(import: &mut Import<'_>) -> Result<()> {
-    import.for_each_row("ofmucserviceprop", "room service properties", &["name"], |context, row| {
-        let list = if row.text("name") == "sysadmin.jid" { row.text("propvalue") } else { "" };
-        for address in list.split(',').map(str::trim).filter(|address| !address.is_empty()) {
-            context.importer.report.record_skipped(
-                "room service administrators",
-                group_name(address).map_or_else(|| address.into(), |name| format!("the group {name}")),
-                "list their accounts in modules.muc.administrators, which applies to all room services",
-            );
-        }
-        Ok(())
-    })
 }

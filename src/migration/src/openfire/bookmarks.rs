@@ -80,9 +80,7 @@ fn add_recipient(context: &mut Context<'_>, groups: &Groups, bookmark: &mut Book
     let name = row.text("name");
     if row.number("bookmarktype") == Some(USER_PERMISSION) {
         let account = context.account_jid(name.trim())?;
-        if !context.importer.is_known(&account) {
-            context.ensure_importing(&account)?;
-        }
+        context.check_grantee(&account)?;
         bookmark.accounts.insert(account.into());
         return Ok(());
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use data_encoding::BASE32HEX_NOPAD;
 use vesta_xmpp::BareJid;
 
+use super::providers::{Provider, Providers, Subject};
 use super::{Context, Import};
 use crate::{Result, xml};
 
@@ -24,6 +25,8 @@ pub(super) struct Group {
     pub(super) origin: Origin,
     /// All members, including remote ones. Empty unless they are in the database.
     pub(super) members: BTreeSet<BareJid>,
+    /// The members whose accounts are not imported. They lose the group's rights, but its bans still apply to them.
+    pub(super) removed_members: BTreeSet<BareJid>,
     pub(super) properties: BTreeMap<String, String>,
     /// The name by which other data can refer to the group. `None` if the group is not imported.
     pub(super) imported_name: Option<String>,
@@ -69,12 +72,11 @@ pub(super) fn group_name(address: &str) -> Option<String> {
 
 /// The origin of the groups that are not in `ofGroup`, if there can be any.
 fn external_origin(context: &Context<'_>) -> Option<Origin> {
-    let class =
-        context.property("provider.group.className").filter(|class| !class.ends_with("DefaultGroupProvider"))?;
-    let is_ldap = |class: &str| class.trim().ends_with("LdapGroupProvider");
-    let combines_ldap =
-        class.ends_with("HybridGroupProvider") && context.properties.values().any(|value| is_ldap(value));
-    Some(if is_ldap(class) || combines_ldap { Origin::Directory } else { Origin::OtherProvider })
+    let providers = Providers::of(context, Subject::Group);
+    if providers.includes(Provider::Ldap) {
+        return Some(Origin::Directory);
+    }
+    providers.includes(Provider::Other).then_some(Origin::OtherProvider)
 }
 
 pub(super) fn read(import: &mut Import<'_>) -> Result<Groups> {
@@ -83,7 +85,11 @@ pub(super) fn read(import: &mut Import<'_>) -> Result<Groups> {
         let name = row.text("groupname");
         let origin = groups.get(name).map(|it| it.origin).or(external).ok_or("the group is not in the database")?;
         let group = groups.entry(name.into()).or_insert_with(|| Group { origin, ..Group::default() });
-        group.properties.extend(row.clean_text("name").zip(row.clean_text("propvalue")));
+        let key = row.clean_text("name").ok_or("the name is empty")?;
+        if group.properties.contains_key(&key) {
+            return Err("the group already has a property of this name".into());
+        }
+        group.properties.insert(key, row.clean_text("propvalue").unwrap_or_default());
         Ok(())
     })?;
     if let Some(origin) = external {
@@ -94,9 +100,13 @@ pub(super) fn read(import: &mut Import<'_>) -> Result<Groups> {
 
 fn read_database_groups(import: &mut Import<'_>) -> Result<Groups> {
     let mut groups = Groups::new();
-    import.for_each_row("ofgroup", "groups", &["groupname"], |context, row| {
-        if context.property("provider.group.className").is_some_and(|class| class.ends_with("LdapGroupProvider")) {
-            return Err("Openfire ignores the groups in its database, because it uses the directory's".into());
+    let providers = Providers::of(&import.context, Subject::Group);
+    import.for_each_row("ofgroup", "groups", &["groupname"], |_, row| {
+        if !providers.includes(Provider::Database) {
+            return Err(match providers.includes(Provider::Ldap) {
+                true => "Openfire ignores the groups in its database, because it uses the directory's".into(),
+                false => Subject::Group.unused_reason().into(),
+            });
         }
         let group = groups.entry(row.text("groupname").into()).or_default();
         group.properties.extend(row.clean_text("description").map(|text| ("description".into(), text)));

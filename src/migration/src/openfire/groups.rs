@@ -13,33 +13,30 @@ use super::group_tables::{self, Group, Origin, find_group};
 use super::{Context, Import};
 use crate::{Error, Report, Result, xml};
 
+const SHARING_PROPERTIES: [&str; 3] =
+    ["sharedRoster.showInRoster", "sharedRoster.displayName", "sharedRoster.groupList"];
 const LABEL_BYTES_MAX: usize = 255;
 
 pub(super) fn import(import: &mut Import<'_>) -> Result<Groups> {
     let (mut groups, mut created) = (group_tables::read(import)?, Vec::new());
     // A group's sharing depends on which other groups are imported.
     for (name, group) in &mut groups {
-        remove_unknown_members(&mut import.context, name, group);
+        remove_unknown_members(&mut import.context, name, group)?;
         created.extend(create_group(&mut import.context, name, group)?.map(|entity| (name.clone(), entity)));
     }
     created.iter().try_for_each(|(name, entity)| save_group(&mut import.context, name, entity, &groups))?;
     Ok(groups)
 }
 
-fn remove_unknown_members(context: &mut Context<'_>, name: &str, group: &mut Group) {
-    group.members.retain(|member| {
-        let is_known = member.domain() != context.domain
-            || context.ensure_importing(member).is_ok()
-            || context.importer.is_known(member);
-        if !is_known {
-            context.importer.report.record_skipped(
-                "group members",
-                format_args!("{name} {member}"),
-                "not an account here",
-            );
+fn remove_unknown_members(context: &mut Context<'_>, name: &str, group: &mut Group) -> Result<()> {
+    for member in &group.members {
+        if let Some(reason) = context.grant_refusal(member)? {
+            context.importer.report.record_skipped("group members", format_args!("{name} {member}"), reason);
+            group.removed_members.insert(member.clone());
         }
-        is_known
-    });
+    }
+    group.members.retain(|member| !group.removed_members.contains(member));
+    Ok(())
 }
 
 /// Returns the group's address if this import may write its data.
@@ -61,6 +58,9 @@ fn create_group(context: &mut Context<'_>, name: &str, group: &mut Group) -> Res
         _ => uses_existing.then_some("the existing group gets the directory group's rights, and keeps its own sharing"),
     };
     note.into_iter().for_each(|note| importer.report.record_changed("groups", name, note));
+    if is_created && name.trim() != name {
+        importer.report.record_changed("groups", name, "the spaces around its name are removed");
+    }
     group.imported_name = (is_created || uses_existing).then_some(new_name);
     Ok(is_created.then_some(entity))
 }
@@ -128,7 +128,7 @@ fn save_group(context: &mut Context<'_>, name: &str, entity: &BareJid, groups: &
     let notes = group
         .properties
         .iter()
-        .filter(|(key, _)| !key.starts_with("sharedRoster."))
+        .filter(|(key, _)| !SHARING_PROPERTIES.contains(&key.as_str()))
         .map(|(key, value)| format!("{key}={value}"));
     importer.add_row(entity, properties_row(&Vec::from_iter(notes)))?;
     let changes =

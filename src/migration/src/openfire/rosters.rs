@@ -1,0 +1,138 @@
+//! Imports rosters and pending subscription requests.
+
+use std::collections::HashMap;
+
+use vesta_engine::roster::{RosterItem, Subscription};
+use vesta_xmpp::{BareJid, Envelope, Jid, PresenceType, StanzaType};
+
+use super::providers::{Provider, Providers, Subject};
+use super::tables::Row;
+use super::{Context, Import, RowResult};
+use crate::{Report, Result, xml};
+
+const KIND: &str = "contacts";
+
+/// A row of `ofRosterGroups`. It is small, because all rows are in memory at once.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Membership {
+    roster_id: i64,
+    rank: i16,
+    name_index: u32,
+    is_used: bool,
+}
+
+#[derive(Default)]
+struct RosterGroups {
+    /// Sorted.
+    memberships: Vec<Membership>,
+    names: Vec<String>,
+}
+
+impl RosterGroups {
+    fn read(import: &mut Import<'_>) -> Result<Self> {
+        let mut groups = Self::default();
+        let mut indexes = HashMap::new();
+        import.for_each_row("ofrostergroups", "roster groups", &["rosterid"], |_, row| {
+            let roster_id = row.number("rosterid").ok_or("rosterID is not a number")?;
+            let name = row.clean_text("groupname").ok_or("the name is empty")?;
+            let name_index = *indexes.entry(name).or_insert_with_key(|name| {
+                groups.names.push(name.clone());
+                groups.names.len() as u32 - 1
+            });
+            let rank = row.number("rank").unwrap_or(0) as i16;
+            groups.memberships.push(Membership { roster_id, rank, name_index, is_used: false });
+            Ok(())
+        })?;
+        groups.memberships.sort_unstable();
+        Ok(groups)
+    }
+
+    fn take(&mut self, roster_id: i64) -> Vec<String> {
+        let start = self.memberships.partition_point(|it| it.roster_id < roster_id);
+        let mut names = Vec::new();
+        for membership in self.memberships[start..].iter_mut().take_while(|it| it.roster_id == roster_id) {
+            membership.is_used = true;
+            let name = &self.names[membership.name_index as usize];
+            if !names.contains(name) {
+                names.push(name.clone());
+            }
+        }
+        names
+    }
+}
+
+pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
+    let is_used = Providers::of(&import.context, Subject::Roster).includes(Provider::Database);
+    let mut groups = RosterGroups::read(import)?;
+    import.for_each_row("ofroster", KIND, &["username", "jid"], |context, row| {
+        let item_groups = groups.take(row.number("rosterid").unwrap_or(-1));
+        if !is_used {
+            return Err(Subject::Roster.unused_reason().into());
+        }
+        let account = context.row_account(row)?;
+        let mut item = roster_item(&account, row, item_groups, &mut context.importer.report)?;
+        end_subscription_of_stranger(context, &account, &mut item)?;
+        Ok(context.importer.add_contact(&account, item)?)
+    })?;
+    for orphan in groups.memberships.iter().filter(|it| !it.is_used) {
+        import.context.importer.report.record_skipped(
+            "roster groups",
+            orphan.roster_id,
+            "their contact does not exist",
+        );
+    }
+    Ok(())
+}
+
+/// A subscription would show the user's presence to the next owner of the contact's name.
+fn end_subscription_of_stranger(context: &mut Context<'_>, account: &BareJid, item: &mut RosterItem) -> RowResult {
+    if item.subscription == Subscription::None && item.pending_in.is_none() {
+        return Ok(());
+    }
+    let Some(reason) = context.grant_refusal(&item.contact.to_bare())? else { return Ok(()) };
+    if !item.listed {
+        return Err(reason.into());
+    }
+    item.subscription = Subscription::None;
+    item.pending_in = None;
+    let subject = format!("{account} {}", item.contact);
+    context.importer.report.record_changed(KIND, subject, format!("the subscription is ended: {reason}"));
+    Ok(())
+}
+
+fn roster_item(account: &BareJid, row: &Row<'_>, groups: Vec<String>, report: &mut Report) -> RowResult<RosterItem> {
+    let contact = xml::parse_jid(row.text("jid"))?;
+    let subscription = match row.number("sub") {
+        Some(0) => Subscription::None,
+        Some(1) => Subscription::To,
+        Some(2) => Subscription::From,
+        Some(3) => Subscription::Both,
+        _ => return Err("it is being removed, or its subscription is invalid".into()),
+    };
+    let pending_out = row.number("ask") == Some(0) && matches!(subscription, Subscription::None | Subscription::From);
+    let has_request = row.number("recv") == Some(1) && matches!(subscription, Subscription::None | Subscription::To);
+    let is_pending = |column| row.get(column).is_some() && row.number(column) != Some(-1);
+    if is_pending("ask") != pending_out || is_pending("recv") != has_request {
+        let reason = "a pending state is dropped, because it is no open request for a subscription";
+        report.record_changed(KIND, format_args!("{account} {contact}"), reason);
+    }
+    let pending_in = has_request.then(|| xml::serialize(&request(account, &contact, row, report)).into());
+    // Openfire does not show a roster item that only holds a pending subscription request.
+    let listed = !(has_request && subscription == Subscription::None && !pending_out);
+    let name = row.clean_text("nick");
+    Ok(RosterItem { contact, name, groups, subscription, pending_out, pending_in, approved: false, listed })
+}
+
+fn request(account: &BareJid, contact: &Jid, row: &Row<'_>, report: &mut Report) -> Envelope {
+    let kind = StanzaType::Presence(PresenceType::Subscribe);
+    let stanza = match row.get("stanza").map(xml::parse_stanza) {
+        Some(Ok(stanza)) if stanza.kind == kind => stanza,
+        Some(_) => {
+            let reason = "the stored stanza is invalid, so the request has no text";
+            report.record_changed("subscription requests", format_args!("{account} {contact}"), reason);
+            Envelope::new(kind)
+        }
+        None => Envelope::new(kind),
+    };
+    stanza.with_from(contact.to_bare()).with_to(account.clone())
+}
