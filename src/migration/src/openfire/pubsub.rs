@@ -7,14 +7,16 @@ use vesta_engine::Timestamp;
 use vesta_modules::stored::{self, Item, NodeSnapshot};
 use vesta_modules::xep0060_pubsub::node_address;
 use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
-use vesta_xmpp::{BareJid, Element, Jid, ns};
+use vesta_xmpp::{BareJid, Element, ns};
 
+use super::node_access::{self, MEMBERS_KIND, NodeMembers};
 use super::tables::Row;
-use super::{Context, Import, RowError};
+use super::{Context, Import};
 use crate::{Result, xml};
 
 const PUBSUB_SERVICE_ID: &str = "pubsub";
-const FLAG_OPTIONS: [(&str, &str); 6] = [
+const FLAG_OPTIONS: [(&str, &str); 7] = [
+    ("presencebased", "presence_based_delivery"),
     ("deliverpayloads", "deliver_payloads"),
     ("persistitems", "persist_items"),
     ("notifyconfigchanges", "notify_config"),
@@ -22,7 +24,10 @@ const FLAG_OPTIONS: [(&str, &str); 6] = [
     ("notifyretract", "notify_retract"),
     ("subscriptionenabled", "subscribe"),
 ];
-const TEXT_OPTIONS: [(&str, &str); 6] = [
+const TEXT_OPTIONS: [(&str, &str); 9] = [
+    ("language", "language"),
+    ("bodyxslt", "body_xslt"),
+    ("dataformxslt", "dataform_xslt"),
     ("name", "title"),
     ("description", "description"),
     ("payloadtype", "type"),
@@ -30,6 +35,11 @@ const TEXT_OPTIONS: [(&str, &str); 6] = [
     ("publishermodel", "publish_model"),
     ("replypolicy", "itemreply"),
 ];
+
+/// Openfire's default for `maxPayloadSize` from before it enforced that option.
+const UNENFORCED_PAYLOAD_BYTES: i64 = 5_120;
+/// The default of Vesta's `item_bytes_max`, which a node's own limit cannot exceed.
+const PAYLOAD_BYTES_MAX: i64 = 256 << 10;
 
 type Options = Vec<(&'static str, String)>;
 
@@ -39,14 +49,6 @@ struct Node {
     created_at: Timestamp,
     options: Rc<Options>,
     members: Option<Box<NodeMembers>>,
-}
-
-#[derive(Default)]
-struct NodeMembers {
-    creator: Option<BareJid>,
-    affiliations: Vec<(BareJid, String)>,
-    subscriptions: Vec<(Jid, bool)>,
-    roster_groups: Vec<String>,
 }
 
 /// Identifies the account or service entity that will store a node: an account for its PEP nodes, or one entity per node of the pubsub
@@ -102,7 +104,9 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
             let item = Item {
                 id,
                 payload,
-                publisher: xml::parse_jid(row.text("jid"))?.bare_str().into(),
+                publisher: node_access::author(context, row.text("jid"))?
+                    .map(|jid| jid.to_string())
+                    .unwrap_or_default(),
                 published_at: row.time("creationdate")?,
             };
             items.push((row.text("nodeid").to_owned(), item));
@@ -117,6 +121,11 @@ pub(super) fn import(import: &mut Import<'_>) -> Result<()> {
     private.into_iter().try_for_each(|(account, elements)| save_private_xml(context, &account, elements).map(drop))
 }
 
+fn payload_limit(row: &Row<'_>) -> Option<i64> {
+    row.number("maxpayloadsize")
+        .filter(|bytes| (1..=PAYLOAD_BYTES_MAX).contains(bytes) && *bytes != UNENFORCED_PAYLOAD_BYTES)
+}
+
 fn node_options(row: &Row<'_>) -> Options {
     let flags = FLAG_OPTIONS.iter().map(|(column, option)| (*option, u8::from(row.flag(column)).to_string()));
     let texts = TEXT_OPTIONS.iter().filter_map(|(column, option)| Some((*option, row.clean_text(column)?)));
@@ -126,7 +135,12 @@ fn node_options(row: &Row<'_>) -> Options {
         true => "on_sub_and_presence",
         false => "never",
     };
-    flags.chain(texts).chain([("max_items", limit), ("send_last_published_item", last_item.into())]).collect()
+    let size = payload_limit(row).map(|bytes| ("max_payload_size", bytes.to_string()));
+    flags
+        .chain(texts)
+        .chain(size)
+        .chain([("max_items", limit), ("send_last_published_item", last_item.into())])
+        .collect()
 }
 
 fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<OwnerKey, Vec<Node>>> {
@@ -135,7 +149,7 @@ fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<OwnerKey, Vec<Node>>> 
         let (service, name) = (row.text("serviceid"), row.text("nodeid"));
         if !row.flag("leaf") {
             // Openfire creates a root collection for each service, which is skipped without a report.
-            return if name.is_empty() || name == service {
+            return if name.trim().is_empty() || name == service {
                 Ok(())
             } else {
                 Err("Vesta has no collection nodes; their leaves are imported".into())
@@ -146,11 +160,21 @@ fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<OwnerKey, Vec<Node>>> 
         }
         let members = match service {
             PUBSUB_SERVICE_ID => Some(Box::new(NodeMembers {
-                creator: Some(xml::parse_jid(row.text("creator"))?.to_bare()),
+                creator: node_access::author(context, row.text("creator"))?,
                 ..NodeMembers::default()
             })),
-            _ => context.ensure_importing(&xml::parse_jid(service)?.to_bare()).map(|()| None)?,
+            _ => {
+                let owner = BareJid::parse(service).map_err(|error| format!("invalid address: {error}"))?;
+                context.ensure_importing(&owner).map(|()| None)?
+            }
         };
+        if payload_limit(row).is_none() && row.number("maxpayloadsize").is_some_and(|bytes| bytes > 0) {
+            context.importer.report.record_changed(
+                "values",
+                "ofpubsubnode.maxpayloadsize",
+                "the setting item_bytes_max replaces it",
+            );
+        }
         let options = node_options(row);
         let options = shared.get(&options).cloned().unwrap_or_else(|| Rc::new(options));
         shared.insert(options.clone());
@@ -162,40 +186,48 @@ fn read_nodes(import: &mut Import<'_>) -> Result<BTreeMap<OwnerKey, Vec<Node>>> 
         });
         Ok(())
     })?;
-    for table in ["ofpubsubaffiliation", "ofpubsubsubscription", "ofpubsubnodegroups"] {
-        import.for_each_row(table, "pubsub members", &["serviceid", "nodeid", "jid"], |_, row| {
-            let node = nodes
-                .get_mut(&OwnerKey::from_row(row))
-                .and_then(|nodes| nodes.iter_mut().find(|node| *node.name == *row.text("nodeid")));
-            let Some(node) = node.filter(|_| row.text("jid") != row.text("serviceid") && row.text("state") != "none")
-            else {
-                return Ok(());
-            };
-            let relations = node.members.get_or_insert_default();
-            match table {
-                "ofpubsubaffiliation" => relations
-                    .affiliations
-                    .push((xml::parse_jid(row.text("jid"))?.to_bare(), row.text("affiliation").into())),
-                "ofpubsubsubscription" => {
-                    relations.subscriptions.push((xml::parse_jid(row.text("jid"))?, row.text("state") == "pending"))
-                }
-                _ => relations.roster_groups.extend(row.clean_text("rostergroup")),
-            }
-            Ok::<_, RowError>(())
-        })?;
-    }
+    read_members(import, &mut nodes)?;
     Ok(nodes)
 }
 
-fn to_whole_node(node: Node, owner: &BareJid, items: Vec<Item>) -> NodeSnapshot {
-    let NodeMembers { creator, mut affiliations, subscriptions, roster_groups } = *node.members.unwrap_or_default();
+/// Whether Openfire has derived a member's row from a roster, or from the ownership of the service.
+fn is_implied(context: &Context<'_>, row: &Row<'_>) -> bool {
+    let [service, node, jid] = ["serviceid", "nodeid", "jid"].map(|column| row.text(column).trim());
+    match service {
+        PUBSUB_SERVICE_ID => node.is_empty() && jid == context.domain,
+        owner => jid == owner || (node == owner && row.text("affiliation") != "outcast"),
+    }
+}
+
+fn read_members(import: &mut Import<'_>, nodes: &mut BTreeMap<OwnerKey, Vec<Node>>) -> Result<()> {
+    for table in ["ofpubsubaffiliation", "ofpubsubsubscription", "ofpubsubnodegroups"] {
+        import.for_each_row(table, MEMBERS_KIND, &["serviceid", "nodeid", "jid"], |context, row| {
+            if is_implied(context, row) {
+                return Ok(());
+            }
+            let node = nodes
+                .get_mut(&OwnerKey::from_row(row))
+                .and_then(|nodes| nodes.iter_mut().find(|node| *node.name == *row.text("nodeid")));
+            let members = node.ok_or("their node is not imported")?.members.get_or_insert_default();
+            match table {
+                "ofpubsubaffiliation" => members.add_affiliation(context, row)?,
+                "ofpubsubsubscription" => members.add_subscription(context, row)?,
+                _ => members.roster_groups.extend(row.clean_text("rostergroup")),
+            }
+            Ok(())
+        })?;
+    }
+    Ok(())
+}
+
+fn to_whole_node(node: Node, owner: &BareJid, mut items: Vec<Item>) -> NodeSnapshot {
+    let NodeMembers { creator, affiliations, subscriptions, roster_groups } = *node.members.unwrap_or_default();
     let fields = node.options.iter().map(|(name, value)| Field::new(&format!("pubsub#{name}"), [value]));
     let options = fields
         .chain([Field::new("pubsub#roster_groups_allowed", roster_groups)])
         .fold(Form::new(FormKind::Submit), Form::with);
-    // Openfire whitelists every JID that has an affiliation row, even if the affiliation is `none`.
-    if options.value("pubsub#access_model") == Some("whitelist") {
-        affiliations.iter_mut().filter(|(_, name)| name == "none").for_each(|(_, name)| *name = "member".into());
+    for item in items.iter_mut().filter(|item| item.publisher.is_empty()) {
+        item.publisher = owner.to_string();
     }
     NodeSnapshot {
         options,
@@ -226,16 +258,12 @@ fn save_nodes(
         to_whole_node(node, &owner, own)
     };
     let mut nodes = Vec::from_iter(nodes.into_iter().map(&mut convert));
+    nodes.iter_mut().for_each(|node| node_access::adapt(node, &owner, &mut context.importer.report));
     if owner_key.service == PUBSUB_SERVICE_ID {
         return nodes.into_iter().try_for_each(|node| save_service_node(context, &owner, node));
     }
-    // Openfire shows a vCard's photo to everyone. Vesta shows it to those who may read the avatar.
-    for node in nodes
-        .iter_mut()
-        .filter(|node| node.name.starts_with("urn:xmpp:avatar:") && context.accounts_with_photo.contains(&owner))
-    {
-        node.options.fields.push(Field::new("pubsub#access_model", ["open"]));
-    }
+    node_access::open_public_avatar(context, &owner, &mut nodes);
+    node_access::close_empty_bookmark_nodes(&owner, &mut nodes, &mut context.importer.report);
     let mut elements = private.remove(&owner).unwrap_or_default();
     for node in nodes.iter().filter(|node| node.options.value("pubsub#access_model") == Some("whitelist")) {
         let payloads = node.items.iter().filter(|item| item.id == "current").filter_map(|item| item.payload.as_ref());
@@ -257,7 +285,10 @@ fn save_private_xml(context: &mut Context<'_>, account: &BareJid, elements: Vec<
 
 fn save_service_node(context: &mut Context<'_>, service: &BareJid, node: NodeSnapshot) -> Result<()> {
     let (importer, name) = (&mut *context.importer, node.name.clone());
-    let Some(entity) = node_address(service, &name) else { return Ok(()) };
+    let Some(entity) = node_address(service, &name) else {
+        importer.report.record_skipped("pubsub nodes", name, "the name is invalid");
+        return Ok(());
+    };
     if !importer.create_account_or_entity("pubsub nodes", &entity, &name, node.created_at)? {
         return Ok(());
     }

@@ -1,137 +1,200 @@
-//! Imports persistent rooms, with their configuration and subject.
+//! Imports persistent rooms and retired room names. A room is stored last, because its bans and its history can change its configuration.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 use vesta_engine::Timestamp;
+use vesta_engine::store::Change;
 use vesta_modules::xep0045_muc::StoredRoom;
-use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
+use vesta_xmpp::hash::digest128;
+use vesta_xmpp::payload::data_form::Form;
+use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
+use super::room_config::{self, PASSWORD_FIELD, TEXT_BYTES_MAX};
 use super::tables::Row;
 use super::{Context, Import, RowResult};
-use crate::{Result, xml};
+use crate::xml::SkipReason;
+use crate::{Error, Importer, Report, Result, xml};
 
-const FLAG_OPTIONS: [(&str, &str); 6] = [
-    ("publicroom", "publicroom"),
-    ("moderated", "moderatedroom"),
-    ("membersonly", "membersonly"),
-    ("caninvite", "allowinvites"),
-    ("canchangesubject", "changesubject"),
-    ("logenabled", "enablelogging"),
-];
-const TEXT_OPTIONS: [(&str, &str); 3] =
-    [("naturalname", "roomname"), ("description", "roomdesc"), ("roompassword", "roomsecret")];
-const TEXT_BYTES_MAX: usize = 1_024;
+const RETIRED_KIND: &str = "retired room names";
 
 pub(super) struct Room {
     pub(super) stored: StoredRoom,
-    /// The subject message, and the room's modification time as a fallback for the message's timestamp.
-    pub(super) subject: Option<(Envelope, Timestamp)>,
+    pub(super) form: Form,
+    /// Why nobody may join until an owner has looked at the room.
+    pub(super) closing_cause: Option<&'static str>,
+    /// The earliest time at which the room is known to have existed.
+    pub(super) created_at: Timestamp,
+    modified_at: Timestamp,
+    subject: Option<Envelope>,
     /// When the subject was last set according to the room history, and by whom.
     pub(super) subject_author: Option<(Timestamp, BareJid)>,
-    /// The times of the first and the last message in the room history.
-    pub(super) history_range: Option<(Timestamp, Timestamp)>,
+    /// Whether the Monitoring plug-in has messages of the room.
+    pub(super) has_monitored_messages: bool,
 }
 
-#[derive(Default)]
 pub(super) struct Rooms {
     /// The subdomains of the services.
     pub(super) services: Vec<String>,
     /// The rooms, keyed by Openfire's room id.
-    pub(super) rooms: HashMap<i64, Room>,
+    pub(super) rooms: BTreeMap<i64, Room>,
 }
 
+/// The subdomains by Openfire's service id.
+type Services = BTreeMap<Option<i64>, String>;
+
 pub(super) fn import(import: &mut Import<'_>) -> Result<Rooms> {
-    let (mut services, mut rooms) = (BTreeMap::new(), HashMap::new());
-    import.for_each_row("ofmucservice", "room services", &["subdomain"], |context, row| {
-        let subdomain = vesta_xmpp::jid::prepare_domain(row.text("subdomain")).map_err(|error| error.to_string())?;
-        context.importer.ensure_room_service(&context.domain, &subdomain);
-        services.insert(row.number("serviceid"), subdomain.into_owned());
+    let services = import_services(import)?;
+    let mut rooms = BTreeMap::new();
+    import.for_each_row("ofmucroom", "rooms", &["name"], |context, row| {
+        let jid = room_jid(context, &services, row)?;
+        let id = row.number("roomid").ok_or("roomID is not a number")?;
+        if rooms.contains_key(&id) {
+            return Err("another room has the same roomID".into());
+        }
+        rooms.extend(create_room(context.importer, jid, row)?.map(|room| (id, room)));
         Ok(())
     })?;
-    import.for_each_row("ofmucroom", "rooms", &["name"], |context, row| {
-        let subdomain = services.get(&row.number("serviceid")).ok_or("its service does not exist")?;
-        let jid = Jid::from_parts(Some(row.text("name")), &format!("{subdomain}.{}", context.domain), None);
-        let id = row.number("roomid").ok_or("roomID is not a number")?;
-        rooms.extend(
-            import_room(context, jid.map_err(|error| format!("invalid address: {error}"))?.to_bare(), row)?
-                .map(|room| (id, room)),
-        );
-        Ok(())
+    import.for_each_row("ofmucroomretiree", RETIRED_KIND, &["name"], |context, row| {
+        let jid = room_jid(context, &services, row)?;
+        reserve_name(context.importer, &jid)
     })?;
     Ok(Rooms { services: services.into_values().collect(), rooms })
 }
 
-fn config_form(row: &Row<'_>) -> Form {
-    let field = |name: &str, values: Vec<String>| Field::new(&format!("muc#roomconfig_{name}"), values);
-    let flags = FLAG_OPTIONS.iter().map(|(column, name)| field(name, vec![u8::from(row.flag(column)).to_string()]));
-    let truncate = |text: String| text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned();
-    let texts =
-        TEXT_OPTIONS.iter().filter_map(|(column, name)| Some(field(name, vec![truncate(row.clean_text(column)?)])));
-    let broadcast = row.number("rolestobroadcast").unwrap_or(7);
-    let roles =
-        [(4, "moderator"), (2, "participant"), (1, "visitor")].into_iter().filter(|(bit, _)| broadcast & bit != 0);
-    let private_messages =
-        ["anyone", "participants", "moderators", "none"][row.number("allowpm").unwrap_or(0).clamp(0, 3) as usize];
-    let others = [
-        field("whois", vec![if row.flag("candiscoverjid") { "anyone" } else { "moderators" }.into()]),
-        field("allowpm", vec![private_messages.into()]),
-        field(
-            "maxusers",
-            vec![row.number("maxusers").filter(|count| *count > 0).map_or("none".into(), |count| count.to_string())],
-        ),
-        field("presencebroadcast", roles.map(|(_, role)| role.into()).collect()),
-    ];
-    let nick_rules =
-        [("canregister", "registration"), ("canchangenick", "canchangenick"), ("usereservednick", "reservednick")]
-            .into_iter()
-            .filter(|(column, _)| row.get(column).is_some())
-            .map(|(column, name)| {
-                Field::new(&format!("x-muc#roomconfig_{name}"), [u8::from(row.flag(column)).to_string()])
-            });
-    flags.chain(nick_rules).chain(texts).chain(others).fold(Form::new(FormKind::Submit), Form::with)
+fn import_services(import: &mut Import<'_>) -> Result<Services> {
+    let mut services = Services::new();
+    let disabled = super::settings::disabled_room_services(import)?;
+    import.for_each_row("ofmucservice", "room services", &["subdomain"], |context, row| {
+        let subdomain = vesta_xmpp::jid::prepare_domain(row.text("subdomain")).map_err(|error| error.to_string())?;
+        if disabled.iter().all(|it| *it != subdomain) {
+            context.importer.ensure_room_service(&context.domain, &subdomain);
+        }
+        if row.flag("ishidden") {
+            let reason =
+                "it is no longer hidden; if a plug-in controlled the access to its rooms, check their configuration";
+            context.importer.report.record_changed("room services", &subdomain, reason);
+        }
+        if row.get("description").is_some() {
+            context.importer.report.record_changed("room services", &subdomain, "its description is left out");
+        }
+        services.insert(row.number("serviceid"), subdomain.into_owned());
+        Ok(())
+    })?;
+    Ok(services)
 }
 
-fn import_room(context: &mut Context<'_>, jid: BareJid, row: &Row<'_>) -> RowResult<Option<Room>> {
-    let importer = &mut *context.importer;
-    let stored = StoredRoom::new(jid.clone(), &config_form(row), importer.room_secret(&jid))?;
-    let [created, modified] =
-        ["creationdate", "modificationdate"].map(|column| row.time(column).unwrap_or(importer.options.now));
-    if !importer.create_account_or_entity("rooms", &jid, jid.as_str(), created)? {
+fn room_jid(context: &Context<'_>, services: &Services, row: &Row<'_>) -> RowResult<BareJid> {
+    let subdomain = services.get(&row.number("serviceid")).ok_or("its service does not exist")?;
+    Ok(crate::rename::address(row.text("name"), &format!("{subdomain}.{}", context.domain))?)
+}
+
+fn reserve_name(importer: &mut Importer, jid: &BareJid) -> RowResult {
+    let room = StoredRoom::new(jid.clone(), &room_config::most_restrictive(), importer.room_secret(jid))?;
+    if importer.create_account_or_entity(RETIRED_KIND, jid, jid.as_str(), importer.options.now)? {
+        let reason = "a hidden room without members holds the name; `vesta ctl room close` frees it";
+        importer.report.record_changed(RETIRED_KIND, jid, reason);
+        importer.add_changes(jid, room.store_changes())?;
+    }
+    Ok(())
+}
+
+fn create_room(importer: &mut Importer, jid: BareJid, row: &Row<'_>) -> RowResult<Option<Room>> {
+    let form = room_config::from_row(row);
+    let stored = StoredRoom::new(jid.clone(), &form, importer.room_secret(&jid))?;
+    let created_at = row.time("creationdate").ok();
+    if !importer.create_account_or_entity("rooms", &jid, jid.as_str(), created_at.unwrap_or(importer.options.now))? {
         return Ok(None);
     }
-    importer.add_changes(&jid, stored.store_changes())?;
-    let dropped = [
-        (row.number("lockeddate").is_some_and(|time| time > 0), "it is no longer locked"),
+    report_changes(&jid, row, &mut importer.report);
+    let is_locked = !row.text("lockeddate").trim_matches(['0', ' ']).is_empty();
+    Ok(Some(Room {
+        stored,
+        form,
+        closing_cause: is_locked.then_some("it was locked"),
+        created_at: created_at.unwrap_or_default(),
+        modified_at: row.time("modificationdate").unwrap_or(importer.options.now),
+        subject: read_subject(&jid, row, &mut importer.report),
+        subject_author: None,
+        has_monitored_messages: false,
+    }))
+}
+
+fn report_changes(jid: &BareJid, row: &Row<'_>, report: &mut Report) {
+    let changes = [
         (row.flag("fmucenabled"), "it is not federated with FMUC"),
+        (row.flag("retireondeletion"), "its name is not retired when it is destroyed"),
         (row.text("naturalname").len() > TEXT_BYTES_MAX, "its title is cut to 1,024 bytes"),
         (row.text("roompassword").len() > TEXT_BYTES_MAX, "its password is cut to 1,024 bytes"),
         (row.text("description").len() > TEXT_BYTES_MAX, "its description is cut to 1,024 bytes"),
     ];
-    dropped
-        .into_iter()
-        .filter(|(applies, _)| *applies)
-        .for_each(|(_, reason)| importer.report.record_changed("rooms", &jid, reason));
-    let subject = row.get("subject").map(|text| match text.starts_with("<message ") {
-        true => xml::parse_stanza(text),
-        false => groupchat_message([("subject", Some(xml::sanitize(text)))]),
-    });
-    let subject = subject.transpose().unwrap_or_else(|reason| {
-        importer.report.record_skipped("room subjects", &jid, reason);
-        None
-    });
-    Ok(Some(Room {
-        stored,
-        subject: subject.map(|message| (message, modified)),
-        subject_author: None,
-        history_range: None,
-    }))
+    for (_, reason) in changes.into_iter().filter(|(applies, _)| *applies) {
+        report.record_changed("rooms", jid, reason);
+    }
+}
+
+fn read_subject(jid: &BareJid, row: &Row<'_>, report: &mut Report) -> Option<Envelope> {
+    let text = row.clean_text("subject")?;
+    let message = match text.starts_with("<message ") {
+        true => xml::parse_stanza(&text).and_then(without_real_address),
+        false => groupchat_message([("subject", Some(text))]),
+    };
+    message.map_err(|reason| report.record_skipped("room subjects", jid, reason)).ok()
+}
+
+impl Room {
+    pub(super) fn save(&mut self, importer: &mut Importer) -> Result<()> {
+        let jid = self.stored.jid.clone();
+        let secret = importer.room_secret(&jid);
+        // Vesta's own lock is for new rooms, and destroys a room once it is empty. A password closes the room without that risk.
+        if let Some(cause) = self.closing_cause {
+            let suffix = format!("-closed-{:032x}", digest128(&[secret.as_bytes(), b"closed room"]));
+            let old = self.form.value(PASSWORD_FIELD).unwrap_or_default();
+            let password = [&old[..old.floor_char_boundary(TEXT_BYTES_MAX - suffix.len())], &suffix].concat();
+            room_config::set(&mut self.form, PASSWORD_FIELD, &password);
+            let reason = format!(
+                "{cause}, so a random password closes it; an owner can change that in the room's configuration"
+            );
+            importer.report.record_changed("rooms", &jid, reason);
+        }
+        let room = StoredRoom::new(jid.clone(), &self.form, secret)
+            .map_err(|reason| Error::Input(format!("{jid}: {reason}")))?;
+        importer.add_changes(&jid, self.subject_change().into_iter().chain(room.store_changes()))
+    }
+
+    fn subject_change(&self) -> Option<Change> {
+        let message = self.subject.clone()?;
+        let stamp = |element: Element| {
+            DateTime::parse(element.child(ns::DELAY, "delay")?.attribute("stamp")?)?.0.try_into().ok().map(Timestamp)
+        };
+        let (logged_at, author) = self.subject_author.clone().unzip();
+        let at = message.to_element().ok().and_then(stamp).or(logged_at).unwrap_or(self.modified_at);
+        let from = self.occupant_of(&message).unwrap_or_else(|| self.stored.jid.clone().into());
+        let author = author.filter(|_| from.is_full());
+        self.stored.subject_change(self.stored.to_archived_message(message, from, author.as_ref())?, at)
+    }
+
+    /// The message's sender, if that is an address in this room.
+    pub(super) fn occupant_of(&self, message: &Envelope) -> Option<Jid> {
+        message.from.clone().filter(|from| from.bare_str() == self.stored.jid.as_str())
+    }
+}
+
+/// Removes `<addresses/>`. It contains the sender's real JID, which the room may have to hide.
+pub(super) fn without_real_address(message: Envelope) -> std::result::Result<Envelope, SkipReason> {
+    const NAMESPACE: &str = "http://jabber.org/protocol/address";
+    if !String::from_utf8_lossy(&message.content).contains(NAMESPACE) {
+        return Ok(message);
+    }
+    let mut element = message.to_element().map_err(|error| error.to_string())?;
+    element.retain_children(|child| child.namespace() != NAMESPACE);
+    xml::to_client_stanza(&element)
 }
 
 /// A room message with these children.
 pub(super) fn groupchat_message<const N: usize>(
     texts: [(&str, Option<String>); N],
-) -> std::result::Result<Envelope, xml::SkipReason> {
+) -> std::result::Result<Envelope, SkipReason> {
     let children = texts.into_iter().filter_map(|(name, text)| Some(Element::new(ns::CLIENT, name).with_text(text?)));
     xml::to_client_stanza(&Element::new(ns::CLIENT, "message").with("type", "groupchat").with_children(children))
 }
