@@ -2,33 +2,52 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `tables`, `live`, `dump` | rows by table and column name, from a database server or a file |
-//! | `secrets` | encrypted passwords and properties |
+//! | `database`, `tables`, `live`, `dump` | rows by table and column name, from a database server or a file |
+//! | `properties`, `secrets` | Openfire's properties; encrypted passwords and properties |
 //! | `group_tables` | Openfire's groups, including those that a directory provides |
-//! | `accounts`, `groups`, `bookmarks`, `pubsub`, `rooms`, `affiliations`, `archive` | the data |
-//! | `settings` | the matching configuration |
+//! | `providers`, `access` | the tables that Openfire used, and the addresses that keep their rights |
+//! | `accounts`, `passwords`, `administrators`, `profiles`, `rosters`, `privacy_lists` | the users |
+//! | `groups`, `bookmarks`, `pubsub`, `node_access`, `rooms`, `room_config`, `affiliations`, `archive` | the other data |
+//! | `renaming` | the rename map, applied to rows and properties |
+//! | `inventory` | the values, columns and tables that do not carry over |
+//! | `settings` | the matching configuration, and the restrictions that are stored |
 
+mod access;
 mod accounts;
+mod administrators;
 mod affiliations;
 mod archive;
 mod bookmarks;
+mod database;
 mod dump;
 mod group_tables;
 mod groups;
+mod inventory;
 mod live;
+mod node_access;
+mod passwords;
+mod privacy_lists;
+mod profiles;
+mod properties;
+mod providers;
 mod pubsub;
+mod renaming;
+mod room_config;
 mod rooms;
+mod rosters;
 mod secrets;
 mod settings;
 mod tables;
 
-use std::collections::{HashMap, HashSet};
-use std::path::{Path, PathBuf};
+use std::collections::HashMap;
+use std::path::PathBuf;
 
-use vesta_xmpp::{BareJid, Jid};
+use vesta_xmpp::BareJid;
 
+use self::properties::Properties;
 use self::secrets::SecurityConfig;
-pub use self::settings::Configuration;
+pub use self::settings::{Configuration, CurrentSetting, Installation, SettingSource};
+use self::providers::{Provider, Providers, Subject};
 use self::tables::{Row, Tables};
 use crate::xml::SkipReason;
 use crate::{Error, Importer, Result};
@@ -49,7 +68,8 @@ const LARGE_TABLES: [&str; 10] = [
 
 /// The location of Openfire's data.
 pub struct Source {
-    /// A PostgreSQL or MySQL URL; Openfire's directory, or its embedded database's; or a `.script` file or SQL dump.
+    /// A PostgreSQL or MySQL URL; Openfire's directory, or its embedded database's; a `.script` file or SQL dump; or a
+    /// directory with an SQL or CSV file for each table. `PATH#NAME` selects one of several databases in a dump.
     pub location: String,
     /// `conf/security.xml`. Default: the one near an embedded database.
     pub security_xml_path: Option<PathBuf>,
@@ -89,12 +109,11 @@ type RowResult<T = ()> = std::result::Result<T, RowError>;
 struct Context<'a> {
     importer: &'a mut Importer,
     domain: String,
-    /// Openfire's settings from the table `ofProperty`, decrypted.
-    properties: HashMap<String, String>,
+    properties: Properties,
     /// The accounts' full names.
     full_names: HashMap<BareJid, String>,
-    /// The accounts whose vCards have a photo.
-    accounts_with_photo: HashSet<BareJid>,
+    /// The digests of the photos in the accounts' vCards.
+    photo_digests: HashMap<BareJid, u128>,
 }
 
 struct Import<'a> {
@@ -103,52 +122,45 @@ struct Import<'a> {
 }
 
 /// Imports an installation, and returns the configuration that matches it.
-pub fn import(importer: &mut Importer, source: &Source) -> Result<Configuration> {
-    let (mut tables, default_security): (Box<dyn Tables>, _) = match source.location.contains("://") {
-        true => (Box::new(live::LiveDatabase::connect(importer.runtime.clone(), &source.location)?), None),
-        false => {
-            dump::Dump::open(Path::new(&source.location)).map(|(dump, security)| (Box::new(dump) as _, security))?
-        }
-    };
-    if !tables.has_table("ofuser") {
-        return Err(Error::Input("this is not Openfire's database: it has no table ofUser".into()));
-    }
-    let security = SecurityConfig::read(source.security_xml_path.as_deref().or(default_security.as_deref()))?;
-    importer.progress.begin(LARGE_TABLES.iter().map(|table| tables.count(table)).sum::<Result<_>>()?);
+pub fn import(importer: &mut Importer, source: &Source, installation: &dyn Installation) -> Result<Configuration> {
+    let (mut tables, default_security) = database::open(importer, &source.location)?;
+    let security_xml = source.security_xml_path.as_deref().or(default_security.as_deref());
+    let security = SecurityConfig::read(security_xml)?;
+    importer.progress.begin(LARGE_TABLES.iter().chain(&archive::MESSAGE_TABLES).map(|table| tables.count(table)).sum::<Result<_>>()?);
     let mut import = Import {
         tables,
         context: Context {
             importer,
             domain: String::new(),
-            properties: HashMap::new(),
+            properties: Properties::default(),
             full_names: HashMap::new(),
-            accounts_with_photo: HashSet::new(),
+            photo_digests: HashMap::new(),
         },
     };
-    import.for_each_row("ofproperty", "properties", &["name"], |context, row| {
-        let value = if row.flag("encrypted") {
-            security.decrypt_property(row.text("propvalue"), row.get("iv"))?
-        } else {
-            row.text("propvalue").into()
-        };
-        context.properties.insert(row.text("name").into(), value);
-        Ok(())
-    })?;
+    properties::load(&mut import, &security, security_xml, source.location.as_ref())?;
     let domain = source.domain.as_deref().or(import.context.property("xmpp.domain"));
     let domain = domain.ok_or_else(|| {
         Error::Input("the database has no property xmpp.domain; name the domain with --domain".into())
     })?;
     import.context.domain =
         vesta_xmpp::jid::prepare_domain(domain).map_err(|error| Error::Input(format!("{domain}: {error}")))?.into();
+    access::check_restrictions_are_readable(&mut import)?;
+    let mut import = renaming::apply(import)?;
     import.context.importer.ensure_host(&import.context.domain);
+    let plan = settings::begin(&mut import, installation)?;
     accounts::import(&mut import, &security)?;
     let mut groups = groups::import(&mut import)?;
+    privacy_lists::import(&mut import, &groups)?;
     bookmarks::import(&mut import, &groups)?;
     pubsub::import(&mut import)?;
     let mut rooms = rooms::import(&mut import)?;
-    affiliations::import(&mut import, &rooms.rooms, &mut groups)?;
+    affiliations::import(&mut import, &mut rooms.rooms, &mut groups)?;
     archive::import(&mut import, &mut rooms)?;
-    settings::build_configuration(&mut import, &rooms.services, &groups)
+    import.context.importer.report_stale_references();
+    rooms.rooms.values_mut().try_for_each(|room| room.save(import.context.importer))?;
+    let configuration = settings::finish(plan, &mut import, &rooms.services, &groups)?;
+    inventory::report_unread_tables(&mut import);
+    Ok(configuration)
 }
 
 impl Import<'_> {
@@ -173,10 +185,14 @@ impl Import<'_> {
         mut each: impl FnMut(&mut Context<'_>, &Row<'_>) -> RowResult,
     ) -> Result<()> {
         let (context, weight) = (&mut self.context, LARGE_TABLES.contains(&table).into());
+        let mut columns = inventory::ColumnCheck::new(table, key);
         self.tables.scan(table, order, &mut |row| {
             context.importer.progress.advance(weight);
             let (subject, reason) = match row.map(|row| (each(context, row), row)) {
-                Ok((Ok(()), _)) => return Ok(()),
+                Ok((Ok(()), row)) => {
+                    columns.report_losses(row, &mut context.importer.report);
+                    return Ok(());
+                }
                 Ok((Err(RowError::Import(error)), _)) => return Err(error),
                 Ok((Err(RowError::Row(reason)), row)) => {
                     (Vec::from_iter(key.iter().map(|column| row.text(column))).join(" "), reason)
@@ -191,18 +207,26 @@ impl Import<'_> {
 
 impl Context<'_> {
     fn property(&self, name: &str) -> Option<&str> {
-        self.properties.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
+        self.properties.get(name)
+    }
+
+    fn is_enabled(&self, name: &str, default: bool) -> bool {
+        self.properties.is_enabled(name, default)
     }
 
     fn account_jid(&self, name: &str) -> RowResult<BareJid> {
-        Ok(Jid::from_parts(Some(name), &self.domain, None)
-            .map_err(|error| format!("invalid address: {error}"))?
-            .to_bare())
+        Ok(crate::rename::address(name, &self.domain)?)
     }
 
     /// Whether Openfire keeps its users in a directory or another database, and not in `ofUser`.
     fn has_external_users(&self) -> bool {
-        self.property("provider.user.className").is_some_and(|class| !class.ends_with("DefaultUserProvider"))
+        let providers = Providers::of(self, Subject::User);
+        providers.includes(Provider::Ldap) || providers.includes(Provider::Other)
+    }
+
+    /// The name that an account or room has in Openfire's properties, before any rename.
+    fn original_name(&self, jid: &BareJid) -> String {
+        self.importer.renames.old_name(jid).or(jid.local()).unwrap_or_default().to_owned()
     }
 
     /// The account that a row belongs to. Fails unless this import is writing that account.
