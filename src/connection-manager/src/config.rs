@@ -46,6 +46,8 @@ pub struct Config {
     pub offers_registration: bool,
     /// The stream features that each virtual host's modules offer, by domain.
     pub features_by_host: BTreeMap<String, HostOffer>,
+    /// The addresses from which each domain accepts clients. A domain without an entry accepts all.
+    pub client_networks: BTreeMap<String, crate::ClientNetworks>,
     /// The CAs of client certificates, by the domains that accept them.
     pub client_cas: BTreeMap<String, crate::ClientCa>,
     /// The verifiers of Kerberos tickets, by the domains that accept them.
@@ -88,6 +90,7 @@ impl Config {
             require_tls: true,
             offers_registration: false,
             features_by_host: BTreeMap::new(),
+            client_networks: BTreeMap::new(),
             client_cas: BTreeMap::new(),
             kerberos_acceptors: BTreeMap::new(),
             bind2_feature_flags: BTreeMap::new(),

@@ -20,6 +20,7 @@
 mod acme;
 mod budgets;
 mod bytestreams;
+mod client_networks;
 mod clock;
 pub mod config;
 mod connection;
@@ -41,6 +42,7 @@ mod tls;
 mod uplink;
 pub mod web;
 
+pub use client_networks::ClientNetworks;
 pub use acme::{AcmeConfig, AcmeStatus, ExternalAccount};
 pub use config::{Config, HostCertificate, LimitsConfig, LivenessConfig, Rate, Resumption, TlsConfig};
 pub use control::ManagerControl;

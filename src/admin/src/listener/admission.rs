@@ -20,6 +20,10 @@ const RATE_LIMIT_DELAY_MAX: Duration = Duration::from_millis(500);
 /// The limits that the console shares with the client listeners.
 #[derive(Clone, Debug)]
 pub struct Limits {
+    /// If not empty, the only ranges that the console answers.
+    pub allowed_networks: Vec<IpNet>,
+    /// The ranges that the console refuses in any case.
+    pub blocked_networks: Vec<IpNet>,
     /// The ranges to which no per-address limit or ban applies.
     pub exempt_networks: Vec<IpNet>,
     /// The maximum number of connections from one address to one listener. Values above 64 count as 64.
@@ -39,6 +43,8 @@ pub struct Limits {
 impl Default for Limits {
     fn default() -> Self {
         Self {
+            allowed_networks: Vec::new(),
+            blocked_networks: Vec::new(),
             exempt_networks: Vec::new(),
             connections_per_address: CONNECTIONS_PER_ADDRESS_MAX,
             connection_rate: Rate { per_second: 50.0, burst: 500.0 },
@@ -51,6 +57,11 @@ impl Default for Limits {
 }
 
 impl Limits {
+    pub(super) fn admits(&self, client: IpAddr) -> bool {
+        let is_allowed = self.allowed_networks.is_empty() || is_in_ranges(&self.allowed_networks, client);
+        is_allowed && !is_in_ranges(&self.blocked_networks, client)
+    }
+
     pub(crate) fn is_exempt(&self, client: IpAddr) -> bool {
         is_in_ranges(&self.exempt_networks, client)
     }

@@ -62,6 +62,10 @@ impl Dispatcher {
     async fn route(&self, peer: IpAddr, mut request: Request<Incoming>) -> Response {
         let hops = request.headers().get_all("x-forwarded-for").iter().map(HeaderValue::as_bytes);
         let client = from_forwarded_for(peer, hops, |hop| self.is_trusted_proxy(hop));
+        if !self.admin.limits.admits(client) {
+            let reason = "console.allowed_networks or console.blocked_networks excludes this address";
+            return refusal_response(ErrorKind::Forbidden, reason);
+        }
         if self.admin.is_banned(client) && !is_ban_route(request.uri().path()) {
             return refusal_response(ErrorKind::Forbidden, "this address is banned");
         }

@@ -64,6 +64,7 @@ pub(crate) struct ManagerState {
     feature_offer: ArcSwap<Offer>,
     pub(crate) certificates: Arc<Certificates>,
     features_by_host: ArcSwap<BTreeMap<String, HostOffer>>,
+    client_networks: ArcSwap<BTreeMap<String, crate::ClientNetworks>>,
     client_cas: ArcSwap<BTreeMap<String, crate::ClientCa>>,
     kerberos_acceptors: ArcSwap<BTreeMap<String, crate::kerberos::Acceptor>>,
     bind2_feature_flags: ArcSwap<BTreeMap<String, u16>>,
@@ -99,6 +100,7 @@ impl ManagerState {
         Arc::new(Self {
             feature_offer: ArcSwap::from_pointee(build_feature_offer(config)),
             features_by_host: ArcSwap::from_pointee(config.features_by_host.clone()),
+            client_networks: ArcSwap::from_pointee(config.client_networks.clone()),
             client_cas: ArcSwap::from_pointee(config.client_cas.clone()),
             kerberos_acceptors: ArcSwap::from_pointee(config.kerberos_acceptors.clone()),
             bind2_feature_flags: ArcSwap::from_pointee(config.bind2_feature_flags.clone()),
@@ -130,6 +132,7 @@ impl ManagerState {
     /// Reloads the hosts and their features from `config`. Only new streams are affected.
     pub(crate) fn set_hosts(&self, config: &Config) {
         self.features_by_host.store(Arc::new(config.features_by_host.clone()));
+        self.client_networks.store(Arc::new(config.client_networks.clone()));
         self.client_cas.store(Arc::new(config.client_cas.clone()));
         self.kerberos_acceptors.store(Arc::new(config.kerberos_acceptors.clone()));
         self.bind2_feature_flags.store(Arc::new(config.bind2_feature_flags.clone()));

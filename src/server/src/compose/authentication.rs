@@ -13,7 +13,7 @@ use vesta_identity::ldap::Ldap;
 use vesta_identity::oidc::Oidc;
 use vesta_plugins::Extensions;
 
-use crate::config::authentication::{Authentication, Provider, TlsVersion};
+use crate::config::authentication::{Authentication, PasswordMechanism, Provider, TlsVersion};
 use crate::config::{ConfigError, Settings};
 
 const DENY_LIST_BYTES_MAX: u64 = 64 << 20;
@@ -128,10 +128,15 @@ pub(super) fn configure_manager(manager: &mut Config, settings: &Settings, engin
         let config = Authentication::for_host(settings, host)?;
         let features = engine.hooks(&host.domain).map_or(&[][..], |hooks| &hooks.bind_features);
         manager.bind2_feature_flags.extend(features.iter().map(|(namespace, slot)| (namespace.to_string(), slot.0)));
+        let networks = manager.client_networks.entry(host.domain.clone()).or_default();
+        networks.allowed = config.allowed_networks.iter().map(|range| range.0).collect();
+        networks.blocked = config.blocked_networks.iter().map(|range| range.0).collect();
         let login = &mut manager.features_by_host.entry(host.domain.clone()).or_default().login;
         let has_external_passwords = config.has(Provider::Ldap) || config.has(Provider::Plugin);
         login.scram = config.has(Provider::Internal) && !has_external_passwords;
         login.plain = config.has(Provider::Internal) || has_external_passwords;
+        login.scram &= config.password_mechanisms.contains(&PasswordMechanism::Scram);
+        login.plain &= config.password_mechanisms.contains(&PasswordMechanism::Plain);
         login.bearer = config.has(Provider::Oidc).then(|| config.oidc.error_challenge());
         (login.certificate, login.anonymous) = (config.has(Provider::Certificate), config.has(Provider::Anonymous));
         (login.sasl2, login.fast) = (config.sasl2, !config.token_lifetime.0.is_zero() && !login.anonymous);

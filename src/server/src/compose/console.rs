@@ -80,6 +80,8 @@ impl Listeners {
 pub(super) fn listener_limits(settings: &Settings) -> Limits {
     let limits = &settings.limits;
     Limits {
+        allowed_networks: settings.console.allowed_networks.iter().map(|range| range.0).collect(),
+        blocked_networks: settings.console.blocked_networks.iter().map(|range| range.0).collect(),
         exempt_networks: limits.exempt.iter().map(|range| range.0).collect(),
         connections_per_address: limits.connections_per_address,
         connection_rate: super::manager::connection_rate(settings),

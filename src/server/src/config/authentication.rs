@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use vesta_identity::{ldap, oidc};
 
+use super::address::IpRange;
 use super::quantity::Period;
 use super::settings::Host;
 use super::{ConfigError, Settings};
@@ -17,6 +18,12 @@ pub struct Authentication {
     /// The authentication providers, in the order in which they are asked: `internal` (Vesta's own passwords), `ldap`, `oidc`, `plugin`,
     /// `kerberos`, `certificate` and `anonymous`. With `ldap` or `plugin`, clients send their password by PLAIN instead of SCRAM. `anonymous` must stand alone.
     pub providers: Vec<Provider>,
+    /// How XMPP clients may log in with a password: `scram` and `plain`. With an empty list, they need Kerberos, a certificate or a token.
+    pub password_mechanisms: Vec<PasswordMechanism>,
+    /// If not empty, XMPP clients can log in and register only from these address ranges, such as `["10.0.0.0/8"]`.
+    pub allowed_networks: Vec<IpRange>,
+    /// Address ranges from which XMPP clients cannot log in or register, even within `allowed_networks`.
+    pub blocked_networks: Vec<IpRange>,
     /// SCRAM iterations for new passwords, at least 10000. Clients compute them at each login. The same for all hosts.
     pub scram_iterations: u32,
     /// Lets accounts log in that have verifiers for only some SCRAM mechanisms. Anyone can then find out that such an account
@@ -93,10 +100,23 @@ pub enum TlsVersion {
     V13,
 }
 
+/// A family of SASL mechanisms that check a password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum PasswordMechanism {
+    /// SCRAM, with any hash function.
+    Scram,
+    /// PLAIN, inside TLS.
+    Plain,
+}
+
 impl Default for Authentication {
     fn default() -> Self {
         Self {
             providers: vec![Provider::Internal],
+            password_mechanisms: vec![PasswordMechanism::Scram, PasswordMechanism::Plain],
+            allowed_networks: Vec::new(),
+            blocked_networks: Vec::new(),
             scram_iterations: 10_000,
             partial_verifiers: false,
             password_length_min: 1,

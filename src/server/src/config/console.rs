@@ -27,6 +27,10 @@ pub struct Console {
     pub key: Option<PathBuf>,
     /// The URL at which people reach the console, without a path. An `http://` URL allows logins without TLS.
     pub public_url: Option<String>,
+    /// If not empty, the console and the REST APIs answer only these address ranges, such as `["10.0.0.0/8"]`.
+    pub allowed_networks: Vec<address::IpRange>,
+    /// Address ranges that the console and the REST APIs refuse, even within `allowed_networks`.
+    pub blocked_networks: Vec<address::IpRange>,
     /// File with a shared secret for Openfire's REST API, so that scripts can keep theirs. An API token works in its place too.
     pub openfire_secret_file: Option<PathBuf>,
     /// Enables `/userservice` in Openfire's REST API. It takes the secret and passwords in its URL, which proxies may log.
@@ -42,6 +46,8 @@ impl Default for Console {
             certificate: None,
             key: None,
             public_url: None,
+            allowed_networks: Vec::new(),
+            blocked_networks: Vec::new(),
             openfire_secret_file: None,
             openfire_userservice: false,
         }

@@ -176,6 +176,9 @@ impl Negotiation {
             self.step(Event::TlsEstablished(bindings)).await?;
         }
         loop {
+            if let Some(reason) = self.refusal_by_domain() {
+                return Err(AbortReason::Failed(StreamError::new(StreamCondition::PolicyViolation).with_text(reason)));
+            }
             let item = self.next_item().await?;
             let start = Instant::now();
             if let Item::Open(header) = &item {
@@ -191,6 +194,19 @@ impl Negotiation {
             let later = self.deadline.deadline() + start.elapsed();
             self.deadline.as_mut().reset(later);
         }
+    }
+
+    /// Why the stream's domain cannot accept this client. A stream header has named the domain before any request.
+    fn refusal_by_domain(&self) -> Option<&'static str> {
+        let host = self.state_machine.host()?;
+        let networks = self.shared.client_networks.load();
+        if networks.get(host.as_str()).is_some_and(|networks| !networks.admits(self.admission_guard.address)) {
+            return Some("This domain does not accept clients from your network.");
+        }
+        let login = self.state_machine.policy();
+        let offers =
+            [login.scram, login.plain, login.bearer.is_some(), login.certificate, login.gssapi, login.anonymous];
+        (!offers.contains(&true)).then_some("This domain has no login method. Ask its administrator.")
     }
 
     fn into_established(self) -> Option<EstablishedConnection> {

@@ -5,7 +5,11 @@ const SECTIONS: &[(&str, &str, &[&str])] = &[
     ("registration", "sign-up", &["modules.registration.", "limits.registrations_", "limits.limit_loopback_"]),
     ("registration", "passwords", &["modules.registration.password_change", "authentication.password_"]),
     ("registration", "invitations", &["modules.invitations."]),
-    ("login", "login", &["authentication.", "modules.client_access.", "administration.login_"]),
+    (
+        "login",
+        "login",
+        &["authentication.", "authentication.password_mechanisms", "modules.client_access.", "administration.login_"],
+    ),
     ("login", "kerberos", &["authentication.kerberos."]),
     ("login", "encryption", &["authentication.tls_", "authentication.require_", "clients.require_tls"]),
     ("login", "failed-logins", &["limits.login_attempts", "limits.failed_logins", "limits.ban_duration"]),
