@@ -22,6 +22,18 @@ pub(super) async fn read(store: &dyn Store, service: &BareJid) -> Result<RoomCon
     config.ok_or_else(|| StoreError::Broken(format!("the room defaults of {service} are corrupt")))
 }
 
+/// Returns the store change that makes a submitted configuration form the defaults of a service.
+///
+/// # Errors
+/// A field of the form is invalid.
+pub fn put_room_defaults(form: &Form) -> Result<Change, StanzaError> {
+    Ok(store_change(&RoomConfig::default().with_form(form)?))
+}
+
+fn store_change(config: &RoomConfig) -> Change {
+    Change::DataPut { key: KEY.into(), value: config.to_form(FormKind::Submit).to_element().to_bytes("") }
+}
+
 /// Applies the request's form to the defaults of the context's service. A request without a form removes them.
 pub(super) async fn change(context: &mut Context<'_>, request: &Element) -> Result<Element, StanzaError> {
     match request.child(ns::DATA_FORMS, "x") {
@@ -31,9 +43,8 @@ pub(super) async fn change(context: &mut Context<'_>, request: &Element) -> Resu
         }
         Some(form) => {
             let config = read(context.store(), &context.account.jid).await?.with_form(&Form::parse(form)?)?;
-            let value = config.to_form(FormKind::Submit).to_element().to_bytes("");
             context.create_entity().await?;
-            context.write(vec![Change::DataPut { key: KEY.into(), value }]).await?;
+            context.write(vec![store_change(&config)]).await?;
         }
     }
     Ok(Element::new(admin_requests::NAMESPACE, REQUEST_NAME))

@@ -52,6 +52,7 @@ use crate::groups::GroupCache;
 use crate::xep0313_archive::{self, pages::QueryHandler};
 pub(crate) use directory::{Channel, find_public_channels};
 pub use room::groups::GroupAffiliation;
+pub use defaults::put_room_defaults;
 pub use room::stored::{ImportedAffiliation, StoredRoom};
 pub use settings::{Config, Creation, Limits};
 

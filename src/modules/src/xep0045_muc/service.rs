@@ -213,12 +213,26 @@ impl MucService {
             Creation::Local => from.domain() == context.host.domain,
             Creation::Nobody => false,
         };
-        if !may_create && !self.is_administrator(context, from) {
+        if !may_create && !self.is_administrator(context, from) && !self.is_listed_creator(context, from).await? {
             return Err(StanzaError::new(Condition::NotAllowed).with_text("You are not allowed to create rooms here."));
         }
         let creator = from.to_bare();
         self.check_room_quota(context, &creator).await?;
         self.create_and_store(context, Some(&creator)).await
+    }
+
+    async fn is_listed_creator(&self, context: &Context<'_>, user: &Jid) -> Result<bool, StanzaError> {
+        let account = user.to_bare();
+        // While the groups module is disabled, nobody keeps the groups current.
+        if context.hooks.has_module("groups") {
+            for name in &self.config.creator_groups {
+                if self.groups.group(context, name).await?.is_some_and(|group| group.members.contains(user.bare_str()))
+                {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(self.config.creators.iter().any(|creator| creator.0 == account))
     }
 
     /// Checks that `creator` may create another room.

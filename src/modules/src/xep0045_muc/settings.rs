@@ -21,6 +21,10 @@ pub struct Config {
     pub hidden_services: Vec<String>,
     /// Who may create rooms: `anyone`, `local` (users of the virtual host) or `nobody`.
     pub creation: Creation,
+    /// Accounts that may create rooms whatever `creation` says.
+    pub creators: Vec<Account>,
+    /// Groups of the virtual host whose members may create rooms whatever `creation` says.
+    pub creator_groups: Vec<String>,
     /// Accounts with owner rights in every room, such as `["nurse@example.com"]`. They see hidden rooms, and can create and destroy
     /// rooms with ad-hoc commands (XEP-0050) whatever `creation` says.
     pub administrators: Vec<Account>,
@@ -71,7 +75,7 @@ pub enum Creation {
     Anyone,
     /// Users of the virtual host.
     Local,
-    /// Only administrators.
+    /// Only administrators and the listed creators.
     Nobody,
 }
 
@@ -96,6 +100,8 @@ impl Default for Config {
             additional_services: Vec::new(),
             hidden_services: Vec::new(),
             creation: Creation::Local,
+            creators: Vec::new(),
+            creator_groups: Vec::new(),
             administrators: Vec::new(),
             limits: Limits::default(),
         }

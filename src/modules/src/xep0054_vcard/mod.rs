@@ -35,17 +35,20 @@ pub struct Config {
     pub enabled: bool,
     /// Largest vCard in bytes, including its photo unless that is the current PEP avatar. A larger one is refused with `policy-violation`.
     pub bytes_max: usize,
+    /// Lets only administrators and the directory change vCards. Users can still publish an avatar with PEP.
+    pub read_only: bool,
 }
 
 impl Default for Config {
     fn default() -> Self {
-        Self { enabled: true, bytes_max: 128 * 1024 }
+        Self { enabled: true, bytes_max: 128 * 1024, read_only: false }
     }
 }
 
 /// The vcard-temp module.
 pub struct VCards {
     vcard_bytes_max: usize,
+    is_read_only: bool,
     extensions: Vec<Arc<dyn VCardExtension>>,
 }
 
@@ -74,7 +77,7 @@ pub(crate) trait VCardExtension: Send + Sync {
 impl VCards {
     /// Creates the module from its configuration.
     pub fn new(config: &Config) -> Self {
-        Self { vcard_bytes_max: config.bytes_max, extensions: Vec::new() }
+        Self { vcard_bytes_max: config.bytes_max, is_read_only: config.read_only, extensions: Vec::new() }
     }
 
     pub(crate) fn with_extensions(self, extensions: Vec<Arc<dyn VCardExtension>>) -> Self {
@@ -129,6 +132,12 @@ impl Module for VCards {
 impl IqHandler for VCards {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
         if request.is_set() {
+            // The server's own requests for an account have no resource.
+            if self.is_read_only && request.from.resource().is_some() {
+                return Err(
+                    StanzaError::new(Condition::NotAllowed).with_text("Only an administrator can change your profile.")
+                );
+            }
             return self.set(context, VCard::parse(request.payload()?)?).await;
         }
         let mut card = load_vcard(context).await?;
