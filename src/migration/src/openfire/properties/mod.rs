@@ -1,0 +1,183 @@
+//! Openfire's properties from the table `ofProperty` and its XML files, decrypted. Reading a property marks it as known.
+
+mod unreadable;
+mod xml_file;
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use self::xml_file::StoredProperty;
+pub(super) use self::xml_file::XmlFile;
+use super::Import;
+use super::secrets::{SecurityConfig, may_be_ciphertext};
+use crate::{Error, Report, Result};
+
+/// Openfire reads these from `openfire.xml`. For all others, the database takes precedence.
+const XML_PROPERTIES: &str = "network.interface adminConsole.interface adminConsole.port adminConsole.securePort fqdn";
+/// The plaintext of these may be as random as a ciphertext.
+const SECRETS: &str = "*assword *ecret passwordKey";
+const UNDECRYPTABLE: &str = "cannot be decrypted; name conf/security.xml with --security-xml";
+
+#[derive(Default)]
+pub(super) struct Properties {
+    by_name: BTreeMap<String, Property>,
+    /// Whether `openfire.xml` was found.
+    pub(super) has_openfire_xml: bool,
+}
+
+struct Property {
+    content: Content,
+    was_read: Cell<bool>,
+}
+
+enum Content {
+    Text(String),
+    /// The value is marked as encrypted, and no key fits.
+    Undecryptable,
+    /// The value looks encrypted, and the `security.xml` that might say so is missing or may be another installation's.
+    Suspect,
+}
+
+/// Whether a name matches one of the patterns, which are separated by spaces and may each contain one `*`.
+pub(super) fn matches_any(patterns: &str, name: &str) -> bool {
+    patterns.split_whitespace().any(|pattern| match pattern.split_once('*') {
+        Some((prefix, suffix)) => name.strip_prefix(prefix).is_some_and(|rest| rest.ends_with(suffix)),
+        None => name == pattern,
+    })
+}
+
+impl Properties {
+    pub(super) fn insert(&mut self, name: &str, value: &str) {
+        self.by_name.insert(name.into(), Property { content: Content::Text(value.into()), was_read: Cell::new(false) });
+    }
+
+    /// A property's value with its surrounding spaces, or the most restrictive value if it cannot be decrypted.
+    pub(super) fn exact(&self, name: &str) -> Option<&str> {
+        let property = self.by_name.get(name)?;
+        property.was_read.set(true);
+        match &property.content {
+            Content::Text(value) => Some(value.as_str()).filter(|value| !value.is_empty()),
+            Content::Undecryptable | Content::Suspect => unreadable::safe_value(name),
+        }
+    }
+
+    pub(super) fn get(&self, name: &str) -> Option<&str> {
+        self.exact(name).map(str::trim).filter(|value| !value.is_empty())
+    }
+
+    pub(super) fn is_enabled(&self, name: &str, default: bool) -> bool {
+        self.get(name).map_or(default, |value| value.eq_ignore_ascii_case("true"))
+    }
+
+    pub(super) fn number(&self, name: &str) -> Option<i64> {
+        self.get(name)?.parse().ok()
+    }
+
+    /// The items of a list, which is either in the properties `NAME.00001` and so on, or in one value with commas or spaces.
+    pub(super) fn list(&self, name: &str) -> Vec<&str> {
+        let single = self.get(name);
+        let pattern = format!("{name}.*");
+        let mut values =
+            Vec::from_iter(self.names().filter(|it| matches_any(&pattern, it)).filter_map(|it| self.get(it)));
+        if values.is_empty() {
+            values.extend(single);
+        }
+        values.into_iter().flat_map(|value| value.split(',')).flat_map(str::split_whitespace).collect()
+    }
+
+    pub(super) fn is_unreadable(&self, name: &str) -> bool {
+        self.by_name.get(name).is_some_and(|it| !matches!(it.content, Content::Text(_)))
+    }
+
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        self.by_name.keys().map(String::as_str)
+    }
+
+    /// The names and values of the readable properties. They are not marked as known.
+    pub(super) fn texts_mut(&mut self) -> impl Iterator<Item = (&str, &mut String)> {
+        self.by_name.iter_mut().filter_map(|(name, property)| match &mut property.content {
+            Content::Text(value) => Some((name.as_str(), value)),
+            _ => None,
+        })
+    }
+
+    pub(super) fn unread_names(&self) -> BTreeSet<&str> {
+        self.by_name.iter().filter(|(_, it)| !it.was_read.get()).map(|(name, _)| name.as_str()).collect()
+    }
+
+    pub(super) fn report_unreadable(&self, report: &mut Report) {
+        for (name, property) in &self.by_name {
+            let reason = match property.content {
+                Content::Undecryptable => UNDECRYPTABLE,
+                Content::Suspect if property.was_read.get() => {
+                    "looks encrypted; name this installation's conf/security.xml with --security-xml, or set the value by hand"
+                }
+                Content::Suspect | Content::Text(_) => continue,
+            };
+            report.record_skipped("properties", name, reason);
+            if property.was_read.get() && unreadable::safe_value(name).is_some() {
+                report.record_changed("properties", name, "unreadable, so the most restrictive value is assumed");
+            }
+        }
+    }
+}
+
+/// Reads all properties into the context. `openfire.xml` is looked for beside `security.xml`, and in Openfire's directory.
+pub(super) fn load(
+    import: &mut Import<'_>,
+    security: &SecurityConfig,
+    security_xml: Option<&Path>,
+    location: &Path,
+) -> Result<()> {
+    let mut stored = BTreeMap::new();
+    import.for_each_row("ofproperty", "properties", &["name"], |_, row| {
+        let property = StoredProperty {
+            name: row.text("name").into(),
+            value: row.text("propvalue").into(),
+            is_encrypted: row.flag("encrypted") || security.lists_as_encrypted(row.text("name")),
+            iv: row.get("iv").map(String::from),
+        };
+        stored.insert(property.name.clone(), property);
+        Ok(())
+    })?;
+    let beside = security_xml.map(|path| path.with_file_name("openfire.xml"));
+    let path = beside.into_iter().chain([location.join("conf/openfire.xml")]).find(|path| path.is_file());
+    let openfire_xml = path.as_deref().map(XmlFile::read).transpose()?.unwrap_or_default();
+    let in_security_xml = security.file.properties.iter().filter(|it| !it.name.starts_with("encrypt."));
+    for property in in_security_xml.chain(&openfire_xml.properties) {
+        if !stored.contains_key(&property.name) || matches_any(XML_PROPERTIES, &property.name) {
+            stored.insert(property.name.clone(), property.clone());
+        }
+    }
+    let is_verified = security_xml.is_some() && keys_fit(security, stored.values());
+    let decrypted = stored.into_iter().map(|(name, property)| {
+        (name, Property { content: decrypt(property, security, is_verified), was_read: Cell::new(false) })
+    });
+    let properties = Properties { by_name: decrypted.collect(), has_openfire_xml: path.is_some() };
+    if let Some(name) = properties.names().find(|it| properties.is_unreadable(it) && unreadable::is_essential(it)) {
+        return Err(Error::Input(format!("the property {name:?} decides who has access, but {UNDECRYPTABLE}")));
+    }
+    import.context.properties = properties;
+    Ok(())
+}
+
+/// Whether some properties are marked as encrypted, and the keys decrypt all of them.
+fn keys_fit<'a>(security: &SecurityConfig, properties: impl Iterator<Item = &'a StoredProperty>) -> bool {
+    let mut marked = properties.filter(|it| it.is_encrypted && !it.value.is_empty()).peekable();
+    marked.peek().is_some() && marked.all(|it| security.decrypt_property(it.value.trim(), it.iv.as_deref()).is_some())
+}
+
+/// `is_verified` says that `security.xml` is this installation's, so that its list of encrypted properties is complete.
+fn decrypt(property: StoredProperty, security: &SecurityConfig, is_verified: bool) -> Content {
+    let value = property.value.trim();
+    if value.is_empty() || !(property.is_encrypted || may_be_ciphertext(value, property.iv.is_some())) {
+        return Content::Text(property.value);
+    }
+    match security.decrypt_property(value, property.iv.as_deref()) {
+        Some(plain) => Content::Text(plain),
+        None if property.is_encrypted => Content::Undecryptable,
+        None if is_verified && matches_any(SECRETS, &property.name) => Content::Text(property.value),
+        None => Content::Suspect,
+    }
+}
