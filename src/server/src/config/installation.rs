@@ -1,0 +1,35 @@
+//! Tells an import the settings that are in effect, so that it only ever tightens them.
+
+use serde_json::json;
+use vesta_migration::openfire::{CurrentSetting, Installation, SettingSource};
+
+use super::Settings;
+use super::authentication::Authentication;
+use super::load::host_modules_config;
+use super::runtime::{contains_path, is_per_host, is_runtime_key};
+
+impl Installation for Settings {
+    fn setting(&self, domain: &str, key: &str) -> Option<CurrentSetting> {
+        let mut values = serde_json::to_value(self).ok()?;
+        if let Some(host) = self.hosts.iter().find(|host| host.domain == domain) {
+            values["authentication"] = json!(Authentication::for_host(self, host).ok()?);
+            values["modules"] = json!(host_modules_config(&self.modules, host).ok()?);
+        }
+        let value = serde_json::from_value(key.split('.').fold(&values, |value, name| &value[name]).clone()).ok()?;
+        let host_sets_key = super::runtime::host_table(self, domain).is_some_and(|table| contains_path(table, key));
+        let source = if self.explicit.sets(key) || host_sets_key {
+            SettingSource::File
+        } else if !is_runtime_key(key) {
+            SettingSource::FileDefault
+        } else if is_per_host(key) {
+            SettingSource::Domain
+        } else {
+            SettingSource::Global
+        };
+        Some(CurrentSetting { value, source })
+    }
+
+    fn has_rule(&self, name: &str) -> bool {
+        self.plugins.rules.iter().any(|rule| rule.name == name)
+    }
+}
