@@ -1,0 +1,124 @@
+//! Ports and the network interface.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use super::limit::Limit;
+use super::plan::Plan;
+use crate::openfire::properties::Properties;
+
+const INTERFACE: &str = "network.interface";
+
+pub(super) struct Listener {
+    /// Vesta's key.
+    key: &'static str,
+    /// The property that enables the listener.
+    pub(super) switch: &'static str,
+    /// The property with its port.
+    port: &'static str,
+    default_port: u16,
+}
+
+const CLIENTS: [Listener; 2] = [
+    Listener::new("clients.starttls", "xmpp.socket.plain.active", "xmpp.socket.plain.port", 5222),
+    Listener::new("clients.direct_tls", "xmpp.socket.ssl.active", "xmpp.socket.ssl.port", 5223),
+];
+const WEB: Listener = Listener::new("web.https", "httpbind.enabled", "httpbind.port.secure", 7443);
+const PROXY: Listener = Listener::new("proxy.listen", "xmpp.proxy.enabled", "xmpp.proxy.port", 7777);
+
+impl Listener {
+    pub(super) const fn new(key: &'static str, switch: &'static str, port: &'static str, default_port: u16) -> Self {
+        Self { key, switch, port, default_port }
+    }
+
+    /// The port, unless the listener is disabled or its port is not positive.
+    pub(super) fn open_port(&self, properties: &Properties) -> Option<u16> {
+        let port = properties.get(self.port).map_or(Some(self.default_port), |port| port.parse().ok());
+        let is_enabled = properties.is_enabled(self.switch, true);
+        port.filter(|port| *port > 0 && is_enabled)
+    }
+
+    /// Opens or closes the listener as in Openfire, and returns whether it is open.
+    pub(super) fn configure(&self, plan: &mut Plan<'_>, properties: &Properties) -> bool {
+        let Some(port) = self.open_port(properties) else {
+            self.close(plan, self.switch);
+            return false;
+        };
+        let interface = interface(properties).unwrap_or(Ipv4Addr::LOCALHOST.into());
+        plan.set(self.key, vec![SocketAddr::new(interface, port).to_string()]);
+        if !interface.is_unspecified() {
+            plan.needs_file(self.key, INTERFACE);
+        }
+        true
+    }
+
+    fn close(&self, plan: &mut Plan<'_>, property: &str) {
+        plan.set(self.key, Vec::<String>::new());
+        if plan.current(self.key).is_none_or(|current| current.as_array().is_none_or(|it| !it.is_empty())) {
+            plan.needs_file(self.key, property);
+        }
+    }
+}
+
+/// `None` if the interface is given by a host name.
+fn interface(properties: &Properties) -> Option<IpAddr> {
+    properties.get(INTERFACE).unwrap_or("0.0.0.0").trim_matches(['[', ']']).parse().ok()
+}
+
+/// Whether a `*.cert.policy` property demands a certificate.
+pub(super) fn needs_certificate(properties: &Properties, name: &str) -> bool {
+    properties.get(name).is_some_and(|policy| policy.eq_ignore_ascii_case("needed"))
+}
+
+/// Whether a `*.tls.policy` property forbids plaintext.
+pub(super) fn needs_tls(properties: &Properties, name: &str) -> bool {
+    !matches!(properties.get(name), None | Some("optional" | "disabled"))
+}
+
+pub(super) fn configure(plan: &mut Plan<'_>, properties: &Properties) {
+    if !properties.has_openfire_xml {
+        plan.changed(
+            "openfire.xml",
+            "not found, so a limit to one network interface is missed; put it beside security.xml",
+        );
+    }
+    if interface(properties).is_none() {
+        plan.changed(INTERFACE, "not an IP address, so the listeners use 127.0.0.1; write the address in its place");
+    }
+    for listener in CLIENTS {
+        listener.configure(plan, properties);
+    }
+    if PROXY.open_port(properties).is_some() {
+        PROXY.configure(plan, properties);
+        plan.set("proxy.enabled", true);
+        if let Some(host) = properties.list("xmpp.proxy.externalip").first() {
+            plan.set("proxy.public_host", *host);
+        }
+    } else {
+        plan.restrict("proxy.enabled", Limit::OFF, PROXY.switch);
+    }
+    configure_web(plan, properties);
+    configure_console(plan, properties);
+}
+
+fn configure_web(plan: &mut Plan<'_>, properties: &Properties) {
+    const POLICY: &str = "httpbind.client.cert.policy";
+    if WEB.configure(plan, properties) && needs_certificate(properties, POLICY) {
+        WEB.close(plan, POLICY);
+        plan.changed(POLICY, "the web listener cannot demand certificates, so it is closed; use a proxy that does");
+    }
+    let has_plain_port = properties.number("httpbind.port.plain").is_none_or(|port| port > 0);
+    if has_plain_port && properties.is_enabled(WEB.switch, true) {
+        plan.note(
+            "The plain HTTP port is left closed, because it would carry passwords. Behind a proxy, set web.http.",
+        );
+    }
+}
+
+fn configure_console(plan: &mut Plan<'_>, properties: &Properties) {
+    let ports = ["adminConsole.port", "adminConsole.securePort"].map(|name| properties.number(name));
+    if ports.iter().all(|port| port.is_some_and(|port| port <= 0)) {
+        plan.restrict("console.enabled", Limit::OFF, "adminConsole.port");
+    } else {
+        plan.note("The console listens only on 127.0.0.1:9090. For other machines, set console.https.");
+    }
+}
