@@ -9,8 +9,10 @@ use super::{Context, Import, RowError, RowResult};
 use crate::{Error, Result, xml};
 
 /// The tables in which a lost row can lift a restriction, and what such a row may hold.
-const RESTRICTING_TABLES: [(&str, &str); 4] = [
+const RESTRICTING_TABLES: [(&str, &str); 6] = [
     ("ofproperty", "a restriction"),
+    ("ofmucserviceprop", "a restriction"),
+    ("ofremoteserverconf", "a blocked server"),
     ("ofuserflag", "a lockout"),
     ("ofmucaffiliation", "a ban"),
     ("ofpubsubaffiliation", "a ban"),

@@ -1,0 +1,116 @@
+//! Features that Openfire and its plug-ins switch off or limit.
+
+use super::limit::Limit;
+use super::plan::Plan;
+use crate::openfire::properties::Properties;
+
+/// Openfire's switches that are on by default, and Vesta's.
+const SWITCHES: [(&str, &str); 5] = [
+    ("register.password", "modules.registration.password_change"),
+    ("xmpp.privateStorageEnabled", "modules.private.enabled"),
+    ("xmpp.pep.enabled", "modules.pep.enabled"),
+    ("xmpp.pubsub.enabled", "modules.pubsub.enabled"),
+    ("xmpp.muc.extendedchannelsearch.enabled", "modules.channel_search.enabled"),
+];
+/// Converts Openfire's offline quota, which is in bytes, to messages.
+const TYPICAL_MESSAGE_BYTES: i64 = 500;
+
+pub(super) fn configure(plan: &mut Plan<'_>, properties: &Properties) {
+    for (property, key) in SWITCHES {
+        if !properties.is_enabled(property, true) {
+            plan.restrict(key, Limit::OFF, property);
+        }
+    }
+    configure_vcards(plan, properties);
+    configure_offline(plan, properties);
+    configure_archive(plan, properties);
+    configure_upload(plan, properties);
+    configure_search(plan, properties);
+}
+
+fn report_default(plan: &mut Plan<'_>, key: &str) {
+    plan.report.record_changed(
+        "defaults",
+        key,
+        "Openfire sets nothing here, and Vesta's default allows more; change the key if that matters",
+    );
+}
+
+fn configure_vcards(plan: &mut Plan<'_>, properties: &Properties) {
+    const PROVIDER: &str = "provider.vcard.className";
+    let allows_avatars = properties.is_enabled("ldap.override.avatar", false);
+    if properties.get(PROVIDER).is_some_and(|class| !class.ends_with("DefaultVCardProvider")) {
+        plan.restrict("modules.vcard.read_only", Limit::ON, PROVIDER);
+        if allows_avatars {
+            plan.changed(
+                "ldap.override.avatar",
+                "with modules.vcard.read_only, only clients that use PEP can change the avatar",
+            );
+        }
+    }
+}
+
+fn configure_offline(plan: &mut Plan<'_>, properties: &Properties) {
+    const POLICY: &str = "xmpp.offline.type";
+    const QUOTA: &str = "xmpp.offline.quota";
+    let policy = properties.get(POLICY).unwrap_or("store_and_bounce");
+    if policy.ends_with("drop") {
+        plan.changed(POLICY, "Vesta tells the sender when it does not store a message");
+    }
+    match (policy, properties.number(QUOTA)) {
+        ("bounce" | "drop", _) => plan.restrict("modules.offline.enabled", Limit::OFF, POLICY),
+        ("store", _) => plan.changed(POLICY, "Vesta always has a quota, which is modules.offline.messages_max"),
+        (_, None) => report_default(plan, "modules.offline.messages_max"),
+        (_, Some(..=0)) => plan.restrict("modules.offline.enabled", Limit::OFF, QUOTA),
+        (_, Some(bytes)) => {
+            plan.restrict("modules.offline.messages_max", Limit::AtMost((bytes / TYPICAL_MESSAGE_BYTES).max(1)), QUOTA);
+            plan.changed(QUOTA, "Vesta counts messages and not bytes; check modules.offline.messages_max");
+        }
+    }
+}
+
+fn configure_archive(plan: &mut Plan<'_>, properties: &Properties) {
+    const SWITCH: &str = "conversation.messageArchiving";
+    const RETENTION: &str = "conversation.maxAge";
+    if properties.get(SWITCH).is_none() {
+        report_default(plan, "modules.archive.default");
+    } else if !properties.is_enabled(SWITCH, false) {
+        plan.restrict("modules.archive.default", Limit::Exactly("never".into()), SWITCH);
+        plan.changed(SWITCH, "a user can still turn on their own archive, unless modules.archive.enabled is false");
+    }
+    // As a run-time setting, this would delete messages before the operator has read the report.
+    if let Some(days) = properties.get(RETENTION).and_then(|days| days.parse::<u32>().ok()).filter(|days| *days > 0) {
+        plan.set("modules.archive.retention_days", days);
+        plan.needs_file("modules.archive.retention_days", RETENTION);
+        plan.changed(RETENTION, "modules.archive.retention_days deletes older room history too");
+    }
+}
+
+fn configure_upload(plan: &mut Plan<'_>, properties: &Properties) {
+    const SIZE: &str = "plugin.httpfileupload.maxFileSize";
+    const KEY: &str = "modules.upload.file_bytes_max";
+    match properties.number("plugin.httpfileupload.serverspecific.maxFileSize").or(properties.number(SIZE)) {
+        None => report_default(plan, "modules.upload.enabled"),
+        Some(0) => plan.restrict("modules.upload.enabled", Limit::OFF, SIZE),
+        Some(bytes) if bytes < 0 || plan.current(KEY).and_then(|it| it.as_integer()).is_some_and(|it| it < bytes) => {
+            plan.changed(SIZE, "Vesta's limit is lower; raise modules.upload.file_bytes_max");
+        }
+        Some(bytes) => plan.restrict(KEY, Limit::AtMost(bytes), SIZE),
+    }
+}
+
+fn configure_search(plan: &mut Plan<'_>, properties: &Properties) {
+    const SWITCH: &str = "plugin.search.serviceEnabled";
+    const GROUP_ONLY: &str = "plugin.search.groupOnly";
+    const EXCLUDED: &str = "plugin.search.excludedFields";
+    let limits =
+        [(GROUP_ONLY, properties.is_enabled(GROUP_ONLY, false)), (EXCLUDED, properties.get(EXCLUDED).is_some())];
+    if !properties.is_enabled(SWITCH, true) {
+        plan.restrict("modules.search.enabled", Limit::OFF, SWITCH);
+    } else if let Some((property, _)) = limits.into_iter().find(|(_, applies)| *applies) {
+        plan.restrict("modules.search.enabled", Limit::OFF, property);
+        plan.changed(property, "Vesta's user search would show every user and field, so it is off");
+    } else if properties.get(SWITCH).is_some() {
+        plan.set("modules.search.enabled", true);
+    }
+}

@@ -1,0 +1,73 @@
+//! The configuration with which a service's new rooms start.
+
+use vesta_modules::xep0045_muc::put_room_defaults;
+use vesta_xmpp::BareJid;
+use vesta_xmpp::payload::data_form::{Field, Form, FormKind};
+
+use super::plan::Plan;
+use crate::openfire::properties::Properties;
+use crate::{Importer, Result};
+
+const FLAGS: [(&str, &str); 10] = [
+    ("room.publicRoom", "muc#roomconfig_publicroom"),
+    ("room.persistent", "muc#roomconfig_persistentroom"),
+    ("room.moderated", "muc#roomconfig_moderatedroom"),
+    ("room.membersOnly", "muc#roomconfig_membersonly"),
+    ("room.canOccupantsInvite", "muc#roomconfig_allowinvites"),
+    ("room.canOccupantsChangeSubject", "muc#roomconfig_changesubject"),
+    ("room.logEnabled", "muc#roomconfig_enablelogging"),
+    ("room.registrationEnabled", "x-muc#roomconfig_registration"),
+    ("room.canChangeNickname", "x-muc#roomconfig_canchangenick"),
+    ("room.loginRestrictedToNickname", "x-muc#roomconfig_reservednick"),
+];
+const BROADCAST_ROLES: [(&str, &str); 3] = [
+    ("room.broadcastModerator", "moderator"),
+    ("room.broadcastParticipant", "participant"),
+    ("room.broadcastVisitor", "visitor"),
+];
+
+pub(super) fn import(
+    plan: &mut Plan<'_>,
+    importer: &mut Importer,
+    subdomain: &str,
+    properties: &Properties,
+) -> Result<()> {
+    let fields = fields(properties);
+    if fields.is_empty() {
+        return Ok(());
+    }
+    let form = fields.into_iter().fold(Form::new(FormKind::Submit), Form::with);
+    let (Ok(service), Ok(change)) = (BareJid::parse(&format!("{subdomain}.{}", plan.domain)), put_room_defaults(&form))
+    else {
+        plan.not_in_force(
+            format_args!("{subdomain}: room.*"),
+            "a value is invalid; set the defaults of new rooms in the console",
+        );
+        return Ok(());
+    };
+    if importer.create_account_or_entity("room defaults", &service, service.as_str(), importer.options.now)? {
+        importer.add_changes(&service, [change])?;
+    }
+    Ok(())
+}
+
+fn fields(properties: &Properties) -> Vec<Field> {
+    let flag = |name: &str| properties.get(name).map(|_| properties.is_enabled(name, false));
+    let mut fields = Vec::new();
+    let mut add = |name: &str, value: Option<String>| fields.extend(value.map(|value| Field::new(name, [value])));
+    for (property, name) in FLAGS {
+        add(name, flag(property).map(|is_set| u8::from(is_set).to_string()));
+    }
+    add(
+        "muc#roomconfig_whois",
+        flag("room.canAnyoneDiscoverJID").map(|it| if it { "anyone" } else { "moderators" }.into()),
+    );
+    add("muc#roomconfig_allowpm", properties.get("room.allowpm").map(str::to_lowercase));
+    add("muc#roomconfig_maxusers", properties.number("room.maxUsers").filter(|it| *it > 0).map(|it| it.to_string()));
+    let broadcast = BROADCAST_ROLES.into_iter().filter(|(property, _)| properties.is_enabled(property, true));
+    let roles = Vec::from_iter(broadcast.map(|(_, role)| role.to_owned()));
+    if roles.len() < BROADCAST_ROLES.len() {
+        fields.push(Field::new("muc#roomconfig_presencebroadcast", roles));
+    }
+    fields
+}
