@@ -43,7 +43,7 @@ const COPIED_TABLES: [&str; 27] = [
     "deployment_secrets",
 ];
 /// The name of the deployment secret that ties a database to its cluster's Raft logs. It is not copied.
-const CLUSTER_SECRET_NAME: &str = "cluster";
+pub(crate) const CLUSTER_SECRET_NAME: &str = "cluster";
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// Why a snapshot or a copy has failed.
@@ -116,29 +116,46 @@ impl SqliteCopy {
             return Err(CopyError::NotEmpty);
         }
         if !dry_run {
-            let truncated_tables =
-                Vec::from_iter(COPIED_TABLES.into_iter().filter(|table| *table != "deployment_secrets")).join(", ");
-            target.execute(AssertSqlSafe(format!("BEGIN; TRUNCATE user_index, {truncated_tables}"))).await?;
-            sqlx::query("DELETE FROM deployment_secrets WHERE name <> $1")
-                .bind(CLUSTER_SECRET_NAME)
-                .execute(&mut target)
-                .await?;
-            for table in COPIED_TABLES {
-                copy_table(&mut self.source, &mut target, table, progress).await?;
-            }
-            // Copy the counter of Raft group generations. Temporary rooms record the generation that they were created in, so the new
-            // cluster must continue with a higher one.
-            let generation: i64 =
-                self.source.fetch_one("SELECT COALESCE(MAX(value), 0) FROM deployment_counters").await?.try_get(0)?;
-            let sql = "INSERT INTO deployment_counters VALUES ('generation', $1) \
-                       ON CONFLICT (name) DO UPDATE SET value = GREATEST(deployment_counters.value, excluded.value)";
-            sqlx::query(sql).bind(generation).execute(&mut target).await?;
-            let sql = "SELECT setval(pg_get_serial_sequence('logs', 'number'), MAX(number)) FROM logs; \
-                       SELECT setval(pg_get_serial_sequence('audit_log', 'id'), MAX(id)) FROM audit_log; COMMIT";
-            target.execute(sql).await?;
+            target.execute("BEGIN").await?;
+            self.replace_tables(&mut target, progress).await?;
+            target.execute("COMMIT").await?;
         }
         self.source.close().await?;
         Ok(target.close().await?)
+    }
+
+    /// Replaces the content of all tables, in the caller's transaction.
+    pub(crate) async fn replace_tables(
+        &mut self,
+        target: &mut PgConnection,
+        progress: &dyn Fn(u64),
+    ) -> Result<(), sqlx::Error> {
+        let truncated_tables =
+            Vec::from_iter(COPIED_TABLES.into_iter().filter(|table| *table != "deployment_secrets")).join(", ");
+        target.execute(AssertSqlSafe(format!("TRUNCATE user_index, {truncated_tables}"))).await?;
+        sqlx::query("DELETE FROM deployment_secrets WHERE name <> $1")
+            .bind(CLUSTER_SECRET_NAME)
+            .execute(&mut *target)
+            .await?;
+        for table in COPIED_TABLES {
+            copy_table(&mut self.source, target, table, progress).await?;
+        }
+        // Counters only rise. For example, temporary rooms record the generation of the Raft group that they were created in, so the new
+        // cluster must continue with a higher one.
+        let counters: Vec<(String, i64)> =
+            sqlx::query_as("SELECT name, value FROM deployment_counters").fetch_all(&mut self.source).await?;
+        for (name, value) in counters {
+            let sql = "INSERT INTO deployment_counters VALUES ($1, $2) \
+                       ON CONFLICT (name) DO UPDATE SET value = GREATEST(deployment_counters.value, excluded.value)";
+            sqlx::query(sql).bind(name).bind(value).execute(&mut *target).await?;
+        }
+        // A rollback does not undo `setval`, so a sequence is never lowered.
+        for (table, column) in [("logs", "number"), ("audit_log", "id")] {
+            let sequence = format!("pg_get_serial_sequence('{table}', '{column}')");
+            let sql = format!("SELECT setval({sequence}, GREATEST(MAX({column}), nextval({sequence}))) FROM {table}");
+            target.execute(AssertSqlSafe(sql)).await?;
+        }
+        Ok(())
     }
 }
 

@@ -31,7 +31,7 @@ use crate::fault::{DatabaseFault, OpenError};
 use crate::metrics::METRICS;
 use crate::{PostgresOptions, SQLITE_READER_COUNT};
 
-static SQLITE_MIGRATIONS: Migrator = sqlx::migrate!("migrations/sqlite");
+pub(crate) static SQLITE_MIGRATIONS: Migrator = sqlx::migrate!("migrations/sqlite");
 
 /// The client-side timeout for one statement, or for one transaction of a writer.
 pub(crate) const OPERATION_TIMEOUT: Duration = Duration::from_secs(15);

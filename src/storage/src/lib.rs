@@ -5,6 +5,7 @@
 //! | `store` | the implementation of [`Store`], with most reads |
 //! | `batched`, `verifiers`, `account_reads` | reads that share a statement: credentials, and the data that leaders cache |
 //! | `cache_epoch` | tells running routers that their caches are out of date |
+//! | [`rollback`], `random_step` | the rows that reveal a restored database; counters that do not repeat after a restore |
 //! | `reader` | reads that retry while the database is unavailable |
 //! | `operation` | the SQL of all writes except those to the message store |
 //! | `message_store` | the SQL of the message store: append, page, find accounts with offline messages, prune |
@@ -14,6 +15,7 @@
 //! | [`search`] | the optional full-text index of the archives |
 //! | [`administration`], `sql` | the statements of administration, imports and exports; how they are run |
 //! | [`import`], `copy`, `erasure` | bulk writes of imports; snapshots and the copy into PostgreSQL; deleting an account's traces |
+//! | [`backup`] | snapshots of either database as an SQLite file, their check, and their restore |
 //! | `rename` | moves an account to a new name, and rewrites its address in stored messages |
 //! | [`audit`] | the audit log |
 //! | [`traces`], `purge` | scans for an erased account's name; removes deleted text from SQLite's files |
@@ -42,6 +44,7 @@ mod access;
 mod account_reads;
 pub mod administration;
 pub mod audit;
+pub mod backup;
 mod batched;
 mod cache_epoch;
 mod checkpoint;
@@ -62,10 +65,12 @@ pub mod metrics;
 mod operation;
 mod purge;
 mod queue;
+mod random_step;
 mod reader;
 mod rename;
 mod retry;
 pub mod roles;
+pub mod rollback;
 pub mod search;
 mod sql;
 mod store;
@@ -150,6 +155,8 @@ pub struct SqlStore {
     /// Whether new archive entries are added to the full-text search index. The writer tasks share this flag.
     has_search_index: Arc<AtomicBool>,
     writers: Vec<WriteQueue>,
+    /// Notified after a writer's commit, and after an audited command.
+    changed: Arc<Notify>,
     readiness: watch::Receiver<Readiness>,
     opened_at: tokio::time::Instant,
     tasks: TaskTracker,
@@ -248,11 +255,12 @@ impl SqlStore {
             tasks.spawn(checkpoint::run(database.clone(), checkpoint_due.clone(), stop.clone()));
         }
         let (budget, has_search_index) = (ByteBudget::new(), Arc::<AtomicBool>::default());
+        let changed = Arc::new(Notify::new());
         let writers = (0..writers)
             .map(|_| {
                 let (queue, writer) =
                     Writer::new(database.clone(), retry.clone(), stop.clone(), budget.clone(), checkpoint_due.clone());
-                tasks.spawn(writer.with_indexing_flag(has_search_index.clone()).run());
+                tasks.spawn(writer.with_indexing_flag(has_search_index.clone()).run(changed.clone()));
                 queue
             })
             .collect();
@@ -268,6 +276,7 @@ impl SqlStore {
             pruner: Pruner::default(),
             has_search_index,
             writers,
+            changed,
             readiness,
             opened_at,
             tasks,

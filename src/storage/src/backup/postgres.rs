@@ -1,0 +1,111 @@
+//! Takes a snapshot of a PostgreSQL database, and replaces its content with one.
+
+use std::path::Path;
+use std::time::Duration;
+
+use sqlx::{AssertSqlSafe, Executor, PgConnection, Row};
+use vesta_engine::Timestamp;
+
+use super::{
+    LAST_BACKUP_KEY, Result, SELECT_HAS_DATA, SELECT_SCHEMA_VERSION, SnapshotError, dump, refuse_newer_schema,
+};
+use crate::copy::CLUSTER_SECRET_NAME;
+use crate::database::Database;
+use crate::{CopyError, OpenError, PostgresOptions, SqliteCopy};
+
+/// PostgreSQL lists the connections of a stopped process for a moment longer.
+const DISCONNECT_DELAY: Duration = Duration::from_secs(1);
+
+/// One connection to PostgreSQL. Unlike a store, it does not migrate the schema when it opens.
+pub struct PostgresDatabase {
+    database: Database,
+    connection: PgConnection,
+}
+
+impl PostgresDatabase {
+    /// Connects, and lifts the role's timeouts.
+    pub async fn connect(url: &str, options: &PostgresOptions) -> Result<Self> {
+        let database = Database::postgres(url, options)?;
+        let Database::Postgres(server) = &database else { return Err(CopyError::NotPostgres.into()) };
+        let mut connection = server.connect_unconfigured().await.map_err(OpenError::from)?;
+        let sql = "SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN \
+                   ('statement_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout', 'idle_session_timeout')";
+        connection.execute(sql).await?;
+        Ok(Self { database, connection })
+    }
+
+    async fn has_table(&mut self, table: &str) -> Result<bool> {
+        Ok(sqlx::query_scalar("SELECT to_regclass($1) IS NOT NULL").bind(table).fetch_one(&mut self.connection).await?)
+    }
+
+    /// The last migration, or `None` without Vesta's tables. Fails if this release does not know the schema.
+    pub async fn schema_version(&mut self) -> Result<Option<i64>> {
+        if !self.has_table("_sqlx_migrations").await? {
+            return Ok(None);
+        }
+        let version = self.connection.fetch_one(SELECT_SCHEMA_VERSION).await?.try_get(0)?;
+        refuse_newer_schema(version)?;
+        Ok(Some(version))
+    }
+
+    /// Copies the state of one instant to a new SQLite file with the same schema version. Returns the tables that are not Vesta's, and
+    /// are therefore left out.
+    pub async fn snapshot(&mut self, to: &Path) -> Result<Vec<String>> {
+        // Without row security, a policy that would hide rows causes an error instead.
+        self.connection
+            .execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL row_security = off")
+            .await?;
+        let version = self.schema_version().await?.ok_or(SnapshotError::NoSchema)?;
+        let foreign_tables = dump::copy_tables(&mut self.connection, version, to).await?;
+        self.connection.execute("COMMIT").await?;
+        Ok(foreign_tables)
+    }
+
+    /// Whether an account has data with this key.
+    pub async fn has_data(&mut self, account: &str, key: &str) -> Result<bool> {
+        Ok(sqlx::query_scalar(SELECT_HAS_DATA).bind(account).bind(key).fetch_one(&mut self.connection).await?)
+    }
+
+    /// Stores the time of a complete backup, for the console.
+    pub async fn record_backup(&mut self, at: Timestamp) -> Result<()> {
+        let sql =
+            "INSERT INTO deployment_secrets (name, value) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET value = $2";
+        sqlx::query(sql).bind(LAST_BACKUP_KEY).bind(at.0.to_be_bytes().to_vec()).execute(&mut self.connection).await?;
+        Ok(())
+    }
+
+    /// Whether the database holds nothing that users or administrators have made.
+    pub async fn is_empty(&mut self) -> Result<bool> {
+        for table in ["accounts", "runtime_settings", "audit_log"] {
+            let sql = AssertSqlSafe(format!("SELECT 1 FROM {table} LIMIT 1"));
+            if self.has_table(table).await? && self.connection.fetch_optional(sql).await?.is_some() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Whether another Vesta process is connected.
+    pub async fn is_in_use(&mut self) -> Result<bool> {
+        let sql = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid() \
+                   AND application_name IN ('vesta', NULLIF(current_setting('application_name'), '')) LIMIT 1";
+        if self.connection.fetch_optional(sql).await?.is_none() {
+            return Ok(false);
+        }
+        tokio::time::sleep(DISCONNECT_DELAY).await;
+        Ok(self.connection.fetch_optional(sql).await?.is_some())
+    }
+
+    /// Replaces all data in one transaction. The snapshot is migrated in place, so it must be a scratch copy. Afterwards the database
+    /// belongs to no cluster, and routers bootstrap a new one.
+    pub async fn restore(&mut self, snapshot: &Path) -> Result<()> {
+        let mut copy = SqliteCopy::open(snapshot).await?;
+        self.database.migrate().await.map_err(OpenError::from)?;
+        self.connection.execute("BEGIN").await?;
+        let sql = "DELETE FROM deployment_secrets WHERE name = $1";
+        sqlx::query(sql).bind(CLUSTER_SECRET_NAME).execute(&mut self.connection).await?;
+        copy.replace_tables(&mut self.connection, &|_| {}).await?;
+        self.connection.execute("COMMIT").await?;
+        Ok(())
+    }
+}
