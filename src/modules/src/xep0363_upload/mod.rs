@@ -17,6 +17,7 @@ mod owners;
 mod plain;
 mod records;
 mod service;
+pub mod stored;
 #[cfg(test)]
 mod tests;
 mod token;

@@ -1,0 +1,78 @@
+//! The list of a backup's files with their checksums.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader};
+use std::path::{Component, Path};
+
+use aws_lc_rs::digest::{Context, SHA256};
+use serde::{Deserialize, Serialize};
+
+use super::disk::{if_exists, write_private_file};
+use super::layout::{DATABASE, MANIFEST};
+use super::{Result, read_error, write_error};
+
+/// Rises when an older release could not restore a backup correctly.
+pub(super) const FORMAT: u32 = 1;
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Manifest {
+    pub(super) format: u32,
+    /// An RFC 3339 time.
+    pub(super) created_at: String,
+    /// Whether the operator has chosen to leave out the uploads.
+    pub(super) without_uploads: bool,
+    /// Why files of the data directory are not in the backup.
+    pub(super) read_errors: Vec<String>,
+    pub(super) files: BTreeMap<String, Checksum>,
+}
+
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Checksum {
+    pub(super) bytes: u64,
+    sha256: String,
+}
+
+impl Checksum {
+    pub(super) fn of(path: &Path) -> io::Result<Self> {
+        let mut file = BufReader::with_capacity(256 << 10, File::open(path)?);
+        let mut digest = Context::new(&SHA256);
+        let mut bytes = 0;
+        while let chunk @ [_, ..] = file.fill_buf()? {
+            digest.update(chunk);
+            let length = chunk.len();
+            file.consume(length);
+            bytes += length as u64;
+        }
+        Ok(Self { bytes, sha256: data_encoding::HEXLOWER.encode(digest.finish().as_ref()) })
+    }
+}
+
+impl Manifest {
+    /// `None` if the backup has no manifest.
+    pub(super) fn read(backup: &Path) -> Result<Option<Self>> {
+        let path = backup.join(MANIFEST);
+        let text = if_exists(std::fs::read_to_string(&path)).map_err(read_error(&path))?;
+        text.as_deref().map(Self::parse).transpose().map_err(read_error(&path))
+    }
+
+    fn parse(text: &str) -> std::result::Result<Self, String> {
+        let manifest: Self = serde_json::from_str(text.trim_start_matches('\u{feff}'))
+            .map_err(|error| format!("it is damaged ({error}); use another copy of the backup"))?;
+        if manifest.format > FORMAT {
+            return Err("a newer release has made this backup; use that release".into());
+        }
+        let is_inside = |name: &str| Path::new(name).components().all(|it| matches!(it, Component::Normal(_)));
+        match manifest.files.keys().find(|name| !is_inside(name)) {
+            Some(name) => Err(format!("it lists {name}, which is outside the backup")),
+            None if !manifest.files.contains_key(DATABASE) => Err(format!("it does not list {DATABASE}")),
+            None => Ok(manifest),
+        }
+    }
+
+    pub(super) fn write(&self, backup: &Path) -> Result<()> {
+        let path = backup.join(MANIFEST);
+        let text = serde_json::to_vec_pretty(self).map_err(write_error(&path))?;
+        write_private_file(&path, &text).map_err(write_error(&path))
+    }
+}

@@ -1,0 +1,166 @@
+//! The storage of uploaded files, and the files that a database lists.
+
+use std::fs::File;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use futures_util::TryStreamExt;
+use object_store::buffered::BufWriter;
+use object_store::path::Path as ObjectPath;
+use object_store::{ObjectStore, ObjectStoreExt};
+use tokio::io::AsyncWriteExt;
+use vesta_engine::Timestamp;
+use vesta_modules::xep0363_upload::stored::StoredFile;
+use vesta_storage::backup::SqliteFile;
+
+use super::disk::{self, Owner, if_exists};
+use super::layout::{is_same_file, list_files};
+use super::{BackupError, Result, read_error, write_error};
+use crate::personal::FileStoreResult;
+
+/// A file that clients can download, according to the database.
+pub(super) struct Upload {
+    /// The owner and the key of the file's record.
+    pub(super) entity: String,
+    pub(super) key: String,
+    /// The file's name in the storage.
+    pub(super) object: String,
+    pub(super) bytes: u64,
+}
+
+pub(super) async fn listed_uploads(snapshot: &Path, now: Timestamp) -> Result<Vec<Upload>> {
+    let mut database = SqliteFile::open_immutable(snapshot).await?;
+    let mut uploads = Vec::new();
+    let add = |entity: &str, key: &str, value: &[u8]| {
+        uploads.extend(StoredFile::from_record(entity, value, now).map(|file| Upload {
+            entity: entity.into(),
+            key: key.into(),
+            object: ObjectPath::from_iter(file.object_path).to_string(),
+            bytes: file.size_bytes,
+        }));
+    };
+    database.for_each_data(StoredFile::KEY_PREFIX, add).await?;
+    database.close().await?;
+    Ok(uploads)
+}
+
+/// A place that holds files by name.
+pub enum FileStorage {
+    /// A directory, which need not exist.
+    Directory(PathBuf),
+    /// An S3 bucket.
+    Bucket {
+        /// The bucket's name, with the server if that is configured.
+        name: String,
+        /// The client.
+        store: FileStoreResult,
+    },
+}
+
+impl std::fmt::Display for FileStorage {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Directory(path) => write!(formatter, "{}", path.display()),
+            Self::Bucket { name, .. } => write!(formatter, "the S3 bucket {name}"),
+        }
+    }
+}
+
+impl FileStorage {
+    pub(super) fn directory(&self) -> Option<&Path> {
+        match self {
+            Self::Directory(path) => Some(path),
+            Self::Bucket { .. } => None,
+        }
+    }
+
+    pub(super) fn is_same_as(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Directory(first), Self::Directory(second)) => is_same_file(first, second),
+            (Self::Bucket { name: first, .. }, Self::Bucket { name: second, .. }) => first == second,
+            _ => false,
+        }
+    }
+
+    fn unreadable(&self, reason: impl std::fmt::Display) -> BackupError {
+        BackupError::Read(format!("{self}: {reason}"))
+    }
+
+    fn locate(&self, store: &FileStoreResult, name: &str) -> Result<(Arc<dyn ObjectStore>, ObjectPath)> {
+        let store = store.clone().map_err(|reason| self.unreadable(reason))?;
+        Ok((store, ObjectPath::parse(name).map_err(|error| self.unreadable(error))?))
+    }
+
+    /// Whether the storage has this upload, with the right size.
+    pub(super) async fn holds(&self, upload: &Upload) -> Result<bool> {
+        let (store, path) = match self {
+            Self::Directory(root) => {
+                let metadata = if_exists(root.join(&upload.object).metadata()).map_err(read_error(root))?;
+                return Ok(metadata.is_some_and(|it| it.len() == upload.bytes));
+            }
+            Self::Bucket { store, .. } => self.locate(store, &upload.object)?,
+        };
+        match store.head(&path).await {
+            Ok(metadata) => Ok(metadata.size == upload.bytes),
+            Err(object_store::Error::NotFound { .. }) => Ok(false),
+            Err(error) => Err(self.unreadable(error)),
+        }
+    }
+
+    /// The names to copy: all of a directory, and of a bucket those that the database lists.
+    pub(super) fn names(&self, uploads: &[Upload]) -> Vec<Result<String>> {
+        match self {
+            Self::Directory(root) => list_files(root, &[]),
+            Self::Bucket { .. } => uploads.iter().map(|upload| Ok(upload.object.clone())).collect(),
+        }
+    }
+
+    /// Copies a file out of the storage. Returns `false` if it does not exist.
+    pub(super) async fn get(&self, name: &str, to: &Path) -> Result<bool> {
+        let (store, path) = match self {
+            Self::Directory(root) => return copy_if_exists(&root.join(name), to),
+            Self::Bucket { store, .. } => self.locate(store, name)?,
+        };
+        let mut parts = match store.get(&path).await {
+            Ok(object) => object.into_stream(),
+            Err(object_store::Error::NotFound { .. }) => return Ok(false),
+            Err(error) => return Err(self.unreadable(error)),
+        };
+        let mut file = Owner::default().begin_file(to, 0o666).map_err(write_error(to))?;
+        while let Some(part) = parts.try_next().await.map_err(|error| self.unreadable(error))? {
+            file.write_all(&part).map_err(write_error(to))?;
+        }
+        disk::commit(file, to).map_err(write_error(to))?;
+        Ok(true)
+    }
+
+    /// Copies a file into the storage, completely or not at all.
+    pub(super) async fn put(&self, name: &str, from: &Path, owner: Owner) -> Result<()> {
+        let outcome = match self {
+            Self::Directory(root) => {
+                owner.create_directory(root, disk::PRIVATE_DIRECTORY).and_then(|()| owner.copy(from, &root.join(name)))
+            }
+            Self::Bucket { store, .. } => {
+                let (store, path) = self.locate(store, name)?;
+                send(from, BufWriter::new(store, path).with_max_concurrency(2)).await
+            }
+        };
+        outcome.map_err(|error| BackupError::Write(format!("{name} to {self}: {error}")))
+    }
+}
+
+fn copy_if_exists(from: &Path, to: &Path) -> Result<bool> {
+    if if_exists(File::open(from)).map_err(read_error(from))?.is_none() {
+        return Ok(false);
+    }
+    match Owner::default().copy(from, to) {
+        Err(_) if !from.exists() => Ok(false),
+        outcome => outcome.map(|()| true).map_err(write_error(to)),
+    }
+}
+
+async fn send(from: &Path, mut writer: BufWriter) -> std::io::Result<()> {
+    tokio::io::copy(&mut tokio::fs::File::open(from).await?, &mut writer).await?;
+    writer.shutdown().await
+}
