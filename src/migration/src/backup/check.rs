@@ -1,0 +1,164 @@
+//! Checks that a backup is complete and undamaged, without changing it.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use tokio::runtime::Handle;
+use vesta_engine::Timestamp;
+use vesta_storage::backup::SqliteFile;
+
+use super::disk::if_exists;
+use super::layout::{BACKUP_CONFIGURATION, DATABASE, MANIFEST, UPLOADS, WRITE_AHEAD_LOG, list_files, object_name};
+use super::manifest::{Checksum, Manifest};
+use super::uploads::{Upload, listed_uploads};
+use super::{BackupError, Result, read_error};
+
+/// A file that a backup lacks, or that is damaged.
+pub struct Problem {
+    /// The file's name in the backup.
+    pub name: String,
+    /// The fault.
+    pub reason: String,
+}
+
+impl Problem {
+    /// Whether the file is an upload.
+    pub fn is_upload(&self) -> bool {
+        object_name(&self.name).is_some()
+    }
+}
+
+impl std::fmt::Display for Problem {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "{}: {}", self.name, self.reason)
+    }
+}
+
+/// A checked backup.
+#[derive(Default)]
+pub struct Backup {
+    pub(super) directory: PathBuf,
+    /// The size of each intact file.
+    pub(super) files: BTreeMap<String, u64>,
+    /// The uploads that the database lists, and that are not among `files`.
+    pub(super) absent_uploads: Vec<Upload>,
+    pub(super) has_manifest: bool,
+    faults: BTreeMap<String, String>,
+    /// Remarks that do not make the backup incomplete.
+    pub notes: Vec<String>,
+}
+
+impl Backup {
+    /// Reads the whole backup. Uploads that have expired by `now` are not needed.
+    pub fn check(runtime: &Handle, directory: &Path, now: Timestamp) -> Result<Self> {
+        let manifest = Manifest::read(directory)?;
+        if manifest.is_none() && !directory.join(DATABASE).is_file() {
+            return Err(BackupError::Refused(format!("{} is not a backup: it has no {DATABASE}", directory.display())));
+        }
+        if directory.join(WRITE_AHEAD_LOG).metadata().is_ok_and(|it| it.len() > 0) {
+            return Err(BackupError::Refused(format!(
+                "a server has used {0} as its data directory; make a backup of it with `vesta backup NEW --data {0}`",
+                directory.display()
+            )));
+        }
+        let mut backup = Self { directory: directory.into(), has_manifest: manifest.is_some(), ..Self::default() };
+        let names = list_files(directory, &[]).into_iter().collect::<Result<Vec<_>>>()?;
+        match &manifest {
+            Some(manifest) => backup.compare_with(manifest, &names),
+            None => backup.accept_without_checksums(names)?,
+        }
+        if backup.files.contains_key(DATABASE) {
+            match runtime.block_on(check_database(&directory.join(DATABASE), now)) {
+                Ok(uploads) => backup.compare_uploads(uploads, manifest.is_some_and(|it| it.without_uploads)),
+                Err(error) => backup.add_fault(DATABASE, error.to_string()),
+            }
+        }
+        Ok(backup)
+    }
+
+    /// The faults. A backup without any is complete.
+    pub fn problems(&self) -> Vec<Problem> {
+        self.faults.iter().map(|(name, reason)| Problem { name: name.clone(), reason: reason.clone() }).collect()
+    }
+
+    /// The number of intact uploads.
+    pub fn upload_count(&self) -> usize {
+        self.files.keys().filter(|name| object_name(name).is_some()).count()
+    }
+
+    fn add_fault(&mut self, name: &str, reason: String) {
+        self.files.remove(name);
+        self.faults.entry(name.into()).or_insert(reason);
+    }
+
+    fn compare_with(&mut self, manifest: &Manifest, names: &[String]) {
+        for (name, expected) in &manifest.files {
+            self.files.insert(name.clone(), expected.bytes);
+            if let Some(reason) = find_fault(&self.directory.join(name), expected) {
+                self.add_fault(name, reason);
+            }
+        }
+        if !manifest.read_errors.is_empty() {
+            self.add_fault("the data directory", format!("not copied completely: {}", manifest.read_errors.join("; ")));
+        }
+        let unlisted = names.iter().filter(|name| !manifest.files.contains_key(*name));
+        self.notes.extend(unlisted.map(|name| format!("{name} is not in the manifest, and is ignored.")));
+    }
+
+    fn accept_without_checksums(&mut self, names: Vec<String>) -> Result<()> {
+        if self.directory.join(BACKUP_CONFIGURATION).exists() {
+            self.add_fault(MANIFEST, "missing".into());
+        }
+        self.notes
+            .push("The backup has no manifest, so only the database and the sizes of uploads are checked.".into());
+        for name in names.into_iter().chain([DATABASE.to_owned()]) {
+            let path = self.directory.join(&name);
+            self.files.insert(name, path.metadata().map_err(read_error(&path))?.len());
+        }
+        Ok(())
+    }
+
+    fn compare_uploads(&mut self, uploads: Vec<Upload>, are_left_out: bool) {
+        if are_left_out {
+            self.notes.push("The backup was made with --without-uploads.".into());
+            self.absent_uploads = uploads;
+            return;
+        }
+        for upload in uploads {
+            let name = format!("{UPLOADS}/{}", upload.object);
+            if let Some(reason) = size_fault(self.files.get(&name).copied(), upload.bytes) {
+                self.add_fault(&name, reason);
+                self.absent_uploads.push(upload);
+            }
+        }
+    }
+}
+
+pub(super) fn size_fault(found: Option<u64>, expected: u64) -> Option<String> {
+    match found {
+        None => Some("missing".into()),
+        Some(bytes) if bytes < expected => Some(format!("truncated to {bytes} of {expected} bytes")),
+        Some(bytes) if bytes > expected => Some(format!("altered: it has {bytes} bytes instead of {expected}")),
+        Some(_) => None,
+    }
+}
+
+fn find_fault(path: &Path, expected: &Checksum) -> Option<String> {
+    if path.metadata().is_ok_and(|it| !it.is_file()) {
+        return Some("not a regular file".into());
+    }
+    match if_exists(Checksum::of(path)) {
+        Ok(Some(found)) if found == *expected => None,
+        Ok(found) => size_fault(found.map(|it| it.bytes), expected.bytes)
+            .or_else(|| Some("altered: its checksum differs".into())),
+        Err(error) => Some(error.to_string()),
+    }
+}
+
+async fn check_database(path: &Path, now: Timestamp) -> Result<Vec<Upload>> {
+    let mut database = SqliteFile::open_immutable(path).await?;
+    database.check_schema().await?;
+    database.check_integrity().await?;
+    database.close().await?;
+    listed_uploads(path, now).await
+}

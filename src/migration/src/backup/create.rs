@@ -1,0 +1,234 @@
+//! Makes a backup, also of a running installation.
+
+use std::collections::BTreeMap;
+use std::fs::Permissions;
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use tempfile::TempDir;
+use vesta_engine::Timestamp;
+use vesta_storage::backup::{SnapshotError, SqliteFile};
+use vesta_xmpp::payload::date_time::DateTime;
+
+use super::check::size_fault;
+use super::disk::{self, PRIVATE_DIRECTORY, parent_of, write_private_file};
+use super::layout::{
+    BACKUP_CONFIGURATION, DATABASE, LAST_BACKUP, LOST_AND_FOUND, PARTIAL_BACKUP_PREFIX, UPLOADS, is_same_file,
+    list_files,
+};
+use super::manifest::{Checksum, FORMAT, Manifest};
+use super::uploads::{Upload, listed_uploads};
+use super::{BackupError, FileStorage, Installation, Problem, Result, read_error, write_error};
+
+/// The options of a backup.
+pub struct CreateOptions {
+    /// The content of [`BACKUP_CONFIGURATION`].
+    pub configuration: String,
+    /// Leaves out the uploaded files.
+    pub without_uploads: bool,
+    /// The current time.
+    pub now: Timestamp,
+}
+
+/// The outcome of a backup. It is complete if it has neither read errors nor missing uploads.
+#[derive(Default)]
+pub struct Created {
+    /// Why files could not be copied.
+    pub read_errors: Vec<String>,
+    /// The uploads that the database lists, and that the backup lacks.
+    pub missing_uploads: Vec<Problem>,
+    /// PostgreSQL's tables that are not Vesta's.
+    pub foreign_tables: Vec<String>,
+}
+
+/// Writes a backup to a new or empty directory. An incomplete backup is kept too, because it may be the best that can be had.
+pub fn create(source: &mut Installation, destination: &Path, options: &CreateOptions) -> Result<Created> {
+    let runtime = source.runtime.clone();
+    let partial = create_partial_directory(destination)?;
+    let mut writer = Writer { source, directory: partial.path(), files: BTreeMap::new() };
+    let created = runtime.block_on(Box::pin(writer.write(options)))?;
+    publish(partial.path(), destination).map_err(write_error(destination))?;
+    Ok(created)
+}
+
+/// An existing destination holds the partial backup itself, because it may be a mount point, or its parent may be read-only.
+fn create_partial_directory(destination: &Path) -> Result<TempDir> {
+    let is_ignored = |entry: io::Result<std::fs::DirEntry>| {
+        let name = entry.map(|it| it.file_name()).unwrap_or_default();
+        name == LOST_AND_FOUND || name.to_string_lossy().starts_with(PARTIAL_BACKUP_PREFIX)
+    };
+    if destination.exists() && !destination.read_dir().is_ok_and(|mut entries| entries.all(is_ignored)) {
+        return Err(BackupError::Refused(format!(
+            "{} exists already; name a new or empty directory",
+            destination.display()
+        )));
+    }
+    let parent = if destination.exists() { destination } else { parent_of(destination) };
+    let permissions = Permissions::from_mode(PRIVATE_DIRECTORY);
+    tempfile::Builder::new()
+        .prefix(PARTIAL_BACKUP_PREFIX)
+        .permissions(permissions)
+        .tempdir_in(parent)
+        .map_err(write_error(destination))
+}
+
+fn publish(partial: &Path, destination: &Path) -> io::Result<()> {
+    if !is_same_file(parent_of(partial), destination) {
+        return disk::rename(partial, destination);
+    }
+    // A mount point may belong to another user. Its entries are made private instead.
+    let is_private = std::fs::set_permissions(destination, Permissions::from_mode(PRIVATE_DIRECTORY)).is_ok();
+    let mut entries = partial.read_dir()?.collect::<io::Result<Vec<_>>>()?;
+    // The database comes last: without it, the directory is not mistaken for a backup.
+    entries.sort_by_key(|entry| entry.file_name() == DATABASE);
+    for entry in entries {
+        if !is_private {
+            let mode = entry.metadata()?.permissions().mode() & PRIVATE_DIRECTORY;
+            std::fs::set_permissions(entry.path(), Permissions::from_mode(mode))?;
+        }
+        disk::rename(&entry.path(), &destination.join(entry.file_name()))?;
+    }
+    Ok(())
+}
+
+struct Writer<'a> {
+    source: &'a mut Installation,
+    directory: &'a Path,
+    files: BTreeMap<String, Checksum>,
+}
+
+impl Writer<'_> {
+    async fn write(&mut self, options: &CreateOptions) -> Result<Created> {
+        let database = self.directory.join(DATABASE);
+        let foreign_tables = self.source.snapshot(&database).await?;
+        let read_errors = self.copy_data_directory().await?;
+        let mut created = Created { foreign_tables, read_errors: read_errors.clone(), ..Created::default() };
+        if !options.without_uploads {
+            // A file is stored before its record says so. Every file that the snapshot lists therefore exists by now.
+            let uploads = listed_uploads(&database, options.now).await?;
+            created.read_errors.extend(self.copy_uploads(&uploads).await?);
+            created.missing_uploads = self.find_missing(&uploads).await?;
+        }
+        disk::sync(&database).map_err(write_error(&database))?;
+        let configuration = self.directory.join(BACKUP_CONFIGURATION);
+        write_private_file(&configuration, options.configuration.as_bytes()).map_err(write_error(&configuration))?;
+        self.add_checksums([DATABASE.to_owned(), BACKUP_CONFIGURATION.to_owned()])?;
+        let manifest = Manifest {
+            format: FORMAT,
+            created_at: DateTime::from_unix_ms(options.now.0).to_string(),
+            without_uploads: options.without_uploads,
+            read_errors,
+            files: std::mem::take(&mut self.files),
+        };
+        manifest.write(self.directory)?;
+        Ok(created)
+    }
+
+    fn add_checksums(&mut self, names: impl IntoIterator<Item = String>) -> Result<()> {
+        for name in names {
+            let path = self.directory.join(&name);
+            self.files.insert(name, Checksum::of(&path).map_err(read_error(&path))?);
+        }
+        Ok(())
+    }
+
+    /// Returns the read errors.
+    async fn copy_data_directory(&mut self) -> Result<Vec<String>> {
+        let data = &self.source.data;
+        let default_uploads = data.join(UPLOADS);
+        let uploads = self.source.files.directory().unwrap_or(&default_uploads);
+        let names = list_files(data, &[&default_uploads, uploads]);
+        let copied = copy_files(&FileStorage::Directory(data.clone()), names, self.directory).await?;
+        self.add_checksums(copied.names)?;
+        Ok(copied.read_errors)
+    }
+
+    /// Returns the read errors.
+    async fn copy_uploads(&mut self, uploads: &[Upload]) -> Result<Vec<String>> {
+        let storage = &self.source.files;
+        let copied = copy_files(storage, storage.names(uploads), &self.directory.join(UPLOADS)).await?;
+        self.add_checksums(copied.names.iter().map(|name| format!("{UPLOADS}/{name}")))?;
+        Ok(copied.read_errors)
+    }
+
+    /// An upload that the server has deleted since the snapshot is not missing. Its record is removed from the snapshot too.
+    async fn find_missing(&mut self, uploads: &[Upload]) -> Result<Vec<Problem>> {
+        let mut snapshot = SqliteFile::open(&self.directory.join(DATABASE)).await?;
+        let mut missing = Vec::new();
+        for upload in uploads {
+            let name = format!("{UPLOADS}/{}", upload.object);
+            let Some(reason) = size_fault(self.files.get(&name).map(|it| it.bytes), upload.bytes) else { continue };
+            if self.source.still_lists(upload).await? {
+                missing.push(Problem { name, reason });
+            } else {
+                snapshot.remove_data(&upload.entity, &upload.key).await?;
+            }
+        }
+        snapshot.close().await?;
+        Ok(missing)
+    }
+}
+
+#[derive(Default)]
+struct Copied {
+    names: Vec<String>,
+    read_errors: Vec<String>,
+}
+
+async fn copy_files(from: &FileStorage, names: Vec<Result<String>>, to: &Path) -> Result<Copied> {
+    let mut copied = Copied::default();
+    for name in names {
+        let outcome = match name {
+            Ok(name) => from.get(&name, &to.join(&name)).await.map(|exists| exists.then_some(name)),
+            Err(error) => Err(error),
+        };
+        match outcome {
+            Ok(name) => copied.names.extend(name),
+            Err(error @ BackupError::Read(_)) => copied.read_errors.push(error.to_string()),
+            Err(error) => return Err(error),
+        }
+        // The bucket's client has retried already, and would wait as long for every further object.
+        if from.directory().is_none() && !copied.read_errors.is_empty() {
+            break;
+        }
+    }
+    Ok(copied)
+}
+
+impl Installation {
+    /// Writes and checks a snapshot. Returns the tables that are not Vesta's.
+    async fn snapshot(&mut self, to: &Path) -> Result<Vec<String>> {
+        let foreign_tables = match &mut self.postgres {
+            Some(postgres) => postgres.snapshot(to).await?,
+            None => {
+                vesta_storage::snapshot(&self.data.join(DATABASE), to).await.map_err(SnapshotError::from)?;
+                Vec::new()
+            }
+        };
+        let mut snapshot = SqliteFile::open_immutable(to).await?;
+        snapshot.check_integrity().await?;
+        snapshot.close().await?;
+        Ok(foreign_tables)
+    }
+
+    async fn still_lists(&mut self, upload: &Upload) -> Result<bool> {
+        if let Some(postgres) = &mut self.postgres {
+            return Ok(postgres.has_data(&upload.entity, &upload.key).await?);
+        }
+        let mut database = SqliteFile::open(&self.data.join(DATABASE)).await?;
+        let is_listed = database.has_data(&upload.entity, &upload.key).await?;
+        database.close().await?;
+        Ok(is_listed)
+    }
+
+    /// Stores the time of a successful backup, for the console's checklist.
+    pub fn record_backup(&mut self, at: Timestamp) -> Result<()> {
+        if let Some(postgres) = &mut self.postgres {
+            return Ok(self.runtime.block_on(postgres.record_backup(at))?);
+        }
+        let path = self.data.join(LAST_BACKUP);
+        write_private_file(&path, format!("{}\n", DateTime::from_unix_ms(at.0 / 1000 * 1000)).as_bytes())
+            .map_err(write_error(&path))
+    }
+}
