@@ -8,6 +8,7 @@ use vesta_admin::domains::dns::{Checker, Finding};
 use vesta_connection_manager::peers::dns::domain_to_ascii;
 use vesta_connection_manager::web::Storage;
 
+use super::data_directory::{FileAccess, load_settings};
 use super::{Failure, build_runtime, output};
 use crate::compose::{dns_services, upload_storage};
 use crate::config::{Settings, environment, load};
@@ -23,7 +24,7 @@ pub enum CheckAction {
     },
     /// Write, read, list and delete a small object in the store of uploaded files, and name the cause of a failure.
     Files {
-        /// Configuration file. Without one, the defaults and VESTA_… variables apply.
+        /// Configuration file. Default: the configuration recorded in the data directory.
         #[arg(long, value_name = "FILE")]
         config: Option<PathBuf>,
         /// The data directory, which holds the files unless the configuration names a bucket or a directory.
@@ -35,11 +36,12 @@ pub enum CheckAction {
 impl CheckAction {
     /// Runs the subcommand.
     pub fn run(self) -> Result<(), Failure> {
-        let (CheckAction::Dns { config } | CheckAction::Files { config, .. }) = &self;
-        let (settings, runtime) = (load(config.as_deref(), environment())?, build_runtime(1)?);
+        let runtime = build_runtime(1)?;
         match &self {
-            CheckAction::Dns { .. } => runtime.block_on(check_dns(&settings)),
-            CheckAction::Files { data, .. } => runtime.block_on(check_files(&settings, data)),
+            CheckAction::Dns { config } => runtime.block_on(check_dns(&load(config.as_deref(), environment())?)),
+            CheckAction::Files { config, data } => {
+                runtime.block_on(check_files(&load_settings(config.as_deref(), data, FileAccess::Write)?, data))
+            }
         }
     }
 }

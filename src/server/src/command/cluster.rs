@@ -44,7 +44,7 @@ pub enum Action {
     /// Bootstrap the cluster again after permanent loss of quorum. Shows what will be lost and asks for confirmation. Run it on a
     /// router's machine while all routers are stopped.
     Recover {
-        /// The router's configuration file.
+        /// The router's configuration file. Default: the configuration recorded in the data directory.
         #[arg(long, value_name = "FILE")]
         config: Option<PathBuf>,
     },

@@ -2,21 +2,24 @@
 
 use std::collections::BTreeMap;
 use std::io::{IsTerminal, Read};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use indicatif::{ProgressBar, ProgressStyle};
+use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use vesta_admin::settings::Entry;
 use vesta_engine::{Store, StoreError};
+use vesta_migration::backup::layout::MANIFEST;
 use vesta_migration::{HostServices, Progress};
 use vesta_storage::SqlStore;
 
+use super::data_directory::{FileAccess, load_settings};
 use super::{Failure, RunArguments, build_runtime};
 use crate::compose::{self, ADMIN_SOCKET_FILE, ComposeError, SQLITE_FILE_NAME};
+use crate::config::Settings;
 use crate::config::load::host_modules_config;
-use crate::config::{Settings, environment, load};
 
 /// The configured database.
 pub(super) struct Database {
@@ -25,15 +28,30 @@ pub(super) struct Database {
     /// The configuration, with the run-time settings.
     pub(super) settings: Settings,
     pub(super) runtime: Runtime,
+    _scratch: Option<Scratch>,
 }
 
 impl Database {
     pub(super) fn open(arguments: &RunArguments, create_if_missing: bool) -> Result<Self, Failure> {
-        Self::open_with(load(arguments.config.as_deref(), environment())?, &arguments.data, create_if_missing)
+        let settings = load_settings(arguments.config.as_deref(), &arguments.data, FileAccess::None)?;
+        Self::open_with(settings, &arguments.data, create_if_missing)
+    }
+
+    /// Opens the database for reading. Of a backup it opens a copy, because opening changes the file and so its checksum.
+    pub(super) fn open_to_read(arguments: &RunArguments) -> Result<Self, Failure> {
+        let RunArguments { data, config } = arguments;
+        let settings = load_settings(config.as_deref(), data, FileAccess::Read)?;
+        if !(data.join(MANIFEST).exists() && compose::uses_sqlite(&settings)?) {
+            return Self::open_with(settings, data, false);
+        }
+        let scratch = Scratch::new(&build_runtime(1)?, data)?;
+        let mut database = Self::open_with(settings, scratch.0.path(), false)?;
+        database._scratch = Some(scratch);
+        Ok(database)
     }
 
     pub(super) fn open_with(settings: Settings, data: &Path, create_if_missing: bool) -> Result<Self, Failure> {
-        let mut database = Self { store: None, settings, runtime: build_runtime(1)? };
+        let mut database = Self { store: None, settings, runtime: build_runtime(1)?, _scratch: None };
         if compose::uses_sqlite(&database.settings)? && !data.join(SQLITE_FILE_NAME).exists() {
             if !create_if_missing {
                 return Ok(database);
@@ -81,6 +99,23 @@ impl Drop for Database {
         if let Some(store) = self.store.take() {
             self.runtime.block_on(async move { store.close().await });
         }
+    }
+}
+
+/// A temporary directory with a snapshot, so that schema migrations do not change the source database.
+pub(super) struct Scratch(TempDir);
+
+impl Scratch {
+    pub(super) fn new(runtime: &Runtime, data: &Path) -> Result<Self, Failure> {
+        let mut builder = tempfile::Builder::new();
+        builder.prefix("copy-").permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
+        let scratch = Self(builder.tempdir_in(data).or_else(|_| builder.tempdir()).map_err(io_failure(data))?);
+        runtime.block_on(vesta_storage::snapshot(&data.join(SQLITE_FILE_NAME), &scratch.snapshot()))?;
+        Ok(scratch)
+    }
+
+    pub(super) fn snapshot(&self) -> PathBuf {
+        self.0.path().join(SQLITE_FILE_NAME)
     }
 }
 

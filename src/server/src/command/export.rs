@@ -57,7 +57,7 @@ fn write_new_file<T>(
 
 impl ExportArguments {
     pub(super) fn run(self) -> Result<(), Failure> {
-        let database = Database::open(&self.source, false)?;
+        let database = Database::open_to_read(&self.source)?;
         let dialect = match self.reader {
             _ if self.account.is_some() => Dialect::Personal,
             Some(TargetServer::Ejabberd) => Dialect::Ejabberd23,

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use tokio::net::TcpStream;
 
+use super::data_directory::{FileAccess, load_settings};
 use super::{Failure, output};
 use crate::compose::forget_cluster;
-use crate::config::{environment, load};
 
 /// The word that the operator must type to confirm.
 const CONFIRMATION_WORD: &str = "recover";
@@ -26,7 +26,7 @@ All other routers must be stopped. Started after this one, they join as new memb
 
 /// Explains the consequences, asks for confirmation, and prepares the router's next start.
 pub async fn run(config: Option<&Path>, data: &Path, is_confirmed: bool) -> Result<(), Failure> {
-    let settings = load(config, environment())?;
+    let settings = load_settings(config, data, FileAccess::None)?;
     for name in &settings.cluster.join {
         // A name may resolve to several addresses.
         for address in tokio::net::lookup_host(name).await.into_iter().flatten() {

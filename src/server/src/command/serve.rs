@@ -1,6 +1,8 @@
 //! Runs `vesta serve`, `vesta connection-manager` and `vesta session-router`, from loading the configuration to process exit.
 
+use std::fs::{File, TryLockError};
 use std::io::Write;
+use std::path::{Path, PathBuf};
 
 use tokio::signal::unix::Signal;
 use tokio::task::JoinSet;
@@ -8,18 +10,29 @@ use tokio::task::JoinSet;
 use super::{DEFAULT_DATA_DIRECTORY, Failure, RunArguments, build_runtime};
 use crate::compose::{Node, Roles};
 use crate::config::live::{count_reload, keys_that_need_a_restart};
+use crate::config::record::{self, Record};
 use crate::config::{LiveSettings, Settings, environment, load};
 use crate::{signals, telemetry};
 
 /// Runs a role until a signal ends it.
 pub fn run(arguments: &RunArguments, roles: Roles) -> Result<(), Failure> {
     let settings = load(arguments.config.as_deref(), environment())?;
+    let _lock = exclude_restores(&arguments.data)?;
     let runtime = build_runtime(settings.threads)?;
     let outcome = runtime.block_on(serve(settings, arguments, roles));
     // Abandon the tasks that are still running.
     runtime.shutdown_background();
     outcome?;
     signals::restart_if_requested().map_err(|reason| Failure::Io { what: "cannot restart".into(), reason })
+}
+
+/// Takes a shared lock on the data directory, if that exists and supports locks. `vesta restore` takes an exclusive one.
+fn exclude_restores(data: &Path) -> Result<Option<File>, Failure> {
+    let directory = File::open(data).ok();
+    if let Some(Err(TryLockError::WouldBlock)) = directory.as_ref().map(File::try_lock_shared) {
+        return Err(Failure::Unreachable(format!("a restore is writing to {}; wait until it ends", data.display())));
+    }
+    Ok(directory)
 }
 
 async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Result<(), Failure> {
@@ -29,7 +42,8 @@ async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Re
     let live = LiveSettings::new(settings.clone());
     let mut reloading = JoinSet::new();
     reloading.spawn(telemetry.watch_settings(&live));
-    reloading.spawn(reload_on_sighup(hangups, arguments.config.clone(), live.clone()));
+    let record_in = (roles != Roles::ConnectionManager).then(|| arguments.data.clone());
+    reloading.spawn(reload_on_sighup(hangups, arguments.config.clone(), record_in, live.clone()));
     let is_first_start = !arguments.data.exists();
     tracing::info!(version = env!("CARGO_PKG_VERSION"), ?roles, data = %arguments.data.display(), "Vesta is starting");
     if let Ok(values) = crate::config::runtime::list_settings(&settings, &settings, &[], None) {
@@ -58,13 +72,16 @@ async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Re
 }
 
 /// Reloads the configuration at each SIGHUP. An invalid configuration is ignored.
-async fn reload_on_sighup(mut hangups: Signal, file: Option<std::path::PathBuf>, live: LiveSettings) {
+async fn reload_on_sighup(mut hangups: Signal, file: Option<PathBuf>, record_in: Option<PathBuf>, live: LiveSettings) {
     let running = live.get();
     while hangups.recv().await.is_some() {
         let loaded = load(file.as_deref(), environment());
         count_reload(loaded.is_ok());
         match loaded {
             Ok(settings) => {
+                if let Some(data) = &record_in {
+                    record::save(Record::after_reload(&running, &settings, data));
+                }
                 tracing::info!("received SIGHUP; reloading the configuration");
                 let keys = keys_that_need_a_restart(&running, &settings);
                 if !keys.is_empty() {
@@ -139,11 +156,8 @@ fn chat_page_hint(settings: &Settings, arguments: &RunArguments, node: &Node) ->
 fn first_start_instructions(settings: &Settings, arguments: &RunArguments) -> String {
     let data = &arguments.data;
     let domain = &settings.hosts[0].domain;
-    let option = if data == std::path::Path::new(DEFAULT_DATA_DIRECTORY) {
-        String::new()
-    } else {
-        format!(" --data {}", data.display())
-    };
+    let option =
+        if data == Path::new(DEFAULT_DATA_DIRECTORY) { String::new() } else { format!(" --data {}", data.display()) };
     let ca = vesta_connection_manager::local_ca_file(&data.join(crate::compose::CERTIFICATES_DIRECTORY), domain);
     let certificate = match ca.exists() {
         true => format!(

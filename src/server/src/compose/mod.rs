@@ -20,6 +20,7 @@ mod readiness;
 mod recovery;
 mod redis;
 mod reporting;
+mod rollback;
 mod router;
 mod scaling;
 mod web;
@@ -43,6 +44,7 @@ pub use peers::load_trust_store;
 pub use peers::trust;
 #[allow(deprecated)]
 pub use router::DATABASE;
+pub(crate) use router::postgres_options;
 pub use router::{SQLITE_FILE_NAME, forget_cluster, make_directory, migrate, open_store, uses_sqlite};
 #[allow(deprecated)]
 pub use web::chat;

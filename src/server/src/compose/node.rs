@@ -24,12 +24,14 @@ use super::console_tls::ManagerCertificates;
 use super::engine::EngineBuilder;
 use super::in_process::{LocalDialer, NoPeersDialer};
 use super::reporting::Reporter;
+use super::rollback::RollbackWatch;
 use super::router::{self, RunningRouter, make_directory};
 use super::scaling::{self, StatefulSet};
 use super::{
     CertificateExpiry, ComposeError, MetricSources, Roles, administration, identity, manager, open_files, readiness,
     recovery,
 };
+use crate::config::record::{self, Record};
 use crate::config::{LiveSettings, Settings, secrets};
 use crate::kubernetes::Api;
 
@@ -106,6 +108,10 @@ impl Node {
             // Stop the node before returning, so that the error is the last line of the log.
             node.stop().await;
             return Err(error);
+        }
+        // Only now, so that a start that fails beside a running server does not replace that server's record.
+        if roles != Roles::ConnectionManager {
+            record::save(Record::new(&node.settings, data));
         }
         if let Some(manager) = &node.manager {
             readiness::add_file_store_check(&node.health, manager.control()).await;
@@ -227,6 +233,7 @@ impl Node {
     /// Attaches a router to this node, and starts its readiness checks and administration layer. Returns the service for `vesta ctl`.
     async fn attach_router(&mut self, running_router: &RunningRouter) -> Result<Arc<dyn Administration>, ComposeError> {
         self.router = Some(running_router.clone());
+        RollbackWatch::start(running_router).await?;
         readiness::add_router_checks(&self.health, running_router);
         running_router.router.spawn(vesta_router::sampler::run(running_router.router.clone()));
         let (store, current) = (running_router.store.clone(), secrets::storage_credentials(&self.settings)?);

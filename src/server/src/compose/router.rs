@@ -36,7 +36,7 @@ pub struct RunningRouter {
 }
 
 /// The URL and options of the PostgreSQL database, or `None` for SQLite.
-fn postgres_options(settings: &Settings) -> Result<Option<(String, PostgresOptions)>, ComposeError> {
+pub(crate) fn postgres_options(settings: &Settings) -> Result<Option<(String, PostgresOptions)>, ComposeError> {
     let secrets::Credentials { url, password } = secrets::storage_credentials(settings)?;
     let options = PostgresOptions {
         password,

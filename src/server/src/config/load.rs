@@ -77,9 +77,7 @@ pub fn load(
     file: Option<&Path>,
     environment: impl IntoIterator<Item = (String, String)>,
 ) -> Result<Settings, ConfigError> {
-    let schema = schema();
-    let root = SchemaNode { root: &schema, schema: &schema };
-    let mut table = match file {
+    let table = match file {
         Some(path) => {
             let text =
                 std::fs::read_to_string(path).map_err(|reason| ConfigError::File { path: path.into(), reason })?;
@@ -87,7 +85,17 @@ pub fn load(
         }
         None => toml::Table::new(),
     };
-    let origin = file.map_or_else(String::new, |path| path.display().to_string());
+    load_table(table, file.map_or_else(String::new, |path| path.display().to_string()), environment)
+}
+
+/// As [`load`], for a file that is parsed already. `origin` names the file in errors.
+pub(super) fn load_table(
+    mut table: toml::Table,
+    origin: String,
+    environment: impl IntoIterator<Item = (String, String)>,
+) -> Result<Settings, ConfigError> {
+    let schema = schema();
+    let root = SchemaNode { root: &schema, schema: &schema };
     renamed::rename_keys(&mut table).map_err(|reason| ConfigError::Value { origin: origin.clone(), reason })?;
     normalize(&mut table, root);
     check_keys(&table, root, "", &origin)?;

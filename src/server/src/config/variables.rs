@@ -30,7 +30,7 @@ pub(super) fn apply_environment(
     Ok(())
 }
 
-fn variable_name(path: &str) -> String {
+pub(super) fn variable_name(path: &str) -> String {
     format!("{VARIABLE_PREFIX}{}", path.replace('.', "_").to_uppercase())
 }
 
