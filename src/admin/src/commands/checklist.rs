@@ -67,7 +67,7 @@ async fn show_checklist(call: Call, _: Nothing) -> Result<Page<Item>> {
     let host = call.hosts().into_iter().min_by_key(|host| (is_local(host), host != default, host.clone()));
     let host = host.unwrap_or_else(|| default.clone());
     let (deployment, has_domain) = (call.deployment(&host)?, !is_local(&host));
-    let (backup, backup_time) = backup_state(deployment.backup_record.as_deref()).await;
+    let (backup, backup_time) = backup_state(&call, deployment.backup_record.as_deref()).await?;
     let dns = match has_domain.then(|| call.admin.cached_dns_outcome(&host, &deployment)) {
         None => State::Blocked,
         Some(Outcome::Unchecked) => State::Unknown,
@@ -101,18 +101,22 @@ async fn show_checklist(call: Call, _: Nothing) -> Result<Page<Item>> {
     Ok(steps.into_iter().map(item).collect())
 }
 
-/// A record that is missing or unreadable counts as no backup.
-async fn backup_state(record: Option<&Path>) -> (State, Option<Time>) {
-    let Some(record) = record else { return (State::Unknown, None) };
-    match tokio::fs::read_to_string(record)
-        .await
-        .ok()
-        .and_then(|text| serde_json::from_value::<Time>(text.trim().into()).ok())
-    {
-        None => (State::Open, None),
-        Some(time) if now().saturating_sub(time.0) > BACKUP_FRESH_MS => (State::Attention, Some(time)),
-        time => (State::Done, time),
-    }
+/// With SQLite, a `record` that is missing or unreadable counts as no backup. PostgreSQL may have backups that the server cannot see.
+async fn backup_state(call: &Call, record: Option<&Path>) -> Result<(State, Option<Time>)> {
+    let time = match record {
+        Some(record) => {
+            let text = tokio::fs::read_to_string(record).await.unwrap_or_default();
+            serde_json::from_value::<Time>(text.trim().into()).ok()
+        }
+        None => call.store.last_backup().await?.map(|at| Time(at.0)),
+    };
+    let state = match &time {
+        None if record.is_none() => State::Unknown,
+        None => State::Open,
+        Some(time) if now().saturating_sub(time.0) > BACKUP_FRESH_MS => State::Attention,
+        Some(_) => State::Done,
+    };
+    Ok((state, time))
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -1,95 +1,129 @@
-//! `vesta backup`: copies a single process's SQLite database, uploaded files and certificates to a new directory.
+//! `vesta backup`: makes or checks a backup.
 
-use std::fs::File;
-use std::io;
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use vesta_admin::types::{Time, now};
+use tokio::runtime::Runtime;
+use vesta_migration::backup::{self, Backup, CreateOptions, Created, FileStorage};
 
+use super::data_directory::{FileAccess, load_settings, open_installation};
 use super::database::{io_failure, no_database_error};
 use super::{Failure, RunArguments, build_runtime, output};
-use crate::compose::{self, SQLITE_FILE_NAME};
-use crate::config::{environment, load};
+use crate::clock;
+use crate::compose::SQLITE_FILE_NAME;
+use crate::config::record::Record;
+
+/// A longer list of problems or remarks is cut off.
+const PRINTED_LINES_MAX: usize = 20;
 
 /// The options of `vesta backup`.
 #[derive(Debug, Args)]
 pub struct BackupArguments {
-    /// The new directory for the copy. To restore it, use it as the data directory.
+    /// A new or empty directory for the backup. With --check, an existing backup.
     #[arg(value_name = "DIR")]
     destination: PathBuf,
+    /// Make no backup, but check that DIR is complete and undamaged.
+    #[arg(long, conflicts_with_all = ["without_uploads", "allow_missing_files"])]
+    check: bool,
+    /// Leave out the uploaded files, because you back up their bucket or directory in another way.
+    #[arg(long)]
+    without_uploads: bool,
+    /// Succeed even if the file storage has lost uploads. They are still listed.
+    #[arg(long)]
+    allow_missing_files: bool,
     #[command(flatten)]
     source: RunArguments,
 }
 
 impl BackupArguments {
     pub(super) fn run(self) -> Result<(), Failure> {
-        let (settings, data) = (load(self.source.config.as_deref(), environment())?, &self.source.data);
-        if !compose::uses_sqlite(&settings)? {
-            return Err(Failure::Usage("the database is PostgreSQL; back it up with pg_dump".into()));
+        let runtime = build_runtime(1)?;
+        if self.check { self.run_check(&runtime) } else { self.create(&runtime) }
+    }
+
+    fn run_check(&self, runtime: &Runtime) -> Result<(), Failure> {
+        let backup = check(runtime, &self.destination)?;
+        let directory = self.destination.display();
+        if !backup.problems().is_empty() {
+            return Err(Failure::Unreachable(format!("the backup in {directory} has failed the check")));
         }
-        if !data.join(SQLITE_FILE_NAME).is_file() {
+        output::print_line(format_args!(
+            "The backup in {directory} is complete. Uploaded files: {}.",
+            backup.upload_count()
+        ));
+        Ok(())
+    }
+
+    fn create(&self, runtime: &Runtime) -> Result<(), Failure> {
+        let RunArguments { data, config } = &self.source;
+        let settings = load_settings(config.as_deref(), data, FileAccess::Read)?;
+        let mut source = open_installation(runtime, &settings, data)?;
+        if source.postgres.is_none() && !data.join(SQLITE_FILE_NAME).is_file() {
             return Err(no_database_error(data));
         }
-        if self.destination.exists() && self.destination.read_dir().map_or(true, |mut entries| entries.next().is_some())
-        {
-            return Err(Failure::Usage(format!(
-                "{} exists already; name a new or empty directory",
-                self.destination.display()
-            )));
+        let record = Record::new(&settings, data).map_err(io_failure(data))?;
+        let outside_files = record.outside_files();
+        let options = CreateOptions {
+            configuration: record.without_locations().to_text().map_err(io_failure(data))?,
+            without_uploads: self.without_uploads,
+            now: clock::now(),
+        };
+        let created = backup::create(&mut source, &self.destination, &options)?;
+        print_left_out("tables that are not Vesta's", &created.foreign_tables);
+        print_left_out("files that the configuration names outside the data directory", &outside_files);
+        self.require_complete(&created, &source.files)?;
+        if let Err(error) = source.record_backup(options.now) {
+            output::print_error_line(format_args!("The console will not show this backup: {error}"));
         }
-        // The backup is written to a temporary directory, which is renamed when it is complete.
-        let (failed, parent) = (
-            io_failure(&self.destination),
-            self.destination.parent().filter(|it| *it != Path::new("")).unwrap_or(Path::new(".")),
-        );
-        let partial = tempfile::Builder::new()
-            .prefix("partial-backup-")
-            .permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700))
-            .tempdir_in(parent)
-            .map_err(&failed)?;
-        build_runtime(1)?
-            .block_on(vesta_storage::snapshot(&data.join(SQLITE_FILE_NAME), &partial.path().join(SQLITE_FILE_NAME)))?;
-        File::open(partial.path().join(SQLITE_FILE_NAME)).and_then(|file| file.sync_all()).map_err(&failed)?;
-        // Files are copied after the database. A file is stored before its database row, so every file that the snapshot lists exists by
-        // now.
-        let files = settings.files.directory.clone().unwrap_or_else(|| data.join("files"));
-        for (from, name) in [(files, "files"), (data.join("certificates"), "certificates")] {
-            copy_recursively(&from, &partial.path().join(name)).map_err(io_failure(&from))?;
-        }
-        std::fs::rename(partial.path(), &self.destination)
-            .and_then(|()| File::open(parent)?.sync_all())
-            .map_err(&failed)?;
-        let record = data.join(compose::BACKUP_RECORD_FILE);
-        if let Err(error) = std::fs::write(&record, format!("{}\n", Time(now()))) {
-            output::print_error_line(format_args!(
-                "cannot write {}, so the console will not show this backup: {error}",
-                record.display()
-            ));
-        }
-        let note = if settings.files.s3_bucket.is_some() {
-            " The uploaded files are in the S3 bucket, and are not part of it."
-        } else {
-            ""
+        let note = match created.missing_uploads.len() {
+            0 if self.without_uploads => {
+                format!(" The uploaded files are in {}, and are not part of it.", source.files)
+            }
+            0 => String::new(),
+            count => format!(" It lacks {count} of the uploaded files."),
         };
         output::print_line(format_args!("The backup is in {}.{note}", self.destination.display()));
         Ok(())
     }
+
+    fn require_complete(&self, created: &Created, storage: &FileStorage) -> Result<(), Failure> {
+        print_list(&created.missing_uploads);
+        print_list(&created.read_errors);
+        let reason = if !created.read_errors.is_empty() {
+            "some files cannot be read. Give this command access to them".to_owned()
+        } else if !created.missing_uploads.is_empty() && !self.allow_missing_files {
+            format!(
+                "{storage} lacks {} of the uploads that the database lists. Name the server's configuration with --config, or use \
+                 --allow-missing-files if they are lost",
+                created.missing_uploads.len()
+            )
+        } else {
+            return Ok(());
+        };
+        Err(Failure::Unreachable(format!("the backup in {} is incomplete: {reason}", self.destination.display())))
+    }
 }
 
-/// Copies a file or directory, unless it does not exist or the server deletes it meanwhile.
-fn copy_recursively(from: &Path, to: &Path) -> io::Result<()> {
-    let attempt = || {
-        if from.metadata()?.is_dir() {
-            std::fs::create_dir(to)?;
-            from.read_dir()?.try_for_each(|entry| {
-                entry.and_then(|entry| copy_recursively(&entry.path(), &to.join(entry.file_name())))
-            })?;
-        } else {
-            std::fs::copy(from, to)?;
-        }
-        File::open(to)?.sync_all()
-    };
-    attempt()
-        .or_else(|error| if error.kind() == io::ErrorKind::NotFound && !from.exists() { Ok(()) } else { Err(error) })
+/// Checks a backup, and prints the findings.
+pub(super) fn check(runtime: &Runtime, directory: &Path) -> Result<Backup, Failure> {
+    let backup = Backup::check(runtime.handle(), directory, clock::now())?;
+    let mut problems = backup.problems();
+    problems.sort_by_key(|problem| problem.is_upload());
+    print_list(&backup.notes);
+    print_list(&problems);
+    Ok(backup)
+}
+
+fn print_list(lines: &[impl Display]) {
+    lines.iter().take(PRINTED_LINES_MAX).for_each(output::print_error_line);
+    if lines.len() > PRINTED_LINES_MAX {
+        output::print_error_line(format_args!("… and {} more", lines.len() - PRINTED_LINES_MAX));
+    }
+}
+
+fn print_left_out(description: &str, names: &[String]) {
+    if !names.is_empty() {
+        output::print_error_line(format_args!("Keep your own copy of the {description}: {}", names.join(", ")));
+    }
 }

@@ -12,6 +12,7 @@ mod cluster;
 mod config;
 mod confirmation;
 mod ctl;
+mod data_directory;
 mod database;
 mod export;
 mod group;
@@ -24,6 +25,7 @@ mod recover;
 mod registry;
 mod report;
 mod request;
+mod restore;
 mod room;
 mod send;
 mod serve;
@@ -34,9 +36,10 @@ use std::process::ExitCode;
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
+use self::data_directory::{FileAccess, load_settings};
 use crate::compose::{ComposeError, Roles};
+use crate::config::ConfigError;
 use crate::config::quantity::Period;
-use crate::config::{ConfigError, environment, load};
 
 /// Vesta, an XMPP server for one laptop or many machines.
 #[derive(Debug, Parser)]
@@ -79,8 +82,10 @@ enum Action {
     Import(import::ImportAction),
     /// Export the server's data as XEP-0227, or everything about one account.
     Export(export::ExportArguments),
-    /// Copy a single process's database, files and certificates, also while it runs.
+    /// Back up the database, uploads and certificates of a single process or a cluster, also while it runs. Or check a backup.
     Backup(backup::BackupArguments),
+    /// Check a backup, and restore it to the configured database and file storage.
+    Restore(restore::RestoreArguments),
     /// Print a script that completes vesta's commands in a shell.
     Completions {
         /// The shell to print the script for.
@@ -94,7 +99,8 @@ pub struct RunArguments {
     /// Data directory, for the SQLite database, generated certificates and Raft logs.
     #[arg(long, default_value = DEFAULT_DATA_DIRECTORY, value_name = "DIR")]
     pub data: PathBuf,
-    /// Configuration file. Without one, the defaults and VESTA_… variables apply.
+    /// Configuration file. Without one, a server uses the defaults, and other commands use the configuration that the server has
+    /// recorded in the data directory. VESTA_… variables override either.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
 }
@@ -217,6 +223,7 @@ impl Command {
             Action::Import(action) => action.run(),
             Action::Export(arguments) => arguments.run(),
             Action::Backup(arguments) => arguments.run(),
+            Action::Restore(arguments) => arguments.run(),
             Action::Completions { shell } => {
                 let mut script = Vec::new();
                 clap_complete::generate(shell, &mut Self::clap_definition(), "vesta", &mut script);
@@ -228,7 +235,7 @@ impl Command {
 }
 
 fn migrate(arguments: &RunArguments) -> Result<(), Failure> {
-    let settings = load(arguments.config.as_deref(), environment())?;
+    let settings = load_settings(arguments.config.as_deref(), &arguments.data, FileAccess::None)?;
     build_runtime(1)?.block_on(crate::compose::migrate(&settings, &arguments.data))?;
     output::print_line("The database schema is up to date.");
     Ok(())

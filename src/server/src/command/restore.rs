@@ -1,0 +1,76 @@
+//! `vesta restore`: restores a backup to the configured database and file storage.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use vesta_migration::backup::layout::RECORDED_CONFIGURATION;
+use vesta_migration::backup::{RestoreOptions, restore};
+
+use super::data_directory::{FileAccess, load_settings, open_installation};
+use super::database::io_failure;
+use super::{Failure, RunArguments, backup, build_runtime, output};
+use crate::compose::SQLITE_FILE_NAME;
+use crate::config::record::Record;
+use crate::config::{Settings, environment};
+
+/// The options of `vesta restore`.
+#[derive(Debug, Args)]
+pub struct RestoreArguments {
+    /// A directory that `vesta backup` has made. It is not changed.
+    #[arg(value_name = "DIR")]
+    backup: PathBuf,
+    /// Check the backup and the target, but restore nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// Replace the data that the target has.
+    #[arg(long)]
+    overwrite: bool,
+    /// Restore the rest of a backup in which files other than the database are missing or damaged.
+    #[arg(long)]
+    allow_missing_files: bool,
+    #[command(flatten)]
+    target: RunArguments,
+}
+
+impl RestoreArguments {
+    pub(super) fn run(self) -> Result<(), Failure> {
+        let Self { dry_run, overwrite, allow_missing_files, .. } = self;
+        let RunArguments { data, config } = &self.target;
+        let settings = load_settings(config.as_deref(), data, FileAccess::Write)?;
+        let runtime = build_runtime(1)?;
+        let backup = backup::check(&runtime, &self.backup)?;
+        let mut target = open_installation(&runtime, &settings, data)?;
+        let options = RestoreOptions { dry_run, overwrite, allow_missing_files, now: crate::clock::now() };
+        restore(&backup, &mut target, &options)?.iter().for_each(output::print_error_line);
+        if !dry_run && let Err(error) = self.record_configuration(settings) {
+            output::print_error_line(format_args!(
+                "Other commands need --config until the server has started: {error}"
+            ));
+        }
+        let verb = if dry_run { "This was a dry run. It would restore" } else { "Restored" };
+        let database = match target.postgres {
+            Some(_) => "PostgreSQL".to_owned(),
+            None => data.join(SQLITE_FILE_NAME).display().to_string(),
+        };
+        output::print_line(format_args!(
+            "{verb} the database to {database}, and the uploaded files ({}) to {}.",
+            backup.upload_count(),
+            target.files
+        ));
+        Ok(())
+    }
+
+    /// Gives a new data directory a record, so that other commands find the restored data before a server has started.
+    fn record_configuration(&self, mut settings: Settings) -> Result<(), Failure> {
+        let RunArguments { data, config } = &self.target;
+        if data.join(RECORDED_CONFIGURATION).exists() {
+            return Ok(());
+        }
+        if config.is_none() {
+            let Some(mut record) = Record::read(&self.backup)? else { return Ok(()) };
+            record.move_to(data);
+            settings = record.without_locations().settings(environment().collect())?;
+        }
+        Record::new(&settings, data).and_then(|record| record.write()).map_err(io_failure(data))
+    }
+}
