@@ -6,7 +6,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use vesta_migration::{Importer, Options, Report, openfire, users, xep0227};
+use vesta_migration::{Importer, Options, RenameMap, Report, openfire, users, xep0227};
 
 use super::database::{Database, ProgressDisplay, host_services, io_failure, read_file};
 use super::{Failure, RunArguments, import_sqlite, output};
@@ -18,8 +18,8 @@ use crate::config::authentication::{Authentication, Provider};
 pub enum ImportAction {
     /// Import an Openfire installation, and print the configuration that matches it.
     Openfire {
-        /// A postgres:// or mysql:// URL; the directory of a stopped Openfire with an embedded database, or its .script file; or a
-        /// plain dump of pg_dump.
+        /// A URL of PostgreSQL or MySQL; the directory of a stopped Openfire with an embedded database, or its .script file; an SQL
+        /// dump of PostgreSQL, MySQL, SQL Server or Oracle; or a directory with an SQL or CSV file for each table.
         source: String,
         /// Openfire's conf/security.xml, for encrypted passwords. Default: the one in Openfire's directory.
         #[arg(long, value_name = "FILE")]
@@ -33,11 +33,14 @@ pub enum ImportAction {
         #[command(flatten)]
         common: ImportOptions,
     },
-    /// Import XEP-0227 files, as ejabberd, Prosody and `vesta export` write them.
+    /// Import XEP-0227 files, as ejabberd, Prosody, Tigase, Openfire's export plug-in and `vesta export` write them.
     Xep0227 {
         /// Files, or directories of .xml files.
         #[arg(required = true, value_name = "PATH")]
         paths: Vec<PathBuf>,
+        /// The domain for a file in the Openfire plug-in's own format, which names none. Default: the only host.
+        #[arg(long)]
+        domain: Option<String>,
         #[command(flatten)]
         common: ImportOptions,
     },
@@ -76,6 +79,12 @@ pub struct ImportOptions {
     /// Print the report as JSON.
     #[arg(long)]
     json: bool,
+    /// Also write the report to this CSV file, with a row for every changed or skipped item.
+    #[arg(long, value_name = "FILE")]
+    report: Option<PathBuf>,
+    /// Rename accounts and rooms. Each line of the file has an old and a new name, such as `ann lee,ann.lee`. Not for `import sqlite`.
+    #[arg(long, value_name = "FILE")]
+    rename_map: Option<PathBuf>,
     #[command(flatten)]
     pub(super) target: RunArguments,
 }
@@ -87,16 +96,19 @@ impl ImportAction {
                 &openfire::Source { location: source, security_xml_path: security_xml, domain },
                 write_config.as_deref(),
             ),
-            Self::Xep0227 { paths, common } => {
+            Self::Xep0227 { paths, domain, common } => {
                 let name = Vec::from_iter(paths.iter().map(|path| absolute_path(path))).join(" ");
-                let (report, ()) =
-                    common.import(&common.open_database()?, &name, |importer| xep0227::import(importer, &paths))?;
-                common.print_report(&report, None);
-                Ok(())
+                let (report, ()) = common.import(&common.open_database()?, &name, |importer| {
+                    xep0227::import_with_domain(importer, &paths, domain.as_deref())
+                })?;
+                common.conclude(&report, None)
             }
             Self::Csv { file, domain, common } => common.import_csv(&file, domain),
+            Self::Sqlite { common, .. } if common.rename_map.is_some() => Err(Failure::Usage(
+                "`import sqlite` takes no --rename-map; use `vesta ctl user rename` afterwards".into(),
+            )),
             Self::Sqlite { directory, to, common } => {
-                import_sqlite::run(&directory, to, &common).map(|report| common.print_report(&report, None))
+                import_sqlite::run(&directory, to, &common).and_then(|report| common.conclude(&report, None))
             }
         }
     }
@@ -104,6 +116,11 @@ impl ImportAction {
 
 fn absolute_path(path: &Path) -> String {
     path.canonicalize().unwrap_or_else(|_| path.into()).display().to_string()
+}
+
+fn read_rename_map(path: &Path, report: &mut Report) -> Result<RenameMap, Failure> {
+    RenameMap::parse(&read_file(path, users::FILE_BYTES_MAX)?, report)
+        .map_err(|error| vesta_migration::Error::Input(format!("{}: {error}", path.display())).into())
 }
 
 impl ImportOptions {
@@ -136,12 +153,18 @@ impl ImportOptions {
             scram_iterations: database.settings.authentication.scram_iterations,
             now: crate::clock::now(),
         };
+        let mut report = self.new_report()?;
+        let rename_map = self.rename_map.as_deref().map(|path| read_rename_map(path, &mut report)).transpose()?;
         let mut importer = Importer::new(
             database.runtime.handle().clone(),
             database.store.clone(),
             options,
             Box::new(ProgressDisplay::new()),
+            report,
         )?;
+        if let Some(map) = rename_map {
+            importer.set_rename_map(map);
+        }
         match read(&mut importer) {
             Ok(outcome) => Ok((importer.finish()?, outcome)),
             Err(error) => {
@@ -152,9 +175,35 @@ impl ImportOptions {
                         "The import has stopped. Run it again when the cause is fixed; nothing is imported twice.",
                     );
                 }
+                if let Err(failure) = self.finish_report_file(&report) {
+                    output::print_error_line(failure);
+                }
                 Err(error.into())
             }
         }
+    }
+
+    /// An empty report, which also writes the file of `--report`.
+    pub(super) fn new_report(&self) -> Result<Report, Failure> {
+        self.report
+            .as_deref()
+            .map_or_else(|| Ok(Report::default()), |path| Report::with_file(path).map_err(io_failure(path)))
+    }
+
+    fn finish_report_file(&self, report: &Report) -> Result<(), Failure> {
+        self.report.as_deref().map_or(Ok(()), |path| report.finish_file().map_err(io_failure(path)))
+    }
+
+    /// Reports an import that has reached the end of its input.
+    fn conclude(&self, report: &Report, configuration: Option<String>) -> Result<(), Failure> {
+        self.print_report(report, configuration);
+        if let Some(cause) = report.why_nothing_is_imported() {
+            output::print_error_line(format!("Nothing is imported ({cause})."));
+        }
+        if report.is_truncated() && self.report.is_none() {
+            output::print_error_line("Some lists above are cut short. --report FILE names every item.");
+        }
+        self.finish_report_file(report)
     }
 
     fn print_report(&self, report: &Report, configuration: Option<String>) {
@@ -180,9 +229,10 @@ impl ImportOptions {
             || absolute_path(source.location.as_ref()),
             |(_, rest)| rest.rsplit('@').next().and_then(|location| location.split('?').next()).unwrap_or(rest).into(),
         );
+        let database = self.open_database()?;
         let (report, configuration) =
-            self.import(&self.open_database()?, &name, |importer| openfire::import(importer, source))?;
-        self.print_report(&report, config_file.is_none().then(|| configuration.to_text(false)));
+            self.import(&database, &name, |importer| openfire::import(importer, source, &database.settings))?;
+        self.conclude(&report, config_file.is_none().then(|| configuration.to_text(false)))?;
         let Some(path) = config_file else { return Ok(()) };
         let file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(path);
         file.and_then(|mut file| file.write_all(configuration.to_text(true).as_bytes())).map_err(io_failure(path))
@@ -206,7 +256,6 @@ impl ImportOptions {
             }
             outcome => outcome,
         };
-        self.print_report(&self.import(&database, &absolute_path(file), read)?.0, None);
-        Ok(())
+        self.conclude(&self.import(&database, &absolute_path(file), read)?.0, None)
     }
 }
