@@ -59,7 +59,10 @@ async fn revoke_in_store(context: &Context<'_>, holder: &BareJid, key: Option<&S
     let (ports, contact) = (context.ports, Jid::from(context.account.jid.clone()));
     let change = match key {
         Some(key) => Change::DataRemove { key: key.clone() },
-        None => Change::RosterRemove { version: ports.store().roster(holder).await?.version + 1, contact },
+        None => {
+            let version = saving::next_version(ports, ports.store().roster(holder).await?.version);
+            Change::RosterRemove { version, contact }
+        }
     };
     Ok(ports.yield_if_fenced(ports.store().write(ports.fence(), holder, vec![change]).await)?)
 }

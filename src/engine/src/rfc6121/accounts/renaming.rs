@@ -120,7 +120,7 @@ async fn update_references(context: &mut Context<'_>, rename: &Rename) -> Result
 async fn update_in_store(context: &Context<'_>, holder: &BareJid, rename: &Rename) -> Result<(), StoreError> {
     let (ports, mut changes) = (context.ports, value_changes(context, holder, rename).await?);
     let roster = ports.store().roster(holder).await?;
-    let version = roster.version + 1;
+    let version = saving::next_version(ports, roster.version);
     for item in roster.items.iter().flat_map(|item| replacement_items(item, rename)) {
         changes.push(match item.is_blank() {
             true => Change::RosterRemove { version, contact: item.contact },

@@ -4,13 +4,24 @@ use std::sync::Arc;
 
 use crate::api::groups;
 use crate::api::hooks::Context;
-use crate::data::ports::Sessions;
+use crate::data::ports::{Ports, Sessions};
 use crate::data::roster::RosterItem;
 use crate::data::store::{Change, StoreError};
 use crate::rfc6121::routing::deliver;
+use vesta_xmpp::hash::digest128;
 use vesta_xmpp::payload::roster::{Item, Roster as Query, Subscription};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, IqType, Jid, StanzaError, StanzaType};
+
+/// The largest step between two roster versions. The stored 63 bits last for 16 billion changes of one roster.
+const VERSION_STEP_MAX: u64 = 1 << 30;
+
+/// The roster version that follows `current`. The step is random, so that a database that was restored from a backup does not repeat a
+/// version that a client has cached for other contents (§2.6).
+pub(crate) fn next_version(ports: &dyn Ports, current: u64) -> u64 {
+    let random = digest128(&[ports.random_id().as_bytes()]) as u64;
+    current + 1 + random % VERSION_STEP_MAX
+}
 
 /// A pending roster push to the interested resources. Empty if the change is not visible to clients.
 #[must_use]
@@ -30,7 +41,7 @@ pub(crate) async fn save_item(context: &mut Context<'_>, item: RosterItem) -> Re
         return Ok(RosterPush::NONE);
     }
     let visible = before.and_then(RosterItem::to_client_item) != item.to_client_item();
-    let version = roster.version + u64::from(visible);
+    let version = if visible { next_version(ports, roster.version) } else { roster.version };
     let change = if item.is_blank() {
         Change::RosterRemove { version, contact: item.contact.clone() }
     } else {

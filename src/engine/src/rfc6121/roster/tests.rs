@@ -126,17 +126,18 @@ fn roster_version_increases_with_each_visible_change() {
     romeo.receives("<iq type='result' id='get'><query xmlns='jabber:iq:roster' ver='0'/></iq>");
     romeo.sends(&roster_set("<item jid='juliet@example.com'/>"));
     let item = "<item jid='juliet@example.com' subscription='none'/>";
-    romeo.receives(&roster_push(item).replace("ver='*'", "ver='1'"));
+    let push = romeo.take_received().and_then(|push| push.payload_element().ok()?).expect("a push");
+    let version = push.attribute("ver").expect("a version");
     romeo.receives(&iq_result("set"));
     get("0");
-    romeo.receives(&roster_result(item).replace("roster'>", "roster' ver='1'>"));
-    get("1");
+    romeo.receives(&roster_result(item).replace("roster'>", &format!("roster' ver='{version}'>")));
+    get(version);
     romeo.receives(&iq_result("get"));
 
     // A pending inbound request is not visible in Romeo's roster, so the version does not change.
     world.connect_available("nurse@example.com/hall").sends("<presence type='subscribe' to='romeo@example.net'/>");
     romeo.receives("<presence type='subscribe' from='nurse@example.com' to='romeo@example.net'/>");
-    get("1");
+    get(version);
     romeo.receives(&iq_result("get"));
     romeo.receives_nothing();
 }

@@ -53,7 +53,7 @@ use crate::raft::Group;
 use crate::routing::RouterCore;
 use crate::shard::delivery::ShardDelivery;
 use crate::shard::failover::Failover;
-use crate::shard::state::{ReplicatedState, ShardMachine};
+use crate::shard::state::{ReplicatedState, ShardMachine, session_number_offset};
 
 pub use events::SubmitError;
 pub use fan_out::NotLeading;
@@ -107,6 +107,9 @@ impl ShardLeader {
             shard,
             fence,
             bootstrap_generation,
+            session_number_offset: router
+                .cluster_and_node_id()
+                .map_or(0, |(cluster, _)| session_number_offset(cluster, clock::now())),
             group,
             leadership_ended: CancellationToken::new(),
         });

@@ -287,7 +287,7 @@ async fn process_bind(
     let jid = account.jid.with_resource(&resource);
     let jid = jid.map_err(|error| refused(Condition::BadRequest, &error.to_string()))?;
     let (manager_name, bound_at, session_number_floor) =
-        (manager.name.clone(), clock::now(), leader.state.max_session_of_earlier_generations());
+        (manager.name.clone(), clock::now(), leader.state.session_number_floor());
     let command = Command::Bind {
         jid: jid.clone(),
         manager: manager_name,

@@ -28,7 +28,7 @@ use vesta_xmpp::{BareJid, FullJid, Jid};
 
 pub use command::{Checkpoint, Command, Outcome, Redelivery, UnackedMessages};
 pub use entities::{EntityRecords, split_into_chunks};
-pub use replicated::{ReplicatedState, ShardMachine, term_in_generation};
+pub use replicated::{ReplicatedState, ShardMachine, session_number_offset, term_in_generation};
 pub use window::DedupWindowStart;
 
 /// The only item of per-session module state (slot) that version 5 of the inter-node protocol knows. It has no value, and is still encoded

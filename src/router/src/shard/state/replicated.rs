@@ -6,7 +6,8 @@ use bytes::Bytes;
 use tokio_util::sync::CancellationToken;
 use vesta_engine::ports::OutcomeUnknown;
 use vesta_engine::store::Fence;
-use vesta_engine::{Session, SessionKey};
+use vesta_engine::{Session, SessionKey, Timestamp};
+use vesta_wire::cluster::ClusterId;
 use vesta_wire::{ShardId, Term};
 use vesta_xmpp::BareJid;
 
@@ -45,6 +46,8 @@ pub struct ReplicatedState {
     pub fence: Fence,
     /// The generation in which the cluster was bootstrapped. Session numbers are unique within it.
     pub bootstrap_generation: u64,
+    /// Where this leadership's session numbers begin within the generation. See [`session_number_offset`].
+    pub session_number_offset: u64,
     pub group: Group<ShardMachine>,
     /// Cancelled when the leadership ends.
     pub leadership_ended: CancellationToken,
@@ -69,6 +72,11 @@ impl ReplicatedState {
     /// The highest session number that an earlier generation may have used.
     pub fn max_session_of_earlier_generations(&self) -> u64 {
         self.fence.generation.saturating_sub(1) * SESSIONS_PER_GENERATION
+    }
+
+    /// New sessions get higher numbers than this.
+    pub fn session_number_floor(&self) -> u64 {
+        self.max_session_of_earlier_generations() + self.session_number_offset
     }
 
     /// Proposes a command to the shard and waits until it is applied.
@@ -136,4 +144,11 @@ pub fn term_in_generation(generation: u64, term: u64) -> Term {
     /// Enough for 100 elections per second for 300 years.
     const TERM_BITS: u32 = 40;
     Term((generation << TERM_BITS) + term)
+}
+
+/// Keeps session numbers from repeating when a restored database repeats a generation. Generated pubsub ids and the ids by which other
+/// servers deduplicate are derived from them. The cluster's id is random for each bootstrap, and the time covers Raft logs that were
+/// restored too. At least a quarter of the generation's numbers remain.
+pub fn session_number_offset(cluster: ClusterId, now: Timestamp) -> u64 {
+    cluster.0 % (SESSIONS_PER_GENERATION / 4) + now.0 / 1_000 % (SESSIONS_PER_GENERATION / 2)
 }
