@@ -10,8 +10,10 @@ use vesta_engine::store::AccessChange;
 use vesta_xmpp::BareJid;
 
 use crate::SqlStore;
+use crate::audit;
 use crate::database::{BulkStatement, ColumnType, Connection, Row, Value};
 use crate::fault::DatabaseFault;
+use crate::random_step::{VERSION_STEP_MAX, random_step};
 use crate::reader::Reader;
 use crate::store::read_account_jid;
 
@@ -41,7 +43,7 @@ static SELECT_ACCESS_OF_ACCOUNTS: LazyLock<BulkStatement> = LazyLock::new(|| {
     )
 });
 
-const INCREMENT_GENERATION: &str = "UPDATE accounts SET generation = generation + 1 WHERE account = $1";
+const INCREMENT_GENERATION: &str = "UPDATE accounts SET generation = generation + $2 WHERE account = $1";
 const DELETE_TOKENS: &str = "DELETE FROM admin_tokens WHERE account = $1";
 
 fn read_access_rows(rows: &[Row]) -> Result<Vec<(BareJid, AccountAccess)>, DatabaseFault> {
@@ -75,17 +77,20 @@ pub(crate) async fn increment_generation(
     change: &AccessChange,
 ) -> Result<bool, DatabaseFault> {
     let key = [Value::Text(account.as_str())];
-    if connection.execute(INCREMENT_GENERATION, &key).await? == 0 {
+    if connection.execute(INCREMENT_GENERATION, &[key[0], random_step(VERSION_STEP_MAX)?]).await? == 0 {
         return Ok(false);
     }
     connection.execute(DELETE_TOKENS, &key).await?;
     if let Some((provider, now)) = &change.takeover_audit_entry {
-        let sql = "INSERT INTO audit_log (at, actor, via, command, domain, input, outcome) \
-                   VALUES ($1, $2, 'server', 'user.set-provider', $3, $4, 'done')";
-        let actor = format!("provider {provider}");
-        let input = serde_json::json!({ "account": account.as_str(), "provider": provider }).to_string();
-        let values = [Value::from_u64(now.0), Value::Text(&actor), Value::Text(account.domain()), Value::Text(&input)];
-        connection.execute(sql, &values).await?;
+        let entry = audit::Entry {
+            actor: format!("provider {provider}"),
+            command: "user.set-provider".into(),
+            domain: account.domain().into(),
+            input: serde_json::json!({ "account": account.as_str(), "provider": provider }).to_string(),
+            outcome: "done".into(),
+            mentioned_accounts: None,
+        };
+        audit::append_in_transaction(connection, now.0, "server", &entry).await?;
     }
     Ok(true)
 }
@@ -122,10 +127,8 @@ impl SqlStore {
     /// Increments an account's credential generation, which invalidates earlier logins, and deletes its console sessions and API tokens.
     /// Any router may call this, and must then notify the leader of the account's shard.
     pub async fn revoke_derived_credentials(&self, account: &BareJid) -> Result<(), StoreError> {
-        for sql in [INCREMENT_GENERATION, DELETE_TOKENS] {
-            self.reader.fetch_rows(sql, &[Value::Jid(account)]).await?;
-        }
-        Ok(())
+        self.reader.fetch_rows(INCREMENT_GENERATION, &[Value::Jid(account), random_step(VERSION_STEP_MAX)?]).await?;
+        self.reader.fetch_rows(DELETE_TOKENS, &[Value::Jid(account)]).await.map(drop)
     }
 
     /// Locks or unlocks an account.

@@ -4,8 +4,9 @@ use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
 use crate::SqlStore;
-use crate::database::{Row, Value};
+use crate::database::{Connection, Row, Value};
 use crate::fault::DatabaseFault;
+use crate::random_step::random_step;
 use crate::sql::{Param, Record};
 
 /// The number of audit log entries that a search scans per SQL statement.
@@ -112,6 +113,59 @@ fn read_entry(row: &Row) -> Result<(u64, Entry), DatabaseFault> {
     Ok((row.get_u64("id")?, entry))
 }
 
+/// The largest step between an entry's id and its lower bound.
+const ID_STEP_MAX: u32 = 1_000;
+/// How often an append is tried. It fails if a concurrent one has chosen the same id.
+const APPEND_ATTEMPTS_MAX: u32 = 4;
+
+/// Appends an entry. Its id exceeds all earlier ids and the time in microseconds, so that a restored database repeats none.
+macro_rules! append {
+    ($overriding:literal, $greatest:literal, $also_returning:literal) => {
+        concat!(
+            "INSERT INTO audit_log (id, at, actor, via, command, domain, input, outcome, subjects) ",
+            $overriding,
+            " VALUES (",
+            $greatest,
+            "((SELECT COALESCE(MAX(id), 0) FROM audit_log), $1 * 1000) + $9, $1, $2, $3, $4, $5, $6, $7, $8) \
+             RETURNING id",
+            $also_returning
+        )
+    };
+}
+
+const APPEND_ON_SQLITE: &str = append!("", "MAX", "");
+/// Also advances the sequence, from which routers of earlier releases take their ids.
+const APPEND_ON_POSTGRES: &str = append!(
+    "OVERRIDING SYSTEM VALUE",
+    "GREATEST",
+    ", CASE WHEN has_sequence_privilege('audit_log_id_seq', 'UPDATE') THEN setval('audit_log_id_seq', id) END"
+);
+
+fn append_values<'a>(at: u64, via: &'a str, entry: &'a Entry) -> Result<[Value<'a>; 9], DatabaseFault> {
+    Ok([
+        Value::from_u64(at),
+        Value::Text(&entry.actor),
+        Value::Text(via),
+        Value::Text(&entry.command),
+        Value::Text(&entry.domain),
+        Value::Text(&entry.input),
+        Value::Text(&entry.outcome),
+        Value::OptionalText(entry.mentioned_accounts.as_deref()),
+        random_step(ID_STEP_MAX)?,
+    ])
+}
+
+/// Appends an entry in a writer's transaction, which the writer retries if the id is taken.
+pub(crate) async fn append_in_transaction(
+    connection: &mut Connection,
+    at: u64,
+    via: &str,
+    entry: &Entry,
+) -> Result<(), DatabaseFault> {
+    let sql = if matches!(connection, Connection::Postgres(_)) { APPEND_ON_POSTGRES } else { APPEND_ON_SQLITE };
+    connection.fetch_rows(sql, &append_values(at, via, entry)?).await.map(drop)
+}
+
 impl SqlStore {
     async fn query_audit_log(
         &self,
@@ -175,19 +229,14 @@ impl SqlStore {
 
     /// Appends an entry and returns its id. It is not retried while the database is unavailable.
     pub async fn append_audit_entry(&self, at: u64, via: &str, entry: &Entry) -> Result<u64, StoreError> {
-        let sql = "INSERT INTO audit_log (at, actor, via, command, domain, input, outcome, subjects) \
-                   VALUES ($1, $2, $3, $4, $5, $6, $7, $8) RETURNING id";
-        let values = [
-            Value::from_u64(at),
-            Value::Text(&entry.actor),
-            Value::Text(via),
-            Value::Text(&entry.command),
-            Value::Text(&entry.domain),
-            Value::Text(&entry.input),
-            Value::Text(&entry.outcome),
-            Value::OptionalText(entry.mentioned_accounts.as_deref()),
-        ];
-        let row = self.reader.ready_database()?.fetch_optional_row(sql, &values).await?;
+        let sql = self.for_dialect(APPEND_ON_POSTGRES, APPEND_ON_SQLITE);
+        let mut attempts = 1;
+        let row = loop {
+            match self.reader.ready_database()?.fetch_optional_row(sql, &append_values(at, via, entry)?).await {
+                Err(DatabaseFault::Broken(_)) if attempts < APPEND_ATTEMPTS_MAX => attempts += 1,
+                outcome => break outcome?,
+            }
+        };
         Ok(row
             .ok_or_else(|| StoreError::Broken("the database returned no id for the audit entry".into()))?
             .get_u64("id")?)
@@ -205,6 +254,7 @@ impl SqlStore {
         let sql = "UPDATE audit_log SET outcome = CASE WHEN subjects = $2 THEN $3 ELSE $4 END WHERE id = $1";
         let values = [Value::from_u64(id), Value::Text(subjects), Value::Text(outcome), Value::Text(if_erased)];
         self.reader.ready_database()?.fetch_rows(sql, &values).await?;
+        self.changed.notify_one();
         Ok(())
     }
 

@@ -103,8 +103,8 @@ impl Writer {
         )
     }
 
-    /// Commits batches of queued writes until the writer is stopped.
-    pub(crate) async fn run(mut self) {
+    /// Commits batches of queued writes until the writer is stopped. Notifies `changed` after each batch.
+    pub(crate) async fn run(mut self, changed: Arc<Notify>) {
         let (mut batch, mut defers_until) = (Vec::new(), Instant::now());
         loop {
             batch.reserve(self.queue.len().min(WRITES_PER_BATCH_MAX));
@@ -127,6 +127,7 @@ impl Writer {
             // deadlock. Sorting cached keys avoids most moves of the writes.
             batch.sort_by_cached_key(|write| write.fence.shard);
             self.write_batch(std::mem::take(&mut batch)).await;
+            changed.notify_one();
         }
         if let Some(connection) = self.connection.take() {
             connection.close().await;

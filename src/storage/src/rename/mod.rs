@@ -14,6 +14,7 @@ use vesta_xmpp::BareJid;
 use crate::SqlStore;
 use crate::database::{Connection, Row, Value};
 use crate::fault::DatabaseFault;
+use crate::random_step::{VERSION_STEP_MAX, random_step};
 use crate::store::read_account_jid;
 
 /// The number of accounts per query.
@@ -48,11 +49,11 @@ pub(crate) async fn move_account(
         connection.fetch_rows("SELECT 1 FROM accounts WHERE account = $1 FOR UPDATE", &names[..1]).await?;
     }
     let sql = "INSERT INTO accounts (account, domain, created_at, roster_version, generation) \
-               SELECT $2, domain, created_at, roster_version + 1, CASE WHEN generation < $3 THEN $3 ELSE generation + 1 END \
+               SELECT $2, domain, created_at, roster_version + $4, CASE WHEN generation < $3 THEN $3 ELSE generation + $4 END \
                FROM accounts WHERE account = $1 AND NOT EXISTS (SELECT 1 FROM pending_removals r WHERE r.account = $2) \
                AND NOT EXISTS (SELECT 1 FROM pending_renames n WHERE n.account = $1) ON CONFLICT DO NOTHING";
     let generation = Value::from_u64(CredentialGeneration::for_new_account(now).0);
-    if connection.execute(sql, &[names[0], names[1], generation]).await? == 0 {
+    if connection.execute(sql, &[names[0], names[1], generation, random_step(VERSION_STEP_MAX)?]).await? == 0 {
         return Ok(false);
     }
     for sql in MOVE_STATEMENTS {

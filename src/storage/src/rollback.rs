@@ -1,0 +1,120 @@
+//! The rows that reveal a *rollback*: the loss of committed writes, through a restore or a failover to a lagging standby.
+//!
+//! Each router keeps raising its own *progress* row, and remembers the value. A lower value in the database proves a rollback. The rows
+//! are deployment secrets, because a backup of any release has that table. No statement here is retried.
+
+use vesta_engine::{StoreError, Timestamp};
+
+use crate::SqlStore;
+use crate::database::Database;
+
+const ROLLBACK_KEY: &str = "rollback";
+
+/// The last rollback that a router has detected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Rollback {
+    /// Raft state of an earlier generation refers to lost writes.
+    pub generation: u64,
+    /// When the rollback was recorded.
+    pub recorded_at: Timestamp,
+    /// The number of rollbacks so far, including this one.
+    pub count: u64,
+}
+
+impl Rollback {
+    fn encode(self) -> Vec<u8> {
+        [self.generation, self.recorded_at.0, self.count].map(u64::to_be_bytes).concat()
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Self, StoreError> {
+        Ok(Self {
+            generation: number_at(bytes, 0)?,
+            recorded_at: Timestamp(number_at(bytes, 1)?),
+            count: number_at(bytes, 2)?,
+        })
+    }
+}
+
+fn number_at(bytes: &[u8], index: usize) -> Result<u64, StoreError> {
+    let number = bytes.as_chunks().0.get(index).copied().map(u64::from_be_bytes);
+    number.ok_or_else(|| StoreError::Broken("a rollback or progress row of deployment_secrets is too short".into()))
+}
+
+/// The rows that place a database in a deployment's history.
+#[derive(Default)]
+pub struct Position {
+    /// One router's progress, or 0 if it has no row.
+    pub progress: u64,
+    /// The bootstrap marker of the cluster that the database belongs to.
+    pub bootstrap_marker: Option<Vec<u8>>,
+    /// The last recorded rollback.
+    pub rollback: Option<Rollback>,
+}
+
+impl SqlStore {
+    /// Reads the position in one statement. The arguments name the rows with the progress and the bootstrap marker.
+    pub async fn position(&self, progress_key: &str, marker_key: &str) -> Result<Position, StoreError> {
+        let sql = "SELECT name, value FROM deployment_secrets WHERE name IN ($1, $2, $3)";
+        let mut position = Position::default();
+        for row in self.query(sql, &[progress_key.into(), marker_key.into(), ROLLBACK_KEY.into()]).await? {
+            let value = row.bytes("value")?;
+            match row.text("name")?.as_str() {
+                ROLLBACK_KEY => position.rollback = Some(Rollback::decode(&value)?),
+                name if name == progress_key => position.progress = number_at(&value, 0)?,
+                _ => position.bootstrap_marker = Some(value),
+            }
+        }
+        Ok(position)
+    }
+
+    /// Sets a progress row to `to` if it still holds `from`, and returns whether it did.
+    pub async fn advance_progress(&self, key: &str, from: u64, to: u64) -> Result<bool, StoreError> {
+        let expected = from.to_be_bytes();
+        self.replace_deployment_secret(key, (from > 0).then_some(&expected[..]), &to.to_be_bytes()).await
+    }
+
+    /// The last recorded rollback.
+    pub async fn last_rollback(&self) -> Result<Option<Rollback>, StoreError> {
+        let rows = self.query("SELECT value FROM deployment_secrets WHERE name = $1", &[ROLLBACK_KEY.into()]).await?;
+        rows.first().map(|row| Rollback::decode(&row.bytes("value")?)).transpose()
+    }
+
+    /// Records a rollback unless another router has replaced `previous` first, and returns whether it did.
+    pub async fn record_rollback(&self, previous: Option<Rollback>, new: Rollback) -> Result<bool, StoreError> {
+        self.replace_deployment_secret(ROLLBACK_KEY, previous.map(Rollback::encode).as_deref(), &new.encode()).await
+    }
+
+    /// Sets a deployment secret if it has the `expected` value, or is missing for `None`. Returns whether it did.
+    pub async fn replace_deployment_secret(
+        &self,
+        name: &str,
+        expected: Option<&[u8]>,
+        new: &[u8],
+    ) -> Result<bool, StoreError> {
+        let update = "UPDATE deployment_secrets SET value = $2 WHERE name = $1 AND value = $3 RETURNING name";
+        let insert =
+            "INSERT INTO deployment_secrets (name, value) VALUES ($1, $2) ON CONFLICT (name) DO NOTHING RETURNING name";
+        let rows = match expected {
+            Some(expected) => self.query(update, &[name.into(), new.into(), expected.into()]).await?,
+            None => self.query(insert, &[name.into(), new.into()]).await?,
+        };
+        Ok(!rows.is_empty())
+    }
+
+    /// Whether `pg_restore` is connected or the schema is incomplete. A dump adds its foreign keys after all rows and indexes.
+    pub async fn is_being_restored(&self) -> Result<bool, StoreError> {
+        let sql = "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM pg_constraint WHERE conrelid = to_regclass('roster_items') AND contype = 'f') \
+                   OR EXISTS (SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'pg_restore')";
+        Ok(self.is_shared() && !self.query(sql, &[]).await?.is_empty())
+    }
+
+    /// Whether the database is a server, which other machines can write to.
+    pub fn is_shared(&self) -> bool {
+        matches!(*self.database, Database::Postgres(_))
+    }
+
+    /// Returns once this process has written accounts' data or run an audited command since the last call. Only one task may wait.
+    pub async fn wait_for_change(&self) {
+        self.changed.notified().await;
+    }
+}
