@@ -38,8 +38,18 @@ pub struct Router {
     pub announcements: AnnouncedAddresses,
     /// The state from which [`Router::not_ready_reason`] determines readiness.
     pub readiness: Readiness,
+    pub(crate) database_state: watch::Sender<DatabaseState>,
     pub(crate) sasl_pending_permits: Arc<Semaphore>,
     pub(crate) sasl_running_permits: Semaphore,
+}
+
+/// Whether the database holds the writes that the shards' Raft state refers to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DatabaseState {
+    /// It does for shards of this generation and later ones.
+    ValidFrom(u64),
+    /// It does not, for this reason. The router leads no shard.
+    Invalid(&'static str),
 }
 
 /// The state of the router's membership in the cluster.
@@ -98,6 +108,7 @@ impl Router {
             membership_state,
             announcements,
             readiness,
+            database_state: watch::Sender::new(DatabaseState::ValidFrom(0)),
             sasl_pending_permits,
             sasl_running_permits,
         }

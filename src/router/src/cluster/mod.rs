@@ -8,6 +8,7 @@
 //! | [`leaders`] | exchanging shard leaders between routers |
 //! | `current_address` | current addresses of the members of Raft groups |
 //! | [`readiness`] | whether this router is reachable and has caught up |
+//! | `rollback` | suspending and resetting the shards when the database has lost writes |
 //!
 //! The router that executes a placement step, such as moving a shard, keeps no state of its own. A step in progress is in the replicated
 //! state, and the current leader of `meta` completes it. A shard's own Raft log defines its voters.
@@ -17,4 +18,5 @@ pub mod join;
 pub mod leaders;
 pub mod placer;
 pub mod readiness;
+mod rollback;
 pub mod shards;

@@ -12,7 +12,7 @@ use vesta_wire::attach::{PROTOCOL_VERSION, RouterInfo};
 use vesta_wire::cluster::{ClusterId, ShardChange};
 use vesta_wire::{NodeId, ShardId};
 
-use super::{leaders, shards};
+use super::{leaders, rollback, shards};
 use crate::clock;
 use crate::meta::plan::{self, ClusterView, Member, ShardReplicas, Step};
 use crate::meta::state::{BOOTSTRAP_NODE, MemberStatus, MetaCommand, MetaOutcome, MetaState, RouterEntry};
@@ -44,7 +44,7 @@ pub async fn run(router: Arc<Router>, cluster: ClusterId, disk: u64) {
         let prepared = match is_bootstrapped {
             false => bootstrap(&router, &meta, cluster, disk).await,
             true if router.config.is_single_node() => record_version(&router, &meta).await,
-            true => Ok(()),
+            true => rollback::reset_outdated_shards(&router, &meta).await,
         };
         if let Err(reason) = prepared {
             tracing::debug!(reason, "cannot lead the meta group yet");
@@ -134,9 +134,10 @@ impl Placer {
         }
     }
 
+    /// Places shards until the database is rolled back.
     async fn run(mut self) {
         let mut applied = self.meta_group.watch_applied_index();
-        loop {
+        while self.router.rollback_problem().is_none() {
             applied.borrow_and_update();
             let state = self.meta_group.read(|machine| machine.0.clone());
             self.record_lost_routers(&state);
@@ -155,6 +156,7 @@ impl Placer {
                 () = tokio::time::sleep(CHECK_INTERVAL) => {}
             }
         }
+        self.tasks.shutdown().await;
     }
 
     /// Whether a router has responded within `ROUTER_LOST_AFTER`.
@@ -318,7 +320,7 @@ impl Placer {
         }
         let mut generations = Vec::new();
         for _ in &overdue {
-            generations.push(self.router.store.next_generation().await.map_err(|error| error.to_string())?);
+            generations.push(self.router.take_generation_after(0).await.map_err(|error| error.to_string())?);
         }
         // A shard may have a leader whose announcement was lost. This check comes last, because a quorum may have returned in the meantime.
         let led_shards = leaders::shards_with_leader(

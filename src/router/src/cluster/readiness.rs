@@ -28,6 +28,9 @@ pub async fn probe_leader(router: Arc<Router>) {
 impl Router {
     /// Why this router is not ready, or `None` if it is.
     pub fn not_ready_reason(&self) -> Option<String> {
+        if let Some(problem) = self.rollback_problem() {
+            return Some(problem.into());
+        }
         let Some(meta) = self.meta_group() else { return Some("waiting to join the cluster".into()) };
         let address = &self.config.address;
         if meta.is_leader_now() {

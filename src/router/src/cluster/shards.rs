@@ -64,7 +64,9 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
             router.unregister_replica(shard);
             // The replica's data stays on disk, so it still has its votes if it is opened again (D1).
             host.close_group(placement.group).await;
-            if let Some(replica) = replica.filter(|_| wanted.get(&shard).is_some_and(|it| it.voters == [own_node])) {
+            let was_reset = meta.read(|machine| machine.0.predates_reset(&placement));
+            let recovers_here = !was_reset && wanted.get(&shard).is_some_and(|it| it.voters == [own_node]);
+            if let Some(replica) = replica.filter(|_| recovers_here) {
                 surviving.extend(quorum_recovery::state_from_replica(&replica).map(|surviving| (shard, surviving)));
             }
         }
@@ -149,10 +151,12 @@ async fn track_leadership(
     mut surviving: Option<ShardState>,
 ) {
     let mut leadership = group.watch_leadership();
+    let mut database_state = router.database_state.subscribe();
     // Trace span from the election until this node acts as leader, while it applies the entries of earlier leaders.
     let mut takeover_span = Span::none();
     loop {
-        let now = *leadership.borrow_and_update();
+        let mut now = *leadership.borrow_and_update();
+        now.is_leader &= router.may_lead(generation);
         let is_elected = now.leader == Some(router.node_id()) && router.shard_leader_in_any_phase(shard).is_none();
         if is_elected && takeover_span.is_none() {
             takeover_span = info_span!("take over a shard", vesta.shard = shard.0, raft.term = now.term.0);
@@ -176,6 +180,11 @@ async fn track_leadership(
                 // Check again, because this node may lead in the new term.
                 continue;
             }
+            Some(leader) if !router.may_lead(generation) => {
+                if router.set_leader_active(shard, false) {
+                    leader.suspend();
+                }
+            }
             Some(leader) => set_leader_active(&router, &leader, now.is_leader),
             None if now.is_leader => {
                 takeover_span.in_scope(|| tracing::info!(%shard, term = now.term.0, "became the shard's leader"));
@@ -192,7 +201,12 @@ async fn track_leadership(
             takeover_span = Span::none();
         }
         publish_leader(&router, shard, generation, now);
-        if leadership.changed().await.is_err() {
+        let changed = tokio::select! {
+            biased;
+            changed = leadership.changed() => changed,
+            changed = database_state.changed() => changed,
+        };
+        if changed.is_err() {
             // The replica is closed.
             if let Some(leader) = router.shard_leader_in_any_phase(shard) {
                 end_leadership(&router, &leader).await;

@@ -96,6 +96,7 @@ const KIND_MOVE: u32 = 7;
 const KIND_MOVED: u32 = 8;
 const KIND_RECOVER: u32 = 9;
 const KIND_REMOVE: u32 = 10;
+const KIND_RESET_SHARDS: u32 = 11;
 
 impl MetaCommand {
     /// Encodes the command as a Raft log entry.
@@ -129,6 +130,9 @@ impl MetaCommand {
                 node: Some(recovering_node.0),
                 ..of_kind(KIND_RECOVER)
             },
+            MetaCommand::ResetShards { generation, node } => {
+                MetaMessage { generation: *generation, node: Some(node.0), ..of_kind(KIND_RESET_SHARDS) }
+            }
             MetaCommand::Remove(node) => MetaMessage { node: Some(node.0), ..of_kind(KIND_REMOVE) },
         };
         message.encode_to_vec().into()
@@ -162,6 +166,9 @@ impl MetaCommand {
                 generation: message.generation,
                 recovering_node: node.ok_or_else(|| missing("node"))?,
             },
+            KIND_RESET_SHARDS => {
+                MetaCommand::ResetShards { generation: message.generation, node: node.ok_or_else(|| missing("node"))? }
+            }
             KIND_REMOVE => MetaCommand::Remove(node.ok_or_else(|| missing("node"))?),
             other => return Err(MetaCodecError(format!("command {other}"))),
         })

@@ -101,6 +101,13 @@ pub enum MetaCommand {
         /// The router that recovers the shard.
         recovering_node: NodeId,
     },
+    /// Restarts all shards without their state, as in a bootstrap, because the database was rolled back. Needs feature level 7.
+    ResetShards {
+        /// The shards' new generation, greater than any earlier one.
+        generation: u64,
+        /// The router on which the shards start.
+        node: NodeId,
+    },
     /// Removes a router that holds no more replicas. Its id is never reused.
     Remove(NodeId),
 }
@@ -207,6 +214,7 @@ impl MetaState {
                 self.last_group_id += u32::from(outcome == MetaOutcome::Done);
                 outcome
             }
+            MetaCommand::ResetShards { generation, node } => self.reset_shards(generation, node),
             MetaCommand::Remove(node) => self.remove_router(node),
         }
     }
@@ -221,6 +229,18 @@ impl MetaState {
         self.last_group_id = shards;
         self.last_node_id = BOOTSTRAP_NODE.0;
         self.routers.insert(BOOTSTRAP_NODE, bootstrap_node);
+    }
+
+    fn reset_shards(&mut self, generation: u64, node: NodeId) -> MetaOutcome {
+        if generation <= self.newest_generation() {
+            return MetaOutcome::Refused;
+        }
+        for placement in &mut self.placement {
+            self.last_group_id += 1;
+            *placement = Placement::with_single_voter(GroupId(self.last_group_id), generation, node);
+        }
+        self.bootstrap_generation = generation;
+        MetaOutcome::Done
     }
 
     fn admit(&mut self, index: u64, mut entry: RouterEntry, replaces_node: Option<NodeId>) -> MetaOutcome {
@@ -295,13 +315,23 @@ impl MetaState {
         self.cluster
     }
 
-    /// The generation in which the cluster was bootstrapped. A shard stays in that generation until a quorum recovery gives it a new Raft
-    /// group.
+    /// The generation in which the cluster was bootstrapped, or its shards were last reset. A shard stays in that generation until a quorum
+    /// recovery gives it a new Raft group.
     pub fn bootstrap_generation(&self) -> u64 {
         match self.bootstrap_generation {
             0 => self.placement.iter().map(|placement| placement.generation).min().unwrap_or(0),
             bootstrap_generation => bootstrap_generation,
         }
+    }
+
+    /// Whether the shards have been reset since this placement.
+    pub fn predates_reset(&self, placement: &Placement) -> bool {
+        placement.generation < self.bootstrap_generation
+    }
+
+    /// The highest generation of any shard.
+    pub fn newest_generation(&self) -> u64 {
+        self.placement.iter().map(|placement| placement.generation).max().unwrap_or(0)
     }
 
     /// How many shards there are.
@@ -528,6 +558,19 @@ pub(super) mod tests {
         };
         assert_eq!(recover_repeatedly(2), [GroupId(1), GroupId(5)]);
         assert_eq!(recover_repeatedly(20).len(), EARLIER_GROUPS_MAX);
+    }
+
+    #[test]
+    fn reset_gives_every_shard_an_empty_group_once() {
+        let mut state = bootstrapped_state();
+        state.apply(8, MetaCommand::Recover { shard: ShardId(0), generation: 7, recovering_node: BOOTSTRAP_NODE });
+        let reset = MetaCommand::ResetShards { generation: 8, node: BOOTSTRAP_NODE };
+        assert_eq!(MetaCommand::decode(&reset.encode()).as_ref(), Ok(&reset));
+        assert_eq!(state.apply(9, reset.clone()), MetaOutcome::Done);
+        assert_eq!(state.apply(10, reset), MetaOutcome::Refused);
+        let expected = [6, 7, 8, 9].map(|group| Placement::with_single_voter(GroupId(group), 8, BOOTSTRAP_NODE));
+        assert_eq!(state.placement, expected);
+        assert_eq!(state.bootstrap_generation(), 8);
     }
 
     #[test]

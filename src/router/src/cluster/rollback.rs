@@ -1,0 +1,86 @@
+//! Suspends and resets the shards after the database has lost committed writes. The server detects that, and sets the [`DatabaseState`].
+//!
+//! Sessions, occupants, pending redeliveries and deduplication windows all refer to stored data, so none of them is kept. Each shard gets
+//! an empty Raft group in a new generation, which also fences its earlier leaders. `meta` keeps the cluster's members.
+
+use vesta_engine::StoreError;
+
+use crate::meta::state::MetaCommand;
+use crate::meta::{MetaMachine, propose};
+use crate::raft::Group;
+use crate::router::{DatabaseState, Router, UNREACHABLE_AFTER};
+
+/// The feature level from which routers know [`MetaCommand::ResetShards`]. Below it, the shards continue until the upgrade is complete.
+const RESET_FEATURE_LEVEL: u32 = 7;
+
+impl Router {
+    /// Whether the database matches the shards' state.
+    pub fn database_state(&self) -> DatabaseState {
+        *self.database_state.borrow()
+    }
+
+    /// Suspends or resumes this router's leaderships accordingly. Returns whether the state has changed.
+    pub fn set_database_state(&self, new: DatabaseState) -> bool {
+        self.database_state.send_if_modified(|state| std::mem::replace(state, new) != new)
+    }
+
+    /// The highest generation of any shard, as far as this router knows.
+    pub fn newest_generation(&self) -> u64 {
+        self.meta_group().map_or(0, |meta| meta.read(|machine| machine.0.newest_generation()))
+    }
+
+    /// Takes a generation above `known` and those of all shards, even if the database's counter has gone back.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn take_generation_after(&self, known: u64) -> Result<u64, StoreError> {
+        loop {
+            let generation = self.store.next_generation().await?;
+            if generation > known.max(self.newest_generation()) {
+                return Ok(generation);
+            }
+        }
+    }
+
+    /// Whether this router leads `meta`, or has caught up with its leader.
+    pub fn has_meta_quorum(&self) -> bool {
+        self.meta_group().is_some_and(|meta| {
+            meta.is_leader_now() || (meta.has_caught_up() && meta.had_leader_contact_within(UNREACHABLE_AFTER))
+        })
+    }
+
+    /// Whether the database allows this router to lead a shard of this generation.
+    pub(super) fn may_lead(&self, generation: u64) -> bool {
+        match self.database_state() {
+            DatabaseState::ValidFrom(oldest) => generation >= oldest || self.feature_level() < RESET_FEATURE_LEVEL,
+            DatabaseState::Invalid(_) => false,
+        }
+    }
+
+    /// Why a rollback keeps the shards suspended, if it does.
+    pub(super) fn rollback_problem(&self) -> Option<&'static str> {
+        if let DatabaseState::Invalid(reason) = self.database_state() {
+            return Some(reason);
+        }
+        let generation = self.meta_group()?.read(|machine| machine.0.bootstrap_generation());
+        (!self.may_lead(generation)).then_some("the database was rolled back, and the shards have not been reset yet")
+    }
+}
+
+/// Resets the shards if they are older than the database's last rollback. No placement step may run meanwhile, because it would record
+/// an old group's voters for the new one.
+pub(super) async fn reset_outdated_shards(router: &Router, meta: &Group<MetaMachine>) -> Result<(), String> {
+    let oldest_valid = match router.database_state() {
+        DatabaseState::ValidFrom(generation) => generation,
+        DatabaseState::Invalid(reason) => return Err(reason.into()),
+    };
+    if meta.read(|machine| machine.0.bootstrap_generation()) >= oldest_valid
+        || router.feature_level() < RESET_FEATURE_LEVEL
+    {
+        return Ok(());
+    }
+    let generation = router.take_generation_after(oldest_valid).await.map_err(|error| error.to_string())?;
+    tracing::warn!(generation, "resetting all shards after a rollback of the database; clients log in again");
+    let reset = MetaCommand::ResetShards { generation, node: router.node_id() };
+    propose(meta, &reset).await.map(drop).map_err(|error| error.to_string())
+}
