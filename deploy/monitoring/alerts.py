@@ -147,6 +147,14 @@ ALERTS = [
         "A database crash would lose acknowledged messages.",
     ),
     Alert(
+        "VestaDatabaseRolledBack",
+        "critical",
+        f"time() - max by ({CLUSTER}) (vesta_database_rollback_timestamp_seconds)",
+        "< 3600",
+        "0s",
+        "The database has lost committed writes, or was replaced.",
+    ),
+    Alert(
         "VestaAuthenticationFailures",
         "warning",
         rate('xmpp_server_authentications_total{result="Failure"}', CLUSTER, "5m"),

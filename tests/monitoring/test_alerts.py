@@ -17,6 +17,7 @@ CASES = {
     "VestaRaftApplyLag": {"vesta_raft_apply_lag_entries": ("5x90", "5000x90")},
     "VestaQueueDrops": {'vesta_queue_dropped_total{queue="forward"}': ("7x90", "0+9x90")},
     "VestaDatabaseDown": {"vesta_database_up": ("1x90", "0x90")},
+    "VestaDatabaseRolledBack": {"vesta_database_rollback_timestamp_seconds": ("0x90", "0x59 3600x30")},
     "VestaDatabaseNotDurable": {'vesta_router_database_durable{loss="crash"}': ("1x90", "0x90")},
     "VestaAuthenticationFailures": {'xmpp_server_authentications_total{result="Failure"}': ("0+6x90", "0+600x90")},
     "VestaDrainStuck": {"xmpp_server_draining": ("0x90", "1x90")},

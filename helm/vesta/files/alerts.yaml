@@ -114,6 +114,14 @@ groups:
     annotations:
       summary: A database crash would lose acknowledged messages.
       runbook_url: RUNBOOKS#vestadatabasenotdurable
+  - alert: VestaDatabaseRolledBack
+    expr: (time() - max by (namespace, job) (vesta_database_rollback_timestamp_seconds{SELECTOR})) < 3600
+    for: 0s
+    labels:
+      severity: critical
+    annotations:
+      summary: The database has lost committed writes, or was replaced.
+      runbook_url: RUNBOOKS#vestadatabaserolledback
   - alert: VestaAuthenticationFailures
     expr: (sum by (namespace, job) (rate(xmpp_server_authentications_total{SELECTOR,result="Failure"}[5m]))) > 5
     for: 10m

@@ -15,6 +15,7 @@ pub async fn wait_for_stop() {
         _ = terminate.recv() => tracing::info!("received SIGTERM; shutting down"),
         _ = interrupt.recv() => tracing::info!("received SIGINT; shutting down"),
     }
+    IS_STOPPING.store(true, Ordering::Relaxed);
 }
 
 /// The stream of SIGHUP signals. From this call on, SIGHUP no longer ends the process.
@@ -22,6 +23,7 @@ pub fn sighup_stream() -> std::io::Result<Signal> {
     signal(SignalKind::hangup())
 }
 
+static IS_STOPPING: AtomicBool = AtomicBool::new(false);
 static RESTART_REQUESTED: AtomicBool = AtomicBool::new(false);
 
 /// Shuts this process down by sending it SIGTERM, at an administrator's request.
@@ -32,7 +34,14 @@ pub fn stop_self(then_restart: bool) {
     }
 }
 
-/// Re-executes the process if an administrator requested a restart.
+/// Restarts this process, unless a signal is already shutting it down.
+pub fn restart_unless_stopping() {
+    if !IS_STOPPING.load(Ordering::Relaxed) {
+        stop_self(true);
+    }
+}
+
+/// Re-executes the process if a restart was requested.
 pub fn restart_if_requested() -> std::io::Result<()> {
     use std::os::unix::process::CommandExt;
     let mut arguments = std::env::args_os();

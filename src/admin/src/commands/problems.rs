@@ -8,17 +8,20 @@ use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
+use vesta_engine::StoreError;
 
 use super::Nothing;
 use crate::access::Role::Viewer;
 use crate::error::Result;
 use crate::registry::{Call, Registry, command, text_of};
-use crate::types::{Page, now};
+use crate::types::{Page, Time, now};
 
 /// A check that takes longer is reported as failed, so that it cannot hide the other checks' results.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long a logged error counts as a problem.
 const RECENT_ERROR_MS: u64 = 3_600_000;
+/// How long a rollback of the database counts as a problem.
+const RECENT_ROLLBACK_MS: u64 = 24 * 3_600_000;
 
 pub(super) fn register(registry: &mut Registry) {
     let text = "Problems. Lists what needs attention, most urgent first.";
@@ -37,6 +40,7 @@ enum Kind {
     CertificateInvalid,
     FileStore,
     Plugin,
+    DatabaseRolledBack,
     RouterNotReady,
     ManagerLost,
     CertificateExpiring,
@@ -56,7 +60,7 @@ struct Problem {
     kind: Kind,
     /// `critical` or `warning`.
     severity: &'static str,
-    /// The affected node, shard, domain, plug-in or webhook, or the failed check.
+    /// The affected node, shard, domain, plug-in or webhook, the failed check, or the time of a rollback.
     subject: String,
     /// The cause, if it is known.
     detail: String,
@@ -73,6 +77,7 @@ async fn list_problems(call: Call, _: Nothing) -> Result<Page<Problem>> {
     let list = |name: &'static str, check: RowCheck| (name, check_rows(&call, name, check).boxed());
     let checks = [
         ("cluster.health", check_cluster(&call).boxed()),
+        ("cluster.health", check_rollback(&call).boxed()),
         ("cluster.warnings", check_log(&call).boxed()),
         ("ldap.status", check_directories(&call).boxed()),
         list("cluster.certificates", check_certificate),
@@ -122,6 +127,16 @@ async fn check_cluster(call: &Call) -> Result<Vec<Problem>> {
         problems.extend(call.nodes.lost_managers().into_iter().map(|name| Kind::ManagerLost.of(name, "")));
     }
     Ok(problems)
+}
+
+async fn check_rollback(call: &Call) -> Result<Vec<Problem>> {
+    let rollback = match call.store.last_rollback().await {
+        // `Kind::Database` reports an outage.
+        Err(StoreError::Unavailable(_)) => None,
+        outcome => outcome?,
+    };
+    let time = rollback.map(|it| Time(it.recorded_at.0)).filter(|time| time.0 + RECENT_ROLLBACK_MS > now());
+    Ok(Vec::from_iter(time.map(|time| Kind::DatabaseRolledBack.of(text_of(&json!(time)), ""))))
 }
 
 async fn check_log(call: &Call) -> Result<Vec<Problem>> {

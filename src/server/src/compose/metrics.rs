@@ -48,6 +48,7 @@ impl MetricSources {
         if roles != Roles::ConnectionManager {
             self.router.register(&mut registry);
             vesta_storage::metrics::register(&mut registry);
+            super::rollback::register_metrics(&mut registry);
             vesta_identity::metrics::register(&mut registry);
             vesta_plugins::metrics::register(&mut registry);
             crate::extension::register_metrics(&mut registry);

@@ -25,6 +25,8 @@ problems = Problemas
     .cluster = Ver el clúster
 problem-database = La base de datos no responde
     .help = Fallan los accesos y el guardado de mensajes. Compruebe el servidor de base de datos y la red.
+problem-database-rolled-back = La base de datos volvió a un estado anterior
+    .help = Tras una restauración o una conmutación por error faltaban los últimos cambios y se cerraron todas las sesiones. Repita los bloqueos, las eliminaciones y los cambios de contraseña. Este aviso dura un día.
 problem-shard-without-leader = { $count ->
         [one] Un fragmento
        *[other] { $count } fragmentos
