@@ -1,0 +1,282 @@
+//! Finds the statements that define and fill tables, and skips the others.
+
+use std::io::{self, BufRead};
+use std::rc::Rc;
+
+use super::definitions::{Clause, Definition, read_clauses};
+use super::dialect::Dialect;
+use super::lexer::{Lexer, Token};
+use super::lines::{Lines, Position, truncated};
+use super::record::Record;
+use super::session::{Session, TableName};
+use super::{delimited, values};
+
+pub struct Statement {
+    pub start: Position,
+    pub name: TableName,
+    pub action: Action,
+}
+
+/// What a statement does to its table.
+pub enum Action {
+    Create(Definition),
+    Alter(Vec<Clause>),
+    /// Adds the rows that [`Parser::next_row`] returns. Holds the statement's column list.
+    Insert(Option<Rc<[String]>>),
+    /// Changes or deletes rows.
+    Modify,
+    /// Adds rows that are not in the statement, as `INSERT … SELECT` does.
+    Unsupported,
+}
+
+#[derive(Clone, Copy)]
+enum Rows {
+    Values,
+    Copy,
+    Csv { separator: u8 },
+}
+
+/// The part between `INSERT` and the rows. Most dumps repeat it for each row, and comparing it is faster than parsing it.
+struct InsertHeader {
+    text: Vec<u8>,
+    name: TableName,
+    columns: Option<Rc<[String]>>,
+}
+
+pub struct Parser<R> {
+    lexer: Lexer<R>,
+    /// The form of the current statement's unread rows.
+    rows: Option<Rows>,
+    last_header: Option<InsertHeader>,
+}
+
+type Parsed = io::Result<Option<(TableName, Action)>>;
+
+impl<R: BufRead> Parser<R> {
+    /// `input` begins at `start.offset`.
+    pub fn new(input: R, session: Session, start: Position) -> io::Result<Self> {
+        Ok(Self { lexer: Lexer::new(Lines::new(input, session, start)?), rows: None, last_header: None })
+    }
+
+    pub fn session(&self) -> &Session {
+        &self.lexer.lines.session
+    }
+
+    pub fn line(&self) -> u64 {
+        self.lexer.lines.number()
+    }
+
+    /// Skips unread rows. Fails at the end of a file that is truncated.
+    pub fn next_statement(&mut self) -> io::Result<Option<Statement>> {
+        let mut unread = Record::default();
+        while self.next_row(&mut unread)? {}
+        if self.lexer.dialect() == Dialect::Csv {
+            return self.begin_csv();
+        }
+        while self.lexer.peek()? != Token::End {
+            let start = self.lexer.start;
+            if let Some((name, action)) = self.read_statement()? {
+                return Ok(Some(Statement { start, name, action }));
+            }
+        }
+        if self.session().awaits_end_marker() { Err(truncated()) } else { Ok(None) }
+    }
+
+    /// Reads the current statement's next row. Returns false after the last one.
+    pub fn next_row(&mut self, record: &mut Record) -> io::Result<bool> {
+        let has_row = match self.rows {
+            None => false,
+            Some(Rows::Copy) => delimited::read_copy_row(&mut self.lexer.lines, record)?,
+            Some(Rows::Csv { separator }) => delimited::read_csv_row(&mut self.lexer.lines, separator, record)?,
+            Some(Rows::Values) => {
+                values::read_row(&mut self.lexer, record)?;
+                if !self.lexer.accept(b',')? {
+                    self.end_insert()?;
+                }
+                true
+            }
+        };
+        self.rows = self.rows.filter(|_| has_row);
+        Ok(has_row)
+    }
+
+    fn begin_csv(&mut self) -> io::Result<Option<Statement>> {
+        let table = self.session().csv_table.clone();
+        if self.lexer.lines.line.is_empty() {
+            return Ok(None);
+        }
+        self.rows = Some(Rows::Csv { separator: delimited::find_separator(&mut self.lexer.lines)? });
+        let name = TableName { namespace: String::new(), table };
+        Ok(Some(Statement { start: Position::default(), name, action: Action::Insert(None) }))
+    }
+
+    fn read_statement(&mut self) -> Parsed {
+        self.lexer.depth = 0;
+        match self.lexer.advance()? {
+            Token::Word if matches!(&self.lexer.text[..], b"insert" | b"replace") => return self.read_insert(),
+            Token::Word => return self.read_other_statement(),
+            Token::Symbol(b'\\') => self.read_psql_command(),
+            Token::Symbol(b'#' | b'/' | b'@') => _ = self.lexer.lines.take_rest(),
+            Token::Symbol(b'(') => {
+                return Err(io::Error::other(
+                    "a row stands outside any INSERT, so the file is damaged; dump or copy it again",
+                ));
+            }
+            _ => {}
+        }
+        Ok(None)
+    }
+
+    fn read_other_statement(&mut self) -> Parsed {
+        self.last_header = None;
+        match &self.lexer.text.clone()[..] {
+            b"create" => return self.read_create(),
+            b"copy" => return self.read_copy(),
+            b"alter" if self.lexer.accept_words(&["table"])? => {
+                return Ok(Some((self.read_table_name()?, Action::Alter(read_clauses(&mut self.lexer, 0)?))));
+            }
+            b"update" | b"delete" | b"truncate" => return self.skip_with(Action::Modify),
+            b"drop" if self.lexer.is_at(&["table"])? => return self.skip_with(Action::Modify),
+            b"merge" => return self.skip_with(Action::Unsupported),
+            b"use" => self.lexer.lines.session.database = self.lexer.name()?,
+            b"set" => {
+                let words = read_clauses(&mut self.lexer, 0)?.concat();
+                self.lexer.lines.session.set(&Vec::from_iter(words.iter().map(String::as_str)))?;
+            }
+            word @ (b"lock" | b"unlock") if self.lexer.is_at(&["tables"])? => {
+                self.lexer.lines.session.is_locked = word == b"lock"
+            }
+            // MySQL's triggers and procedures.
+            b"delimiter" if self.lexer.lines.rest().trim_ascii() != b";" => {
+                self.lexer.skip_lines_through(b"delimiter ;")?
+            }
+            // Commands of client programs, and warnings that were redirected with the dump.
+            b"go" | b"exit" | b"rem" | b"prompt" | b"mysqldump" | b"mariadb" | b"pg_dump" | b"warning" => {
+                _ = self.lexer.lines.take_rest()
+            }
+            // `docker exec -t` puts the prompt `Enter password:` before the first comment.
+            b"enter" | b"password" => {}
+            b"commit" => {}
+            _ => self.skip_statement()?,
+        }
+        Ok(None)
+    }
+
+    /// Follows `\connect name` and `\connect -reuse-previous=on "dbname='name'"`.
+    fn read_psql_command(&mut self) {
+        let line = String::from_utf8_lossy(self.lexer.lines.take_rest()).to_lowercase();
+        if let Some(("connect" | "c", target)) = line.trim().split_once(' ') {
+            let name = target.rsplit("dbname=").next().unwrap_or(target);
+            self.lexer.lines.session.database = name.trim_matches(['"', '\'', ';']).into();
+            self.lexer.lines.session.schema.clear();
+            self.last_header = None;
+        }
+    }
+
+    fn read_table_name(&mut self) -> io::Result<TableName> {
+        self.lexer.accept_words(&[
+            "into",
+            "ignore",
+            "delayed",
+            "low_priority",
+            "from",
+            "table",
+            "only",
+            "if",
+            "not",
+            "exists",
+        ])?;
+        let mut parts = vec![self.lexer.name()?];
+        while parts.len() < 4 && self.lexer.accept(b'.')? {
+            parts.push(self.lexer.name()?);
+        }
+        Ok(self.session().resolve(parts))
+    }
+
+    fn read_column_list(&mut self) -> io::Result<Option<Rc<[String]>>> {
+        if !self.lexer.accept(b'(')? {
+            return Ok(None);
+        }
+        Ok(Some(read_clauses(&mut self.lexer, 1)?.into_iter().map(|words| words.concat()).collect()))
+    }
+
+    fn read_create(&mut self) -> Parsed {
+        self.lexer.accept_words(&["or", "replace", "alter", "memory", "unlogged", "editionable", "noneditionable"])?;
+        let is_cached = self.lexer.accept_words(&["cached", "text"])?;
+        if self.lexer.accept_words(&["table"])? {
+            let name = self.read_table_name()?;
+            return Ok(Some((name, Action::Create(Definition { is_cached, ..Definition::read(&mut self.lexer)? }))));
+        }
+        // The statements in a routine's body are not data.
+        let is_routine = self.lexer.is_at(&["proc", "procedure", "function", "trigger", "package"])?;
+        match self.lexer.dialect() {
+            Dialect::SqlServer if is_routine => self.lexer.skip_lines_through(b"go")?,
+            Dialect::Oracle if is_routine => self.lexer.skip_lines_through(b"/")?,
+            _ => self.skip_statement()?,
+        }
+        Ok(None)
+    }
+
+    fn read_insert(&mut self) -> Parsed {
+        if let Some(header) = self.last_header.as_ref().filter(|it| self.lexer.lines.rest().starts_with(&it.text)) {
+            self.lexer.lines.take(header.text.len());
+            self.rows = Some(Rows::Values);
+            return Ok(Some((header.name.clone(), Action::Insert(header.columns.clone()))));
+        }
+        let start = self.lexer.lines.position;
+        let name = self.read_table_name()?;
+        let columns = self.read_column_list()?;
+        self.lexer.accept_words(&["overriding", "system", "value"])?;
+        if self.lexer.name()? != "values" {
+            self.skip_statement()?;
+            return Ok(Some((name, Action::Unsupported)));
+        }
+        let end = self.lexer.lines.position;
+        self.last_header = (start.offset == end.offset).then(|| InsertHeader {
+            text: self.lexer.lines.line[start.column..end.column].to_vec(),
+            name: name.clone(),
+            columns: columns.clone(),
+        });
+        self.rows = Some(Rows::Values);
+        Ok(Some((name, Action::Insert(columns))))
+    }
+
+    fn end_insert(&mut self) -> io::Result<()> {
+        self.rows = None;
+        let needs_semicolon = matches!(self.lexer.dialect(), Dialect::Postgres | Dialect::MySql | Dialect::Oracle);
+        match self.lexer.peek()? {
+            Token::End if needs_semicolon => Err(truncated()),
+            Token::End | Token::Symbol(b';') => Ok(()),
+            Token::Word if self.lexer.starts_line && !needs_semicolon => Ok(()),
+            // `ON CONFLICT` and `ON DUPLICATE KEY`.
+            _ if self.lexer.is_at(&["on"])? || self.lexer.is_at_statement_end()? => self.skip_statement(),
+            _ => Err(io::Error::other("other text follows a row, so the file is damaged; dump or copy it again")),
+        }
+    }
+
+    fn read_copy(&mut self) -> Parsed {
+        let name = self.read_table_name()?;
+        let columns = self.read_column_list()?;
+        if self.lexer.accept_words(&["from"])? && self.lexer.accept_words(&["stdin"])? && self.lexer.accept(b';')? {
+            self.rows = Some(Rows::Copy);
+            return Ok(Some((name, Action::Insert(columns))));
+        }
+        self.skip_statement()?;
+        Ok(Some((name, Action::Unsupported)))
+    }
+
+    /// Reads only the name of a statement's table.
+    fn skip_with(&mut self, action: Action) -> Parsed {
+        let name = self.read_table_name()?;
+        self.skip_statement()?;
+        Ok(Some((name, action)))
+    }
+
+    fn skip_statement(&mut self) -> io::Result<()> {
+        while !self.lexer.is_at_statement_end()? {
+            self.lexer.advance()?;
+        }
+        // A last statement with neither a semicolon nor a line ending has been cut.
+        if self.lexer.peek()? == Token::End && self.lexer.lines.ends_inside_line { Err(truncated()) } else { Ok(()) }
+    }
+}
