@@ -1,0 +1,71 @@
+//! Undoes the damage of Windows PowerShell's `>`, which decodes a program's UTF-8 output with the console's code page.
+
+use std::collections::HashMap;
+use std::io::{self, BufRead, Write};
+
+use encoding_rs::{IBM866, WINDOWS_1250, WINDOWS_1251, WINDOWS_1252};
+
+/// The characters for the bytes from 128, in the code pages that `encoding_rs` lacks.
+const DOS_CODE_PAGES: [(&str, &str); 3] = [
+    (
+        "437",
+        "ÇüéâäàåçêëèïîìÄÅÉæÆôöòûùÿÖÜ¢£¥₧ƒáíóúñÑªº¿⌐¬½¼¡«»░▒▓│┤╡╢╖╕╣║╗╝╜╛┐└┴┬├─┼╞╟╚╔╩╦╠═╬╧╨╤╥╙╘╒╓╫╪┘┌█▄▌▐▀αßΓπΣσµτΦΘΩδ∞φε∩≡±≥≤⌠⌡÷≈°∙·√ⁿ²■\u{a0}",
+    ),
+    (
+        "850",
+        "ÇüéâäàåçêëèïîìÄÅÉæÆôöòûùÿÖÜø£Ø×ƒáíóúñÑªº¿®¬½¼¡«»░▒▓│┤ÁÂÀ©╣║╗╝¢¥┐└┴┬├─┼ãÃ╚╔╩╦╠═╬¤ðÐÊËÈıÍÎÏ┘┌█▄¦Ì▀ÓßÔÒõÕµþÞÚÛÙýÝ¯´\u{ad}±‗¾¶§÷¸°¨·¹³²■\u{a0}",
+    ),
+    (
+        "852",
+        "ÇüéâäůćçłëŐőîŹÄĆÉĹĺôöĽľŚśÖÜŤťŁ×čáíóúĄąŽžĘę¬źČş«»░▒▓│┤ÁÂĚŞ╣║╗╝Żż┐└┴┬├─┼Ăă╚╔╩╦╠═╬¤đĐĎËďŇÍÎě┘┌█▄ŢŮ▀ÓßÔŃńňŠšŔÚŕŰýÝţ´\u{ad}˝˛ˇ˘§÷¸°¨˙űŘř■\u{a0}",
+    ),
+];
+
+pub(super) struct CodePage {
+    pub name: &'static str,
+    bytes: HashMap<char, u8>,
+}
+
+impl CodePage {
+    fn new(name: &'static str, upper_half: &str) -> Self {
+        Self { name, bytes: upper_half.chars().zip(128..=255).collect() }
+    }
+
+    /// Finds a code page in which all of the text is valid UTF-8. Undamaged text practically never is, unless it is ASCII.
+    pub fn detect(text: impl BufRead) -> io::Result<Option<Self>> {
+        let upper_half = Vec::from_iter(128..=255);
+        let mut candidates = Vec::from(DOS_CODE_PAGES.map(|(name, characters)| Self::new(name, characters)));
+        for encoding in [IBM866, WINDOWS_1252, WINDOWS_1250, WINDOWS_1251] {
+            candidates.push(Self::new(encoding.name(), &encoding.decode_without_bom_handling(&upper_half).0));
+        }
+        let mut is_ascii = true;
+        for line in text.split(b'\n') {
+            let line = line?;
+            if !without_mark(&line).is_ascii() {
+                is_ascii = false;
+                candidates.retain(|page| page.original(&line).is_some());
+            }
+            if candidates.is_empty() {
+                break;
+            }
+        }
+        Ok(candidates.into_iter().next().filter(|_| !is_ascii))
+    }
+
+    fn original(&self, line: &[u8]) -> Option<String> {
+        let characters = str::from_utf8(without_mark(line)).ok()?.chars();
+        let bytes = characters.map(|it| if it.is_ascii() { Some(it as u8) } else { self.bytes.get(&it).copied() });
+        String::from_utf8(bytes.collect::<Option<_>>()?).ok()
+    }
+
+    pub fn repair(&self, text: impl BufRead, output: &mut dyn Write) -> io::Result<()> {
+        for line in text.split(b'\n') {
+            writeln!(output, "{}", self.original(&line?).ok_or(io::ErrorKind::InvalidData)?)?;
+        }
+        Ok(())
+    }
+}
+
+fn without_mark(line: &[u8]) -> &[u8] {
+    line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line)
+}
