@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::fs::File;
 use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
 
 use super::Dump;
 use crate::{Result, input_error};
@@ -21,13 +22,23 @@ pub(super) struct Lobs {
     lobs: HashMap<String, Lob>,
 }
 
+/// Another file of the database whose script is at `path`.
+pub(super) fn sibling(path: &Path, extension: &str) -> PathBuf {
+    let is_gzip = path.extension().is_some_and(|it| it == "gz");
+    if is_gzip { path.with_extension("").with_extension(extension) } else { path.with_extension(extension) }
+}
+
 impl Lobs {
-    pub(super) fn open(dump: &Dump) -> Result<Self> {
-        let (path, mut lobs) = (dump.path.with_extension("lobs"), HashMap::<_, Lob>::new());
+    /// Returns `None` if the dump has no large objects.
+    pub(super) fn open(dump: &Dump) -> Result<Option<Self>> {
+        let Some(range) = dump.tables.get("lob_ids").and_then(|table| table.ranges.first()) else { return Ok(None) };
+        let block_bytes = u64::from(range.session.lob_block_kib.unwrap_or(32)) << 10;
+        let path = sibling(&dump.path, "lobs");
+        let mut lobs = HashMap::<_, Lob>::new();
         let file = File::open(&path)
             .map_err(|error| input_error(&path, format_args!("{error}; it holds the bookmarks and PEP items")))?;
         for table in ["lob_ids", "lobs"] {
-            dump.read(table, None, &mut |row| {
+            dump.read(table, &mut |row| {
                 let row = row.map_err(|place| input_error(&dump.path, place))?;
                 let (lob, number) = (lobs.entry(row.text("lob_id").to_owned()).or_default(), |column| {
                     row.number(column).unwrap_or(0).unsigned_abs()
@@ -35,14 +46,13 @@ impl Lobs {
                 match table {
                     "lob_ids" => lob.size_bytes = number("lob_length").saturating_mul(2),
                     _ => lob.parts.push(
-                        ["block_offset", "block_addr", "block_count"]
-                            .map(|it| number(it).saturating_mul(dump.lob_block_kib << 10)),
+                        ["block_offset", "block_addr", "block_count"].map(|it| number(it).saturating_mul(block_bytes)),
                     ),
                 }
                 Ok(())
             })?;
         }
-        Ok(Self { file, lobs })
+        Ok(Some(Self { file, lobs }))
     }
 
     pub(super) fn text(&self, id: &str) -> std::result::Result<String, String> {

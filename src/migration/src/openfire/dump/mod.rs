@@ -1,237 +1,142 @@
-//! Reads the `.script` file of a stopped embedded database (HSQLDB), or a plain dump of `pg_dump`.
+//! Reads Openfire's tables from files: an SQL dump, the script of a stopped embedded database (HSQLDB), or one file for each table.
 //!
 //! A first pass indexes the position of each table's rows. Each table is then read from those positions.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `location` | which files, and which database in them |
+//! | `input`, `code_pages`, `formats` | compression and encodings; advice for other formats |
+//! | `syntax` | statements and rows |
+//! | `index`, `layouts`, `checks`, `csv_checks` | the first pass; columns that a dump does not name; what is refused or reported |
+//! | `lobs`, `grouping` | HSQLDB's large objects; rows in another order than the dump's |
 
+mod checks;
+mod code_pages;
+mod csv_checks;
+pub(super) mod formats;
+mod grouping;
+mod index;
+mod input;
+mod layouts;
 mod lobs;
+mod location;
 mod syntax;
 
 use std::borrow::Cow;
-use std::collections::HashMap;
-use std::fs::File;
-use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
-use std::path::{Path, PathBuf};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 
+use self::grouping::Groups;
+use self::index::{Index, RowRange, Table};
+use self::input::{Input, plain_name};
 use self::lobs::Lobs;
+use self::location::Location;
+use self::syntax::{Action, Dialect, Record};
 use super::tables::{Row, RowCallback, Tables};
-use crate::{Result, input_error};
+use crate::xml::SkipReason;
+use crate::{Report, Result, input_error};
 
-const STATEMENT_BYTES_MAX: u64 = 64 << 20;
-
-/// The columns of schema 38, and of the Monitoring plug-in's schema 10, for a script without `CREATE` statements.
-const DEFAULT_COLUMNS: &str = "\
-ofuser username storedkey serverkey salt iterations plainpassword encryptedpassword name email creationdate modificationdate
-ofuserflag username name starttime endtime
-ofuserprop username name propvalue
-ofproperty name propvalue encrypted iv
-ofroster rosterid username jid sub ask recv nick stanza
-ofrostergroups rosterid rank groupname
-ofgroup groupname description
-ofgroupprop groupname name propvalue
-ofgroupuser groupname username administrator
-ofvcard username vcard
-ofoffline username messageid creationdate messagesize stanza
-ofpresence username offlinepresence offlinedate
-ofprivacylist username name isdefault list
-ofmucservice serviceid subdomain description ishidden
-ofmucaffiliation roomid jid affiliation
-ofmucmember roomid jid nickname firstname lastname url email faqentry
-ofmucconversationlog roomid messageid sender nickname logtime subject body stanza
-ofmucroom serviceid roomid creationdate modificationdate name naturalname description lockeddate emptydate canchangesubject maxusers \
-    publicroom moderated membersonly caninvite roompassword candiscoverjid logenabled retireondeletion preservehistondel subject \
-    rolestobroadcast usereservednick canchangenick canregister allowpm fmucenabled fmucoutboundnode fmucoutboundmode fmucinboundnodes
-ofpubsubaffiliation serviceid nodeid jid affiliation
-ofpubsubitem serviceid nodeid id jid creationdate payload
-ofpubsubnode serviceid nodeid leaf creationdate modificationdate parent deliverpayloads maxpayloadsize persistitems maxitems \
-    notifyconfigchanges notifydelete notifyretract presencebased senditemsubscribe publishermodel subscriptionenabled configsubscription \
-    accessmodel payloadtype bodyxslt dataformxslt creator description language name replypolicy associationpolicy maxleafnodes
-ofpubsubsubscription serviceid nodeid id jid owner state deliver digest digest_frequency expire includebody showvalues subscriptiontype \
-    subscriptiondepth keyword
-ofmessagearchive messageid conversationid fromjid fromjidresource tojid tojidresource sentdate stanza body ispmforjid
-lobs block_addr block_count block_offset lob_id
-lob_ids lob_id lob_length lob_usage_count lob_type";
-
-/// Consecutive rows of one table.
-#[derive(Clone, Copy)]
-struct RowRange {
-    start_offset: u64,
-    start_line: u64,
-    row_count: u64,
-    is_copy_block: bool,
-}
-
-#[derive(Default)]
-struct Table {
-    columns: Vec<String>,
-    ranges: Vec<RowRange>,
-}
+/// The kind of the report's lines about the dump itself.
+const KIND: &str = "parts of the dump";
 
 pub(super) struct Dump {
+    /// The only file, or else the directory.
     path: PathBuf,
-    is_hsqldb: bool,
-    tables: HashMap<String, Table>,
-    /// The size of a block of large objects, in KiB.
-    lob_block_kib: u64,
-}
-
-/// Reads SQL statements, or the lines of a `COPY`.
-struct StatementReader<'a> {
-    path: &'a Path,
-    input: BufReader<File>,
-    is_hsqldb: bool,
-    position: u64,
-    line: u64,
-}
-
-impl<'a> StatementReader<'a> {
-    fn open(path: &'a Path, is_hsqldb: bool, position: u64, line: u64) -> Result<Self> {
-        let file = File::open(path).and_then(|mut file| file.seek(SeekFrom::Start(position)).map(|_| file));
-        Ok(Self {
-            path,
-            input: BufReader::with_capacity(1 << 16, file.map_err(|error| input_error(path, error))?),
-            is_hsqldb,
-            position,
-            line,
-        })
-    }
-
-    /// Reads the next statement or `COPY` line, without its line ending. PostgreSQL's strings can span lines.
-    fn next(&mut self, is_copy: bool) -> Result<Option<Vec<u8>>> {
-        let (mut text, mut quotes) = (Vec::new(), 0);
-        loop {
-            let (length, bytes_left) = (text.len(), STATEMENT_BYTES_MAX - text.len() as u64);
-            let count = (&mut self.input)
-                .take(bytes_left)
-                .read_until(b'\n', &mut text)
-                .map_err(|error| input_error(self.path, error))?;
-            if count as u64 == bytes_left {
-                return Err(input_error(
-                    self.path,
-                    format_args!("line {}: a statement is longer than 64 MiB", self.line),
-                ));
-            }
-            (self.position, self.line) = (self.position + count as u64, self.line + 1);
-            if !self.is_hsqldb && !is_copy && text.starts_with(b"INSERT ") {
-                quotes += text[length..].iter().filter(|byte| **byte == b'\'').count();
-            }
-            if count == 0 || quotes % 2 == 0 {
-                let is_end = text.is_empty();
-                text.pop_if(|byte| *byte == b'\n');
-                text.pop_if(|byte| *byte == b'\r');
-                return Ok((!is_end).then_some(text));
-            }
-        }
-    }
+    inputs: Vec<Input>,
+    tables: BTreeMap<String, Table>,
+    lobs: Option<Lobs>,
 }
 
 impl Dump {
-    /// Opens and indexes a dump. Also returns the path of `security.xml` in the surrounding Openfire installation, if there is one.
-    pub(super) fn open(location: &Path) -> Result<(Self, Option<PathBuf>)> {
-        location.metadata().map_err(|error| input_error(location, error))?;
-        let candidates =
-            [location.into(), location.join("embedded-db/openfire.script"), location.join("openfire.script")];
-        let path: PathBuf = candidates
-            .into_iter()
-            .find(|path: &PathBuf| path.is_file())
-            .ok_or_else(|| input_error(location, "the directory has no openfire.script"))?;
-        let is_hsqldb = path.extension().is_some_and(|extension| extension == "script");
-        if is_hsqldb && path.with_extension("log").metadata().is_ok_and(|log| log.len() > 0) {
+    /// Opens, indexes and checks a dump.
+    pub(super) fn open(location: &str, report: &mut Report) -> Result<Self> {
+        let location = Location::parse(location);
+        let files = location.files(report).map_err(|error| input_error(&location.path, error))?;
+        let path = if let [only] = &files[..] { only.clone() } else { location.path.clone() };
+        if plain_name(&path).ends_with(".script")
+            && lobs::sibling(&path, "log").metadata().is_ok_and(|log| log.len() > 0)
+        {
             return Err(input_error(
                 &path,
                 "Openfire is running or has crashed, so its latest data is not in this file; stop it cleanly first",
             ));
         }
-        let security =
-            path.parent().map(|directory| directory.join("../conf/security.xml")).filter(|path| path.is_file());
-        let mut dump = Self { path, is_hsqldb, tables: HashMap::new(), lob_block_kib: 32 };
-        dump.build_index()?;
-        Ok((dump, security))
+        let inputs = files.iter().map(|file| Input::open(file, report).map_err(|error| input_error(file, error)));
+        let inputs = inputs.collect::<Result<Vec<_>>>()?;
+        let index = Index::build(&inputs)?;
+        let tables = location.select(index.tables, report).map_err(|reason| input_error(&path, reason))?;
+        let mut dump = Self { path, inputs, tables, lobs: None };
+        dump.check(index.lacks_end_marker, report)?;
+        dump.lobs = Lobs::open(&dump)?;
+        Ok(dump)
     }
 
-    fn build_index(&mut self) -> Result<()> {
-        let (mut statements, mut previous) = (StatementReader::open(&self.path, self.is_hsqldb, 0, 1)?, String::new());
-        loop {
-            let range = RowRange {
-                start_offset: statements.position,
-                start_line: statements.line,
-                row_count: 0,
-                is_copy_block: false,
+    /// The `security.xml` in the dump's directory or in the surrounding Openfire installation, if there is one.
+    pub(super) fn security_xml_path(&self) -> Option<PathBuf> {
+        let beside_database = self.inputs.first()?.path.parent()?.join("../conf/security.xml");
+        [self.path.join("security.xml"), self.path.join("conf/security.xml"), beside_database]
+            .into_iter()
+            .find(|path| path.is_file())
+    }
+
+    fn is_hsqldb(&self) -> bool {
+        self.inputs.iter().all(|input| input.session.dialect == Dialect::Hsqldb)
+    }
+
+    fn read(&self, name: &str, each: &mut RowCallback<'_>) -> Result<()> {
+        let Some(table) = self.tables.get(name) else { return Ok(()) };
+        table.ranges.iter().try_for_each(|range| self.read_range(table, range, each))
+    }
+
+    fn read_range(&self, table: &Table, range: &RowRange, each: &mut RowCallback<'_>) -> Result<()> {
+        let input = &self.inputs[range.input];
+        let failure = |error| input_error(&input.path, error);
+        let file_name = if self.inputs.len() > 1 { format!("{}, ", input.path.display()) } else { String::new() };
+        let mut parser = input.parser(&range.session, range.start).map_err(failure)?;
+        let mut record = Record::default();
+        let mut rows_left = range.row_count;
+        while rows_left > 0 {
+            let statement = parser.next_statement().map_err(failure)?;
+            let statement =
+                statement.ok_or_else(|| input_error(&input.path, "the file has changed during the import"))?;
+            let columns = match &statement.action {
+                Action::Insert(list) if statement.name == table.name => list.as_deref().unwrap_or(&range.columns),
+                _ => continue,
             };
-            let Some(bytes) = statements.next(false)? else { break };
-            let (text, before) = (String::from_utf8_lossy(&bytes), std::mem::take(&mut previous));
-            let text = text.trim_start_matches('\u{feff}');
-            if let Some((name, columns, _)) = syntax::parse_table_and_columns(text, "INSERT INTO ") {
-                let table = self.tables.entry(name.clone()).or_default();
-                if before != name {
-                    table.ranges.push(range);
-                }
-                table.ranges.last_mut().into_iter().for_each(|range| range.row_count += 1);
-                table.columns = columns.unwrap_or(std::mem::take(&mut table.columns));
-                previous = name;
-            } else if let Some((name, Some(columns), _)) = syntax::parse_table_and_columns(text, "COPY ") {
-                let mut range = RowRange {
-                    start_offset: statements.position,
-                    start_line: statements.line,
-                    row_count: 0,
-                    is_copy_block: true,
-                };
-                let truncated = || input_error(&self.path, format_args!("the file ends inside the table {name}"));
-                while statements.next(true)?.ok_or_else(truncated)? != b"\\." {
-                    range.row_count += 1;
-                }
-                self.tables.insert(name, Table { columns, ranges: vec![range] });
-            } else if let Some((name, Some(columns), _)) = syntax::parse_table_and_columns(text, "CREATE MEMORY TABLE ")
-            {
-                self.tables.insert(name, Table { columns, ranges: Vec::new() });
-            } else if let Some((name, ..)) = syntax::parse_table_and_columns(text, "CREATE CACHED TABLE ") {
-                return Err(input_error(
-                    &self.path,
-                    format_args!(
-                        "the table {name} is CACHED, so its rows are not in this file; use HSQLDB's SET TABLE {name} TYPE MEMORY"
-                    ),
-                ));
-            } else if let Some(scale) = text.strip_prefix("SET FILES LOB SCALE ") {
-                self.lob_block_kib = scale.trim().parse().unwrap_or(self.lob_block_kib);
+            if range.has_header {
+                parser.next_row(&mut record).map_err(failure)?;
             }
-        }
-        for mut names in DEFAULT_COLUMNS.lines().map(str::split_whitespace) {
-            if let Some(table) =
-                names.next().and_then(|name| self.tables.get_mut(name)).filter(|table| table.columns.is_empty())
-            {
-                table.columns = names.map(str::to_owned).collect();
+            while rows_left > 0 && parser.next_row(&mut record).map_err(failure)? {
+                rows_left -= 1;
+                match self.values(table, columns, &record) {
+                    Ok(values) => each(Ok(&Row { columns, values: &values }))?,
+                    Err(reason) => each(Err(format!("{file_name}line {}: {reason}", record.line)))?,
+                }
             }
         }
         Ok(())
     }
 
-    fn read(&self, name: &str, lobs: Option<&Lobs>, each: &mut RowCallback<'_>) -> Result<()> {
-        let Some(Table { columns, ranges }) = self.tables.get(name) else { return Ok(()) };
-        for range in ranges {
-            let mut statements =
-                StatementReader::open(&self.path, self.is_hsqldb, range.start_offset, range.start_line)?;
-            for _ in 0..range.row_count {
-                let (line, bytes) = (statements.line, statements.next(range.is_copy_block)?.unwrap_or_default());
-                let values =
-                    std::str::from_utf8(&bytes).map_err(|_| "it is not UTF-8".to_owned()).and_then(|text| match range
-                        .is_copy_block
-                    {
-                        true => Ok(syntax::parse_copy_values(text)),
-                        false => syntax::parse_insert_values(text, self.is_hsqldb, &|index, number| match lobs {
-                            Some(lobs) if columns.get(index).is_some_and(|column| column == "payload") => {
-                                lobs.text(number).map(Cow::from)
-                            }
-                            _ => Ok(number.into()),
-                        }),
-                    });
-                match values {
-                    Ok(values) if values.len() == columns.len() => each(Ok(&Row { columns, values: &values }))?,
-                    Ok(values) => {
-                        each(Err(format!("line {line}: {} values for {} columns", values.len(), columns.len())))?
-                    }
-                    Err(reason) => each(Err(format!("line {line}: {reason}")))?,
-                }
-            }
+    fn values<'a>(
+        &self,
+        table: &Table,
+        columns: &[String],
+        record: &'a Record,
+    ) -> std::result::Result<Vec<Option<Cow<'a, str>>>, SkipReason> {
+        let texts = record.values()?;
+        if texts.len() != columns.len() {
+            return Err(format!("{} values for {} columns", texts.len(), columns.len()));
         }
-        Ok(())
+        if texts.iter().zip(columns).all(|(text, column)| text.eq_ignore_ascii_case(column)) {
+            return Err("it repeats the header".into());
+        }
+        let is_lob = |column: &String| column == "payload" || table.definition.clobs.contains(column);
+        let values = texts.into_iter().zip(columns).map(|(text, column)| match &self.lobs {
+            _ if text.is_empty() => Ok(None),
+            Some(lobs) if is_lob(column) && text.parse::<u64>().is_ok() => lobs.text(text).map(|it| Some(it.into())),
+            _ => Ok(Some(text.into())),
+        });
+        values.collect()
     }
 }
 
@@ -241,30 +146,24 @@ impl Tables for Dump {
     }
 
     fn table_names(&self) -> Vec<String> {
-        let mut names = Vec::from_iter(self.tables.keys().cloned());
-        names.sort();
-        names
+        self.tables.keys().cloned().collect()
     }
 
     fn count(&mut self, table: &str) -> Result<u64> {
-        Ok(self.tables.get(table).map_or(0, |table| table.ranges.iter().map(|range| range.row_count).sum()))
+        Ok(self.tables.get(table).map_or(0, Table::row_count))
     }
 
     fn scan(&mut self, table: &str, order: &[&str], each: &mut RowCallback<'_>) -> Result<()> {
-        let lobs = (table == "ofpubsubitem" && self.has_table("lob_ids")).then(|| Lobs::open(self)).transpose()?;
         // HSQLDB writes a table in the order of its key.
-        if order.is_empty() || self.is_hsqldb {
-            return self.read(table, lobs.as_ref(), each);
+        if order.is_empty() || self.is_hsqldb() && table == "ofpubsubitem" && ["serviceid", "nodeid"].starts_with(order)
+        {
+            return self.read(table, each);
         }
-        let mut rows = Vec::new();
-        self.read(table, None, &mut |row| {
-            let Ok(row) = row else { return each(row) };
-            let owned =
-                Vec::from_iter(row.values.iter().map(|value| value.as_deref().map(|text| Cow::from(text.to_owned()))));
-            rows.push((Vec::from_iter(order.iter().map(|column| row.text(column).to_owned())), owned));
-            Ok(())
+        let mut groups = Groups::default();
+        self.read(table, &mut |row| match row {
+            Ok(row) => groups.add(order, row),
+            Err(place) => each(Err(place)),
         })?;
-        rows.sort();
-        rows.iter().try_for_each(|(_, values)| each(Ok(&Row { columns: &self.tables[table].columns, values })))
+        groups.for_each(each)
     }
 }

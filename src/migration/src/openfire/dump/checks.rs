@@ -1,0 +1,230 @@
+//! Checks an indexed dump before anything is imported. Refuses it if it would be misread, and reports what it may lack.
+
+use super::formats::{DUMP_AGAIN, shell_word};
+use super::index::Table;
+use super::syntax::Dialect;
+use super::{Dump, KIND, layouts};
+use crate::{Report, Result, input_error};
+
+/// Tables in which a lost row can give someone more access.
+const RESTRICTING_TABLES: [&str; 5] =
+    ["ofproperty", "ofuserflag", "ofmucserviceprop", "ofmucaffiliation", "ofremoteserverconf"];
+/// Columns whose absence would give someone more access.
+const RESTRICTING_COLUMNS: [&str; 4] = ["membersonly", "roompassword", "accessmodel", "propvalue"];
+const UNDECLARED_CHARSET: &str = "MySQL writes ? for characters that a dump's character set lacks; \
+    dump with `mysqldump --default-character-set=utf8mb4` and without --compatible or --compact";
+const OMITTED_COLUMN: &str = "the export has no values for this column; if the database has some, export the table \
+    again as CSV, with its CLOB and LONG columns";
+
+impl Dump {
+    pub(super) fn check(&mut self, lacks_end_marker: bool, report: &mut Report) -> Result<()> {
+        self.check_hsqldb()?;
+        self.check_sources()?;
+        self.check_encoding(report)?;
+        self.report_changed_values(report);
+        self.check_completeness(lacks_end_marker, report)?;
+        self.infer_columns(report)?;
+        self.check_omitted_columns(report)?;
+        self.check_restrictions()
+    }
+
+    fn refuse(&self, reason: impl std::fmt::Display) -> Result<()> {
+        Err(input_error(&self.path, reason))
+    }
+
+    fn known_tables(&self) -> impl Iterator<Item = &Table> {
+        self.tables.values().filter(|table| layouts::is_known(&table.name.table))
+    }
+
+    /// HSQLDB's command `SCRIPT` includes the rows of cached tables, but the database's own script does not.
+    fn check_hsqldb(&self) -> Result<()> {
+        let cached = Vec::from_iter(self.tables.values().filter(|table| table.definition.is_cached));
+        match cached.first() {
+            Some(table) if cached.iter().all(|table| table.row_count() == 0) => {
+                let name = table.name.table.escape_debug();
+                self.refuse(format!(
+                    "the table {name} is CACHED, so its rows are not in this file; use HSQLDB's SET \
+                    TABLE {name} TYPE MEMORY"
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn check_sources(&self) -> Result<()> {
+        for table in self.known_tables() {
+            if let [first, .., last] = &table.ranges[..]
+                && first.input != last.input
+            {
+                let [first, last] = [first, last].map(|range| self.inputs[range.input].path.display());
+                return self.refuse(format!(
+                    "both {first} and {last} hold the table {}; remove one, or join them if they are parts of one dump",
+                    table.name.table
+                ));
+            }
+            if let Some(problem) = table.problem.as_ref().filter(|_| table.name.table != "ofversion") {
+                return self.refuse(problem);
+            }
+        }
+        Ok(())
+    }
+
+    fn check_encoding(&self, report: &mut Report) -> Result<()> {
+        let is_utf8 = self.is_hsqldb() || self.known_tables().any(|table| table.has_non_ascii_utf8);
+        for table in self.known_tables() {
+            let Some(range) = table.ranges.first() else { continue };
+            if let Some(line) = table.line_with_invalid_utf8.filter(|_| !is_utf8 && !range.session.is_unicode) {
+                let path = &self.inputs[range.input].path;
+                if range.session.dialect == Dialect::MySql {
+                    return Err(input_error(path, format!("line {line} is not UTF-8, and {UNDECLARED_CHARSET}")));
+                }
+                let command = format!(
+                    "iconv -f WINDOWS-1252 -t UTF-8 {} > {}",
+                    shell_word(path),
+                    shell_word(&path.with_added_extension("utf8"))
+                );
+                return Err(input_error(
+                    path,
+                    format!(
+                        "line {line} is not UTF-8; convert the file from its encoding, as with `{command}`, and put \
+                            the result in its place"
+                    ),
+                ));
+            }
+        }
+        let mut sessions = self.known_tables().flat_map(|table| &table.ranges).map(|range| &range.session);
+        if !is_utf8 && sessions.any(|session| session.dialect == Dialect::MySql && session.charset.is_none()) {
+            report.record_changed(
+                KIND,
+                self.path.display(),
+                format!("the dump names no character set, and {UNDECLARED_CHARSET}"),
+            );
+        }
+        Ok(())
+    }
+
+    fn report_changed_values(&self, report: &mut Report) {
+        let ranges = self.known_tables().filter(|table| table.definition.is_utf8mb4).flat_map(|table| &table.ranges);
+        if let Some(charset) = ranges.filter_map(|range| range.session.charset.as_deref()).find(|it| *it != "utf8mb4") {
+            let reason = format!(
+                "the tables are utf8mb4 but the dump is {charset}, so MySQL wrote ? for characters such as emoji; \
+                    dump with --default-character-set=utf8mb4"
+            );
+            report.record_changed(KIND, self.path.display(), reason);
+        }
+        if self.known_tables().any(|table| table.has_null_word) {
+            report.record_changed(
+                KIND,
+                self.path.display(),
+                "NULL without quotes is read as no value; quote it where it is text",
+            );
+        }
+    }
+
+    fn check_completeness(&self, lacks_end_marker: bool, report: &mut Report) -> Result<()> {
+        let is_empty = |name: &str| self.tables.get(name).is_some_and(|table| table.row_count() == 0);
+        if self.known_tables().all(|table| table.row_count() == 0) {
+            return self.refuse(format!("the dump has Openfire's tables but no rows; {DUMP_AGAIN}"));
+        }
+        if lacks_end_marker && is_empty("ofversion") {
+            return self.refuse(
+                "the table ofVersion has no rows, so the dump is truncated or incomplete; dump or copy it again",
+            );
+        }
+        // HSQLDB writes the tables in the order of their creation, and Openfire fills its last one at the first start.
+        if self.is_hsqldb() && is_empty("ofpubsubdefaultconf") {
+            let reason = "Openfire's last table is empty, so the file is probably truncated; copy it again";
+            report.record_changed(KIND, self.path.display(), reason);
+        } else if lacks_end_marker && !self.is_hsqldb() {
+            let reason = "the format has no end marker, so a copy that was truncated between two rows looks \
+                complete; compare the counts with Openfire's";
+            report.record_changed(KIND, self.path.display(), reason);
+        }
+        Ok(())
+    }
+
+    fn infer_columns(&mut self, report: &mut Report) -> Result<()> {
+        let mut has_inferred = false;
+        for (name, table) in &mut self.tables {
+            let Some(evidence) = &table.evidence else { continue };
+            // A directory can have the definitions in a later file.
+            let mut columns = &table.definition.columns;
+            if columns.is_empty() && layouts::is_known(name) {
+                let doubt = || {
+                    input_error(
+                        &self.path,
+                        format!(
+                            "the dump does not name the columns of {name}, and the values do not show their order; \
+                                {DUMP_AGAIN}. A CSV file needs a header in its first line"
+                        ),
+                    )
+                };
+                columns = &evidence.layout(name).ok_or_else(doubt)?.columns;
+                // HSQLDB never defines its own tables.
+                has_inferred |= name.starts_with("of");
+            }
+            table.filled_columns.extend(columns.iter().cloned());
+            for range in table.ranges.iter_mut().filter(|range| range.columns.is_empty()) {
+                range.columns.clone_from(columns);
+            }
+        }
+        if has_inferred {
+            let reason = "the dump names no columns, so each table is assumed to have the one order in Openfire's \
+                history that its values fit; a dump with CREATE TABLE needs no assumption";
+            report.record_changed(KIND, self.path.display(), reason);
+        }
+        Ok(())
+    }
+
+    fn check_omitted_columns(&self, report: &mut Report) -> Result<()> {
+        for table in self.known_tables().filter(|table| table.row_count() > 0) {
+            let layouts = layouts::of(&table.name.table);
+            let mut expected = table.definition.columns.clone();
+            if let Some(first) = layouts.first().filter(|_| expected.is_empty()) {
+                expected.clone_from(&first.columns);
+                expected.retain(|column| layouts.iter().all(|layout| layout.columns.contains(column)));
+            }
+            for column in expected.iter().filter(|column| !table.filled_columns.contains(*column)) {
+                if table.definition.columns.is_empty() && RESTRICTING_COLUMNS.contains(&column.as_str()) {
+                    let name = &table.name.table;
+                    return self.refuse(format!(
+                        "{name} lacks the column {column}, which restricts access; export all columns"
+                    ));
+                }
+                report.record_skipped(KIND, format!("{}.{column}", table.name.table), OMITTED_COLUMN);
+            }
+        }
+        if self.has_emptied_payloads()? {
+            report.record_skipped(KIND, "ofpubsubitem.payload", OMITTED_COLUMN);
+        }
+        Ok(())
+    }
+
+    /// Some of Oracle's tools name a CLOB column, but write no value for it.
+    fn has_emptied_payloads(&self) -> Result<bool> {
+        let Some(table) = self.tables.get("ofpubsubitem") else { return Ok(false) };
+        let may_be_oracle = table
+            .ranges
+            .iter()
+            .any(|range| matches!(range.session.dialect, Dialect::Oracle | Dialect::Csv | Dialect::Standard));
+        let mut is_empty = may_be_oracle && table.row_count() > 0 && table.filled_columns.contains("payload");
+        if is_empty {
+            self.read("ofpubsubitem", &mut |row| {
+                is_empty &= !row.is_ok_and(|row| row.get("payload").is_some());
+                Ok(())
+            })?;
+        }
+        Ok(is_empty)
+    }
+
+    fn check_restrictions(&self) -> Result<()> {
+        RESTRICTING_TABLES.iter().try_for_each(|name| {
+            self.read(name, &mut |row| match row {
+                Ok(_) => Ok(()),
+                Err(place) => {
+                    self.refuse(format!("{place}; this row of {name} may restrict access, so correct it or dump again"))
+                }
+            })
+        })
+    }
+}
