@@ -6,8 +6,10 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use futures_util::{Stream, TryStreamExt};
-use sqlx::{AssertSqlSafe, Column, Connection as _, Executor, MySqlConnection, PgConnection};
+use sqlx::mysql::{MySqlConnectOptions, MySqlSslMode};
+use sqlx::{AssertSqlSafe, Column, ConnectOptions, Executor, MySqlConnection, PgConnection};
 use tokio::runtime::Handle;
+use url::Url;
 use vesta_storage::{OpenError, PostgresConnector};
 
 use super::tables::{Row, RowCallback, Tables};
@@ -51,6 +53,34 @@ fn mysql_error(error: sqlx::Error) -> Error {
     read_error(format!("the server has {cause}, or add ssl-mode=disabled to the URL on a trusted network"))
 }
 
+/// Also applies the login and TLS parameters of the JDBC drivers, which sqlx ignores.
+fn mysql_options(url: &str) -> Result<MySqlConnectOptions> {
+    let url = Url::parse(url)
+        .map_err(|error| read_error(format!("invalid URL: {error}; name one host, and percent-encode the password")))?;
+    let mut options = MySqlConnectOptions::from_url(&url).map_err(read_error)?;
+    let parameters = HashMap::<_, _>::from_iter(url.query_pairs());
+    if let Some(user) = parameters.get("user") {
+        options = options.username(user);
+    }
+    if let Some(password) = parameters.get("password") {
+        options = options.password(password);
+    }
+    let is = |name: &str, value| parameters.get(name).is_some_and(|it| it.eq_ignore_ascii_case(value));
+    let mode = match parameters.get("sslMode").map(|mode| mode.to_lowercase()).as_deref() {
+        Some("disable") => MySqlSslMode::Disabled,
+        Some("trust") => MySqlSslMode::Required,
+        Some("verify-ca") => MySqlSslMode::VerifyCa,
+        Some("verify-full") => MySqlSslMode::VerifyIdentity,
+        Some(mode) => mode.parse().map_err(read_error)?,
+        None if parameters.contains_key("ssl-mode") || parameters.contains_key("sslmode") => options.get_ssl_mode(),
+        None if is("useSSL", "false") => MySqlSslMode::Disabled,
+        None if is("verifyServerCertificate", "true") => MySqlSslMode::VerifyCa,
+        None if is("useSSL", "true") || is("requireSSL", "true") => MySqlSslMode::Required,
+        None => options.get_ssl_mode(),
+    };
+    Ok(options.ssl_mode(mode))
+}
+
 impl LiveDatabase {
     pub(super) fn connect(runtime: Handle, url: &str) -> Result<Self> {
         let plain_url = url.trim_start_matches("jdbc:");
@@ -64,7 +94,7 @@ impl LiveDatabase {
                     (Connection::Postgres { connection, _connector: connector }, sql)
                 }
                 Some("mysql" | "mariadb") => {
-                    let mut connection = MySqlConnection::connect(plain_url).await.map_err(mysql_error)?;
+                    let mut connection = mysql_options(plain_url)?.connect().await.map_err(mysql_error)?;
                     for sql in [
                         "SET SESSION net_write_timeout = 3600",
                         "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ",
