@@ -2,9 +2,9 @@
 
 import base64
 import hashlib
-import tomllib
 
 import openfire
+import tomllib
 from installation import BINARY, ENVIRONMENT, run
 
 PASSWORD = "a password"

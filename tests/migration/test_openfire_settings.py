@@ -7,6 +7,7 @@ import openfire_site as site
 import pytest
 from installation import Vesta
 from openfire_site import LDAP, PASSWORD, TEAM
+
 from xmpp import PUBSUB, Refused, text
 
 
