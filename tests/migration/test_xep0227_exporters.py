@@ -206,12 +206,16 @@ def test_encodings_and_character_references(vesta, tmp_path):
 def test_unknown_parts_are_listed_and_repeated_ones_are_merged(vesta):
     roster = "<query xmlns='jabber:iq:roster'><item jid='a@b' pinned='secret'><channel/></item></query>"
     private = "".join(f"<query xmlns='jabber:iq:private'><n xmlns='urn:{n}'/></query>" for n in "ab")
+    private = private.replace("</query>", "<undeclared:n/></query>", 1)
     report = load(vesta, user("ann", roster + private, attributes="quota='secret'"))
     assert report.subjects("skipped", "attributes") == [
         "ann@localhost pinned of <item>",
         "ann@localhost quota of <user>",
     ]
-    assert report.subjects("skipped", "elements") == ["ann@localhost <channel xmlns='jabber:iq:roster'>"]
+    assert report.subjects("skipped", "elements") == [
+        "ann@localhost <channel xmlns='jabber:iq:roster'>",
+        "ann@localhost <query xmlns='jabber:iq:private'>",
+    ]
     assert len(find_all(exported(vesta)["ann"], "n")) == 2
 
 

@@ -68,7 +68,10 @@ impl Files {
         }
         // Tigase writes the platform's paths, not escaped and relative to the export's directory.
         let others = [join(&directory, href), join(&self.root, href), join(&self.root, &href.replace('\\', "/"))];
-        let mut candidates = [standard].into_iter().chain(others).filter(|path| path.starts_with(&self.root));
+        // Files made for Openfire's plug-in have paths from a working directory above the export.
+        let from_above = self.root.ancestors().map(|ancestor| join(ancestor, href));
+        let mut candidates =
+            [standard].into_iter().chain(others).chain(from_above).filter(|path| path.starts_with(&self.root));
         match candidates.find_map(|path| path.canonicalize().ok()) {
             Some(path) if path.starts_with(&self.root) && path.is_file() => Target::File(path),
             Some(_) => Target::Forbidden,

@@ -57,7 +57,7 @@ impl MessageList {
     /// Imports the messages in `list`, which was just entered.
     pub(super) fn import(&mut self, import: &mut Import<'_>, reader: &mut Reader, list: &Element) -> Result<()> {
         import.check_shape(&self.owner, list, &Shape::container("archive", ""));
-        while reader.next_child()?.is_some() {
+        while reader.enter_child()?.is_some() {
             self.count += 1;
             match reader.read_element()?.and_then(|element| self.parse(import, element)) {
                 Ok(entry) => {

@@ -147,6 +147,11 @@ impl Reader {
 
     /// Enters the next child of the current element, and returns it without content. Returns `None` if the current element has ended.
     pub(super) fn next_child(&mut self) -> Result<Option<Element>> {
+        self.enter_child()?.transpose().map_err(|reason| self.error(reason))
+    }
+
+    /// Like [`Reader::next_child`], but an invalid start tag is not fatal.
+    pub(super) fn enter_child(&mut self) -> Result<Option<std::result::Result<Element, String>>> {
         loop {
             self.xml.get_mut().set_limit(ELEMENT_BYTES_MAX);
             self.namespace_scopes.truncate(self.open_elements.len());
@@ -160,7 +165,7 @@ impl Reader {
         let Some(OpenElement { start_tag, name, .. }) = self.open_elements.last().cloned() else { return Ok(None) };
         let start_element = self
             .parse(&format!("<{start_tag}/>"), self.namespace_scopes.len())
-            .map_err(|reason| self.error(format_args!("<{name}>: {reason}")));
+            .map_err(|reason| format!("<{name}>: {reason}"));
         if let (Ok(element), Some(open)) = (&start_element, self.open_elements.last_mut()) {
             open.base = element.attribute_namespaced(ns::XML, "base").map(str::to_owned);
         }
@@ -170,7 +175,7 @@ impl Reader {
             declarations.map(|it| format!(" {}='{}'", it.key.into_inner(), it.value.replace('\'', "&apos;"))),
         );
         self.namespace_scopes.push(if declarations.is_empty() { declarations } else { format!("<w{declarations}>") });
-        start_element.map(Some)
+        Ok(Some(start_element))
     }
 
     /// Reads the rest of the element that was just entered. The outer error is fatal. The inner error means that only this element is

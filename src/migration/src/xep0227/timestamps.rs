@@ -61,7 +61,7 @@ const ZONES: &[(&str, &str)] = &[
 ];
 /// The names that several zones share, or whose offset has changed since 2010.
 const AMBIGUOUS_ZONES: &str =
-    "CST CDT IST AST PST AMT AMST VET MSK SAMT YEKT OMST ALMT KRAT NOVT IRKT YAKT VLAT MAGT SAKT";
+    "CST CDT IST AST PST AMT AMST VET TRT MSK SAMT YEKT OMST ALMT KRAT NOVT IRKT YAKT VLAT MAGT SAKT";
 
 pub(super) struct Reading {
     pub(super) at: Timestamp,

@@ -189,7 +189,8 @@ impl PendingUser {
     /// Reads each element separately, so that an invalid one loses no others and hides no ban.
     fn read_private_xml(&mut self, report: &mut Report, reader: &mut Reader) -> Result<()> {
         let mut bytes: usize = self.private_xml.iter().map(|it| it.to_bytes("").len()).sum();
-        while let Some(child) = reader.next_child()? {
+        while let Some(child) = reader.enter_child()? {
+            let child = child.unwrap_or_else(|_| Element::new(ns::PRIVATE, "query"));
             let element = reader.read_element()?.and_then(|it| xml::check_payload(&it).map(|()| it));
             let size = element.as_ref().map_or(0, |it| it.to_bytes("").len());
             match element {
