@@ -181,7 +181,8 @@ async fn track_leadership(
                 continue;
             }
             Some(leader) if !router.may_lead(generation) => {
-                if router.set_leader_active(shard, false) {
+                let was_active = router.set_leader_active(shard, false);
+                if was_active {
                     leader.suspend();
                 }
             }
