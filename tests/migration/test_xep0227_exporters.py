@@ -75,7 +75,7 @@ def test_placeholders_and_closed_accounts_open_nothing_even_after_an_export(vest
         r"a\20b": "a b",
         "keys": "scram:x",
         "ldap": "{SSHA}abcd",
-        "md5": "0f" * 16,
+        "md5": "$1$" + "0f" * 16,
     }
     closed = {
         "spam": {"attributes": status.format("spam")},
@@ -107,6 +107,26 @@ def test_placeholders_and_closed_accounts_open_nothing_even_after_an_export(vest
         for name, password in (("ann", "ann"), ("spam", PASSWORD)):
             with pytest.raises(Refused):
                 copy.log_in(name, password, mechanism="PLAIN")
+
+
+def test_an_export_keeps_locked_passwords_and_providers(either, tmp_path):
+    link = "<value xmlns='urn:vesta:pie:0' key='identity:ldap'>{}</value>"
+    load(either, user("ann", attributes="disabled='true'"), user("ben", link))
+    copy = Vesta(tmp_path / "copy")
+    report = copy.load("xep0227", either.export())
+    ann, ben = exported(copy).values()
+    assert len(ann.findall("{*}account/{*}scram-credentials")) == 3
+    assert not find_all(ben, "scram-credentials")
+    assert report.count("changed", "accounts") == report.count("changed", "accounts", "provider ldap owns it") == 1
+    with copy:
+        copy.ctl("user", "unlock", "ann@localhost")
+        copy.log_in("ann", PASSWORD, mechanism="PLAIN")
+
+
+def test_a_generated_hexadecimal_password_works(vesta):
+    assert load(vesta, user("bot", password="0f" * 16)).subjects("changed", "accounts") == ["bot@localhost"]
+    with vesta:
+        vesta.log_in("bot", "0f" * 16, mechanism="PLAIN")
 
 
 def test_a_disabled_host_locks_its_accounts(vesta):
@@ -169,6 +189,7 @@ def test_timestamps_in_every_format(vesta):
     ]
     assumed = [
         "Thu Jan 21 17:30:00 IST 2016",
+        "Thu Jan 21 14:00:00 EET 2016",
         "Thu Jan 21 12:00:00 XYZ 2016",
         "2016-01-21 12:00:00.0",
         "Jan 21, 2016, 12:00:00 PM",

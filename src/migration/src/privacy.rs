@@ -197,7 +197,7 @@ fn differences(list: &Element, rules: &[Rule], blocked: &BlockList) -> impl Iter
         ),
         (
             blocked.items().contains(BlockList::EVERYONE),
-            "the rule for all other addresses is the block list's item everyone-else.invalid; the user can unblock that, or single addresses",
+            "the rule for all other addresses is the block list's item everyone-else.invalid, which also covers rooms and the upload service; the user can unblock that, or single addresses",
         ),
         (
             needs_contacts(list),

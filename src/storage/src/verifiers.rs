@@ -9,8 +9,9 @@ use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::{BareJid, Secret};
 
+use crate::SqlStore;
 use crate::batched::{BatchedRead, batched_read_statement};
-use crate::database::{BulkStatement, Row};
+use crate::database::{BulkStatement, Row, Value};
 use crate::fault::DatabaseFault;
 use crate::operation::hash_name;
 
@@ -51,6 +52,16 @@ impl VerifierReader {
             }
             _ => Ok(None),
         }
+    }
+}
+
+impl SqlStore {
+    /// An account's verifier, even if the account is locked or belongs to another provider. For exports, never for logins.
+    pub async fn stored_verifier(&self, account: &BareJid, hash: Hash) -> Result<Option<Verifier>, StoreError> {
+        let sql = "SELECT salt, iterations, stored_key, server_key, alternative_keys FROM credentials \
+                   WHERE account = $1 AND hash = $2";
+        let rows = self.reader.fetch_rows(sql, &[Value::Jid(account), Value::Text(hash_name(hash))]).await?;
+        Ok(rows.first().map(|row| read_verifier(row, hash)).transpose()?)
     }
 }
 

@@ -25,10 +25,14 @@ static PASSWORD_HASH: LazyLock<Regex> = LazyLock::new(|| {
           ^scram: | ^==(MULTI_)?SCRAM== | ^SCRAM-SHA-\d+\$
         | ^\{(S?SHA|S?MD5|B?CRYPT|PBKDF2|ARGON2|SCRAM|SASL)[\w-]*\}                      # LDAP
         | ^\$(1|2[abxy]?|5|6|y|apr1|argon2\w*|scrypt|pbkdf2[\w-]*)\$[[:graph:]]{16}      # crypt(3)
-        | ^([0-9a-f]{32} | [0-9a-f]{40} | [0-9a-f]{64} | [0-9a-f]{128})$                 # digests
     ";
     Regex::new(pattern).expect("the pattern is valid")
 });
+
+/// Whether a password looks like an MD5 or SHA digest. It is imported, because the exporters write no bare digests.
+fn resembles_digest(password: &[u8]) -> bool {
+    [32, 40, 64, 128].contains(&password.len()) && password.iter().all(u8::is_ascii_hexdigit)
+}
 
 /// An account's credentials and state in the input.
 #[derive(Default)]
@@ -42,6 +46,8 @@ pub(super) struct Access {
     pub(super) verifiers: BTreeMap<Hash, Verifier>,
     /// Why the source refused the account's logins.
     pub(super) closure: Option<String>,
+    /// The external provider that owns the account in Vesta's own export.
+    pub(super) provider: Option<String>,
 }
 
 fn is_false(value: &str) -> bool {
@@ -105,7 +111,16 @@ impl Access {
             importer.add_row(account, Row::Locked)?;
         }
         if let Some(password) = self.password {
+            if self.verifiers.is_empty() && resembles_digest(password.expose()) {
+                let reason = "the password is hexadecimal, and is imported as it is; if it is a digest, set a new one";
+                importer.report.record_changed("accounts", account, reason);
+            }
             return importer.add_password(account, password);
+        }
+        if let Some(provider) = self.provider.filter(|_| self.verifiers.is_empty()) {
+            let reason = format!("the provider {provider:.40} owns it; configure that provider here too");
+            importer.report.record_changed("accounts", account, reason);
+            return Ok(());
         }
         if self.verifiers.is_empty() {
             let cause = refusal.unwrap_or("no password in the input");

@@ -235,9 +235,13 @@ impl Exporter<'_> {
 
     /// Builds the account's `<scram-credentials/>` elements. SHA-1 comes first, because ejabberd reads only the first element.
     fn credential_elements(&self, account: &BareJid) -> Result<Vec<Element>> {
+        // An account that a provider took over in release 0.1.1 still has its former verifiers.
+        if self.runtime.block_on(self.store.access(account))?.is_some_and(|it| it.is_external()) {
+            return Ok(Vec::new());
+        }
         let mut elements = Vec::new();
         for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha512] {
-            let verifier = self.runtime.block_on(self.store.verifier(account, hash))?;
+            let verifier = self.runtime.block_on(self.store.stored_verifier(account, hash))?;
             elements.extend(verifier.map(|it| credentials::to_element(hash, &it, self.dialect == Dialect::Ejabberd23)));
         }
         Ok(elements)

@@ -59,9 +59,9 @@ const ZONES: &[(&str, &str)] = &[
     ("+12:00", "NZST FJT PETT ANAT"),
     ("+13:00", "NZDT FJST TOT"),
 ];
-/// The names that several zones share, or whose offset has changed since 2010.
-const AMBIGUOUS_ZONES: &str =
-    "CST CDT IST AST PST AMT AMST VET TRT MSK SAMT YEKT OMST ALMT KRAT NOVT IRKT YAKT VLAT MAGT SAKT";
+/// The names that Java gives to several offsets since 2010, apart from single outliers such as Bougainville's `BST`.
+const AMBIGUOUS_ZONES: &str = "CST CDT IST AST EST PST ACT AMT AMST PYT VET CAT WAT EET TRT \
+                               MSK MSD SAMT YEKT OMST ALMT KRAT NOVT IRKT YAKT VLAT MAGT SAKT PETT ANAT";
 
 pub(super) struct Reading {
     pub(super) at: Timestamp,

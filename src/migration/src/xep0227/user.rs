@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use vesta_engine::Timestamp;
+use vesta_engine::login::AccountAccess;
 use vesta_engine::roster::{RosterItem, Subscription};
 use vesta_engine::store::Change;
 use vesta_modules::stored::{self, NodeSnapshot};
@@ -337,6 +338,7 @@ impl PendingUser {
         self.nodes.values_mut().for_each(|node| nodes::check_options(import, node));
         let (importer, account) = (&mut *import.importer, &self.account);
         self.write_privacy_lists(importer)?;
+        self.access.provider = external_provider(&self.rows);
         self.rows.into_iter().try_for_each(|row| importer.add_row(account, row))?;
         let from_vcard4 = self
             .nodes
@@ -361,6 +363,17 @@ impl PendingUser {
         // Write the credentials last, so that nobody can log in to a partly imported account.
         self.access.write(importer, account)
     }
+}
+
+/// The external provider that an account's stored values name as its owner.
+fn external_provider(rows: &[Row]) -> Option<String> {
+    let mut access = AccountAccess::default();
+    for row in rows {
+        if let Row::Change(Change::DataPut { key, value }) = row {
+            access.provider_links.push((key.clone(), value.clone()));
+        }
+    }
+    access.owning_provider().filter(|_| access.is_external()).map(str::to_owned)
 }
 
 fn parse_tigase_password(credentials: &Element) -> std::result::Result<Secret, SkipReason> {
