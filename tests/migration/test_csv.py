@@ -6,6 +6,7 @@ import subprocess
 
 import openfire
 import pytest
+from administration import Api, add_users
 from installation import ENVIRONMENT
 
 from xmpp import Refused
@@ -22,7 +23,7 @@ def accounts_in(dump, table):
 
 
 def test_quotes_and_rows_that_do_not_fit(vesta):
-    good = ['ann, " a,""b"" secret" , Ann', 'bob,in"side it,', "cy,#Summer24!,NULL"]
+    good = ['ann, " a,""b"" secret" , Ann', 'bob,in"side it,', "cy,#Summer24!,NULL", f"bot,{'0f' * 24},"]
     bad = ['d,"secret"x,D', 'e,secret",E', "f,Fay Lee", "g,top,secret,", "h,“secret”,H", "NULL,secret,N"]
     report = vesta.load("csv", write(vesta, "\n".join(["username,password,name", *good, *bad])))
     assert report.count("skipped", "rows") == len(bad)
@@ -57,6 +58,7 @@ EXPORTS = {
 "False",,,"bob","B","B"
 """,
     "expired": "sAMAccountName,accountExpires\nCORP\\zoë,0\nbob,132000000000000000",
+    "expiry date": "sAMAccountName,AccountExpirationDate\nzoë,1/2/2140 12:00:00 AM\nbob,31.01.2020 00:00:00",
     "Entra ID": """userPrincipalName,displayName,accountEnabled
 zoë@corp.example,Z,True
 bob@corp.example,B,False
@@ -95,6 +97,23 @@ def test_the_server_locks_disabled_accounts_and_keeps_passwords(vesta):
         with pytest.raises(Refused):
             vesta.log_in("bob", "his secret")
     assert accounts_in(vesta.dump(), "account_locks") == ["bob", "cy"]
+
+
+def test_an_overwritten_password_ends_the_accounts_tokens(vesta):
+    with vesta:
+        add_users(vesta, "ann")
+        vesta.ctl("role", "grant", "ann@localhost", "administrator")
+        api = Api.of_account(vesta, "ann@localhost", "script")
+    vesta.load("csv", write(vesta, "user,password\nann,a new secret"), "--overwrite")
+    with vesta:
+        assert api.request("GET /audit")[0] == 401
+        assert vesta.logs_in_to_console("ann@localhost", "a new secret")
+
+
+def test_users_above_the_header_are_reported(vesta):
+    text = "Staff,,,\nann,secret,,\nuser,password,name,email\nzoë,secret,NULL,NULL"
+    report = vesta.load("csv", write(vesta, text), "--dry-run")
+    assert (report.subjects("skipped", "rows"), report.count("changed", "accounts")) == (["line 2"], 1)
 
 
 def test_a_query_on_ofuser_gives_only_passwords_that_openfire_uses(vesta):

@@ -37,7 +37,9 @@ const PATTERNS: &[(Artifact, &str)] = &[
     (Artifact::Hash, r"!?\$([1567y]|2[abxy]?|apr1|argon2(i|d|id)|scrypt|pbkdf2[a-z0-9-]*)\$.{16,}|\$[PHS]\$.{31,}"),
     (Artifact::Hash, r"(?i)\{(s?sha|s?md5|[bs]?crypt|pbkdf2|argon2|sasl|scram)[a-z0-9_-]*\}.+"),
     (Artifact::Hash, r"(pbkdf2(_sha\d+)?|scrypt|scram|SCRAM-SHA-\d+)[$:].{16,}"),
-    (Artifact::Hash, r"(\*|md5|0x|\\x)?([[:xdigit:]]{8}){4,}"),
+    (Artifact::Hash, r"(\*|md5)?(?i:[0-9a-f]{32}|[0-9a-f]{40}|[0-9a-f]{56}|[0-9a-f]{64}|[0-9a-f]{96}|[0-9a-f]{128})"),
+    // A database's binary column.
+    (Artifact::Hash, r"(0x|\\x)[[:xdigit:]]{32,}"),
 ];
 const MONTHS: &str = "(Jan|Feb|Mar|Mrz|Mär|Apr|May|Mai|Jun|Jul|Aug|Sep|Oct|Okt|Nov|Dec|Dez)";
 

@@ -97,7 +97,8 @@ fn update_existing(importer: &mut Importer, user: &User) -> Result<()> {
         if user.password.is_none() && !user.is_locked {
             return Ok(());
         }
-        // Revoke the FAST tokens, which must not outlive the old password or a lock.
+        // Console sessions, API tokens and FAST tokens must not outlive the old password or a lock.
+        store.revoke_derived_credentials(&user.account).await?;
         store.put_value_unfenced(&user.account, "devices", None).await
     })?)
 }

@@ -1,5 +1,6 @@
 //! Decides whether a row is a user, and whether the source lets that user log in.
 
+use chrono::{Datelike, NaiveDate, NaiveTime};
 use vesta_engine::Timestamp;
 
 use super::header::{Column, is_among, normalize};
@@ -22,6 +23,8 @@ const TICKS_PER_MS: f64 = 10_000.0;
 const MS_FROM_1601_TO_1970: f64 = 11_644_473_600_000.0;
 /// "Never" is 0 or `i64::MAX`, which a spreadsheet rounds.
 const NEVER_TICKS_MIN: f64 = 9e18;
+/// PowerShell writes `AccountExpirationDate` in the format of the computer's region.
+const DATE_FORMATS: [&str; 6] = ["%m/%d/%Y", "%d/%m/%Y", "%d.%m.%Y", "%d-%m-%Y", "%Y-%m-%d", "%Y/%m/%d"];
 
 /// An account's state at the source. Of several, the greatest applies.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -45,7 +48,7 @@ impl State {
                 Column::AccountControl => {
                     parse_flags(value).map(|flags| if flags & CLOSED_FLAGS == 0 { Self::Open } else { Self::Closed })
                 }
-                Column::Expiry => Self::from_expiry(value, now),
+                Column::Expiry => Self::from_expiry(value, now).or_else(|| Self::from_expiry_date(value, now)),
                 _ => return None,
             };
             Some(state.unwrap_or_else(|| Self::Unknown(heading.text.trim().into())))
@@ -70,6 +73,19 @@ impl State {
         } else {
             Self::Closed
         })
+    }
+
+    /// `None` if the state depends on the order of day and month.
+    fn from_expiry_date(value: &str, now: Timestamp) -> Option<Self> {
+        let text = value.split([' ', 'T']).next()?;
+        let dates = DATE_FORMATS.iter().filter_map(|format| NaiveDate::parse_from_str(text, format).ok());
+        // Other years have two digits, or belong to another calendar.
+        let mut states = dates.filter(|date| (1970..2500).contains(&date.year())).map(|date| {
+            let start_ms = date.and_time(NaiveTime::MIN).and_utc().timestamp_millis();
+            if start_ms > now.0 as i64 { Self::ExpiresLater } else { Self::Closed }
+        });
+        let first = states.next()?;
+        states.all(|state| state == first).then_some(first)
     }
 
     pub(super) fn is_locked(&self) -> bool {

@@ -69,6 +69,20 @@ impl Width {
     }
 }
 
+/// Reports the lines above the header that are no title. Sorting a whole sheet moves users there.
+fn report_rows_above(header: &Header, text: &str, report: &mut Report) {
+    for (line, content) in (1..header.line).zip(text.lines()) {
+        let Some(Ok(record)) = Records::new(content, header.separator, line).next() else { continue };
+        if record.cells.iter().filter(|cell| !cell.is_blank()).count() > 1 {
+            report.record_skipped(
+                "rows",
+                format_args!("line {line}"),
+                "above the header; if it is a user, move it below",
+            );
+        }
+    }
+}
+
 /// Receives a row, and may return the reason to skip it.
 type RowCallback<'a> = dyn FnMut(&Row<'_>) -> std::result::Result<(), String> + 'a;
 
@@ -76,6 +90,7 @@ type RowCallback<'a> = dyn FnMut(&Row<'_>) -> std::result::Result<(), String> + 
 pub(super) fn read(bytes: &[u8], report: &mut Report, each: &mut RowCallback<'_>) -> Result<()> {
     let text = delimited::decode(bytes, report)?;
     let header = Header::find(&text, report)?;
+    report_rows_above(&header, &text, report);
     let body = text.splitn(header.line + 1, '\n').nth(header.line).unwrap_or_default();
     let records = Records::new(body, header.separator, header.line + 1);
     let width = Width::measure(&header, records.clone())?;

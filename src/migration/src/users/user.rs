@@ -68,12 +68,15 @@ impl User {
         if state.is_none() && password.is_none() && row.header.is_from_directory() {
             notes.push("not locked, because the file does not say which accounts are disabled".into());
         }
+        let name = read_name(row, &mut notes);
+        let email = read_profile_field(row, Column::Email, &mut notes);
+        notes.dedup();
         Ok(Self {
             report_label: format!("line {}: {account}", row.line),
             account,
             password,
-            name: read_name(row, &mut notes),
-            email: read_profile_field(row, Column::Email, &mut notes),
+            name,
+            email,
             is_locked: state.is_some_and(|it| it.is_locked()),
             notes,
         })

@@ -2,9 +2,9 @@
 
 user-import = Benutzer importieren
 user-import-file = CSV-Datei
-    .help = Bis zu 2.000 Benutzer. Die erste Zeile nennt die Spalten: `username` und `password`, optional `name` und `email`.
+    .help = Bis zu 2.000 Benutzer. Die erste Zeile nennt die Spalten: `username` und `password`, optional `name` und `email`. Exporte aus Active Directory funktionieren auch.
 user-import-overwrite = Vorhandene Benutzer aktualisieren
-    .help = Sie erhalten Passwort, Name und E-Mail-Adresse aus der Datei.
+    .help = Sie erhalten Passwort, Name und E-Mail-Adresse aus der Datei. Die Datei kann sie sperren, aber nicht entsperren.
 user-import-dry_run = Datei nur prüfen
 user-import-report = Importbericht
     .created = { $count } Benutzer erstellt.
@@ -40,6 +40,7 @@ user-import-encoding = Die Datei ist nicht UTF-8 und wurde als Windows-1252 (wes
 user-import-many-fields = Die Zeile hat mehr Felder als die Kopfzeile. Setzen Sie ein Feld mit { $separator } in Anführungszeichen.
 user-import-one-field = Die Zeile hat nur ein Feld. Das Trennzeichen der Kopfzeile ist { $separator }.
 user-import-repeated-header = Die Zeile wiederholt die Kopfzeile.
+user-import-above-header = Die Zeile steht über der Kopfzeile. Wenn sie ein Benutzer ist, verschieben Sie sie darunter.
 user-import-no-name = Der Benutzername ist leer.
 user-import-address = Die Adresse ist ungültig ({ $cause }).
 user-import-no-password = Das Passwort ist leer.

@@ -2,9 +2,9 @@
 
 user-import = Importar usuarios
 user-import-file = Archivo CSV
-    .help = Hasta 2000 usuarios. La primera línea nombra las columnas: `username` y `password` y, opcionalmente, `name` y `email`.
+    .help = Hasta 2000 usuarios. La primera línea nombra las columnas: `username` y `password` y, opcionalmente, `name` y `email`. También sirven las exportaciones de Active Directory.
 user-import-overwrite = Actualizar usuarios existentes
-    .help = Reciben la contraseña, el nombre y el correo del archivo.
+    .help = Reciben la contraseña, el nombre y el correo del archivo. El archivo puede bloquearlos, pero no desbloquearlos.
 user-import-dry_run = Solo comprobar el archivo
 user-import-report = Informe de importación
     .created = { $count } { $count ->
@@ -46,6 +46,7 @@ user-import-encoding = El archivo no es UTF-8 y se ha leído como Windows-1252 (
 user-import-many-fields = La línea tiene más campos que la cabecera. Ponga entre comillas los campos con { $separator }.
 user-import-one-field = La línea solo tiene un campo. El separador de la cabecera es { $separator }.
 user-import-repeated-header = La línea repite la cabecera.
+user-import-above-header = La línea está encima de la cabecera. Si es un usuario, muévala debajo.
 user-import-no-name = El nombre de usuario está vacío.
 user-import-address = La dirección no es válida ({ $cause }).
 user-import-no-password = La contraseña está vacía.
