@@ -270,6 +270,7 @@ fn all_with_enabled_flag(config: &Config, started_at: Timestamp) -> Vec<(bool, A
     let groups = Arc::new(groups::Groups::new(&config.groups));
     let bookmark_source = (config.groups.enabled && config.bookmarks.enabled).then(|| groups.cache.clone());
     conversions.overlay = bookmark_source.clone().map(|it| Arc::new(xep0402_bookmarks::SharedOverlay(it)) as _);
+    conversions.read_only_nodes.extend(config.vcard.read_only.then_some(xep0292_vcard4::NODE));
     let pep = xep0163_pep::Pep::new(&config.pep, config.caps.enabled.then(|| caps.clone()), conversions);
     let with_pep = |switch: &Switch| switch.enabled && config.pep.enabled;
     let avatars = Arc::new(xep0398_avatars::Avatars(pep.clone()));

@@ -24,7 +24,7 @@ pub const SPEC: Spec = Spec {
 };
 
 const NAMESPACE: &str = "urn:ietf:params:xml:ns:vcard-4.0";
-const NODE: &str = "urn:xmpp:vcard4";
+pub(crate) const NODE: &str = "urn:xmpp:vcard4";
 
 /// The vCard4 module.
 pub struct VCard4(pub(crate) Arc<Pep>);
@@ -50,6 +50,9 @@ impl Module for VCard4 {
 #[async_trait]
 impl IqHandler for VCard4 {
     async fn answer(&self, context: &mut Context<'_>, request: &IqRequest<'_>) -> IqAnswer {
+        if request.is_set() {
+            self.0.check_writable(NODE)?;
+        }
         let nodes = self.0.open_transaction(context).await?;
         if request.is_set() {
             let publication =

@@ -35,7 +35,7 @@ pub struct Config {
     pub enabled: bool,
     /// Largest vCard in bytes, including its photo unless that is the current PEP avatar. A larger one is refused with `policy-violation`.
     pub bytes_max: usize,
-    /// Lets only administrators and the directory change vCards. Users can still publish an avatar with PEP.
+    /// Lets only administrators and the directory change vCards. With PEP, users can still publish an avatar and a nickname, but no vCard4.
     pub read_only: bool,
 }
 

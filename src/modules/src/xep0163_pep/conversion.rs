@@ -19,6 +19,8 @@ pub(crate) struct Conversions {
     pub(crate) imports: Vec<LegacyImport>,
     pub(crate) mirrors: Vec<NodeMirror>,
     pub(crate) overlay: Option<Arc<dyn NodeOverlay>>,
+    /// The nodes to which users cannot publish.
+    pub(crate) read_only_nodes: Vec<&'static str>,
 }
 
 /// An item that the server publishes for the user.

@@ -113,6 +113,7 @@ pub struct Pep {
     imports: Vec<LegacyImport>,
     mirrors: Vec<NodeMirror>,
     overlay: Option<Arc<dyn NodeOverlay>>,
+    read_only_nodes: Vec<&'static str>,
     caps: Option<Arc<Capabilities>>,
     interest_decoder: interests::Decoder,
 }
@@ -160,7 +161,7 @@ impl Pep {
     pub(crate) fn new(
         config: &Config,
         caps: Option<Arc<Capabilities>>,
-        Conversions { presets, imports, mirrors, overlay }: Conversions,
+        Conversions { presets, imports, mirrors, overlay, read_only_nodes }: Conversions,
     ) -> Arc<Self> {
         let profile = ServiceProfile { limits: config.limits, is_pep: true, administrators: Vec::new(), presets };
         Arc::new_cyclic(|this| Self {
@@ -169,6 +170,7 @@ impl Pep {
             imports,
             mirrors,
             overlay,
+            read_only_nodes,
             caps,
             interest_decoder: Default::default(),
         })
@@ -269,7 +271,11 @@ impl Pep {
         notifications: &mut Vec<Notification>,
     ) -> Result<Option<Element>, Refusal> {
         let payload = pubsub_payload(request.stanza);
-        let node = payload.as_ref().ok().and_then(|pubsub| action_element(pubsub)?.attribute("node"));
+        let action = payload.as_ref().ok().and_then(action_element);
+        let node = action.and_then(|action| action.attribute("node"));
+        if let (Some("publish"), Some(node)) = (action.map(Element::name), node) {
+            self.check_writable(node)?;
+        }
         if request.from.bare_str() == context.account.jid.as_str()
             && let (Some(overlay), Ok(pubsub)) = (node.and_then(|node| self.overlay_for(node)), &payload)
         {
@@ -284,6 +290,13 @@ impl Pep {
             Ok(result) => self.commit(context, nodes, notifications).await.map(|()| result),
             Err(refusal) => Err(self.mask_error_for_strangers(context, nodes, request.from, node, refusal).await),
         }
+    }
+
+    pub(crate) fn check_writable(&self, node: &str) -> Result<(), StanzaError> {
+        if self.read_only_nodes.contains(&node) {
+            return Err(StanzaError::new(Condition::NotAllowed).with_text("This data is read-only on this server."));
+        }
+        Ok(())
     }
 
     fn overlay_for(&self, node: &str) -> Option<&dyn NodeOverlay> {
