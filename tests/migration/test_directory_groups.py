@@ -71,6 +71,7 @@ def test_openfires_directory_groups_work_after_the_first_synchronization(vesta: 
     tables, ldap = empty_tables(), "org.jivesoftware.openfire.ldap.Ldap"
     settings = {f"provider.{it.lower()}.className": f"{ldap}{it}Provider" for it in ("Auth", "User", "Group")}
     settings |= {"ldap.host": "127.0.0.1", "ldap.port": str(directory.port), "ldap.baseDN": BASE}
+    settings["ldap.sslEnabled"] = "false"
     tables["ofProperty"][1].extend((*it, 0) for it in settings.items())
     share(tables, "Sales", "onlyGroup", displayName="Sales team", groupList="Guests")
     share(tables, "Unused", "nobody")
@@ -186,3 +187,20 @@ def test_oversized_group_fails_alone(server: Vesta, directory: Directory) -> Non
     assert (members(server, "Sales"), len(personal_affiliations(server, ROOM))) == ("ann ben", 5)
     assert synchronize(server, unshared_groups=["All"])["problems"] == []
     assert (members(server, "All"), len(personal_affiliations(server, ROOM))) == ("ann ben cleo dan", 1)
+
+
+def test_existing_accounts_get_rights_only_if_they_could_log_in_to_openfire_by_ldap(server: Vesta) -> None:
+    tables, package = empty_tables(), "org.jivesoftware.openfire"
+    settings = {
+        "provider.auth.className": f"{package}.auth.HybridAuthProvider",
+        "provider.user.className": f"{package}.ldap.LdapUserProvider",
+        "hybridAuthProvider.primaryProvider.overrideList": "ben",
+        "hybridAuthProvider.secondaryProvider.className": f"{package}.ldap.LdapAuthProvider",
+    }
+    tables["ofProperty"][1].extend((*it, 0) for it in settings.items())
+    tables["ofUser"] = ("username plainPassword", [("ben", "of another Ben")])
+    tables["ofUserFlag"][1].extend([("cleo", "lockout", None, None), ("dan", "lockout", None, openfire.date(0))])
+    tables["ofMucAffiliation"][1].extend((2, f"{it}@localhost", 10) for it in ("ann", "ben", "cleo", "dan", "boss"))
+    report = server.load("openfire", openfire.write_embedded(server.directory / "openfire", tables))
+    assert report.subjects("skipped", "room affiliations") == [f"2 {it}@localhost" for it in ("ben", "boss", "cleo")]
+    assert report.count("imported", "room affiliations") == 2

@@ -61,7 +61,8 @@ def test_a_secret_is_decrypted_or_withheld(vesta, cipher):
         assert "bind_password" not in config["authentication"]["ldap"]
         assert report.subjects("skipped", "properties") == ["ldap.adminPassword"]
 
-    assert_withheld()  # with another installation's security.xml
+    write_security(home, f"<current>{cbc('another key', key='')}</current>")
+    assert_withheld()
     (home / "conf/security.xml").unlink()
     assert_withheld()
     write_security(home, f"<current>{cbc(KEY, key='')}</current>")
@@ -92,3 +93,13 @@ def test_unreadable_restrictions_fail_closed(vesta):
 def test_an_unreadable_provider_stops_the_import(vesta):
     home = site.write(vesta, {"provider.auth.className": CIPHERTEXTS["AES-GCM"]})
     assert "--security-xml" in vesta.run("import", "openfire", home, "--dry-run", succeeds=False)
+
+
+@pytest.mark.parametrize("password", ["0123456789abcdef" * 2, b64(bytes(range(32)))])
+def test_a_random_password_is_plain_unless_security_xml_is_foreign(vesta, password):
+    home = site.write(vesta, site.LDAP | {"ldap.adminPassword": password})
+    report, config = site.dry_run(vesta, home)
+    assert config["authentication"]["ldap"]["bind_password"] == password
+    assert "ldap.adminPassword" in report.subjects("changed", "properties")
+    (home / "conf/openfire.xml").write_text(f"<jive><other encrypted='true'>{cbc(SECRET)}</other></jive>")
+    assert "bind_password" not in site.dry_run(vesta, home)[1]["authentication"]["ldap"]

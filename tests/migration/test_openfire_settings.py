@@ -115,6 +115,7 @@ def test_an_existing_installation_is_never_loosened(tmp_path):
     assert 'allowed_networks = ["127.0.0.0/24"]' in str(report.subjects("changed", "run-time settings"))
     assert "modules.private.enabled" in str(report.subjects("skipped", "access restrictions"))
     assert report.count("changed", "rights") == 2
+    assert report.count("changed", "run-time settings", "existing users")
     with vesta:
         assert not creates_room(vesta.log_in("ann", PASSWORD), "a@conference")
 
@@ -137,7 +138,7 @@ HYBRID = {
     "hybridAuthProvider.secondaryProvider.className": LDAP["provider.auth.className"],
 }
 MAPPINGS = [
-    ({"xmpp.server.socket.active": "false"}, "federation", {"allow": ["localhost"], "deny": ["example", "bad.friend.example"]}),
+    ({"xmpp.server.socket.active": "false"}, "federation", {"deny": ["example", "bad.friend.example"]}),
     ({"xmpp.server.permission": "whitelist"}, "federation.deny", ["bad.friend.example"]),
     ({"xmpp.server.cert.policy": "needed"}, "federation.dialback", False),
     ({"xmpp.component.socket.active": "true", "xmpp.component.tls.policy": "required"}, "components", None),
@@ -176,3 +177,49 @@ def test_other_properties_are_listed_by_name_only(vesta):
     assert report.subjects("skipped", "room service properties") == ["conference: odd"]
     assert report.subjects("skipped", "access restrictions") == ["xmpp.client.roster.active"]
     assert "hush" not in f"{report.lines} {config}"
+
+
+def test_read_only_profiles_include_vcard4(tmp_path):
+    card = "<vcard xmlns='urn:ietf:params:xml:ns:vcard-4.0'><fn><text>The Boss</text></fn></vcard>"
+    publish = f"<pubsub xmlns='{PUBSUB}'><publish node='%s'><item>{card}</item></publish></pubsub>"
+    with Vesta(tmp_path / "vesta", settings="modules.vcard.read_only = true") as vesta:
+        vesta.ctl("user", "add", "ann@localhost", text=PASSWORD)
+        ann = vesta.log_in("ann", PASSWORD)
+        assert is_refused(ann, card) and is_refused(ann, publish % "urn:xmpp:vcard4")
+        assert not is_refused(ann, publish % "other")
+
+
+@pytest.mark.parametrize("federates", [False, True])
+def test_federation_is_closed_only_where_vesta_has_it_on(tmp_path, federates):
+    vesta = Vesta(tmp_path / "vesta", settings="federation.starttls = ['127.0.0.1:5269']" if federates else "")
+    report, _ = site.dry_run(vesta, site.write(vesta, {"xmpp.server.socket.active": "false"}))
+    assert ("federation.allow" in str(report.subjects("changed", "run-time settings"))) == federates
+    assert report.count("changed", "properties", "no other server is reachable") == federates
+
+
+@pytest.mark.slow
+def test_blocked_servers_affect_neither_other_domains_nor_local_messages(tmp_path):
+    vesta = Vesta(tmp_path / "vesta", settings="hosts = [{ domain = 'localhost' }, { domain = 'other.example' }]")
+    servers = [("localhost", "blocked"), ("bad.example", "blocked"), ("worse.example", "blocked")]
+    report = vesta.load("openfire", site.write(vesta, ofRemoteServerConf=("xmppDomain permission", servers)))
+    assert "federation.deny" in str(report.subjects("skipped", "access restrictions"))
+    with vesta:
+        assert "bad.example" not in vesta.ctl("setting", "list")
+        ann, ben = (vesta.log_in(name, PASSWORD) for name in ("ann", "ben"))
+        ann.exchange("<presence/>")
+        ben.exchange("<message type='chat' to='ann@localhost'><body>hello</body></message>")
+        ann.expect(lambda it: text(it, "body") == "hello")
+        ben.exchange("<message type='chat' to='x@worse.example'><body>hello</body></message>")
+        ben.expect(lambda it: it.find(".//{*}policy-violation") is not None)
+
+
+def test_settings_that_may_lock_users_out_are_reported(vesta):
+    properties = LDAP | {"ldap.port": "10389", "plugin.restapi.allowedIPs": "192.0.2.1"}
+    report, config = site.dry_run(vesta, site.write(vesta, properties))
+    assert config["authentication"]["ldap"]["urls"] == ["ldaps://localhost:10389"]
+    assert {"ldap.sslEnabled", "plugin.restapi.allowedIPs"} <= set(report.subjects("changed", "properties"))
+
+
+def test_room_administrators_who_need_a_handover_to_ldap_are_named(vesta):
+    report, _ = site.dry_run(vesta, site.write(vesta, LDAP, {"conference": {"sysadmin.jid": "ann@localhost"}}))
+    assert report.count("changed", "room service administrators", "set-provider") == 1

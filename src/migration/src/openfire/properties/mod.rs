@@ -24,6 +24,8 @@ pub(super) struct Properties {
     by_name: BTreeMap<String, Property>,
     /// Whether `openfire.xml` was found.
     pub(super) has_openfire_xml: bool,
+    /// The secrets that look encrypted, and count as plaintext only because `security.xml` does not list them.
+    assumed_plain: BTreeSet<String>,
 }
 
 struct Property {
@@ -39,6 +41,15 @@ enum Content {
     Suspect,
 }
 
+/// Whether `security.xml` belongs to this installation, judged by the properties that are marked as encrypted.
+#[derive(Clone, Copy, PartialEq)]
+enum SecurityFile {
+    Verified,
+    /// No property is marked.
+    Unverified,
+    MissingOrForeign,
+}
+
 /// Whether a name matches one of the patterns, which are separated by spaces and may each contain one `*`.
 pub(super) fn matches_any(patterns: &str, name: &str) -> bool {
     patterns.split_whitespace().any(|pattern| match pattern.split_once('*') {
@@ -50,6 +61,22 @@ pub(super) fn matches_any(patterns: &str, name: &str) -> bool {
 impl Properties {
     pub(super) fn insert(&mut self, name: &str, value: &str) {
         self.by_name.insert(name.into(), Property { content: Content::Text(value.into()), was_read: Cell::new(false) });
+    }
+
+    fn insert_stored(&mut self, property: StoredProperty, security: &SecurityConfig, file: SecurityFile) {
+        let mut content = decrypt(&property, security);
+        let may_be_plain = match file {
+            SecurityFile::Verified => true,
+            SecurityFile::Unverified => property.iv.is_none(),
+            SecurityFile::MissingOrForeign => false,
+        };
+        if matches!(content, Content::Suspect) && may_be_plain && matches_any(SECRETS, &property.name) {
+            content = Content::Text(property.value);
+            if file == SecurityFile::Unverified {
+                self.assumed_plain.insert(property.name.clone());
+            }
+        }
+        self.by_name.insert(property.name, Property { content, was_read: Cell::new(false) });
     }
 
     /// A property's value with its surrounding spaces, or the most restrictive value if it cannot be decrypted.
@@ -108,6 +135,10 @@ impl Properties {
 
     pub(super) fn report_unreadable(&self, report: &mut Report) {
         for (name, property) in &self.by_name {
+            if property.was_read.get() && self.assumed_plain.contains(name) {
+                let reason = "looks encrypted, but is used as it is, because security.xml does not list it; check that the file is this installation's";
+                report.record_changed("properties", name, reason);
+            }
             let reason = match property.content {
                 Content::Undecryptable => UNDECRYPTABLE,
                 Content::Suspect if property.was_read.get() => {
@@ -150,11 +181,11 @@ pub(super) fn load(
             stored.insert(property.name.clone(), property.clone());
         }
     }
-    let is_verified = security_xml.is_some() && keys_fit(security, stored.values());
-    let decrypted = stored.into_iter().map(|(name, property)| {
-        (name, Property { content: decrypt(property, security, is_verified), was_read: Cell::new(false) })
-    });
-    let properties = Properties { by_name: decrypted.collect(), has_openfire_xml: path.is_some() };
+    let file = security_xml.map_or(SecurityFile::MissingOrForeign, |_| verify_keys(security, stored.values()));
+    let mut properties = Properties { has_openfire_xml: path.is_some(), ..Properties::default() };
+    for property in stored.into_values() {
+        properties.insert_stored(property, security, file);
+    }
     if let Some(name) = properties.names().find(|it| properties.is_unreadable(it) && unreadable::is_essential(it)) {
         return Err(Error::Input(format!("the property {name:?} decides who has access, but {UNDECRYPTABLE}")));
     }
@@ -162,22 +193,25 @@ pub(super) fn load(
     Ok(())
 }
 
-/// Whether some properties are marked as encrypted, and the keys decrypt all of them.
-fn keys_fit<'a>(security: &SecurityConfig, properties: impl Iterator<Item = &'a StoredProperty>) -> bool {
+fn verify_keys<'a>(security: &SecurityConfig, properties: impl Iterator<Item = &'a StoredProperty>) -> SecurityFile {
     let mut marked = properties.filter(|it| it.is_encrypted && !it.value.is_empty()).peekable();
-    marked.peek().is_some() && marked.all(|it| security.decrypt_property(it.value.trim(), it.iv.as_deref()).is_some())
+    if marked.peek().is_none() {
+        SecurityFile::Unverified
+    } else if marked.all(|it| security.decrypt_property(it.value.trim(), it.iv.as_deref()).is_some()) {
+        SecurityFile::Verified
+    } else {
+        SecurityFile::MissingOrForeign
+    }
 }
 
-/// `is_verified` says that `security.xml` is this installation's, so that its list of encrypted properties is complete.
-fn decrypt(property: StoredProperty, security: &SecurityConfig, is_verified: bool) -> Content {
+fn decrypt(property: &StoredProperty, security: &SecurityConfig) -> Content {
     let value = property.value.trim();
     if value.is_empty() || !(property.is_encrypted || may_be_ciphertext(value, property.iv.is_some())) {
-        return Content::Text(property.value);
+        return Content::Text(property.value.clone());
     }
     match security.decrypt_property(value, property.iv.as_deref()) {
         Some(plain) => Content::Text(plain),
         None if property.is_encrypted => Content::Undecryptable,
-        None if is_verified && matches_any(SECRETS, &property.name) => Content::Text(property.value),
         None => Content::Suspect,
     }
 }

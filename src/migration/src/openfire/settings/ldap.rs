@@ -90,18 +90,27 @@ fn switch(properties: &Properties, name: &str) -> Option<bool> {
 
 fn configure_servers(plan: &mut Plan<'_>, properties: &Properties) {
     let port = properties.get("ldap.port").and_then(|port| port.parse::<u16>().ok()).unwrap_or(389);
-    // The default differs between Openfire's versions, but only one value works with each standard port.
-    let tls_by_default = match port {
-        389 | 3268 => false,
-        636 | 3269 => true,
-        _ => plan.schema_version.is_some_and(|version| version >= SCHEMA_OF_4_5),
-    };
-    let uses_tls = switch(properties, "ldap.sslEnabled").unwrap_or(tls_by_default);
+    let uses_tls = switch(properties, "ldap.sslEnabled").unwrap_or_else(|| uses_tls_by_default(plan, port));
     let uses_starttls = switch(properties, "ldap.startTlsEnabled").unwrap_or(false);
     let scheme = if uses_tls { "ldaps" } else { "ldap" };
     let urls = properties.list("ldap.host").into_iter().map(|host| format!("{scheme}://{host}:{port}"));
     plan.set("authentication.ldap.urls", Vec::from_iter(urls));
     plan.set("authentication.ldap.starttls", uses_starttls && !uses_tls);
+}
+
+/// The default differs between Openfire's versions, but only one value works with each standard port.
+fn uses_tls_by_default(plan: &mut Plan<'_>, port: u16) -> bool {
+    match port {
+        389 | 3268 => false,
+        636 | 3269 => true,
+        _ => {
+            plan.changed(
+                "ldap.sslEnabled",
+                "not set, which means TLS only since Openfire 4.5; check the scheme in authentication.ldap.urls",
+            );
+            plan.schema_version.is_some_and(|version| version >= SCHEMA_OF_4_5)
+        }
+    }
 }
 
 fn configure_filter(plan: &mut Plan<'_>, properties: &Properties, property: &str, key: &str) {

@@ -10,7 +10,7 @@ const INTERFACE: &str = "network.interface";
 
 pub(super) struct Listener {
     /// Vesta's key.
-    key: &'static str,
+    pub(super) key: &'static str,
     /// The property that enables the listener.
     pub(super) switch: &'static str,
     /// The property with its port.

@@ -10,16 +10,14 @@ use crate::openfire::properties::Properties;
 
 /// An allow list with only this range admits nobody.
 const NO_ADDRESS: &str = "0.0.0.0/32";
+const CONSOLE_KEY: &str = "console.allowed_networks";
 const CLIENTS_ALLOWED: &str = "xmpp.client.login.allowed";
 const CLIENTS_BLOCKED: &str = "xmpp.client.login.blocked";
 
 /// Vesta's allow lists, and Openfire's that they replace. The console and the REST APIs share a listener.
 const ALLOW_LISTS: [(&str, &[&str]); 2] = [
     ("authentication.allowed_networks", &[CLIENTS_ALLOWED]),
-    (
-        "console.allowed_networks",
-        &["adminConsole.access.ip-allowlist", "plugin.restapi.allowedIPs", "plugin.userservice.allowedIPs"],
-    ),
+    (CONSOLE_KEY, &["adminConsole.access.ip-allowlist", "plugin.restapi.allowedIPs", "plugin.userservice.allowedIPs"]),
 ];
 const BLOCK_LISTS: [(&str, &str); 2] = [
     ("authentication.blocked_networks", CLIENTS_BLOCKED),
@@ -36,6 +34,9 @@ pub(super) fn configure(plan: &mut Plan<'_>, properties: &Properties) {
         if allowed.is_empty() {
             plan.changed(names.join(", "), &format!("no address remains, so {key} admits nobody; correct that key"));
             allowed.push(NO_ADDRESS.into());
+        } else if key == CONSOLE_KEY && !allowed.iter().any(|range| is_subnet("127.0.0.1/32", range)) {
+            let reason = "the console and the REST APIs now refuse all other addresses, even 127.0.0.1; add yours to console.allowed_networks";
+            plan.changed(names.join(", "), reason);
         }
         plan.restrict(key, Limit::AllowOnly(allowed, is_subnet), &names.join(", "));
     }

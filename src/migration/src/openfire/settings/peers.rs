@@ -3,7 +3,7 @@
 use toml::Table;
 use vesta_xmpp::jid::prepare_domain;
 
-use super::limit::Limit;
+use super::limit::{Limit, entries_of};
 use super::listeners::{Listener, needs_certificate, needs_tls};
 use super::plan::Plan;
 use crate::Result;
@@ -41,12 +41,17 @@ pub(super) fn configure_federation(plan: &mut Plan<'_>, import: &mut Import<'_>)
     let is_recursive = properties
         .is_enabled("xmpp.server.permission-apply-recursive", plan.schema_version.is_none_or(|it| it > SCHEMA_OF_4_8));
     let is_on = configure_server_streams(plan, properties);
+    // Where Vesta has no listener either, a closed list would only obstruct an operator who turns federation on later.
+    let must_close = !is_on && is_federation_on_in_vesta(plan);
+    if !is_on && !must_close {
+        plan.needs_file("no listeners in [federation]", SERVERS[0].switch);
+    }
     if has_allow_list {
         // In Vesta, a blocked parent would override an allowed subdomain.
         blocked.retain(|domain| allowed.iter().any(|parent| is_subdomain(domain, parent)));
     }
     for domain in &allowed {
-        if !is_on {
+        if must_close {
             plan.report.record_skipped(
                 "remote servers",
                 domain,
@@ -65,12 +70,14 @@ pub(super) fn configure_federation(plan: &mut Plan<'_>, import: &mut Import<'_>)
             );
         }
     }
-    if has_allow_list || !is_on {
+    if has_allow_list || must_close {
+        let property = if must_close { SERVERS[0].switch } else { PERMISSION };
         // An empty list would allow every domain.
-        if allowed.is_empty() || !is_on {
+        if allowed.is_empty() || must_close {
+            let key = if plan.has_other_domains { "modules.access_lists.allowed" } else { "federation.allow" };
+            plan.changed(property, &format!("no other server is reachable until you add it to {key}"));
             allowed = vec![plan.domain.clone()];
         }
-        let property = if is_on { PERMISSION } else { SERVERS[0].switch };
         plan.restrict("federation.allow", Limit::AllowOnly(allowed.clone(), is_subdomain), property);
         if plan.has_other_domains {
             allowed.extend(import.context.importer.options.hosts.keys().cloned());
@@ -80,10 +87,16 @@ pub(super) fn configure_federation(plan: &mut Plan<'_>, import: &mut Import<'_>)
     if !blocked.is_empty() {
         plan.restrict("federation.deny", Limit::Block(blocked.clone()), PERMISSION);
         if plan.has_other_domains {
+            // This list also applies within the domain, where an entry that covers the domain would block every message.
+            blocked.retain(|parent| !is_subdomain(&plan.domain, parent));
             plan.restrict("modules.access_lists.blocked", Limit::Block(blocked), PERMISSION);
         }
     }
     Ok(())
+}
+
+fn is_federation_on_in_vesta(plan: &Plan<'_>) -> bool {
+    SERVERS.iter().filter_map(|listener| plan.current(listener.key)).any(|addresses| !entries_of(&addresses).is_empty())
 }
 
 /// Returns whether federation is on.

@@ -174,7 +174,12 @@ impl<'a> Plan<'a> {
     }
 
     pub(super) fn report_stored(&mut self, subject: impl Display) {
-        let reason = "they keep Openfire's access rules, unless a configuration file sets the same key";
+        let mut reason =
+            String::from("they keep Openfire's access rules, unless a configuration file sets the same key");
+        if !self.is_domain_new {
+            reason +=
+                "; they apply to the domain's existing users too, so review them in the console's Changed settings";
+        }
         self.report.record_changed("run-time settings", subject, reason);
     }
 

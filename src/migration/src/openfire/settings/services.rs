@@ -6,7 +6,7 @@ use vesta_xmpp::{BareJid, Jid};
 
 use super::limit::Limit;
 use super::plan::Plan;
-use super::{leftovers, room_defaults};
+use super::{ldap, leftovers, room_defaults};
 use crate::Result;
 use crate::openfire::group_tables::{Groups, find_group, group_name};
 use crate::openfire::properties::Properties;
@@ -14,6 +14,7 @@ use crate::openfire::{Context, Import};
 
 const CREATORS: &str = "room creators";
 const ADMINISTRATORS: &str = "room service administrators";
+const PUBSUB_ADMINISTRATORS: &str = "pubsub administrators";
 /// The first schema of Openfire 4.6, which reversed the meaning of `xmpp.pubsub.create.anyone`.
 const SCHEMA_OF_4_6: i64 = 31;
 
@@ -159,7 +160,21 @@ fn configure_administrators(plan: &mut Plan<'_>, context: &Context<'_>, services
             accounts.extend(account(plan, context, ADMINISTRATORS, &address));
         }
     }
+    report_handovers(plan, context, ADMINISTRATORS, &accounts);
     plan.grant("modules.muc.administrators", accounts, plan.is_domain_new, "sysadmin.jid");
+}
+
+/// A login through LDAP does not take over an existing account that has a privilege.
+fn report_handovers(plan: &mut Plan<'_>, context: &Context<'_>, kind: &'static str, accounts: &[String]) {
+    if !ldap::password_classes(&context.properties).contains(&ldap::AUTH_CLASS) {
+        return;
+    }
+    let reason = "with this right, their LDAP login fails until you run `vesta ctl user set-provider ACCOUNT ldap`";
+    for account in accounts {
+        if Jid::parse(account).is_ok_and(|jid| context.importer.is_importing(&jid.to_bare())) {
+            plan.report.record_changed(kind, account, reason);
+        }
+    }
 }
 
 /// The addresses that are in every service's list. The others are reported.
@@ -210,6 +225,8 @@ pub(super) fn configure_pubsub(plan: &mut Plan<'_>, context: &Context<'_>) {
         }
     }
     let addresses = BTreeSet::from_iter(LISTS.into_iter().flat_map(|name| context.properties.list(name)));
-    let accounts = addresses.into_iter().filter_map(|it| account(plan, context, "pubsub administrators", it)).collect();
+    let accounts =
+        Vec::from_iter(addresses.into_iter().filter_map(|it| account(plan, context, PUBSUB_ADMINISTRATORS, it)));
+    report_handovers(plan, context, PUBSUB_ADMINISTRATORS, &accounts);
     plan.grant("modules.pubsub.administrators", accounts, plan.is_domain_new, &LISTS.join(", "));
 }
