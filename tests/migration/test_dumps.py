@@ -185,7 +185,7 @@ def test_truncated_dumps_are_refused(vesta, path, postgres):
         (SQL.encode("cp1252", "replace"), "iconv"),
         (f"{SQL}\n{SQL}".encode(), "a second time"),
         (f"{SQL}\nDELETE FROM ofUser;".encode(), "runs no SQL"),
-        (f"{SQL}\nINSERT INTO ofUserFlag VALUES ('ann', 'lockout');".encode(), "may restrict access"),
+        (f"{SQL}\nINSERT INTO ofUserFlag VALUES ('ann', 'lockout');".encode(), "may be a lockout"),
         (exports.mysqldump(TABLES).encode("cp1252", "replace"), "without --compatible"),
         (b"CREATE TABLE ofUser (a int); INSERT INTO ofMucRoom (name) VALUES ('den');", "restricts access"),
         (b"CREATE TABLE ofUser (username text);", "no rows"),
@@ -202,6 +202,23 @@ def test_the_printed_command_converts_an_archive(vesta, check, path, postgres, f
     run("pg_dump", "--format", form, "--file", path, postgres)
     run("sh", "-c", refusal(vesta, path).split("`")[1], cwd=path.parent)
     check(path.parent / "openfire.sql")
+
+
+@pytest.mark.parametrize("form", ["--inserts", "--no-owner"])
+def test_stray_text_hides_no_row(vesta, path, postgres, form):
+    text = run("pg_dump", form, postgres)
+    start = re.search("(INSERT INTO|COPY) public.ofuserflag ", text)[0]
+    for damaged in ("oops " + start, "pg_dump: " + start, start[1:], start.replace(" ", "\xa0"), start[:-1] + "\xa0"):
+        path.write_text(text.replace(start, damaged, 1))
+        assert re.search(r"line \d+: .* is damaged", refusal(vesta, path))
+    path.write_text(text.replace(start, f"Connection closed.\n{start}"))
+    assert dry_run(vesta, path).count("imported", "lockouts") == dry_run(vesta, postgres).count("imported", "lockouts")
+
+
+def test_a_server_reports_only_the_sites_own_tables(vesta):
+    url = in_postgres(f"{SQL} CREATE VIEW broken AS SELECT 1 WHERE 1 / 0 = 1; CREATE TABLE other AS SELECT 1;")
+    broken, *others = dry_run(vesta, url).subjects("skipped", "tables")
+    assert "division by zero" in broken and others == ["other (1 row)"]
 
 
 def test_jdbc_urls(vesta, postgres):

@@ -181,7 +181,6 @@ impl Usage {
     }
 }
 
-/// Runs last, because a table that the database user may not read aborts PostgreSQL's transaction.
 pub(super) fn report_unread_tables(import: &mut Import<'_>) {
     for table in import.tables.table_names() {
         if is_data_table(&table) || is_listed(SETTINGS_TABLES, &table) || is_listed(INTERNAL_TABLES, &table) {

@@ -90,7 +90,10 @@ impl LiveDatabase {
                     let connector = PostgresConnector::new(url, None).map_err(postgres_error)?;
                     let mut connection = connector.connect().await.map_err(postgres_error)?;
                     connection.execute("SET idle_in_transaction_session_timeout = 0; SET statement_timeout = 0; BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY").await.map_err(read_error)?;
-                    let sql = "SELECT relname AS name, oid::regclass::text AS quoted FROM pg_class WHERE relkind IN ('r', 'p', 'v') AND pg_table_is_visible(oid)";
+                    connection.execute("SAVEPOINT reading").await.map_err(read_error)?;
+                    let sql = "SELECT relname AS name, oid::regclass::text AS quoted FROM pg_class \
+                        WHERE relkind IN ('r', 'p', 'v') AND pg_table_is_visible(oid) \
+                        AND relname !~ '^pg_'";
                     (Connection::Postgres { connection, _connector: connector }, sql)
                 }
                 Some("mysql" | "mariadb") => {
@@ -177,11 +180,15 @@ impl Tables for LiveDatabase {
 
     fn count(&mut self, table: &str) -> Result<u64> {
         let (Some(quoted), mut count) = (self.quoted_table_names.get(table), 0) else { return Ok(0) };
-        self.query(format!("SELECT COUNT(*) AS count FROM {quoted}"), &mut |row| {
+        let result = self.query(format!("SELECT COUNT(*) AS count FROM {quoted}"), &mut |row| {
             count = row.map_err(read_error)?.number("count").unwrap_or(0).unsigned_abs();
             Ok(())
-        })?;
-        Ok(count)
+        });
+        // A table that the user may not read aborts the transaction. The rollback keeps its snapshot.
+        if let (Err(_), Some(Connection::Postgres { connection, .. })) = (&result, &mut self.connection) {
+            self.runtime.block_on(connection.execute("ROLLBACK TO reading")).map_err(read_error)?;
+        }
+        result.map(|()| count)
     }
 
     fn scan(&mut self, table: &str, order: &[&str], each: &mut RowCallback<'_>) -> Result<()> {

@@ -6,9 +6,6 @@ use super::syntax::Dialect;
 use super::{Dump, KIND, layouts};
 use crate::{Report, Result, input_error};
 
-/// Tables in which a lost row can give someone more access.
-const RESTRICTING_TABLES: [&str; 5] =
-    ["ofproperty", "ofuserflag", "ofmucserviceprop", "ofmucaffiliation", "ofremoteserverconf"];
 /// Columns whose absence would give someone more access.
 const RESTRICTING_COLUMNS: [&str; 4] = ["membersonly", "roompassword", "accessmodel", "propvalue"];
 const UNDECLARED_CHARSET: &str = "MySQL writes ? for characters that a dump's character set lacks; \
@@ -24,8 +21,7 @@ impl Dump {
         self.report_changed_values(report);
         self.check_completeness(lacks_end_marker, report)?;
         self.infer_columns(report)?;
-        self.check_omitted_columns(report)?;
-        self.check_restrictions()
+        self.check_omitted_columns(report)
     }
 
     fn refuse(&self, reason: impl std::fmt::Display) -> Result<()> {
@@ -215,16 +211,5 @@ impl Dump {
             })?;
         }
         Ok(is_empty)
-    }
-
-    fn check_restrictions(&self) -> Result<()> {
-        RESTRICTING_TABLES.iter().try_for_each(|name| {
-            self.read(name, &mut |row| match row {
-                Ok(_) => Ok(()),
-                Err(place) => {
-                    self.refuse(format!("{place}; this row of {name} may restrict access, so correct it or dump again"))
-                }
-            })
-        })
     }
 }

@@ -4,7 +4,7 @@ use std::io::{self, BufRead};
 
 use super::dialect::Dialect;
 use super::escapes::{self, Unescape};
-use super::lines::{Lines, Position, check_size, truncated};
+use super::lines::{Lines, Position, check_size, damaged, truncated};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Token {
@@ -45,6 +45,18 @@ fn word_length(text: &[u8]) -> usize {
         }
     }
     text.len()
+}
+
+/// Refuses the spaces that web pages and word processors put into SQL. They hide keywords, and may be in the values too.
+fn check_word(word: &[u8]) -> io::Result<()> {
+    if word.is_ascii() {
+        return Ok(());
+    }
+    let is_space = |it: &char| it.is_whitespace() || matches!(it, '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}');
+    match String::from_utf8_lossy(word).chars().find(is_space) {
+        Some(space) => Err(damaged(&format!("the SQL has the invisible character U+{:04X}", u32::from(space)))),
+        None => Ok(()),
+    }
 }
 
 /// The `$tag$` that opens one of PostgreSQL's dollar-quoted strings.
@@ -121,7 +133,11 @@ impl<R: BufRead> Lexer<R> {
     pub fn is_at_statement_end(&mut self) -> io::Result<bool> {
         match self.peek()? {
             Token::End | Token::Symbol(b';') => Ok(true),
-            _ if !self.starts_line || self.dialect() == Dialect::Postgres => Ok(false),
+            _ if !self.starts_line => Ok(false),
+            // pg_dump indents the statements in a rule or function.
+            _ if self.dialect() == Dialect::Postgres => {
+                Ok(self.start.column == 0 && self.is_at(&["insert", "copy", "create"])?)
+            }
             _ => self.is_at(&STATEMENT_WORDS),
         }
     }
@@ -185,6 +201,7 @@ impl<R: BufRead> Lexer<R> {
                 let length = word_length(self.lines.rest());
                 self.text.extend_from_slice(self.lines.take(length));
                 self.text.make_ascii_lowercase();
+                check_word(&self.text)?;
                 Ok(Token::Word)
             }
             [symbol, ..] => {

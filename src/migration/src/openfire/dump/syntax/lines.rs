@@ -22,6 +22,10 @@ pub(super) fn truncated() -> io::Error {
     io::Error::other("the file ends before the dump does, so it is truncated or incomplete; dump or copy it again")
 }
 
+pub(super) fn damaged(sign: &str) -> io::Error {
+    io::Error::other(format!("{sign}, so the file is damaged; dump or copy it again"))
+}
+
 pub(super) fn check_size(bytes: usize) -> io::Result<()> {
     if bytes < BYTES_MAX { Ok(()) } else { Err(io::Error::other("a line or a row is longer than 64 MiB")) }
 }

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use super::definitions::{Clause, Definition, read_clauses};
 use super::dialect::Dialect;
 use super::lexer::{Lexer, Token};
-use super::lines::{Lines, Position, truncated};
+use super::lines::{Lines, Position, damaged, truncated};
 use super::record::Record;
 use super::session::{Session, TableName};
 use super::{delimited, values};
@@ -51,6 +51,17 @@ pub struct Parser<R> {
 }
 
 type Parsed = io::Result<Option<(TableName, Action)>>;
+
+fn hidden_rows() -> io::Error {
+    damaged("rows follow text that is neither INSERT nor COPY")
+}
+
+/// Fails if a warning without a line ending, or a stray quote, has swallowed the start of some rows.
+fn check_skipped_text(text: &[u8]) -> io::Result<()> {
+    let text = String::from_utf8_lossy(text).to_ascii_lowercase();
+    let has_insert = (text.contains("insert ") || text.contains("replace into ")) && text.contains(" values");
+    if has_insert || text.contains(" from stdin;") { Err(hidden_rows()) } else { Ok(()) }
+}
 
 impl<R: BufRead> Parser<R> {
     /// `input` begins at `start.offset`.
@@ -117,11 +128,8 @@ impl<R: BufRead> Parser<R> {
             Token::Word => return self.read_other_statement(),
             Token::Symbol(b'\\') => self.read_psql_command(),
             Token::Symbol(b'#' | b'/' | b'@') => _ = self.lexer.lines.take_rest(),
-            Token::Symbol(b'(') => {
-                return Err(io::Error::other(
-                    "a row stands outside any INSERT, so the file is damaged; dump or copy it again",
-                ));
-            }
+            Token::Symbol(b'(') => return Err(damaged("a row stands outside any INSERT")),
+            Token::String | Token::QuotedName | Token::Unterminated => check_skipped_text(&self.lexer.text)?,
             _ => {}
         }
         Ok(None)
@@ -141,6 +149,7 @@ impl<R: BufRead> Parser<R> {
             b"use" => self.lexer.lines.session.database = self.lexer.name()?,
             b"set" => {
                 let words = read_clauses(&mut self.lexer, 0)?.concat();
+                check_skipped_text(words.join(" ").as_bytes())?;
                 self.lexer.lines.session.set(&Vec::from_iter(words.iter().map(String::as_str)))?;
             }
             word @ (b"lock" | b"unlock") if self.lexer.is_at(&["tables"])? => {
@@ -150,14 +159,17 @@ impl<R: BufRead> Parser<R> {
             b"delimiter" if self.lexer.lines.rest().trim_ascii() != b";" => {
                 self.lexer.skip_lines_through(b"delimiter ;")?
             }
+            // Comments of SQL*Plus.
+            b"rem" | b"prompt" => _ = self.lexer.lines.take_rest(),
             // Commands of client programs, and warnings that were redirected with the dump.
-            b"go" | b"exit" | b"rem" | b"prompt" | b"mysqldump" | b"mariadb" | b"pg_dump" | b"warning" => {
-                _ = self.lexer.lines.take_rest()
+            b"go" | b"exit" | b"mysqldump" | b"mariadb" | b"pg_dump" | b"warning" => {
+                check_skipped_text(self.lexer.lines.take_rest())?
             }
             // `docker exec -t` puts the prompt `Enter password:` before the first comment.
             b"enter" | b"password" => {}
             b"commit" => {}
-            _ => self.skip_statement()?,
+            b"comment" if self.lexer.is_at(&["on"])? => self.skip_statement()?,
+            _ => self.skip_unknown_statement()?,
         }
         Ok(None)
     }
@@ -250,7 +262,7 @@ impl<R: BufRead> Parser<R> {
             Token::Word if self.lexer.starts_line && !needs_semicolon => Ok(()),
             // `ON CONFLICT` and `ON DUPLICATE KEY`.
             _ if self.lexer.is_at(&["on"])? || self.lexer.is_at_statement_end()? => self.skip_statement(),
-            _ => Err(io::Error::other("other text follows a row, so the file is damaged; dump or copy it again")),
+            _ => Err(damaged("other text follows a row")),
         }
     }
 
@@ -270,6 +282,21 @@ impl<R: BufRead> Parser<R> {
         let name = self.read_table_name()?;
         self.skip_statement()?;
         Ok(Some((name, action)))
+    }
+
+    /// Fails if the statement holds rows, as it does after stray text or a mistyped keyword.
+    fn skip_unknown_statement(&mut self) -> io::Result<()> {
+        // SQL Server's scripts can create routines from strings.
+        while !self.lexer.is_at_statement_end()? && !self.lexer.is_at(&["sp_executesql"])? {
+            let token = self.lexer.advance()?;
+            match (token, &self.lexer.text[..], self.lexer.lines.rest().trim_ascii()) {
+                (Token::Word, b"values", [] | [b'(', ..])
+                | (Token::Word, b"stdin", b";")
+                | (Token::Symbol(b'\\'), _, b".") => return Err(hidden_rows()),
+                (_, text, _) => check_skipped_text(text)?,
+            }
+        }
+        self.skip_statement()
     }
 
     fn skip_statement(&mut self) -> io::Result<()> {
