@@ -190,6 +190,8 @@ def test_oversized_group_fails_alone(server: Vesta, directory: Directory) -> Non
 
 
 def test_existing_accounts_get_rights_only_if_they_could_log_in_to_openfire_by_ldap(server: Vesta) -> None:
+    for name in ("ann", "ben", "cleo", "dan"):
+        server.log_in(name, PASSWORD)
     tables, package = empty_tables(), "org.jivesoftware.openfire"
     settings = {
         "provider.auth.className": f"{package}.auth.HybridAuthProvider",
@@ -203,4 +205,4 @@ def test_existing_accounts_get_rights_only_if_they_could_log_in_to_openfire_by_l
     tables["ofMucAffiliation"][1].extend((2, f"{it}@localhost", 10) for it in ("ann", "ben", "cleo", "dan", "boss"))
     report = server.load("openfire", openfire.write_embedded(server.directory / "openfire", tables))
     assert report.subjects("skipped", "room affiliations") == [f"2 {it}@localhost" for it in ("ben", "boss", "cleo")]
-    assert report.count("imported", "room affiliations") == 2
+    assert (report.count("imported", "accounts"), report.count("imported", "room affiliations")) == (0, 2)

@@ -164,6 +164,26 @@ def test_closed_accounts_rooms_and_nodes_stay_closed(vesta: Vesta) -> None:
         assert ben.join(f"{HALL}/Ben")[0].get("type") == "groupchat"
 
 
+@pytest.mark.parametrize(("properties", "hidden_by_user", "public"), [
+    ({}, "name", "mail@example.org"),
+    ({}, "email", "Archer"),
+    ({"plugin.search.excludedFields": "Username,Email"}, "other", "Archer"),
+    ({"plugin.search.serviceEnabled": "false"}, "other", None),
+    ({"plugin.search.groupOnly": "true"}, "other", None),
+])  # fmt: skip
+def test_hidden_fields_stay_hidden(
+    vesta: Vesta, properties: dict[str, str], hidden_by_user: str, public: str | None
+) -> None:
+    tables = site(properties)
+    tables["ofUser"] = ("username name email", [("ann", "Archer", "mail@example.org")])
+    tables["ofUserProp"] = ("username name propValue", [("ann", f"{hidden_by_user}.visible", "false")])
+    assert load(vesta, tables).count("changed", "names and email addresses", "hid it") == (1 if public else 2)
+    stored = vesta.dump()
+    for field, value in [("name", "Archer"), ("email", "mail@example.org")]:
+        assert (f">{value}<" in stored) == (value == public)
+        assert (f"openfire.{field}={value}" in stored) == (value != public)
+
+
 def test_unreadable_ban_stops_the_import(vesta: Vesta) -> None:
     tables = site()
     tables["ofMucAffiliation"][1].extend([(1, "ann@localhost", 10), (1, "ben@localhost")])
@@ -249,4 +269,6 @@ def test_history_larger_than_the_sort_buffer(vesta: Vesta) -> None:
         monitor(tables, number * 1_000 + 7, "same " * 500)
     assert load(vesta, tables).count("imported", "room messages") == count
     command = vesta.command("import", "openfire", vesta.directory / "openfire", "--dry-run", "--overwrite")
-    assert "set TMPDIR" in run(*command, env=ENVIRONMENT | {"TMPDIR": str(vesta.directory / "none")}, succeeds=False)
+    without_tmp = ENVIRONMENT | {"TMPDIR": str(vesta.directory / "none")}
+    assert f"{count} room messages" in run(*command, env=without_tmp, cwd=vesta.directory)
+    assert "set TMPDIR" in run(*command, env=without_tmp, cwd="/proc", succeeds=False)

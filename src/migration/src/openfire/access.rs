@@ -47,7 +47,10 @@ impl Context<'_> {
             Ok(()) => Ok(None),
             Err(RowError::Import(error)) => Err(error),
             Err(_) if !self.importer.is_known(jid) => Ok(Some("not an account here")),
-            Err(_) if self.is_directory_account(jid)? => Ok(None),
+            Err(_) if self.is_directory_account(jid)? => {
+                let reason = "the existing account is from LDAP, but Openfire's was local or locked out; grant this again if it is due";
+                Ok(self.without_ldap_login.contains(jid).then_some(reason))
+            }
             Err(_) => {
                 Ok(Some("the existing account of this name may be another person's; grant this again if it is not"))
             }

@@ -9,7 +9,7 @@ use vesta_xmpp::payload::date_time::DateTime;
 
 use super::administrators::Administrators;
 use super::passwords::{Password, PasswordReader};
-use super::profiles::{self, Emails};
+use super::profiles::{self, Profile, Profiles};
 use super::providers::{Provider, Providers, Subject};
 use super::secrets::SecurityConfig;
 use super::tables::Row;
@@ -21,22 +21,22 @@ use crate::{Result, xml};
 struct Users {
     /// The accounts whose passwords Openfire checked in its own database.
     local_logins: BTreeSet<BareJid>,
-    emails: Emails,
+    profiles: Profiles,
 }
 
 pub(super) fn import(import: &mut Import<'_>, security: &SecurityConfig) -> Result<()> {
     let administrators = Administrators::read(import)?;
-    let users = import_users(import, security, &administrators)?;
+    let mut users = import_users(import, security, &administrators)?;
     import.for_each_row("ofuserflag", "lockouts", &["username"], import_lockout)?;
     lock_if_lockouts_are_unknown(&mut import.context, &users.local_logins)?;
-    profiles::import(import, users.emails)?;
+    import_properties(import, &mut users.profiles)?;
+    profiles::import(import, users.profiles)?;
     rosters::import(import)?;
     import.for_each_row("ofpresence", "times of last logout", &["username"], |context, row| {
         let (account, at) = (context.row_account(row)?, row.time("offlinedate")?);
         context.importer.add_row(&account, Imported::Seen(at))?;
         Ok(context.importer.add_changes(&account, [stored::put_last_activity(at)])?)
     })?;
-    import_properties(import)?;
     administrators.grant_roles(&mut import.context, &users.local_logins)
 }
 
@@ -48,10 +48,14 @@ fn import_users(import: &mut Import<'_>, security: &SecurityConfig, administrato
     import.for_each_row("ofuser", "accounts", &["username"], |context, row| {
         let account = context.account_jid(row.text("username"))?;
         let name = context.original_name(&account);
-        let is_used_by = |providers: &Providers| providers.uses_database_for(&name, administrators.contains(&account));
+        let is_used_by =
+            |providers: &Providers| providers.uses_for(Provider::Database, &name, administrators.contains(&account));
         let password = if is_used_by(&auth_providers) { passwords.read(row)? } else { Password::External };
         let created = row.time("creationdate").unwrap_or(context.importer.options.now);
         if !context.importer.create_account_or_entity("accounts", &account, account.as_str(), created)? {
+            if !auth_providers.uses_for(Provider::Ldap, &name, administrators.contains(&account)) {
+                context.without_ldap_login.insert(account);
+            }
             return Ok(());
         }
         if matches!(password, Password::Plain(_) | Password::Scram { .. }) {
@@ -60,7 +64,7 @@ fn import_users(import: &mut Import<'_>, security: &SecurityConfig, administrato
         password.save(context.importer, &account)?;
         if is_used_by(&user_providers) {
             context.full_names.extend(row.clean_text("name").map(|name| (account.clone(), name)));
-            users.emails.insert(account, row.clean_text("email"));
+            users.profiles.insert(account, Profile { name: row.clean_text("name"), email: row.clean_text("email") });
         } else if row.get("name").or(row.get("email")).is_some() {
             context.importer.report.record_skipped(profiles::FIELDS_KIND, &account, Subject::User.unused_reason());
         }
@@ -74,13 +78,15 @@ fn import_lockout(context: &mut Context<'_>, row: &Row<'_>) -> RowResult {
     if !row.text("name").trim().eq_ignore_ascii_case("lockout") {
         return Err(format!("the flag {:?} is not a lockout, and Vesta has no other flags", row.text("name")).into());
     }
-    let account = context.row_account(row)?;
     let now = context.importer.options.now;
+    if row.time("endtime").is_ok_and(|end| end <= now) {
+        return Err("the lockout has expired".into());
+    }
+    let account = context.account_jid(row.text("username"))?;
+    context.without_ldap_login.insert(account.clone());
+    context.ensure_importing(&account)?;
     let report = &mut context.importer.report;
     if let Ok(end) = row.time("endtime") {
-        if end <= now {
-            return Err("the lockout has expired".into());
-        }
         let subject = format!("{account} until {}", DateTime::from_unix_ms(end.0));
         report.record_changed("lockouts", subject, "the lock no longer expires; end it with `vesta ctl user unlock`");
     }
@@ -109,7 +115,7 @@ pub(super) fn properties_row(properties: &[String]) -> Imported {
     Imported::Properties(serde_json::json!({ "properties": properties }).to_string())
 }
 
-fn import_properties(import: &mut Import<'_>) -> Result<()> {
+fn import_properties(import: &mut Import<'_>, profiles: &mut Profiles) -> Result<()> {
     let is_used = Providers::of(&import.context, Subject::UserProperty).includes(Provider::Database);
     let mut all: BTreeMap<BareJid, Vec<String>> = BTreeMap::new();
     import.for_each_row("ofuserprop", "user properties", &["username", "name"], |context, row| {
@@ -124,6 +130,10 @@ fn import_properties(import: &mut Import<'_>) -> Result<()> {
         context.importer.report.record_imported("user properties", 1);
         Ok(())
     })?;
+    for (account, profile) in profiles {
+        profile.withhold_hidden_fields(&mut import.context, account, all.entry(account.clone()).or_default());
+    }
     all.iter()
+        .filter(|(_, properties)| !properties.is_empty())
         .try_for_each(|(account, properties)| import.context.importer.add_row(account, properties_row(properties)))
 }

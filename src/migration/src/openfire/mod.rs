@@ -8,6 +8,7 @@
 //! | `providers`, `access` | the tables that Openfire used, and the addresses that keep their rights |
 //! | `accounts`, `passwords`, `administrators`, `profiles`, `rosters`, `privacy_lists` | the users |
 //! | `groups`, `bookmarks`, `pubsub`, `node_access`, `rooms`, `room_config`, `affiliations`, `archive` | the other data |
+//! | `scratch` | temporary files |
 //! | `renaming` | the rename map, applied to rows and properties |
 //! | `inventory` | the values, columns and tables that do not carry over |
 //! | `settings` | the matching configuration, and the restrictions that are stored |
@@ -35,11 +36,12 @@ mod renaming;
 mod room_config;
 mod rooms;
 mod rosters;
+mod scratch;
 mod secrets;
 mod settings;
 mod tables;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 
 use vesta_xmpp::BareJid;
@@ -114,6 +116,8 @@ struct Context<'a> {
     full_names: HashMap<BareJid, String>,
     /// The digests of the photos in the accounts' vCards.
     photo_digests: HashMap<BareJid, u128>,
+    /// The users who were locked out, and the skipped ones whose logins LDAP did not check.
+    without_ldap_login: HashSet<BareJid>,
 }
 
 struct Import<'a> {
@@ -135,8 +139,10 @@ pub fn import(importer: &mut Importer, source: &Source, installation: &dyn Insta
             properties: Properties::default(),
             full_names: HashMap::new(),
             photo_digests: HashMap::new(),
+            without_ldap_login: HashSet::new(),
         },
     };
+    access::check_restrictions_are_readable(&mut import)?;
     properties::load(&mut import, &security, security_xml, source.location.as_ref())?;
     let domain = source.domain.as_deref().or(import.context.property("xmpp.domain"));
     let domain = domain.ok_or_else(|| {
@@ -144,7 +150,6 @@ pub fn import(importer: &mut Importer, source: &Source, installation: &dyn Insta
     })?;
     import.context.domain =
         vesta_xmpp::jid::prepare_domain(domain).map_err(|error| Error::Input(format!("{domain}: {error}")))?.into();
-    access::check_restrictions_are_readable(&mut import)?;
     let mut import = renaming::apply(import)?;
     import.context.importer.ensure_host(&import.context.domain);
     let plan = settings::begin(&mut import, installation)?;

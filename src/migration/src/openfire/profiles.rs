@@ -12,10 +12,52 @@ use crate::{Result, xml};
 
 pub(super) const FIELDS_KIND: &str = "names and email addresses";
 
-/// The accounts from `ofUser`, with their email addresses.
-pub(super) type Emails = BTreeMap<BareJid, Option<String>>;
+/// The fields of `ofUser` that go into the vCard.
+#[derive(Default)]
+pub(super) struct Profile {
+    pub name: Option<String>,
+    pub email: Option<String>,
+}
 
-pub(super) fn import(import: &mut Import<'_>, mut emails: Emails) -> Result<()> {
+pub(super) type Profiles = BTreeMap<BareJid, Profile>;
+
+impl Profile {
+    /// Moves the fields that Openfire hid from other users to the account's `KEY=VALUE` properties.
+    pub(super) fn withhold_hidden_fields(
+        &mut self,
+        context: &mut Context<'_>,
+        account: &BareJid,
+        properties: &mut Vec<String>,
+    ) {
+        if is_marked_invisible(properties, "name") {
+            context.full_names.remove(account);
+        }
+        for (field, value) in [("name", &mut self.name), ("email", &mut self.email)] {
+            let is_hidden = is_marked_invisible(properties, field) || !is_shown_by_search(context, field);
+            if let Some(value) = value.take_if(|_| is_hidden) {
+                properties.push(format!("openfire.{field}={value}"));
+                let reason = format!(
+                    "Openfire hid it from other users, so it goes into the account's property openfire.{field}, not the vCard"
+                );
+                context.importer.report.record_changed(FIELDS_KIND, format!("ofuser.{field}"), reason);
+            }
+        }
+    }
+}
+
+fn is_marked_invisible(properties: &[String], field: &str) -> bool {
+    let prefix = format!("{field}.visible=");
+    properties.iter().filter_map(|it| it.strip_prefix(&prefix)).any(|value| !value.eq_ignore_ascii_case("true"))
+}
+
+/// Whether the Search plug-in, which comes with Openfire, shows this field to everybody.
+fn is_shown_by_search(context: &Context<'_>, field: &str) -> bool {
+    context.is_enabled("plugin.search.serviceEnabled", true)
+        && !context.is_enabled("plugin.search.groupOnly", false)
+        && !context.properties.list("plugin.search.excludedFields").iter().any(|it| it.eq_ignore_ascii_case(field))
+}
+
+pub(super) fn import(import: &mut Import<'_>, mut profiles: Profiles) -> Result<()> {
     let providers = Providers::of(&import.context, Subject::VCard);
     import.for_each_row("ofvcard", "vCards", &["username"], |context, row| {
         let account = context.row_account(row)?;
@@ -23,11 +65,11 @@ pub(super) fn import(import: &mut Import<'_>, mut emails: Emails) -> Result<()> 
         context.importer.report.record_imported("vCards", 1);
         let photo = card.child(ns::VCARD, "PHOTO").and_then(|photo| photo.child(ns::VCARD, "BINVAL"));
         context.photo_digests.extend(photo.map(|photo| (account.clone(), photo_digest(photo))));
-        Ok(save(context, &account, card, emails.remove(&account).flatten())?)
+        Ok(save(context, &account, card, &profiles.remove(&account).unwrap_or_default())?)
     })?;
-    emails
-        .into_iter()
-        .try_for_each(|(account, email)| save(&mut import.context, &account, Element::new(ns::VCARD, "vCard"), email))
+    profiles.iter().try_for_each(|(account, profile)| {
+        save(&mut import.context, account, Element::new(ns::VCARD, "vCard"), profile)
+    })
 }
 
 /// Identifies the image that an element holds in base64.
@@ -64,14 +106,17 @@ fn has_value(element: &Element, value: &str) -> bool {
     element.text().trim() == value.trim() || element.children().any(|child| has_value(child, value))
 }
 
-fn save(context: &mut Context<'_>, account: &BareJid, original: Element, email: Option<String>) -> Result<()> {
-    let name = context.full_names.get(account).map(String::as_str);
-    let card = xml::with_profile(original.clone(), name, email.as_deref(), false);
+fn save(context: &mut Context<'_>, account: &BareJid, original: Element, profile: &Profile) -> Result<()> {
+    let name = profile.name.as_deref();
+    let email = profile.email.as_deref();
+    let card = xml::with_profile(original.clone(), name, email, false);
     let report = &mut context.importer.report;
-    for (column, value) in [("ofuser.name", name), ("ofuser.email", email.as_deref())] {
+    for (column, value) in [("ofuser.name", name), ("ofuser.email", email)] {
         match value.filter(|value| !has_value(&original, value)) {
             Some(value) if has_value(&card, value) => {
-                report.record_changed(FIELDS_KIND, column, "now in the user's vCard, which other users can read");
+                let reason = "now in the user's vCard, which other users can read, as they could in Openfire's user search; \
+                    to hide them, set plugin.search.excludedFields to Name,Email in Openfire before the import";
+                report.record_changed(FIELDS_KIND, column, reason);
             }
             Some(_) => report.record_skipped(FIELDS_KIND, account, "the user's vCard has another one, which is kept"),
             None => {}

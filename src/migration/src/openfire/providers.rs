@@ -142,13 +142,13 @@ impl Providers {
         self.all().any(|it| it == provider)
     }
 
-    /// Whether Openfire reads this user's row. `is_administrator` is `None` if the administrators are unknown.
-    pub(super) fn uses_database_for(&self, username: &str, is_administrator: Option<bool>) -> bool {
-        if let Some((_, provider)) = self.overrides.iter().find(|(users, _)| users.contains(username)) {
-            return *provider == Provider::Database;
+    /// Whether Openfire asks `provider` about this user. `is_administrator` is `None` if the administrators are unknown.
+    pub(super) fn uses_for(&self, provider: Provider, username: &str, is_administrator: Option<bool>) -> bool {
+        if let Some((_, only)) = self.overrides.iter().find(|(users, _)| users.contains(username)) {
+            return *only == provider;
         }
-        let as_user = self.general.contains(&Provider::Database);
-        let as_administrator = self.for_administrators.map_or(as_user, |it| it == Provider::Database);
+        let as_user = self.general.contains(&provider);
+        let as_administrator = self.for_administrators.map_or(as_user, |it| it == provider);
         match is_administrator {
             Some(true) => as_administrator,
             Some(false) => as_user,

@@ -8,29 +8,30 @@ use std::io::{self, BufRead, BufReader, BufWriter, Seek, Write};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::openfire::scratch;
 use crate::{Error, Result};
 
-const BUFFER_BYTES_MAX: usize = 32 << 20;
-/// Limits the open files.
+const BUFFER_BYTES_MAX: usize = 8 << 20;
+/// This many runs are merged into a long one, which keeps the open files few.
 const RUNS_MAX: usize = 200;
 
 pub(super) struct Sorter<T> {
     buffer: Vec<T>,
     buffer_bytes: usize,
     runs: Vec<File>,
+    /// Only the final merge reads these, so no item is written more than twice.
+    long_runs: Vec<File>,
 }
 
 impl<T> Default for Sorter<T> {
     fn default() -> Self {
-        Self { buffer: Vec::new(), buffer_bytes: 0, runs: Vec::new() }
+        Self { buffer: Vec::new(), buffer_bytes: 0, runs: Vec::new(), long_runs: Vec::new() }
     }
 }
 
 fn file_error(error: impl std::fmt::Display) -> Error {
-    let directory = std::env::temp_dir();
     Error::Output(io::Error::other(format!(
-        "sorting the messages in {}: {error}; set TMPDIR to a writable directory with room for three times their size",
-        directory.display()
+        "sorting the messages in a temporary file: {error}; set TMPDIR to a writable directory with room for three times their size"
     )))
 }
 
@@ -44,24 +45,32 @@ impl<T: Ord + Serialize + DeserializeOwned> Sorter<T> {
 
     fn spill(&mut self) -> Result<()> {
         let mut part = std::mem::take(self);
+        self.long_runs = std::mem::take(&mut part.long_runs);
         if part.runs.len() < RUNS_MAX {
             self.runs = std::mem::take(&mut part.runs);
+            self.runs.push(part.into_run()?);
+        } else {
+            self.long_runs.push(part.into_run()?);
         }
-        let mut run = BufWriter::new(tempfile::tempfile().map_err(file_error)?);
-        part.for_each(&mut |item| {
+        Ok(())
+    }
+
+    fn into_run(self) -> Result<File> {
+        let mut run = BufWriter::new(scratch::file().map_err(file_error)?);
+        self.for_each(&mut |item| {
             serde_json::to_writer(&mut run, &item).map_err(file_error)?;
             run.write_all(b"\n").map_err(file_error)
         })?;
         run.rewind().map_err(file_error)?;
-        self.runs.push(run.into_inner().map_err(file_error)?);
-        Ok(())
+        run.into_inner().map_err(file_error)
     }
 
     /// Visits the items in ascending order.
     pub(super) fn for_each(mut self, visit: &mut dyn FnMut(T) -> Result<()>) -> Result<()> {
         self.buffer.sort_unstable();
         let mut buffer = self.buffer.into_iter();
-        let mut runs = Vec::from_iter(self.runs.into_iter().map(|file| BufReader::new(file).lines()));
+        let mut runs =
+            Vec::from_iter(self.runs.into_iter().chain(self.long_runs).map(|file| BufReader::new(file).lines()));
         // The buffer is the last source.
         let sources = 0..=runs.len();
         let mut next_of = |source: usize| -> Result<_> {

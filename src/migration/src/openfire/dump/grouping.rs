@@ -7,6 +7,7 @@ use std::io::{self, Seek, Write};
 use std::os::unix::fs::FileExt;
 
 use super::input::temporary_file_error;
+use crate::openfire::scratch;
 use crate::openfire::tables::{Row, RowCallback};
 use crate::{Error, Result};
 
@@ -51,7 +52,7 @@ impl Groups {
     }
 
     fn spill(&mut self) -> io::Result<()> {
-        let mut file = self.file.take().map_or_else(tempfile::tempfile, Ok)?;
+        let mut file = self.file.take().map_or_else(scratch::file, Ok)?;
         for group in self.groups.values_mut().filter(|group| !group.buffered.is_empty()) {
             group.spilled.push((file.stream_position()?, group.buffered.len()));
             file.write_all(&std::mem::take(&mut group.buffered))?;

@@ -11,6 +11,7 @@ use super::code_pages::CodePage;
 use super::syntax::{Dialect, Parser, Position, Session};
 use super::{KIND, formats, layouts};
 use crate::Report;
+use crate::openfire::scratch;
 
 const BUFFER_BYTES: usize = 1 << 16;
 
@@ -103,14 +104,11 @@ fn read_head(file: &File) -> io::Result<Vec<u8>> {
 }
 
 pub(super) fn temporary_file_error(error: io::Error) -> String {
-    format!(
-        "cannot write a temporary file in {}: {error}; set TMPDIR to a directory with room for the dump",
-        std::env::temp_dir().display()
-    )
+    format!("cannot write a temporary file: {error}; set TMPDIR to a directory with room for the dump")
 }
 
 fn temporary_copy<T>(write: impl FnOnce(&mut dyn Write) -> io::Result<T>) -> io::Result<File> {
-    let copy = tempfile::tempfile().and_then(|file| {
+    let copy = scratch::file().and_then(|file| {
         let mut output = BufWriter::with_capacity(BUFFER_BYTES, file);
         write(&mut output)?;
         Ok(output.into_inner()?)
