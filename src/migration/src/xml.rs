@@ -88,12 +88,3 @@ pub(crate) fn with_profile(mut card: Element, name: Option<&str>, email: Option<
     }
     card
 }
-
-/// The addresses that a privacy list (XEP-0016) denies, and whether it has other rules that deny something.
-pub(crate) fn denied_addresses(list: &Element) -> (std::collections::BTreeSet<String>, bool) {
-    let rules = Vec::from_iter(list.children().filter(|item| item.attribute("action") == Some("deny")));
-    let address =
-        |item: &&Element| parse_jid(item.attribute("value").filter(|_| item.attribute("type") == Some("jid"))?).ok();
-    let has_others = rules.iter().any(|item| address(item).is_none() || item.children().next().is_some());
-    (rules.iter().filter_map(address).map(|jid| jid.to_string()).collect(), has_others)
-}
