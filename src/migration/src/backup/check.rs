@@ -7,6 +7,7 @@ use tokio::runtime::Handle;
 use vesta_engine::Timestamp;
 use vesta_storage::backup::SqliteFile;
 
+use super::access::{Access, check_links};
 use super::disk::if_exists;
 use super::layout::{BACKUP_CONFIGURATION, DATABASE, MANIFEST, UPLOADS, WRITE_AHEAD_LOG, list_files, object_name};
 use super::manifest::{Checksum, Manifest};
@@ -61,6 +62,7 @@ impl Backup {
                 directory.display()
             )));
         }
+        check_links(directory, Access::Read)?;
         let mut backup = Self { directory: directory.into(), has_manifest: manifest.is_some(), ..Self::default() };
         let names = list_files(directory, &[]).into_iter().collect::<Result<Vec<_>>>()?;
         match &manifest {

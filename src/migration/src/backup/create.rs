@@ -14,12 +14,12 @@ use vesta_xmpp::payload::date_time::DateTime;
 use super::check::size_fault;
 use super::disk::{self, PRIVATE_DIRECTORY, parent_of, write_private_file};
 use super::layout::{
-    BACKUP_CONFIGURATION, DATABASE, LAST_BACKUP, LOST_AND_FOUND, PARTIAL_BACKUP_PREFIX, UPLOADS, is_same_file,
-    list_files,
+    BACKUP_CONFIGURATION, CERTIFICATES, DATABASE, LAST_BACKUP, LOST_AND_FOUND, PARTIAL_BACKUP_PREFIX, UPLOADS,
+    is_same_file, list_files,
 };
 use super::manifest::{Checksum, FORMAT, Manifest};
 use super::uploads::{Upload, listed_uploads};
-use super::{BackupError, FileStorage, Installation, Problem, Result, read_error, write_error};
+use super::{Access, BackupError, FileStorage, Installation, Problem, Result, read_error, write_error};
 
 /// The options of a backup.
 pub struct CreateOptions {
@@ -31,11 +31,15 @@ pub struct CreateOptions {
     pub now: Timestamp,
 }
 
-/// The outcome of a backup. It is complete if it has neither read errors nor missing uploads.
+/// The outcome of a backup. It is complete if it has no read errors, no bucket error and no missing uploads.
 #[derive(Default)]
 pub struct Created {
-    /// Why files could not be copied.
+    /// Why certificates, or uploads in a directory, could not be copied.
     pub read_errors: Vec<String>,
+    /// Why the bucket could not be read.
+    pub bucket_error: Option<String>,
+    /// Why other files of the data directory could not be copied.
+    pub skipped_files: Vec<String>,
     /// The uploads that the database lists, and that the backup lacks.
     pub missing_uploads: Vec<Problem>,
     /// PostgreSQL's tables that are not Vesta's.
@@ -44,6 +48,7 @@ pub struct Created {
 
 /// Writes a backup to a new or empty directory. An incomplete backup is kept too, because it may be the best that can be had.
 pub fn create(source: &mut Installation, destination: &Path, options: &CreateOptions) -> Result<Created> {
+    source.check_links(Access::Read)?;
     let runtime = source.runtime.clone();
     let partial = create_partial_directory(destination)?;
     let mut writer = Writer { source, directory: partial.path(), files: BTreeMap::new() };
@@ -101,13 +106,20 @@ struct Writer<'a> {
 impl Writer<'_> {
     async fn write(&mut self, options: &CreateOptions) -> Result<Created> {
         let database = self.directory.join(DATABASE);
-        let foreign_tables = self.source.snapshot(&database).await?;
-        let read_errors = self.copy_data_directory().await?;
-        let mut created = Created { foreign_tables, read_errors: read_errors.clone(), ..Created::default() };
+        let failed = |error| BackupError::Write(format!("a copy of the database to {}: {error}", database.display()));
+        let foreign_tables = self.source.snapshot(&database).await.map_err(failed)?;
+        let read_errors = self.copy_certificates().await?;
+        let skipped_files = self.copy_other_files().await?;
+        let mut created =
+            Created { foreign_tables, skipped_files, read_errors: read_errors.clone(), ..Created::default() };
         if !options.without_uploads {
             // A file is stored before its record says so. Every file that the snapshot lists therefore exists by now.
             let uploads = listed_uploads(&database, options.now).await?;
-            created.read_errors.extend(self.copy_uploads(&uploads).await?);
+            let mut errors = self.copy_uploads(&uploads).await?;
+            match self.source.files {
+                FileStorage::Directory(_) => created.read_errors.extend(errors),
+                FileStorage::Bucket { .. } => created.bucket_error = errors.pop(),
+            }
             created.missing_uploads = self.find_missing(&uploads).await?;
         }
         disk::sync(&database).map_err(write_error(&database))?;
@@ -134,11 +146,19 @@ impl Writer<'_> {
     }
 
     /// Returns the read errors.
-    async fn copy_data_directory(&mut self) -> Result<Vec<String>> {
+    async fn copy_certificates(&mut self) -> Result<Vec<String>> {
+        let storage = FileStorage::Directory(self.source.data.join(CERTIFICATES));
+        let copied = copy_files(&storage, storage.names(&[]), &self.directory.join(CERTIFICATES)).await?;
+        self.add_checksums(copied.names.iter().map(|name| format!("{CERTIFICATES}/{name}")))?;
+        Ok(copied.read_errors)
+    }
+
+    /// Copies the rest of the data directory. Returns the read errors.
+    async fn copy_other_files(&mut self) -> Result<Vec<String>> {
         let data = &self.source.data;
         let default_uploads = data.join(UPLOADS);
         let uploads = self.source.files.directory().unwrap_or(&default_uploads);
-        let names = list_files(data, &[&default_uploads, uploads]);
+        let names = list_files(data, &[&default_uploads, uploads, &data.join(CERTIFICATES)]);
         let copied = copy_files(&FileStorage::Directory(data.clone()), names, self.directory).await?;
         self.add_checksums(copied.names)?;
         Ok(copied.read_errors)

@@ -8,7 +8,9 @@
 //! | `manifest` | the list of a backup's files with their checksums |
 //! | [`layout`] | the names in a data directory, and which of them a backup holds |
 //! | `disk` | durable writes, and the owner of new files |
+//! | `access` | which links and recorded paths root follows |
 
+mod access;
 mod check;
 mod create;
 mod disk;
@@ -21,6 +23,7 @@ mod uploads;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
+pub use access::{Access, check_reference};
 pub use check::{Backup, Problem};
 pub use create::{CreateOptions, Created, create};
 pub use disk::write_private_file;
@@ -40,6 +43,13 @@ pub struct Installation {
     pub postgres: Option<PostgresDatabase>,
     /// The storage of uploaded files.
     pub files: FileStorage,
+}
+
+impl Installation {
+    fn check_links(&self, access: Access) -> Result<()> {
+        access::check_links(&self.data, access)?;
+        self.files.check_links(access)
+    }
 }
 
 /// Why a backup, check or restore has stopped.

@@ -16,7 +16,7 @@ use super::layout::{
     ADMIN_SOCKET, BACKUP_CONFIGURATION, CERTIFICATES, DATABASE, JOURNALS, PARTIAL_RESTORE, REPLACED_PREFIX, object_name,
 };
 use super::manifest::Checksum;
-use super::{Backup, BackupError, Installation, Result, read_error, write_error};
+use super::{Access, Backup, BackupError, Installation, Result, read_error, write_error};
 
 /// The options of a restore.
 pub struct RestoreOptions {
@@ -32,6 +32,7 @@ pub struct RestoreOptions {
 
 /// Restores `backup` to a stopped installation. Returns remarks for the operator.
 pub fn restore(backup: &Backup, target: &mut Installation, options: &RestoreOptions) -> Result<Vec<String>> {
+    target.check_links(Access::Write)?;
     let runtime = target.runtime.clone();
     let mut restore = Restore {
         owner: server_user(&target.data, &backup.directory),

@@ -6,7 +6,7 @@ use vesta_engine::Timestamp;
 
 use super::disk::Owner;
 use super::uploads::listed_uploads;
-use super::{FileStorage, Result};
+use super::{Access, FileStorage, Result};
 use crate::Report;
 
 const KIND: &str = "uploaded files";
@@ -28,6 +28,8 @@ impl UploadImport<'_> {
         if to.is_some_and(|to| to.is_same_as(from)) {
             return Ok(());
         }
+        from.check_links(Access::Read)?;
+        to.map_or(Ok(()), |to| to.check_links(Access::Write))?;
         let mut present = Vec::new();
         for upload in listed_uploads(snapshot, now).await? {
             if from.holds(&upload).await? {

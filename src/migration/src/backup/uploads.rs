@@ -14,6 +14,7 @@ use vesta_engine::Timestamp;
 use vesta_modules::xep0363_upload::stored::StoredFile;
 use vesta_storage::backup::SqliteFile;
 
+use super::access::{Access, check_links};
 use super::disk::{self, Owner, if_exists};
 use super::layout::{is_same_file, list_files};
 use super::{BackupError, Result, read_error, write_error};
@@ -73,6 +74,10 @@ impl FileStorage {
             Self::Directory(path) => Some(path),
             Self::Bucket { .. } => None,
         }
+    }
+
+    pub(super) fn check_links(&self, access: Access) -> Result<()> {
+        self.directory().map_or(Ok(()), |root| check_links(root, access))
     }
 
     pub(super) fn is_same_as(&self, other: &Self) -> bool {

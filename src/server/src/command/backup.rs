@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use tokio::runtime::Runtime;
-use vesta_migration::backup::{self, Backup, CreateOptions, Created, FileStorage};
+use vesta_migration::backup::layout::RECORDED_CONFIGURATION;
+use vesta_migration::backup::{self, Backup, CreateOptions, Created, FileStorage, Installation};
 
 use super::data_directory::{FileAccess, load_settings, open_installation};
 use super::database::{io_failure, no_database_error};
@@ -72,37 +73,53 @@ impl BackupArguments {
         let created = backup::create(&mut source, &self.destination, &options)?;
         print_left_out("tables that are not Vesta's", &created.foreign_tables);
         print_left_out("files that the configuration names outside the data directory", &outside_files);
-        self.require_complete(&created, &source.files)?;
-        if let Err(error) = source.record_backup(options.now) {
+        print_left_out("files that this user cannot read", &created.skipped_files);
+        print_list(&created.missing_uploads);
+        print_list(&created.read_errors);
+        print_list(created.bucket_error.as_slice());
+        if let Some(reason) = self.why_incomplete(&created, &source.files) {
+            let message = format!("the backup in {} is incomplete: {reason}", self.destination.display());
+            if requires_uploads(&source) || !created.read_errors.is_empty() {
+                return Err(Failure::Unreachable(message));
+            }
+            output::print_error_line(format_args!("Warning: {message}."));
+        } else if let Err(error) = source.record_backup(options.now) {
             output::print_error_line(format_args!("The console will not show this backup: {error}"));
         }
-        let note = match created.missing_uploads.len() {
-            0 if self.without_uploads => {
-                format!(" The uploaded files are in {}, and are not part of it.", source.files)
-            }
-            0 => String::new(),
-            count => format!(" It lacks {count} of the uploaded files."),
-        };
+        let note = self.note_on_uploads(&created, &source.files);
         output::print_line(format_args!("The backup is in {}.{note}", self.destination.display()));
         Ok(())
     }
 
-    fn require_complete(&self, created: &Created, storage: &FileStorage) -> Result<(), Failure> {
-        print_list(&created.missing_uploads);
-        print_list(&created.read_errors);
-        let reason = if !created.read_errors.is_empty() {
-            "some files cannot be read. Give this command access to them".to_owned()
-        } else if !created.missing_uploads.is_empty() && !self.allow_missing_files {
+    fn why_incomplete(&self, created: &Created, storage: &FileStorage) -> Option<String> {
+        if !created.read_errors.is_empty() || created.bucket_error.is_some() {
+            return Some("some files cannot be read. Give this command access to them".into());
+        }
+        let count = created.missing_uploads.len();
+        (count > 0 && !self.allow_missing_files).then(|| {
             format!(
-                "{storage} lacks {} of the uploads that the database lists. Name the server's configuration with --config, or use \
-                 --allow-missing-files if they are lost",
-                created.missing_uploads.len()
+                "{storage} lacks {count} of the uploads that the database lists. Name the server's configuration with --config, or use \
+                 --allow-missing-files if they are lost"
             )
-        } else {
-            return Ok(());
-        };
-        Err(Failure::Unreachable(format!("the backup in {} is incomplete: {reason}", self.destination.display())))
+        })
     }
+
+    fn note_on_uploads(&self, created: &Created, storage: &FileStorage) -> String {
+        if self.without_uploads {
+            format!(" The uploaded files are in {storage}, and are not part of it.")
+        } else if created.bucket_error.is_some() {
+            " The uploaded files are in the S3 bucket, and are not part of it.".into()
+        } else if self.allow_missing_files && !created.missing_uploads.is_empty() {
+            format!(" It lacks {} of the uploaded files.", created.missing_uploads.len())
+        } else {
+            String::new()
+        }
+    }
+}
+
+/// For an SQLite directory without a record, missing uploads are only a warning, so that scripts for earlier releases keep working.
+fn requires_uploads(source: &Installation) -> bool {
+    source.postgres.is_some() || source.data.join(RECORDED_CONFIGURATION).exists()
 }
 
 /// Checks a backup, and prints the findings.

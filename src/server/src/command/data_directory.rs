@@ -4,7 +4,7 @@ use std::path::Path;
 
 use tokio::runtime::Runtime;
 use vesta_migration::backup::layout::UPLOADS;
-use vesta_migration::backup::{BackupError, FileStorage, Installation};
+use vesta_migration::backup::{Access, BackupError, FileStorage, Installation, check_reference};
 use vesta_storage::backup::PostgresDatabase;
 
 use super::{Failure, output};
@@ -34,13 +34,28 @@ pub(super) fn load_settings(config: Option<&Path>, data: &Path, access: FileAcce
         return Ok(load(None, environment())?);
     };
     if record.belongs_to(data) {
+        check_recorded_paths(&record, access)?;
         return Ok(record.settings(environment().collect())?);
     }
     let origin = format!("{} is copied or moved (the original was at {})", data.display(), record.data.display());
     record.move_to(data);
+    check_recorded_paths(&record, access)?;
     let settings = record.settings(environment().collect())?;
     guard_original(&record, &settings, access, &origin)?;
     Ok(settings)
+}
+
+/// The server's user can write the record, so root does not use it for files that this user cannot access.
+pub(super) fn check_recorded_paths(record: &Record, access: FileAccess) -> Result<(), Failure> {
+    let check =
+        |table, key, access| record.path(table, key).map_or(Ok(()), |path| check_reference(&record.file, path, access));
+    check("storage", "url_file", Access::Read)?;
+    check("storage", "password_file", Access::Read)?;
+    if access != FileAccess::None {
+        check("files", "s3_secret_file", Access::Read)?;
+        check("files", "directory", if access == FileAccess::Write { Access::Write } else { Access::Read })?;
+    }
+    Ok(())
 }
 
 /// Keeps a command on a copied directory from using the original's database, and from writing to the original's file storage.

@@ -11,7 +11,6 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use vesta_admin::settings::Entry;
 use vesta_engine::{Store, StoreError};
-use vesta_migration::backup::layout::MANIFEST;
 use vesta_migration::{HostServices, Progress};
 use vesta_storage::SqlStore;
 
@@ -41,7 +40,7 @@ impl Database {
     pub(super) fn open_to_read(arguments: &RunArguments) -> Result<Self, Failure> {
         let RunArguments { data, config } = arguments;
         let settings = load_settings(config.as_deref(), data, FileAccess::Read)?;
-        if !(data.join(MANIFEST).exists() && compose::uses_sqlite(&settings)?) {
+        if !(is_snapshot(&data.join(SQLITE_FILE_NAME)) && compose::uses_sqlite(&settings)?) {
             return Self::open_with(settings, data, false);
         }
         let scratch = Scratch::new(&build_runtime(1)?, data)?;
@@ -100,6 +99,14 @@ impl Drop for Database {
             self.runtime.block_on(async move { store.close().await });
         }
     }
+}
+
+/// Whether no server has opened this SQLite file. A server switches it from the rollback journal to a write-ahead log.
+fn is_snapshot(database: &Path) -> bool {
+    const WRITE_VERSION_OFFSET: usize = 18;
+    const ROLLBACK_JOURNAL: u8 = 1;
+    read_file(database, WRITE_VERSION_OFFSET + 1)
+        .is_ok_and(|header| header.get(WRITE_VERSION_OFFSET) == Some(&ROLLBACK_JOURNAL))
 }
 
 /// A temporary directory with a snapshot, so that schema migrations do not change the source database.

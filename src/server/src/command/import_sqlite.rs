@@ -7,7 +7,7 @@ use vesta_migration::backup::{FileStorage, UploadImport};
 use vesta_migration::{Progress, Report};
 use vesta_storage::{CopyError, SqliteCopy};
 
-use super::data_directory::{FileAccess, file_storage, load_settings};
+use super::data_directory::{FileAccess, check_recorded_paths, file_storage, load_settings};
 use super::database::{Database, ProgressDisplay, Scratch, no_database_error};
 use super::import::ImportOptions;
 use super::{Failure, RunArguments, output};
@@ -72,6 +72,7 @@ fn source_storage(directory: &Path) -> Result<FileStorage, Failure> {
         return Ok(default);
     };
     record.move_to(directory);
+    check_recorded_paths(&record, FileAccess::Read)?;
     let settings = record.settings(Vec::new())?;
     // A server that has run here on PostgreSQL since then has recorded the cluster's storage.
     Ok(if compose::uses_sqlite(&settings)? { file_storage(&settings, directory) } else { default })

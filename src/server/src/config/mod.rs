@@ -19,6 +19,7 @@ mod paths;
 pub mod peers;
 pub mod proxy;
 pub(crate) mod record;
+mod redact;
 pub mod renamed;
 pub mod runtime;
 pub mod secrets;

@@ -14,6 +14,7 @@ use vesta_migration::backup::write_private_file;
 use super::live::keys_that_need_a_restart;
 use super::load::load_table;
 use super::paths::paths_in;
+use super::redact::redact;
 use super::variables::variable_name;
 use super::{ConfigError, Settings};
 
@@ -58,12 +59,15 @@ impl Location {
 }
 
 /// A configuration with absolute paths, and the data directory that it belongs to.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Record {
     pub(crate) data: PathBuf,
     /// Tells the directory from a copy at the same path, such as on another machine. Text, because TOML's integers are signed.
     inode: String,
     configuration: Table,
+    /// The file that the record was read from.
+    #[serde(skip)]
+    pub(crate) file: PathBuf,
 }
 
 impl Record {
@@ -73,7 +77,8 @@ impl Record {
             // Symbolic links stay, because rotating a secret or a certificate changes their targets.
             *path = std::path::absolute(&*path)?.to_string_lossy().into_owned();
         }
-        let mut record = Self { data: std::path::absolute(data)?, inode: String::new(), configuration };
+        let mut record =
+            Self { data: std::path::absolute(data)?, inode: String::new(), configuration, file: PathBuf::new() };
         record.move_to(data);
         Ok(record)
     }
@@ -105,10 +110,13 @@ impl Record {
 
     fn read_file(path: PathBuf) -> Result<Option<Self>, ConfigError> {
         match std::fs::read_to_string(&path) {
-            Ok(text) => toml::from_str(&text).map(Some).map_err(|_| ConfigError::Value {
-                origin: path.display().to_string(),
-                reason: "the file is damaged; restart the server to write it again, or use --config".into(),
-            }),
+            Ok(text) => match toml::from_str(&text) {
+                Ok(record) => Ok(Some(Self { file: path, ..record })),
+                Err(_) => Err(ConfigError::Value {
+                    origin: path.display().to_string(),
+                    reason: "the file is damaged; restart the server to write it again, or use --config".into(),
+                }),
+            },
             Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(None),
             Err(reason) => Err(ConfigError::File { path, reason }),
         }
@@ -139,6 +147,11 @@ impl Record {
         self
     }
 
+    /// The file or directory that a key names.
+    pub(crate) fn path(&self, table: &str, key: &str) -> Option<&Path> {
+        self.configuration.get(table)?.get(key)?.as_str().map(Path::new)
+    }
+
     /// The files that the configuration names outside the data directory.
     pub(crate) fn outside_files(&self) -> Vec<String> {
         let mut configuration = self.configuration.clone();
@@ -160,7 +173,9 @@ impl Record {
     }
 
     pub(crate) fn to_text(&self) -> io::Result<String> {
-        Ok(format!("{HEADER}{}", toml::to_string(self).map_err(io::Error::other)?))
+        let mut record = self.clone();
+        redact(&mut record.configuration);
+        Ok(format!("{HEADER}{}", toml::to_string(&record).map_err(io::Error::other)?))
     }
 
     pub(crate) fn write(&self) -> io::Result<()> {

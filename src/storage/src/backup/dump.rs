@@ -47,7 +47,7 @@ fn quote(name: &str) -> String {
 
 /// Creates the schema of `version` in `to`, and fills it. Returns the source's tables that this schema does not have.
 pub(super) async fn copy_tables(source: &mut PgConnection, version: i64, to: &Path) -> sqlx::Result<Vec<String>> {
-    // The caller checks the foreign keys and syncs the file when it is complete.
+    // PostgreSQL has enforced the foreign keys. The caller syncs the file when it is complete.
     let options = SqliteConnectOptions::new().filename(to).create_if_missing(true).foreign_keys(false);
     let mut target = options.pragma("synchronous", "OFF").pragma("cache_size", "-32768").connect().await?;
     SQLITE_MIGRATIONS.run_direct(Some(version), &mut target, false).await?;

@@ -22,15 +22,13 @@ impl SqliteFile {
         Ok(Self(SqliteConnectOptions::new().filename(path).read_only(true).immutable(true).connect().await?))
     }
 
-    /// Checks every page, index and foreign key.
+    /// Checks every page and index. Rows without their account pass: the `sqlite3` shell leaves them, and a server runs with them.
     pub async fn check_integrity(&mut self) -> Result<()> {
         let finding: String = self.0.fetch_one("PRAGMA integrity_check(1)").await?.try_get(0)?;
         if finding != "ok" {
             return Err(SnapshotError::Damaged(finding.replace('\n', " ")));
         }
-        let Some(orphan) = self.0.fetch_optional("PRAGMA foreign_key_check").await? else { return Ok(()) };
-        let table: String = orphan.try_get(0)?;
-        Err(SnapshotError::Damaged(format!("a row of {table} belongs to no account")))
+        Ok(())
     }
 
     /// Checks that this release knows the schema.

@@ -1,0 +1,91 @@
+//! Keeps root from reading or writing, for the author of a symbolic link or a record, what that user cannot access.
+//!
+//! The checks use owners and modes. They do not see access through supplementary groups or ACLs.
+
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use walkdir::WalkDir;
+
+use super::layout::LOST_AND_FOUND;
+use super::{BackupError, Result};
+
+const READ: u32 = 0o4;
+const WRITE: u32 = 0o2;
+const SEARCH: u32 = 0o1;
+
+/// What a command does with a file or directory.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Access {
+    /// Reads it, with all that is below it.
+    Read,
+    /// Also creates files below it.
+    Write,
+}
+
+/// The owner of a link or a record.
+struct Author {
+    user: u32,
+    group: u32,
+}
+
+impl Author {
+    /// `None` unless root runs the command, and another user owns `path`.
+    fn of(path: &Path) -> Option<Self> {
+        let metadata = path.symlink_metadata().ok().filter(|it| it.uid() != 0 && is_root())?;
+        Some(Self { user: metadata.uid(), group: metadata.gid() })
+    }
+
+    fn is_permitted(&self, file: &Metadata, bits: u32) -> bool {
+        let mode = if file.gid() == self.group { file.mode() >> 3 } else { file.mode() };
+        file.uid() == self.user || mode & bits == bits
+    }
+
+    fn can_access(&self, path: &Path, access: Access) -> bool {
+        let Ok(path) = path.canonicalize() else { return access == Access::Read || self.can_create(path) };
+        let ancestors = Vec::from_iter(path.ancestors().filter_map(|it| it.metadata().ok()));
+        if ancestors.iter().any(|it| it.uid() == self.user) {
+            return true;
+        }
+        let directory_bits = if access == Access::Write { READ | WRITE | SEARCH } else { READ | SEARCH };
+        let entries =
+            WalkDir::new(path).follow_links(true).into_iter().filter_entry(|it| it.file_name() != LOST_AND_FOUND);
+        let mut contents = entries.filter_map(|entry| entry.ok()?.metadata().ok());
+        ancestors.iter().skip(1).all(|it| self.is_permitted(it, SEARCH))
+            && contents.all(|it| self.is_permitted(&it, if it.is_dir() { directory_bits } else { READ }))
+    }
+
+    fn can_create(&self, path: &Path) -> bool {
+        let parent = path.ancestors().find_map(|it| it.metadata().ok());
+        !path.iter().any(|part| part == "..") && parent.is_some_and(|it| self.is_permitted(&it, WRITE | SEARCH))
+    }
+}
+
+fn is_root() -> bool {
+    rustix::process::geteuid().is_root()
+}
+
+/// Fails for root if the owner of `source`, a link or a record that leads to `target`, has no such access to `target`.
+pub fn check_reference(source: &Path, target: &Path, access: Access) -> Result<()> {
+    match Author::of(source) {
+        Some(author) if !author.can_access(target, access) => Err(BackupError::Refused(format!(
+            "{} leads to {}, to which its owner (user {}) has no access; run the command as that user, or {}",
+            source.display(),
+            target.canonicalize().as_deref().unwrap_or(target).display(),
+            author.user,
+            if source.is_symlink() { "remove the link" } else { "use --config" },
+        ))),
+        _ => Ok(()),
+    }
+}
+
+/// Checks every symbolic link at or below `root`.
+pub(super) fn check_links(root: &Path, access: Access) -> Result<()> {
+    if !is_root() {
+        return Ok(());
+    }
+    // The copy that follows reports unreadable entries.
+    let entries = WalkDir::new(root).follow_links(true).into_iter().flatten();
+    entries.filter(|it| it.path_is_symlink()).try_for_each(|link| check_reference(link.path(), link.path(), access))
+}
