@@ -69,8 +69,6 @@ def test_commands_use_the_recorded_configuration(site, backup, tmp_path):
     assert contents(tmp_path / "shared") == contents(site.uploads)
 
     (site.data / RECORD).unlink()
-    error = command("backup", tmp_path / "blind", "--data", site.data, succeeds=False)
-    assert "No server has recorded" in error and "incomplete" in error
     shutil.rmtree(tmp_path / "shared")
     assert cluster.load("sqlite", site.data, "--overwrite").count("skipped", "uploaded files", "missing") == 1
 
@@ -263,3 +261,5 @@ def test_uploads_in_s3(s3, tmp_path):
             assert download(vesta, url) == content
     (tmp_path / "secret").write_text("wrong")
     assert "cannot read the S3 bucket" in command("backup", tmp_path / "denied", "--data", old.data, succeeds=False)
+    (old.data / RECORD).unlink()
+    assert "are not part of it" in old.run("backup", tmp_path / "unrecorded")

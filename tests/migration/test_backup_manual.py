@@ -122,7 +122,7 @@ def install(kind, directory):
     ("source_kind", "target_kind"),
     [
         (Vesta, Vesta),
-        (Cluster, Cluster),
+        pytest.param(Cluster, Cluster, marks=pytest.mark.slow),
         pytest.param(Vesta, Cluster, marks=pytest.mark.slow),
         pytest.param(Cluster, Vesta, marks=pytest.mark.slow),
     ],
