@@ -200,10 +200,10 @@ class Site:
 def start(tmp_path):
     sites = []
 
-    def start(router_count, database=None):
+    def start(router_count, database=None, **variables):
         sites.append(site := Site(tmp_path / f"site-{len(sites)}", router_count, database or new_database()))
         for node in site.nodes:
-            node.start()
+            node.start(**variables)
         site.wait_until_ready()
         return site
 
@@ -260,13 +260,19 @@ def test_router_that_returns_late_causes_no_second_reset(start, is_frozen):
 
 
 @slow
+@pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.parametrize("remedy", ["restore", "migrate"])
-def test_empty_database_is_left_alone_until_the_operator_fills_it(start, remedy):
+def test_empty_database_is_left_alone_until_the_operator_fills_it(start, remedy, restarts):
     site = start(1)
     site.back_up()
     ghost, [router] = site.add_ghost(), site.routers
     recreate(site.database)
-    eventually(lambda: "empty or being restored" in site.ctl("cluster", "status"))
+    if restarts:
+        router.kill()
+        router.start()
+        router.wait_for_log("the database is not ready; retrying reason=the database is empty or being restored")
+    else:
+        eventually(lambda: "empty or being restored" in site.ctl("cluster", "status"))
     if remedy == "restore":
         run("pg_restore", "--exit-on-error", "--dbname", site.database, site.dump)
     else:
@@ -276,7 +282,7 @@ def test_empty_database_is_left_alone_until_the_operator_fills_it(start, remedy)
 
 @slow
 def test_backup_of_an_earlier_release_is_migrated(start):
-    site = start(1)
+    site = start(1, VESTA_CLUSTER_AUTO_RECOVER="true")  # The dump comes from another cluster.
     ghost = site.add_ghost()
     recreate(site.database)
     psql(site.database, (Path(__file__).parents[1] / "released/00025e8/postgres.sql").read_text())
@@ -284,11 +290,27 @@ def test_backup_of_an_earlier_release_is_migrated(start):
 
 
 @slow
+def test_wrong_url_leaves_a_stopped_clusters_database_alone(start):
+    site, other = start(1), start(1)
+    site.wait_for_checks()
+    [router], [owner] = site.routers, other.routers
+    owner.kill()
+    router.kill()
+    router.start(VESTA_STORAGE_URL=other.database)
+    router.wait_for_log("belongs to another cluster")
+    time.sleep(25)  # Longer than the silence after which `cluster.auto_recover` would act.
+    assert psql(other.database, "SELECT COUNT(*) FROM deployment_secrets WHERE name = 'rollback'") == "0"
+    owner.start()
+    other.wait_until_ready()
+    other.expect_service()
+
+
+@slow
 def test_foreign_database_is_taken_over_only_after_its_cluster_is_gone(start):
     site, other = start(1), start(1)
     ghost, [router] = site.add_ghost(), site.routers
     router.kill()
-    router.start(VESTA_STORAGE_URL=other.database)
+    router.start(VESTA_STORAGE_URL=other.database, VESTA_CLUSTER_AUTO_RECOVER="true")
     router.wait_for_log("belongs to another cluster")
     seen, sql = set(), "SELECT value FROM deployment_secrets WHERE name = 'cluster-heartbeat'"
     eventually(lambda: seen.add(psql(other.database, sql)) or len(seen) > 6)

@@ -120,6 +120,8 @@ pub struct PostgresOptions {
     pub connect_timeout: Duration,
     /// How long the database may be unavailable before reads and writes fail. Default: 30 s.
     pub patience: Duration,
+    /// Waits for a restore if the database is empty or half restored. Creating the tables would make that restore fail. Default: `false`.
+    pub expects_schema: bool,
 }
 
 impl Default for PostgresOptions {
@@ -129,6 +131,7 @@ impl Default for PostgresOptions {
             pool_size: 12,
             connect_timeout: Duration::from_secs(3),
             patience: Duration::from_secs(30),
+            expects_schema: false,
         }
     }
 }

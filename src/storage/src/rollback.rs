@@ -9,6 +9,13 @@ use crate::SqlStore;
 use crate::database::Database;
 
 const ROLLBACK_KEY: &str = "rollback";
+/// Returns a row while `pg_restore` is connected or the schema is incomplete. A dump adds its foreign keys after all rows and indexes.
+pub(crate) const SELECT_IF_BEING_RESTORED: &str = "SELECT 1 \
+    WHERE NOT EXISTS (SELECT 1 FROM pg_constraint WHERE conrelid = to_regclass('roster_items') AND contype = 'f') \
+    OR EXISTS (SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'pg_restore')";
+/// Why a router waits for a database without a complete schema, and the remedies.
+pub const INCOMPLETE: &str = "the database is empty or being restored. Complete the restore, correct storage.url, \
+    or run `vesta migrate` to continue without data";
 
 /// The last rollback that a router has detected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,11 +108,9 @@ impl SqlStore {
         Ok(!rows.is_empty())
     }
 
-    /// Whether `pg_restore` is connected or the schema is incomplete. A dump adds its foreign keys after all rows and indexes.
+    /// Whether `pg_restore` is connected or the schema is incomplete.
     pub async fn is_being_restored(&self) -> Result<bool, StoreError> {
-        let sql = "SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM pg_constraint WHERE conrelid = to_regclass('roster_items') AND contype = 'f') \
-                   OR EXISTS (SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'pg_restore')";
-        Ok(self.is_shared() && !self.query(sql, &[]).await?.is_empty())
+        Ok(self.is_shared() && !self.query(SELECT_IF_BEING_RESTORED, &[]).await?.is_empty())
     }
 
     /// Whether the database is a server, which other machines can write to.

@@ -24,7 +24,7 @@ use super::console_tls::ManagerCertificates;
 use super::engine::EngineBuilder;
 use super::in_process::{LocalDialer, NoPeersDialer};
 use super::reporting::Reporter;
-use super::rollback::RollbackWatch;
+use super::rollback::{RollbackWatch, has_used_a_database};
 use super::router::{self, RunningRouter, make_directory};
 use super::scaling::{self, StatefulSet};
 use super::{
@@ -154,8 +154,9 @@ impl Node {
             cluster: Arc::new(NoPeersDialer),
         };
         let config = router::single_process_config(&self.settings);
+        let raft = router::open_raft(&config)?;
         let running_router =
-            router::build(&self.settings, config, dialers, store, engine.clone(), router_metrics).await?;
+            router::build(&self.settings, config, dialers, raft, store, engine.clone(), router_metrics).await?;
         let administration = self.attach_router(&running_router).await?;
         join(running_router.router.clone(), running_router.raft.clone()).await?;
         self.serve_admin_socket(administration.clone())?;
@@ -188,10 +189,11 @@ impl Node {
         }
         let listener = bind("cluster.listen", self.settings.cluster.listen).await?;
         let engine = self.engine_builder.build_initial(&self.settings)?;
-        let store = router::open_store(&self.settings, &self.data_directory, false).await?;
+        let raft = router::open_raft(&config)?;
+        let store = router::open_postgres(&self.settings, has_used_a_database(&raft)?).await?;
         let dialer = Arc::new(GrpcDialer::new(security.clone(), self.tasks.clone(), self.stop_token.clone()));
         let dialers = Dialers { raft: dialer.clone(), forward: dialer.clone(), cluster: dialer };
-        let running_router = router::build(&self.settings, config, dialers, store, engine, metrics).await?;
+        let running_router = router::build(&self.settings, config, dialers, raft, store, engine, metrics).await?;
         let administration = self.attach_router(&running_router).await?;
         let acceptor = Arc::new(LinkAcceptor(running_router.router.clone()));
         let services = Services {
@@ -233,7 +235,7 @@ impl Node {
     /// Attaches a router to this node, and starts its readiness checks and administration layer. Returns the service for `vesta ctl`.
     async fn attach_router(&mut self, running_router: &RunningRouter) -> Result<Arc<dyn Administration>, ComposeError> {
         self.router = Some(running_router.clone());
-        RollbackWatch::start(running_router).await?;
+        RollbackWatch::start(running_router, self.settings.cluster.auto_recover).await?;
         readiness::add_router_checks(&self.health, running_router);
         running_router.router.spawn(vesta_router::sampler::run(running_router.router.clone()));
         let (store, current) = (running_router.store.clone(), secrets::storage_credentials(&self.settings)?);

@@ -43,6 +43,7 @@ pub(crate) fn postgres_options(settings: &Settings) -> Result<Option<(String, Po
         pool_size: settings.storage.pool_size,
         connect_timeout: settings.storage.connect_timeout.0,
         patience: settings.storage.retry_timeout.0,
+        expects_schema: false,
     };
     Ok((url != "sqlite").then_some((url, options)))
 }
@@ -74,15 +75,31 @@ pub async fn open_store(
     data: &Path,
     is_single_process: bool,
 ) -> Result<Arc<SqlStore>, ComposeError> {
-    if let Some((url, options)) = postgres_options(settings)? {
-        return Ok(Arc::new(SqlStore::open_postgres(&url, options).await?));
+    if is_single_process && uses_sqlite(settings)? {
+        return Ok(Arc::new(SqlStore::open_sqlite(&data.join(SQLITE_FILE_NAME)).await?));
     }
-    if !is_single_process {
+    open_postgres(settings, false).await
+}
+
+/// Opens the configured PostgreSQL database. See [`PostgresOptions::expects_schema`].
+pub async fn open_postgres(settings: &Settings, expects_schema: bool) -> Result<Arc<SqlStore>, ComposeError> {
+    let Some((url, options)) = postgres_options(settings)? else {
         let reason = "a cluster's routers share their data: set a PostgreSQL URL \
                       (postgres://user:password@host:5432/database)";
         return Err(ComposeError::Setting { key: "storage.url", reason: reason.into() });
+    };
+    Ok(Arc::new(SqlStore::open_postgres(&url, PostgresOptions { expects_schema, ..options }).await?))
+}
+
+/// Opens the router's Raft logs.
+pub fn open_raft(config: &RouterConfig) -> Result<RaftHost, ComposeError> {
+    match &config.raft_log_location {
+        LogLocation::Memory => Ok(RaftHost::in_memory(RaftSettings::standalone(), aborting_handler())),
+        LogLocation::Disk(path) => {
+            make_directory(path)?;
+            Ok(RaftHost::on_disk(path, RaftSettings::default(), aborting_handler())?)
+        }
     }
-    Ok(Arc::new(SqlStore::open_sqlite(&data.join(SQLITE_FILE_NAME)).await?))
 }
 
 /// Builds a router that has not joined a cluster yet.
@@ -90,17 +107,11 @@ pub async fn build(
     settings: &Settings,
     mut config: RouterConfig,
     dialers: Dialers,
+    raft: RaftHost,
     store: Arc<SqlStore>,
     engine: Arc<Engine>,
     metrics: Arc<RouterMetrics>,
 ) -> Result<RunningRouter, ComposeError> {
-    let raft = match &config.raft_log_location {
-        LogLocation::Memory => RaftHost::in_memory(RaftSettings::standalone(), aborting_handler()),
-        LogLocation::Disk(path) => {
-            make_directory(path)?;
-            RaftHost::on_disk(path, RaftSettings::default(), aborting_handler())?
-        }
-    };
     if settings.name.is_none() && stored_router_name(&raft)?.as_deref() == Some(identity::FORMER_DEFAULT_NAME) {
         config.name = identity::FORMER_DEFAULT_NAME.into();
         config.address = identity::router_address(settings, &config.name).await;

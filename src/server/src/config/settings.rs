@@ -358,6 +358,7 @@ pub struct Cluster {
     pub rejoin: bool,
     /// Lets routers without Raft data bootstrap a new cluster on a database that belongs to an earlier one. They do so only after no
     /// router of that cluster has responded or used the database for 20 s. Stored data is kept, and clients log in again.
+    /// Routers with Raft data take over another cluster's database after the same silence.
     pub auto_recover: bool,
     /// Number of shards, fixed when the cluster is bootstrapped. `vesta serve` ignores it and uses two per core, from 4 to 64.
     pub shards: u32,

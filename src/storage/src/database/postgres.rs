@@ -9,6 +9,7 @@ use sqlx::{Executor, PgConnection, PgPool, Row};
 
 use super::{OPERATION_TIMEOUT, ignoring_unknown_migrations, with_timeout};
 use crate::fault::{DatabaseFault, OpenError};
+use crate::rollback::{INCOMPLETE, SELECT_IF_BEING_RESTORED};
 use crate::{PostgresConnector, PostgresOptions};
 
 static MIGRATIONS: Migrator = sqlx::migrate!("migrations/postgres");
@@ -40,6 +41,7 @@ pub(crate) struct Server {
     pub(crate) pool: PgPool,
     connector: PostgresConnector,
     connect_timeout: Duration,
+    expects_schema: bool,
 }
 
 impl Server {
@@ -65,7 +67,7 @@ impl Server {
                 })
             })
             .connect_lazy_with(connector.initial_options()?);
-        Ok(Self { pool, connector, connect_timeout: options.connect_timeout })
+        Ok(Self { pool, connector, connect_timeout: options.connect_timeout, expects_schema: options.expects_schema })
     }
 
     /// Uses another URL and password for new connections.
@@ -120,6 +122,9 @@ impl Server {
         }
         if is_migrated(&mut connection).await? {
             return Ok(());
+        }
+        if self.expects_schema && connection.fetch_optional(SELECT_IF_BEING_RESTORED).await?.is_some() {
+            return Err(DatabaseFault::Unavailable(INCOMPLETE.into()));
         }
         // Disable the timeouts: a migration may take long, and so may waiting for another node's migration.
         connection.execute("SET statement_timeout = 0; SET lock_timeout = 0").await?;

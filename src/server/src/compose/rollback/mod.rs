@@ -13,8 +13,9 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use vesta_engine::StoreError;
 use vesta_router::cluster::join::{BOOTSTRAP_MARKER_KEY, JoinError};
+use vesta_router::raft::RaftHost;
 use vesta_router::router::DatabaseState;
-use vesta_storage::rollback::{Position, Rollback};
+use vesta_storage::rollback::{INCOMPLETE, Position, Rollback};
 
 pub use self::metrics::register_metrics;
 use self::witness::{Verdict, Witness};
@@ -32,10 +33,13 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
 const ROLLED_BACK: &str = "the database was rolled back: it is older than this router's state";
-const INCOMPLETE: &str =
-    "the database is empty or being restored. Complete the restore, or run `vesta migrate` to continue without data";
-const FOREIGN: &str =
-    "the database belongs to another cluster. Correct storage.url, or stop that cluster so that this one takes over";
+const FOREIGN: &str = "the database belongs to another cluster. Correct storage.url, or set cluster.auto_recover = true \
+    to take the database over once that cluster has stopped";
+
+/// Whether this router has worked with a database before. An empty one then awaits a restore, or is the wrong one.
+pub fn has_used_a_database(raft: &RaftHost) -> Result<bool, ComposeError> {
+    Ok(raft.read_identity(WITNESS_KEY)?.is_some())
+}
 
 #[derive(Debug, thiserror::Error)]
 enum CheckError {
@@ -55,12 +59,14 @@ pub struct RollbackWatch {
     is_restarting: bool,
     /// Whether this process has written since the progress last rose.
     has_written: bool,
+    /// Whether this router may claim the database of a cluster that has stopped (`cluster.auto_recover`).
+    may_take_over: bool,
     other_cluster: ClusterSilence,
 }
 
 impl RollbackWatch {
     /// Checks the database before the router leads any shard, and keeps checking it. An unavailable database does not stop the start.
-    pub async fn start(node: &RunningRouter) -> Result<(), ComposeError> {
+    pub async fn start(node: &RunningRouter, may_take_over: bool) -> Result<(), ComposeError> {
         let stored = node.raft.read_identity(WITNESS_KEY)?.map(|bytes| serde_json::from_slice(&bytes));
         let witness = stored.transpose().map_err(|error| JoinError::UnreadableIdentity(error.to_string()))?;
         let config = &node.router.config;
@@ -71,6 +77,7 @@ impl RollbackWatch {
             has_started: false,
             is_restarting: false,
             has_written: true,
+            may_take_over,
             other_cluster: ClusterSilence::default(),
         };
         node.router.set_database_state(DatabaseState::ValidFrom(watch.witness.rollback_generation));
@@ -117,6 +124,7 @@ impl RollbackWatch {
                 self.suspend(ROLLED_BACK);
                 self.record_rollback(&position).await?;
             }
+            Verdict::Foreign if !self.may_take_over => self.suspend(FOREIGN),
             Verdict::Foreign => {
                 self.suspend(FOREIGN);
                 let liveness = ClusterLiveness::read(&self.node).await?;
