@@ -42,8 +42,8 @@ mod tls;
 mod uplink;
 pub mod web;
 
-pub use client_networks::ClientNetworks;
 pub use acme::{AcmeConfig, AcmeStatus, ExternalAccount};
+pub use client_networks::ClientNetworks;
 pub use config::{Config, HostCertificate, LimitsConfig, LivenessConfig, Rate, Resumption, TlsConfig};
 pub use control::ManagerControl;
 pub use drain::DrainTiming;

@@ -47,9 +47,9 @@ use std::path::PathBuf;
 use vesta_xmpp::BareJid;
 
 use self::properties::Properties;
+use self::providers::{Provider, Providers, Subject};
 use self::secrets::SecurityConfig;
 pub use self::settings::{Configuration, CurrentSetting, Installation, SettingSource};
-use self::providers::{Provider, Providers, Subject};
 use self::tables::{Row, Tables};
 use crate::xml::SkipReason;
 use crate::{Error, Importer, Result};
@@ -130,7 +130,9 @@ pub fn import(importer: &mut Importer, source: &Source, installation: &dyn Insta
     let (mut tables, default_security) = database::open(importer, &source.location)?;
     let security_xml = source.security_xml_path.as_deref().or(default_security.as_deref());
     let security = SecurityConfig::read(security_xml)?;
-    importer.progress.begin(LARGE_TABLES.iter().chain(&archive::MESSAGE_TABLES).map(|table| tables.count(table)).sum::<Result<_>>()?);
+    importer.progress.begin(
+        LARGE_TABLES.iter().chain(&archive::MESSAGE_TABLES).map(|table| tables.count(table)).sum::<Result<_>>()?,
+    );
     let mut import = Import {
         tables,
         context: Context {

@@ -50,9 +50,9 @@ use vesta_xmpp::BareJid;
 
 use crate::groups::GroupCache;
 use crate::xep0313_archive::{self, pages::QueryHandler};
+pub use defaults::put_room_defaults;
 pub(crate) use directory::{Channel, find_public_channels};
 pub use room::groups::GroupAffiliation;
-pub use defaults::put_room_defaults;
 pub use room::stored::{ImportedAffiliation, StoredRoom};
 pub use settings::{Config, Creation, Limits};
 
