@@ -183,7 +183,7 @@ class Site:
         ghost.expect(lambda _: not ghost.client.is_connected())
         with pytest.raises(Refused):
             self.log_in("ghost")
-        assert "ghost" not in self.ctl("session", "list")
+        eventually(lambda: "ghost" not in self.ctl("session", "list"))
         assert "database-rolled-back" in self.ctl("cluster", "problems")
         self.expect_service()
 
@@ -223,6 +223,30 @@ def test_restore_under_running_nodes(start, routers, times):
         restore(site.database, site.dump)
         site.expect_recovery(ghost, count)
         site.log_in("ann")
+
+
+@pytest.mark.parametrize("routers", [1, pytest.param(0, marks=slow), pytest.param(5, marks=slow)])
+def test_messages_for_detached_sessions_become_offline_messages(start, routers):
+    site, names = start(routers), ["ann", "cy", "di", "ed"]
+    bob = site.add("bob")
+    for name in names:
+        phone = site.add(name)
+        if name in ("di", "ed"):
+            phone.iq("<prefs xmlns='urn:xmpp:mam:2' default='never'/>", kind="set")
+        phone.exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/><presence/>")
+        phone.client.abort()
+        bob.exchange(f"<message to='{name}@localhost' type='chat'><body>queued</body></message>")
+    site.wait_for_checks()
+    site.back_up()
+    ghost = site.add_ghost()
+    recreate(site.database)
+    for router in site.routers:
+        router.wait_for_log("suspending all sessions")
+    ghost.client.transport.write(b"<message to='ann@localhost' type='chat'><body>from a ghost</body></message>")
+    restore(site.database, site.dump)
+    site.expect_recovery(ghost)
+    for name in names:
+        assert [text(it, "body") for it in site.log_in(name).offline(1)] == ["queued"], name
 
 
 @slow

@@ -52,6 +52,17 @@ pub enum DatabaseState {
     Invalid(&'static str),
 }
 
+/// Stores the messages queued for these shards' detached sessions as offline messages.
+pub(crate) async fn end_detached_sessions(leaders: &[Arc<ShardLeader>]) {
+    const TIMEOUT: Duration = Duration::from_secs(10);
+    let ended = futures_util::future::join_all(leaders.iter().map(ShardLeader::end_detached_sessions));
+    if tokio::time::timeout(TIMEOUT, ended).await.is_err() {
+        tracing::warn!(
+            "stopping before all messages for detached sessions were stored as offline messages; check the database"
+        );
+    }
+}
+
 /// The state of the router's membership in the cluster.
 #[derive(Default)]
 struct MembershipState {
@@ -232,13 +243,8 @@ impl Router {
     /// In a single-process cluster, whose sessions end with the process, stores the messages queued for detached sessions as offline
     /// messages.
     pub async fn store_queued_messages(&self) {
-        const TIMEOUT: Duration = Duration::from_secs(10);
-        let shards = if self.config.is_single_node() { self.active_shard_leaders() } else { Vec::new() };
-        let ended = futures_util::future::join_all(shards.iter().map(ShardLeader::end_detached_sessions));
-        if tokio::time::timeout(TIMEOUT, ended).await.is_err() {
-            tracing::warn!(
-                "stopping before all messages for detached sessions were stored as offline messages; check the database"
-            );
+        if self.config.is_single_node() {
+            end_detached_sessions(&self.active_shard_leaders()).await;
         }
     }
 

@@ -1,17 +1,24 @@
 //! Suspends and resets the shards after the database has lost committed writes. The server detects that, and sets the [`DatabaseState`].
 //!
-//! Sessions, occupants, pending redeliveries and deduplication windows all refer to stored data, so none of them is kept. Each shard gets
-//! an empty Raft group in a new generation, which also fences its earlier leaders. `meta` keeps the cluster's members.
+//! Each shard gets a new Raft group in a new generation, which fences its earlier leaders. The group starts without room occupants. It
+//! inherits the sessions only to end them, so that their queued messages become offline messages. `meta` keeps the cluster's members.
+
+use std::time::Duration;
 
 use vesta_engine::StoreError;
+use vesta_wire::NodeId;
 
+use crate::clock;
 use crate::meta::state::MetaCommand;
 use crate::meta::{MetaMachine, propose};
 use crate::raft::Group;
-use crate::router::{DatabaseState, Router, UNREACHABLE_AFTER};
+use crate::router::{DatabaseState, Router, UNREACHABLE_AFTER, end_detached_sessions};
 
 /// The feature level from which routers know [`MetaCommand::ResetShards`]. Below it, the shards continue until the upgrade is complete.
 const RESET_FEATURE_LEVEL: u32 = 7;
+/// How long a reset waits for a shard whose voters are all unreachable. The shard then starts empty.
+const VOTER_TIMEOUT: Duration = Duration::from_secs(20);
+const VOTER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Router {
     /// Whether the database matches the shards' state.
@@ -57,6 +64,26 @@ impl Router {
         }
     }
 
+    /// The generation of the last rollback, if a shard of this generation was started after it.
+    pub(super) fn rollback_before(&self, generation: u64) -> Option<u64> {
+        match self.database_state() {
+            DatabaseState::ValidFrom(oldest) if oldest <= generation => Some(oldest),
+            _ => None,
+        }
+    }
+
+    /// Lets a single process store its detached sessions' messages in the restored database. No session can send meanwhile.
+    pub async fn store_queued_messages_after_rollback(&self) {
+        if self.config.is_single_node() {
+            let leaders = self.all_shard_leaders();
+            for leader in &leaders {
+                leader.failover.invalidate_sessions_before(leader.state.fence.generation + 1);
+                leader.resume();
+            }
+            end_detached_sessions(&leaders).await;
+        }
+    }
+
     /// Why a rollback keeps the shards suspended, if it does.
     pub(super) fn rollback_problem(&self) -> Option<&'static str> {
         if let DatabaseState::Invalid(reason) = self.database_state() {
@@ -79,8 +106,26 @@ pub(super) async fn reset_outdated_shards(router: &Router, meta: &Group<MetaMach
     {
         return Ok(());
     }
+    let nodes = wait_for_voters(meta).await;
     let generation = router.take_generation_after(oldest_valid).await.map_err(|error| error.to_string())?;
     tracing::warn!(generation, "resetting all shards after a rollback of the database; clients log in again");
-    let reset = MetaCommand::ResetShards { generation, node: router.node_id() };
+    let reset = MetaCommand::ResetShards { generation, nodes };
     propose(meta, &reset).await.map(drop).map_err(|error| error.to_string())
+}
+
+/// Waits until each shard has a reachable voter, and returns the reachable routers. This one comes first, because the others may still
+/// have to restart.
+async fn wait_for_voters(meta: &Group<MetaMachine>) -> Vec<NodeId> {
+    let deadline = clock::monotonic_now() + VOTER_TIMEOUT;
+    let is_reachable = |node: &NodeId| meta.time_since_reply(*node).is_some_and(|silence| silence < UNREACHABLE_AFTER);
+    loop {
+        let state = meta.read(|machine| machine.0.clone());
+        let others = state.router_entries().map(|entry| entry.info.node).filter(|node| *node != meta.node());
+        let nodes = Vec::from_iter([meta.node()].into_iter().chain(others.filter(is_reachable)));
+        let has_voters = state.placements().all(|(_, it)| it.voters.iter().any(|voter| nodes.contains(voter)));
+        if has_voters || clock::monotonic_now() >= deadline {
+            return nodes;
+        }
+        tokio::time::sleep(VOTER_POLL_INTERVAL).await;
+    }
 }

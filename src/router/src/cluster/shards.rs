@@ -64,15 +64,17 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
             router.unregister_replica(shard);
             // The replica's data stays on disk, so it still has its votes if it is opened again (D1).
             host.close_group(placement.group).await;
-            let was_reset = meta.read(|machine| machine.0.predates_reset(&placement));
-            let recovers_here = !was_reset && wanted.get(&shard).is_some_and(|it| it.voters == [own_node]);
+            let recovers_here = wanted.get(&shard).is_some_and(|it| it.voters == [own_node]);
             if let Some(replica) = replica.filter(|_| recovers_here) {
                 surviving.extend(quorum_recovery::state_from_replica(&replica).map(|surviving| (shard, surviving)));
             }
         }
         for (shard, placement) in wanted {
             let Entry::Vacant(vacant) = open.entry(shard) else { continue };
-            let surviving = surviving.remove(&shard).or_else(|| load_surviving_state(&host, own_node, &placement));
+            let mut surviving = surviving.remove(&shard).or_else(|| load_surviving_state(&host, own_node, &placement));
+            if meta.read(|machine| machine.0.starts_without_entities(&placement)) {
+                surviving = surviving.map(ShardState::without_entities);
+            }
             if !open_shard(&router, &host, shard, &placement, surviving).await {
                 return;
             }
@@ -191,10 +193,11 @@ async fn track_leadership(
                 takeover_span.in_scope(|| tracing::info!(%shard, term = now.term.0, "became the shard's leader"));
                 router.metrics.leaderships_started.inc();
                 let fence = Fence { shard: shard.0, generation, term: now.term.0 };
-                router.set_shard_leader(
-                    shard,
-                    Some(ShardLeader::begin_leadership(router.core.clone(), fence, group.clone())),
-                );
+                let leader = ShardLeader::begin_leadership(router.core.clone(), fence, group.clone());
+                if let Some(rollback) = router.rollback_before(generation) {
+                    leader.failover.invalidate_sessions_before(rollback);
+                }
+                router.set_shard_leader(shard, Some(leader));
             }
             None => {}
         }

@@ -130,8 +130,8 @@ impl MetaCommand {
                 node: Some(recovering_node.0),
                 ..of_kind(KIND_RECOVER)
             },
-            MetaCommand::ResetShards { generation, node } => {
-                MetaMessage { generation: *generation, node: Some(node.0), ..of_kind(KIND_RESET_SHARDS) }
+            MetaCommand::ResetShards { generation, nodes } => {
+                MetaMessage { generation: *generation, ..of_shard(KIND_RESET_SHARDS, &ShardId(0), nodes) }
             }
             MetaCommand::Remove(node) => MetaMessage { node: Some(node.0), ..of_kind(KIND_REMOVE) },
         };
@@ -166,9 +166,7 @@ impl MetaCommand {
                 generation: message.generation,
                 recovering_node: node.ok_or_else(|| missing("node"))?,
             },
-            KIND_RESET_SHARDS => {
-                MetaCommand::ResetShards { generation: message.generation, node: node.ok_or_else(|| missing("node"))? }
-            }
+            KIND_RESET_SHARDS => MetaCommand::ResetShards { generation: message.generation, nodes: voters },
             KIND_REMOVE => MetaCommand::Remove(node.ok_or_else(|| missing("node"))?),
             other => return Err(MetaCodecError(format!("command {other}"))),
         })

@@ -101,12 +101,12 @@ pub enum MetaCommand {
         /// The router that recovers the shard.
         recovering_node: NodeId,
     },
-    /// Restarts all shards without their state, as in a bootstrap, because the database was rolled back. Needs feature level 7.
+    /// Restarts all shards as in a quorum recovery, because the database was rolled back. Needs feature level 7.
     ResetShards {
         /// The shards' new generation, greater than any earlier one.
         generation: u64,
-        /// The router on which the shards start.
-        node: NodeId,
+        /// The reachable routers. A shard starts on the first that is among its voters, or else on the first of all.
+        nodes: Vec<NodeId>,
     },
     /// Removes a router that holds no more replicas. Its id is never reused.
     Remove(NodeId),
@@ -194,27 +194,9 @@ impl MetaState {
                 placement.earlier_groups.clear();
             }),
             MetaCommand::Recover { shard, generation, recovering_node } => {
-                let group = GroupId(self.last_group_id + 1);
-                let outcome = self.update_placement(shard, |placement| {
-                    let mut earlier_groups = match placement.voters == [recovering_node] {
-                        // Keep the earlier groups, because the recovering router may not have initialized the group of its previous
-                        // recovery yet.
-                        true => std::mem::take(&mut placement.earlier_groups),
-                        false => Vec::new(),
-                    };
-                    earlier_groups.extend(
-                        placement.replica_nodes().any(|holder| holder == recovering_node).then_some(placement.group),
-                    );
-                    earlier_groups.drain(..earlier_groups.len().saturating_sub(EARLIER_GROUPS_MAX));
-                    *placement = Placement {
-                        earlier_groups,
-                        ..Placement::with_single_voter(group, generation, recovering_node)
-                    };
-                });
-                self.last_group_id += u32::from(outcome == MetaOutcome::Done);
-                outcome
+                self.recover_shard(shard, generation, recovering_node)
             }
-            MetaCommand::ResetShards { generation, node } => self.reset_shards(generation, node),
+            MetaCommand::ResetShards { generation, nodes } => self.reset_shards(generation, &nodes),
             MetaCommand::Remove(node) => self.remove_router(node),
         }
     }
@@ -231,13 +213,33 @@ impl MetaState {
         self.routers.insert(BOOTSTRAP_NODE, bootstrap_node);
     }
 
-    fn reset_shards(&mut self, generation: u64, node: NodeId) -> MetaOutcome {
-        if generation <= self.newest_generation() {
+    fn recover_shard(&mut self, shard: ShardId, generation: u64, recovering_node: NodeId) -> MetaOutcome {
+        let group = GroupId(self.last_group_id + 1);
+        let outcome = self.update_placement(shard, |placement| {
+            let mut earlier_groups = match placement.voters == [recovering_node] {
+                // Keep the earlier groups, because the recovering router may not have initialized the group of its previous
+                // recovery yet.
+                true => std::mem::take(&mut placement.earlier_groups),
+                false => Vec::new(),
+            };
+            earlier_groups
+                .extend(placement.replica_nodes().any(|holder| holder == recovering_node).then_some(placement.group));
+            earlier_groups.drain(..earlier_groups.len().saturating_sub(EARLIER_GROUPS_MAX));
+            *placement =
+                Placement { earlier_groups, ..Placement::with_single_voter(group, generation, recovering_node) };
+        });
+        self.last_group_id += u32::from(outcome == MetaOutcome::Done);
+        outcome
+    }
+
+    fn reset_shards(&mut self, generation: u64, nodes: &[NodeId]) -> MetaOutcome {
+        let Some(first) = nodes.first().filter(|_| generation > self.newest_generation()) else {
             return MetaOutcome::Refused;
-        }
-        for placement in &mut self.placement {
-            self.last_group_id += 1;
-            *placement = Placement::with_single_voter(GroupId(self.last_group_id), generation, node);
+        };
+        for shard in 0..self.shard_count() {
+            let voters = &self.placement[shard as usize].voters;
+            let node = nodes.iter().find(|node| voters.contains(node)).unwrap_or(first);
+            self.recover_shard(ShardId(shard), generation, *node);
         }
         self.bootstrap_generation = generation;
         MetaOutcome::Done
@@ -324,9 +326,9 @@ impl MetaState {
         }
     }
 
-    /// Whether the shards have been reset since this placement.
-    pub fn predates_reset(&self, placement: &Placement) -> bool {
-        placement.generation < self.bootstrap_generation
+    /// Whether a bootstrap or a reset has created this placement's group, and not a quorum recovery.
+    pub fn starts_without_entities(&self, placement: &Placement) -> bool {
+        placement.generation == self.bootstrap_generation
     }
 
     /// The highest generation of any shard.
@@ -561,14 +563,17 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn reset_gives_every_shard_an_empty_group_once() {
+    fn reset_restarts_every_shard_once_on_one_of_its_voters() {
         let mut state = bootstrapped_state();
         state.apply(8, MetaCommand::Recover { shard: ShardId(0), generation: 7, recovering_node: BOOTSTRAP_NODE });
-        let reset = MetaCommand::ResetShards { generation: 8, node: BOOTSTRAP_NODE };
+        let reset = MetaCommand::ResetShards { generation: 8, nodes: vec![NodeId(99), BOOTSTRAP_NODE] };
         assert_eq!(MetaCommand::decode(&reset.encode()).as_ref(), Ok(&reset));
         assert_eq!(state.apply(9, reset.clone()), MetaOutcome::Done);
         assert_eq!(state.apply(10, reset), MetaOutcome::Refused);
-        let expected = [6, 7, 8, 9].map(|group| Placement::with_single_voter(GroupId(group), 8, BOOTSTRAP_NODE));
+        let expected = [(6, &[1, 5][..]), (7, &[2]), (8, &[3]), (9, &[4])].map(|(group, earlier)| Placement {
+            earlier_groups: earlier.iter().copied().map(GroupId).collect(),
+            ..Placement::with_single_voter(GroupId(group), 8, BOOTSTRAP_NODE)
+        });
         assert_eq!(state.placement, expected);
         assert_eq!(state.bootstrap_generation(), 8);
     }

@@ -16,7 +16,7 @@ use crate::clock;
 use crate::shard::state::{Command, Outcome, ReplicatedSession, Resumption};
 
 /// The most sessions that one sweep ends, so that their proposals do not delay everything else.
-const SESSIONS_PER_SWEEP: usize = 2_000;
+pub(super) const SESSIONS_PER_SWEEP: usize = 2_000;
 
 /// How long a manager whose link is up has to announce a session to a new leader.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(30);

@@ -11,6 +11,7 @@
 //! | `reordered` | messages left on a leader that was cut off, whose senders get an error |
 //! | `deduplication` | how far back a new leader recognises retransmitted stanzas |
 //! | [`quorum_recovery`] | a shard that has lost its majority permanently |
+//! | `rollback` | sessions that are older than a rollback of the database |
 
 mod archived;
 mod checkpoint;
@@ -21,6 +22,7 @@ mod hibernation;
 pub mod quorum_recovery;
 mod reordered;
 mod resumption;
+mod rollback;
 mod unarchived;
 
 use std::future::Future;
@@ -98,6 +100,7 @@ pub struct Failover {
     detached_sessions: detached::DetachedSessions,
     handed_over_sessions: hand_over::HandedOverSessions,
     hibernating_sessions: hibernation::HibernatingSessions,
+    invalidated_sessions: rollback::InvalidatedSessions,
     resumptions: resumption::Resumptions,
     unacked_sessions: unarchived::UnackedSessions,
     pub dedup_window: deduplication::DedupWindow,
@@ -122,6 +125,7 @@ impl Failover {
             detached_sessions,
             handed_over_sessions,
             hibernating_sessions,
+            invalidated_sessions: Default::default(),
             resumptions,
             unacked_sessions,
             dedup_window,
@@ -131,6 +135,7 @@ impl Failover {
     /// Runs the periodic work. A full scan checks every session, not only those known to need it.
     pub fn sweep(self: &Arc<Self>, now: Instant, is_full_scan: bool) {
         self.sweep_handed_over_sessions(now);
+        self.end_invalidated_sessions();
         for key in self.expired_sessions(now, is_full_scan) {
             self.state.account_of(key).inspect(|account| self.end_session(account, key, None));
         }

@@ -222,7 +222,8 @@ impl Failover {
     /// The requested session, if the account and the secret match.
     fn find_resumable(&self, account: &BareJid, resume: &ResumeRequest) -> Option<(SessionKey, Resumption)> {
         self.state.read(|state| {
-            let record = state.record_by_number(resume.session_number)?;
+            let record =
+                state.record_by_number(resume.session_number).filter(|it| !self.is_invalidated(it.session.key))?;
             let resumption = record.resumption.as_deref()?;
             // The comparison's timing reveals nothing useful about a 256-bit digest (T15).
             let is_own =

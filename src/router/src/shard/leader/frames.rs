@@ -31,6 +31,8 @@ impl ShardLeader {
         let ingress = IngressId { session, epoch, sequence, stanza_index: 0 };
         let guard = || AckGuard::for_session(self, ingress, Trace::NONE);
         let work = match frame {
+            // The stanza stays unacknowledged, so its client can send it again in a new session.
+            InboundEvent::Stanza(..) if self.failover.is_invalidated(key) => return,
             InboundEvent::Stanza(mut stanza, trace) => {
                 if is_repeated {
                     Arc::make_mut(&mut stanza).flags.set(Flags::MAYBE_APPLIED);

@@ -177,6 +177,10 @@ async fn process_outbound(
     guard: AckGuard,
 ) {
     let key = SessionKey { number: ingress.session.number, epoch: ingress.epoch.0 };
+    // The stanza was queued while the database was being restored.
+    if leader.failover.is_invalidated(key) {
+        return;
+    }
     // The session has ended meanwhile.
     let Some(session) = leader.state.session(key) else { return guard.mark_done() };
     leader.router.inspection.record_client_stanza(leader.shard, &session.jid, &stanza);

@@ -28,7 +28,7 @@ use vesta_xmpp::{BareJid, FullJid, Jid};
 
 pub use command::{Checkpoint, Command, Outcome, Redelivery, UnackedMessages};
 pub use entities::{EntityRecords, split_into_chunks};
-pub use replicated::{ReplicatedState, ShardMachine, session_number_offset, term_in_generation};
+pub use replicated::{ReplicatedState, ShardMachine, max_session_before, session_number_offset, term_in_generation};
 pub use window::DedupWindowStart;
 
 /// The only item of per-session module state (slot) that version 5 of the inter-node protocol knows. It has no value, and is still encoded
@@ -182,6 +182,11 @@ impl ShardState {
                 Outcome::Changed
             }
         }
+    }
+
+    /// The state without the records of service entities, such as rooms' occupants.
+    pub fn without_entities(self) -> Self {
+        Self { entities: EntityRecords::default(), ..self }
     }
 
     fn update_record(&mut self, key: SessionKey, change: impl FnOnce(&mut ReplicatedSession)) -> Outcome {

@@ -71,7 +71,7 @@ impl ReplicatedState {
 
     /// The highest session number that an earlier generation may have used.
     pub fn max_session_of_earlier_generations(&self) -> u64 {
-        self.fence.generation.saturating_sub(1) * SESSIONS_PER_GENERATION
+        max_session_before(self.fence.generation)
     }
 
     /// New sessions get higher numbers than this.
@@ -144,6 +144,11 @@ pub fn term_in_generation(generation: u64, term: u64) -> Term {
     /// Enough for 100 elections per second for 300 years.
     const TERM_BITS: u32 = 40;
     Term((generation << TERM_BITS) + term)
+}
+
+/// The highest session number of the generations before this one.
+pub fn max_session_before(generation: u64) -> u64 {
+    generation.saturating_sub(1) * SESSIONS_PER_GENERATION
 }
 
 /// Keeps session numbers from repeating when a restored database repeats a generation. Generated pubsub ids and the ids by which other

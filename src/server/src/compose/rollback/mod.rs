@@ -96,6 +96,7 @@ impl RollbackWatch {
             self.check().await;
         }
         tracing::warn!("restarting after a rollback of the database; clients log in again");
+        self.node.router.store_queued_messages_after_rollback().await;
         signals::restart_unless_stopping();
     }
 
