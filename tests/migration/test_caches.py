@@ -9,6 +9,7 @@ from installation import BINARY, Vesta, free_port, new_database, run
 
 from xmpp import PUBSUB
 
+MOOD = "http://jabber.org/protocol/mood"
 GENERATOR = Path(BINARY).with_name("vesta-loadtest")
 
 
@@ -18,14 +19,14 @@ def import_user(vesta, name):
     path.write_text(
         f"<server-data xmlns='urn:xmpp:pie:0'><host jid='localhost'><user name='{name}' password='a long password'>"
         "<query xmlns='jabber:iq:roster'><item jid='romeo@localhost' subscription='both'/></query>"
-        f"<pubsub xmlns='{PUBSUB}'><items node='urn:x:mood'><item id='now'><mood xmlns='urn:x:mood'/></item></items></pubsub>"
+        f"<pubsub xmlns='{PUBSUB}'><items node='{MOOD}'><item id='now'><mood xmlns='{MOOD}'/></item></items></pubsub>"
         "</user></host></server-data>"
     )
     assert vesta.load("xep0227", path).count("imported", "accounts") == 1
 
 
 def sees_juliets_mood(romeo):
-    return romeo.items("urn:x:mood", "juliet@localhost").get("type") == "result"
+    return romeo.items(MOOD, "juliet@localhost").get("type") == "result"
 
 
 def test_account_that_was_missing_is_seen_as_soon_as_it_is_imported(either):

@@ -15,6 +15,17 @@ use crate::xml::{self, SkipReason};
 
 const ACCESS_MODEL: &str = "pubsub#access_model";
 const ACCESS_MODELS: [&str; 5] = ["open", "presence", "roster", "authorize", "whitelist"];
+/// The name prefixes of the nodes that clients publish for their contacts: avatars, status and public keys.
+const NODES_FOR_CONTACTS: [&str; 8] = [
+    "urn:xmpp:avatar:",
+    "http://jabber.org/protocol/nick",
+    "http://jabber.org/protocol/mood",
+    "http://jabber.org/protocol/activity",
+    "http://jabber.org/protocol/tune",
+    "eu.siacs.conversations.axolotl.",
+    "urn:xmpp:omemo:",
+    "urn:xmpp:openpgp:0:public-keys",
+];
 const AFFILIATIONS: [&str; 6] = ["owner", "publisher", "publish-only", "member", "none", "outcast"];
 
 const PARTS: &[Shape] = &[
@@ -130,7 +141,7 @@ fn add_to_node(node: &mut NodeSnapshot, element: &Element, now: Timestamp) -> Re
     Ok(())
 }
 
-/// Makes a node private unless its access model is known, and reports its unknown options.
+/// Makes a node private unless its access model is known or follows from its purpose, and reports its unknown options.
 pub(super) fn check_options(import: &mut Import<'_>, node: &mut NodeSnapshot) {
     let report = &mut import.importer.report;
     // Prosody writes a field without a value for an option that has PEP's default.
@@ -140,7 +151,12 @@ pub(super) fn check_options(import: &mut Import<'_>, node: &mut NodeSnapshot) {
         _ => false,
     });
     node.options.fields.retain(|field| field.values.iter().any(|value| !value.is_empty()));
-    if !is_known {
+    let is_for_contacts = NODES_FOR_CONTACTS.iter().any(|prefix| node.name.starts_with(prefix));
+    if !is_known && is_for_contacts && node.options.field(ACCESS_MODEL).is_none() {
+        node.options.fields.push(Field::new(ACCESS_MODEL, ["presence"]));
+        let reason = "its access model is missing, so contacts can read it, as is usual for this node";
+        report.record_changed("PEP nodes", format_args!("{} {}", node.creator, node.name), reason);
+    } else if !is_known {
         node.options.fields.retain(|field| field.name.as_deref() != Some(ACCESS_MODEL));
         node.options.fields.push(Field::new(ACCESS_MODEL, ["whitelist"]));
         let reason = "its access model is missing or unreadable, so the node is private until its owner configures it";
