@@ -18,7 +18,7 @@ use vesta_engine::{DeliveryClass, DomainKind, Session, SessionChange, SessionKey
 use vesta_wire::administration::{AccountAction, AccountCommand, AdministrationError, CommandOutcome as AdminOutcome};
 use vesta_wire::forward::IngressId;
 use vesta_wire::ids::shard_of;
-use vesta_wire::{Epoch, Sequence, ShardId};
+use vesta_wire::{Epoch, Sequence, SessionId, ShardId};
 use vesta_xmpp::{BareJid, DedupKey, Element, Envelope, Flags, Jid, StreamError};
 
 use super::events::RETRY_DELAY;
@@ -36,6 +36,9 @@ impl ShardLeader {
         DedupHash::ingress(bootstrap_generation, session.shard.0, session.number, sequence.0, stanza_index)
     }
 }
+
+/// Above the sequence number of every frame, and low enough for recipients to add their deduplication window.
+const SESSION_END_SEQUENCE: Sequence = Sequence(1 << 62);
 
 /// How often a deferred flush checks for capacity.
 const CAPACITY_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -76,6 +79,15 @@ impl<'a> ShardPorts<'a> {
     /// Creates the ports for processing a stanza from a client.
     pub fn for_frame(leader: &'a Arc<ShardLeader>, guard: &AckGuard, ingress: IngressId) -> Self {
         Self::from_parts(leader, guard.clone(), Some(ingress), Some(ingress))
+    }
+
+    /// Creates the ports for announcing a session's end, which counts as its last frame. Recipients then drop a retransmitted unavailable
+    /// presence, which would otherwise replace the presence of a newer session with the same JID.
+    pub fn for_session_end(leader: &'a Arc<ShardLeader>, key: SessionKey) -> Self {
+        let session = SessionId { shard: leader.shard, number: key.number };
+        let last_frame =
+            IngressId { session, epoch: Epoch(key.epoch), sequence: SESSION_END_SEQUENCE, stanza_index: 0 };
+        Self::from_parts(leader, AckGuard::none(), Some(last_frame), None)
     }
 
     /// Creates the ports for processing a stanza addressed to the account.

@@ -397,7 +397,7 @@ async fn notify_contacts_of_session_end(
     account: &mut Account,
     session: &Arc<Session>,
 ) -> bool {
-    let ports = ShardPorts::new(leader);
+    let ports = ShardPorts::for_session_end(leader, session.key);
     // After a leader change, a newer session with the same JID may have sent its presence already.
     let is_superseded = leader.state.read(|state| {
         state.records_of_account(&account.jid).any(|it| it.session.jid == session.jid && it.session.available.is_some())

@@ -190,7 +190,7 @@ fn assert_invariants_for(scenario: &str, regression_seeds: &[u64]) {
     }
 }
 
-/// Covers a leadership handover before a manager is linked, and one just after a broken link.
+/// Covers a leadership handover before a manager is linked, and a broken link just after a logout and a new login.
 #[test]
 fn presence_invariants_hold_for_regression_seeds() {
     assert_invariants_for(CONTACTS_TEST, &[107, 171]);
