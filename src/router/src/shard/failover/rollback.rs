@@ -1,0 +1,44 @@
+//! Ends the sessions that are older than a rollback of the database, because their accounts may be gone.
+//!
+//! Such a session can neither send nor be resumed. It ends once this leader has its unacked messages, which then become offline messages.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use vesta_engine::SessionKey;
+use vesta_xmpp::StreamError;
+use vesta_xmpp::stream_error::StreamCondition;
+
+use super::Failover;
+use super::detached::SESSIONS_PER_SWEEP;
+use crate::shard::state::max_session_before;
+
+/// The highest number of an invalidated session, or 0.
+#[derive(Debug, Default)]
+pub(super) struct InvalidatedSessions(AtomicU64);
+
+impl Failover {
+    /// Invalidates the sessions that were bound before this generation. Call it before the leader processes their frames.
+    pub fn invalidate_sessions_before(&self, generation: u64) {
+        self.invalidated_sessions.0.store(max_session_before(generation), Ordering::Relaxed);
+    }
+
+    pub fn is_invalidated(&self, key: SessionKey) -> bool {
+        key.number <= self.invalidated_sessions.0.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn end_invalidated_sessions(&self) {
+        let keys: Vec<_> = self.state.read(|state| {
+            state.all_records().map(|record| record.session.key).take_while(|key| self.is_invalidated(*key)).collect()
+        });
+        let can_end = |key: &SessionKey| self.delivery.has_complete_state(*key) || self.is_without_manager(*key);
+        for key in keys.into_iter().filter(can_end).take(SESSIONS_PER_SWEEP) {
+            if !self.delivery.has_complete_state(key) {
+                self.restore_checkpoint(key);
+            }
+            let error = StreamError::new(StreamCondition::Reset).with_text("The server's data was restored.");
+            if let Some(account) = self.state.account_of(key) {
+                self.end_session(&account, key, Some(error));
+            }
+        }
+    }
+}
