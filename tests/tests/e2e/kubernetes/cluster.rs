@@ -1,4 +1,4 @@
-//! Tests the Helm chart on a real cluster. `tests/run --full kubernetes` starts the cluster and runs these tests in it.
+//! Installs, scales, upgrades and drains a release under load.
 
 use std::net::SocketAddr;
 use std::time::Duration;
