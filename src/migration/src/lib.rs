@@ -7,6 +7,7 @@
 //! | [`users`] | users from a CSV file |
 //! | [`backup`] | backups, their check, and their restore |
 //! | [`personal`] | one account's data and files as a ZIP archive |
+//! | [`tarball`] | several files as one stream |
 //! | `privacy` | privacy lists as block lists, in both directions |
 //! | `importer`, `duplicates`, `writer` | shared by all imports: existing accounts, batches, resumption |
 //! | `rename` | new names for accounts and rooms |
@@ -25,6 +26,7 @@ mod privacy;
 mod rename;
 mod report;
 mod report_file;
+pub mod tarball;
 pub mod users;
 mod writer;
 pub mod xep0227;

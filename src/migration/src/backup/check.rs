@@ -8,11 +8,12 @@ use vesta_engine::Timestamp;
 use vesta_storage::backup::SqliteFile;
 
 use super::access::{Access, check_links};
-use super::disk::if_exists;
+use super::disk::{if_exists, parent_of};
 use super::layout::{BACKUP_CONFIGURATION, DATABASE, MANIFEST, UPLOADS, WRITE_AHEAD_LOG, list_files, object_name};
 use super::manifest::{Checksum, Manifest};
 use super::uploads::{Upload, listed_uploads};
 use super::{BackupError, Result, read_error};
+use crate::tarball::Stream;
 
 /// A file that a backup lacks, or that is damaged.
 pub struct Problem {
@@ -52,6 +53,35 @@ pub struct Backup {
 impl Backup {
     /// Reads the whole backup. Uploads that have expired by `now` are not needed.
     pub fn check(runtime: &Handle, directory: &Path, now: Timestamp) -> Result<Self> {
+        Self::check_with(runtime, directory, now, &BTreeMap::new())
+    }
+
+    /// Checks a tar archive. Uploads are not unpacked, so `scratch` needs no room for them, and the result cannot be restored.
+    pub fn check_archive(runtime: &Handle, archive: Stream, scratch: &Path, now: Timestamp) -> Result<Self> {
+        let mut uploads = BTreeMap::new();
+        let mut directory = scratch.to_owned();
+        let outcome = archive.for_each_file(|member| {
+            if member.name.starts_with(UPLOADS) {
+                uploads.insert(member.name.to_string_lossy().into_owned(), Checksum::of_content(member.content)?);
+                return Ok(());
+            }
+            let path = member.save_in(scratch)?;
+            if path.ends_with(DATABASE) {
+                directory = parent_of(&path).into();
+            }
+            Ok(())
+        });
+        outcome.map_err(|error| BackupError::Read(format!("the archive: {error}")))?;
+        Self::check_with(runtime, &directory, now, &uploads)
+    }
+
+    /// `streamed` has the files that belong to the backup, but are not in `directory`.
+    fn check_with(
+        runtime: &Handle,
+        directory: &Path,
+        now: Timestamp,
+        streamed: &BTreeMap<String, Checksum>,
+    ) -> Result<Self> {
         let manifest = Manifest::read(directory)?;
         if manifest.is_none() && !directory.join(DATABASE).is_file() {
             return Err(BackupError::Refused(format!("{} is not a backup: it has no {DATABASE}", directory.display())));
@@ -66,8 +96,11 @@ impl Backup {
         let mut backup = Self { directory: directory.into(), has_manifest: manifest.is_some(), ..Self::default() };
         let names = list_files(directory, &[]).into_iter().collect::<Result<Vec<_>>>()?;
         match &manifest {
-            Some(manifest) => backup.compare_with(manifest, &names),
-            None => backup.accept_without_checksums(names)?,
+            Some(manifest) => backup.compare_with(manifest, &names, streamed),
+            None => {
+                backup.files.extend(streamed.iter().map(|(name, checksum)| (name.clone(), checksum.bytes)));
+                backup.accept_without_checksums(names)?;
+            }
         }
         if backup.files.contains_key(DATABASE) {
             match runtime.block_on(check_database(&directory.join(DATABASE), now)) {
@@ -93,10 +126,14 @@ impl Backup {
         self.faults.entry(name.into()).or_insert(reason);
     }
 
-    fn compare_with(&mut self, manifest: &Manifest, names: &[String]) {
+    fn compare_with(&mut self, manifest: &Manifest, names: &[String], streamed: &BTreeMap<String, Checksum>) {
         for (name, expected) in &manifest.files {
             self.files.insert(name.clone(), expected.bytes);
-            if let Some(reason) = find_fault(&self.directory.join(name), expected) {
+            let fault = match streamed.get(name) {
+                Some(found) => checksum_fault(Some(found), expected),
+                None => find_fault(&self.directory.join(name), expected),
+            };
+            if let Some(reason) = fault {
                 self.add_fault(name, reason);
             }
         }
@@ -150,11 +187,14 @@ fn find_fault(path: &Path, expected: &Checksum) -> Option<String> {
         return Some("not a regular file".into());
     }
     match if_exists(Checksum::of(path)) {
-        Ok(Some(found)) if found == *expected => None,
-        Ok(found) => size_fault(found.map(|it| it.bytes), expected.bytes)
-            .or_else(|| Some("altered: its checksum differs".into())),
+        Ok(found) => checksum_fault(found.as_ref(), expected),
         Err(error) => Some(error.to_string()),
     }
+}
+
+fn checksum_fault(found: Option<&Checksum>, expected: &Checksum) -> Option<String> {
+    let altered = || (found != Some(expected)).then(|| "altered: its checksum differs".into());
+    size_fault(found.map(|it| it.bytes), expected.bytes).or_else(altered)
 }
 
 async fn check_database(path: &Path, now: Timestamp) -> Result<Vec<Upload>> {

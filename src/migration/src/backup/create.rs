@@ -14,12 +14,13 @@ use vesta_xmpp::payload::date_time::DateTime;
 use super::check::size_fault;
 use super::disk::{self, PRIVATE_DIRECTORY, parent_of, write_private_file};
 use super::layout::{
-    BACKUP_CONFIGURATION, CERTIFICATES, DATABASE, LAST_BACKUP, LOST_AND_FOUND, PARTIAL_BACKUP_PREFIX, UPLOADS,
-    is_same_file, list_files,
+    BACKUP_CONFIGURATION, CERTIFICATES, DATABASE, LAST_BACKUP, LOST_AND_FOUND, MANIFEST, PARTIAL_BACKUP_PREFIX,
+    UPLOADS, is_same_file, list_files,
 };
 use super::manifest::{Checksum, FORMAT, Manifest};
 use super::uploads::{Upload, listed_uploads};
 use super::{Access, BackupError, FileStorage, Installation, Problem, Result, read_error, write_error};
+use crate::tarball::Packer;
 
 /// The options of a backup.
 pub struct CreateOptions {
@@ -51,10 +52,30 @@ pub fn create(source: &mut Installation, destination: &Path, options: &CreateOpt
     source.check_links(Access::Read)?;
     let runtime = source.runtime.clone();
     let partial = create_partial_directory(destination)?;
-    let mut writer = Writer { source, directory: partial.path(), files: BTreeMap::new() };
+    let mut writer = Writer { source, directory: partial.path(), files: BTreeMap::new(), archive: None };
     let created = runtime.block_on(Box::pin(writer.write(options)))?;
     publish(partial.path(), destination).map_err(write_error(destination))?;
     Ok(created)
+}
+
+/// Writes a backup as a tar archive. The empty directory `scratch` needs room for the database and one upload.
+pub fn create_archive(
+    source: &mut Installation,
+    scratch: &Path,
+    output: &mut dyn io::Write,
+    options: &CreateOptions,
+) -> Result<Created> {
+    source.check_links(Access::Read)?;
+    let runtime = source.runtime.clone();
+    let mut writer = Writer { source, directory: scratch, files: BTreeMap::new(), archive: Some(Packer::new(output)) };
+    let created = runtime.block_on(Box::pin(writer.write(options)))?;
+    writer.move_to_archive(MANIFEST)?;
+    writer.archive.map_or(Ok(()), Packer::finish).map_err(archive_error)?;
+    Ok(created)
+}
+
+fn archive_error(error: io::Error) -> BackupError {
+    BackupError::Write(format!("the archive: {error}"))
 }
 
 /// An existing destination holds the partial backup itself, because it may be a mount point, or its parent may be read-only.
@@ -101,6 +122,8 @@ struct Writer<'a> {
     source: &'a mut Installation,
     directory: &'a Path,
     files: BTreeMap<String, Checksum>,
+    /// Takes each file out of `directory` once it is complete.
+    archive: Option<Packer<'a>>,
 }
 
 impl Writer<'_> {
@@ -125,7 +148,8 @@ impl Writer<'_> {
         disk::sync(&database).map_err(write_error(&database))?;
         let configuration = self.directory.join(BACKUP_CONFIGURATION);
         write_private_file(&configuration, options.configuration.as_bytes()).map_err(write_error(&configuration))?;
-        self.add_checksums([DATABASE.to_owned(), BACKUP_CONFIGURATION.to_owned()])?;
+        self.add_file(BACKUP_CONFIGURATION)?;
+        self.add_file(DATABASE)?;
         let manifest = Manifest {
             format: FORMAT,
             created_at: DateTime::from_unix_ms(options.now.0).to_string(),
@@ -137,39 +161,66 @@ impl Writer<'_> {
         Ok(created)
     }
 
-    fn add_checksums(&mut self, names: impl IntoIterator<Item = String>) -> Result<()> {
-        for name in names {
-            let path = self.directory.join(&name);
-            self.files.insert(name, Checksum::of(&path).map_err(read_error(&path))?);
-        }
-        Ok(())
+    fn add_file(&mut self, name: &str) -> Result<()> {
+        let path = self.directory.join(name);
+        self.files.insert(name.into(), Checksum::of(&path).map_err(read_error(&path))?);
+        self.move_to_archive(name)
+    }
+
+    fn move_to_archive(&mut self, name: &str) -> Result<()> {
+        let Some(archive) = &mut self.archive else { return Ok(()) };
+        archive.move_file(&self.directory.join(name), name).map_err(archive_error)
     }
 
     /// Returns the read errors.
     async fn copy_certificates(&mut self) -> Result<Vec<String>> {
         let storage = FileStorage::Directory(self.source.data.join(CERTIFICATES));
-        let copied = copy_files(&storage, storage.names(&[]), &self.directory.join(CERTIFICATES)).await?;
-        self.add_checksums(copied.names.iter().map(|name| format!("{CERTIFICATES}/{name}")))?;
-        Ok(copied.read_errors)
+        self.copy_files(&storage, storage.names(&[]), &format!("{CERTIFICATES}/")).await
     }
 
     /// Copies the rest of the data directory. Returns the read errors.
     async fn copy_other_files(&mut self) -> Result<Vec<String>> {
-        let data = &self.source.data;
+        let data = self.source.data.clone();
         let default_uploads = data.join(UPLOADS);
         let uploads = self.source.files.directory().unwrap_or(&default_uploads);
-        let names = list_files(data, &[&default_uploads, uploads, &data.join(CERTIFICATES)]);
-        let copied = copy_files(&FileStorage::Directory(data.clone()), names, self.directory).await?;
-        self.add_checksums(copied.names)?;
-        Ok(copied.read_errors)
+        let names = list_files(&data, &[&default_uploads, uploads, &data.join(CERTIFICATES)]);
+        self.copy_files(&FileStorage::Directory(data), names, "").await
     }
 
     /// Returns the read errors.
     async fn copy_uploads(&mut self, uploads: &[Upload]) -> Result<Vec<String>> {
-        let storage = &self.source.files;
-        let copied = copy_files(storage, storage.names(uploads), &self.directory.join(UPLOADS)).await?;
-        self.add_checksums(copied.names.iter().map(|name| format!("{UPLOADS}/{name}")))?;
-        Ok(copied.read_errors)
+        let storage = self.source.files.clone();
+        self.copy_files(&storage, storage.names(uploads), &format!("{UPLOADS}/")).await
+    }
+
+    /// Returns the read errors.
+    async fn copy_files(
+        &mut self,
+        from: &FileStorage,
+        names: Vec<Result<String>>,
+        prefix: &str,
+    ) -> Result<Vec<String>> {
+        let mut read_errors = Vec::new();
+        for name in names {
+            let outcome = match name {
+                Ok(name) => self.copy_file(from, &name, &format!("{prefix}{name}")).await,
+                Err(error) => Err(error),
+            };
+            match outcome {
+                Err(error @ BackupError::Read(_)) => read_errors.push(error.to_string()),
+                outcome => outcome?,
+            }
+            // The bucket's client has retried already, and would wait as long for every further object.
+            if from.directory().is_none() && !read_errors.is_empty() {
+                break;
+            }
+        }
+        Ok(read_errors)
+    }
+
+    async fn copy_file(&mut self, from: &FileStorage, name: &str, name_in_backup: &str) -> Result<()> {
+        let exists = from.get(name, &self.directory.join(name_in_backup)).await?;
+        if exists { self.add_file(name_in_backup) } else { Ok(()) }
     }
 
     /// An upload that the server has deleted since the snapshot is not missing. Its record is removed from the snapshot too.
@@ -188,32 +239,6 @@ impl Writer<'_> {
         snapshot.close().await?;
         Ok(missing)
     }
-}
-
-#[derive(Default)]
-struct Copied {
-    names: Vec<String>,
-    read_errors: Vec<String>,
-}
-
-async fn copy_files(from: &FileStorage, names: Vec<Result<String>>, to: &Path) -> Result<Copied> {
-    let mut copied = Copied::default();
-    for name in names {
-        let outcome = match name {
-            Ok(name) => from.get(&name, &to.join(&name)).await.map(|exists| exists.then_some(name)),
-            Err(error) => Err(error),
-        };
-        match outcome {
-            Ok(name) => copied.names.extend(name),
-            Err(error @ BackupError::Read(_)) => copied.read_errors.push(error.to_string()),
-            Err(error) => return Err(error),
-        }
-        // The bucket's client has retried already, and would wait as long for every further object.
-        if from.directory().is_none() && !copied.read_errors.is_empty() {
-            break;
-        }
-    }
-    Ok(copied)
 }
 
 impl Installation {

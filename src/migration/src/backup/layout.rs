@@ -17,6 +17,8 @@ pub const MANIFEST: &str = "manifest.json";
 pub const RECORDED_CONFIGURATION: &str = "recorded-configuration.toml";
 /// A backup's configuration, which names no database and no file storage.
 pub const BACKUP_CONFIGURATION: &str = "backup-configuration.toml";
+/// Begins the name of a directory with a running command's temporary files.
+pub const SPOOL_PREFIX: &str = ".vesta-spool-";
 pub(super) const WRITE_AHEAD_LOG: &str = "vesta.db-wal";
 /// The files that SQLite keeps beside the database.
 pub(super) const JOURNALS: [&str; 3] = [WRITE_AHEAD_LOG, "vesta.db-shm", "vesta.db-journal"];
@@ -37,16 +39,27 @@ pub(super) fn object_name(name: &str) -> Option<&str> {
     name.strip_prefix(UPLOADS)?.strip_prefix('/')
 }
 
+/// The name of a backup in a repository, as a format of its time in UTC.
+pub(super) const STORED_BACKUP_FORMAT: &str = "vesta-%Y%m%dT%H%M%SZ.tar.gz";
+
+pub(super) fn is_stored_backup(name: &str) -> bool {
+    chrono::NaiveDateTime::parse_from_str(name, STORED_BACKUP_FORMAT).is_ok()
+}
+
 fn is_copied(entry: &DirEntry, skipped_directories: &[&Path]) -> bool {
     let name = &*entry.file_name().to_string_lossy();
     if entry.depth() == 1 && (NOT_COPIED.contains(&name) || JOURNALS.contains(&name)) {
         return false;
     }
+    if is_stored_backup(name) {
+        return false;
+    }
     if entry.depth() == 0 || !entry.file_type().is_dir() {
         return true;
     }
-    let is_scratch =
-        [LOST_AND_FOUND, PARTIAL_BACKUP_PREFIX, PARTIAL_RESTORE, REPLACED_PREFIX].iter().any(|it| name.starts_with(it));
+    let is_scratch = [LOST_AND_FOUND, PARTIAL_BACKUP_PREFIX, PARTIAL_RESTORE, REPLACED_PREFIX, SPOOL_PREFIX]
+        .iter()
+        .any(|it| name.starts_with(it));
     let is_other_backup = entry.path().join(DATABASE).exists();
     !is_scratch && !is_other_backup && !skipped_directories.iter().any(|it| is_same_file(it, entry.path()))
 }

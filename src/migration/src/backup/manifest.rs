@@ -35,7 +35,11 @@ pub(super) struct Checksum {
 
 impl Checksum {
     pub(super) fn of(path: &Path) -> io::Result<Self> {
-        let mut file = BufReader::with_capacity(256 << 10, File::open(path)?);
+        Self::of_content(File::open(path)?)
+    }
+
+    pub(super) fn of_content(content: impl io::Read) -> io::Result<Self> {
+        let mut file = BufReader::with_capacity(256 << 10, content);
         let mut digest = Context::new(&SHA256);
         let mut bytes = 0;
         while let chunk @ [_, ..] = file.fill_buf()? {

@@ -3,6 +3,7 @@
 //! | module | subject |
 //! |---|---|
 //! | `create`, `check`, `restore` | the three operations |
+//! | `repository` | a directory or bucket with a series of backups |
 //! | `upload_import` | copies the uploads of a single process to a cluster |
 //! | `uploads` | the storage of uploaded files, and the files that a database lists |
 //! | `manifest` | the list of a backup's files with their checksums |
@@ -16,6 +17,7 @@ mod create;
 mod disk;
 pub mod layout;
 mod manifest;
+mod repository;
 mod restore;
 mod upload_import;
 mod uploads;
@@ -25,8 +27,9 @@ use std::path::{Path, PathBuf};
 
 pub use access::{Access, check_reference};
 pub use check::{Backup, Problem};
-pub use create::{CreateOptions, Created, create};
+pub use create::{CreateOptions, Created, create, create_archive};
 pub use disk::write_private_file;
+pub use repository::{Repository, StoredBackup};
 pub use restore::{RestoreOptions, restore};
 use tokio::runtime::Handle;
 pub use upload_import::UploadImport;

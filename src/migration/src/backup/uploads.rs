@@ -47,6 +47,7 @@ pub(super) async fn listed_uploads(snapshot: &Path, now: Timestamp) -> Result<Ve
 }
 
 /// A place that holds files by name.
+#[derive(Clone)]
 pub enum FileStorage {
     /// A directory, which need not exist.
     Directory(PathBuf),
@@ -88,11 +89,11 @@ impl FileStorage {
         }
     }
 
-    fn unreadable(&self, reason: impl std::fmt::Display) -> BackupError {
+    pub(super) fn unreadable(&self, reason: impl std::fmt::Display) -> BackupError {
         BackupError::Read(format!("{self}: {reason}"))
     }
 
-    fn locate(&self, store: &FileStoreResult, name: &str) -> Result<(Arc<dyn ObjectStore>, ObjectPath)> {
+    pub(super) fn locate(&self, store: &FileStoreResult, name: &str) -> Result<(Arc<dyn ObjectStore>, ObjectPath)> {
         let store = store.clone().map_err(|reason| self.unreadable(reason))?;
         Ok((store, ObjectPath::parse(name).map_err(|error| self.unreadable(error))?))
     }
@@ -148,7 +149,7 @@ impl FileStorage {
             }
             Self::Bucket { store, .. } => {
                 let (store, path) = self.locate(store, name)?;
-                send(from, BufWriter::new(store, path).with_max_concurrency(2)).await
+                send(from, store, path).await
             }
         };
         outcome.map_err(|error| BackupError::Write(format!("{name} to {self}: {error}")))
@@ -165,7 +166,12 @@ fn copy_if_exists(from: &Path, to: &Path) -> Result<bool> {
     }
 }
 
-async fn send(from: &Path, mut writer: BufWriter) -> std::io::Result<()> {
+async fn send(from: &Path, store: Arc<dyn ObjectStore>, to: ObjectPath) -> std::io::Result<()> {
+    const PART_BYTES_MIN: u64 = 10 << 20;
+    /// S3's limit for one object.
+    const PARTS_MAX: u64 = 10_000;
+    let part_bytes = from.metadata()?.len().div_ceil(PARTS_MAX).max(PART_BYTES_MIN);
+    let mut writer = BufWriter::with_capacity(store, to, part_bytes as usize).with_max_concurrency(2);
     tokio::io::copy(&mut tokio::fs::File::open(from).await?, &mut writer).await?;
     writer.shutdown().await
 }

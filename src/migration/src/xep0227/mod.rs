@@ -28,6 +28,7 @@ mod user;
 pub(crate) use credentials::parse_verifier;
 pub use export::{Dialect, Exporter};
 pub use import::{import, import_with_domain};
+pub use reader::check_complete;
 pub(crate) use reader::read_document;
 
 const NS_PIE: &str = "urn:xmpp:pie:0";

@@ -221,3 +221,10 @@ pub(crate) fn read_document(path: &Path) -> Result<Element> {
     reader.next_child()?.ok_or_else(|| input_error(path, "not an XML file"))?;
     reader.read_element()?.map_err(|reason| input_error(path, reason))
 }
+
+/// Checks that an XML file reaches the end of its root element.
+pub fn check_complete(path: &Path) -> Result<()> {
+    let mut reader = Reader::open(path)?;
+    reader.next_child()?.ok_or_else(|| input_error(path, "not an XML file"))?;
+    reader.skip()
+}
