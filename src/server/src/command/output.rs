@@ -3,8 +3,16 @@
 
 use std::fmt::Display;
 use std::io::{ErrorKind, IsTerminal, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use vesta_common::text::{escape_as_json, escape_controls};
+
+static IS_DIVERTED: AtomicBool = AtomicBool::new(false);
+
+/// Prints all further text to standard error, because standard output carries a file.
+pub fn divert_to_stderr() {
+    IS_DIVERTED.store(true, Ordering::Relaxed);
+}
 
 /// Prints one line.
 pub fn print_line(text: impl Display) {
@@ -84,17 +92,20 @@ fn escape_document(text: &str) -> String {
 
 /// Writes to standard output. If the pipe is closed (`vesta ctl … | head`), the process exits successfully.
 fn write_stdout(text: &str) {
+    if IS_DIVERTED.load(Ordering::Relaxed) {
+        return write_stderr(text.strip_suffix('\n').unwrap_or(text));
+    }
     match std::io::stdout().lock().write_all(text.as_bytes()) {
         Ok(()) => {}
-        Err(error) if error.kind() == ErrorKind::BrokenPipe => std::process::exit(0),
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => super::spool::exit(0),
         Err(error) => {
             print_error_line(format_args!("vesta: standard output can't be written: {error}"));
-            std::process::exit(1);
+            super::spool::exit(1);
         }
     }
 }
 
-#[expect(clippy::print_stderr, reason = "the text is escaped")]
+/// A closed standard error cannot be reported, and must not stop an import or a restore halfway.
 fn write_stderr(line: &str) {
-    eprintln!("{line}");
+    writeln!(std::io::stderr(), "{line}").ok();
 }

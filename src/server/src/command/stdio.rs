@@ -1,0 +1,85 @@
+//! Standard input and output in place of files, which the command line names as `-`.
+
+use std::fs::File;
+use std::io::{self, BufWriter, ErrorKind, IsTerminal, Read, Write};
+use std::os::fd::AsFd;
+use std::path::Path;
+
+use vesta_migration::tarball::Stream;
+
+use super::{Failure, output};
+
+const BUFFER_BYTES: usize = 256 << 10;
+
+pub(super) fn is_dash(path: &Path) -> bool {
+    path.as_os_str() == "-"
+}
+
+pub(super) fn input_failure(reason: io::Error) -> Failure {
+    Failure::Io { what: "cannot read standard input".into(), reason }
+}
+
+pub(super) fn output_failure(reason: io::Error) -> Failure {
+    Failure::Io { what: "cannot write to standard output".into(), reason }
+}
+
+/// Standard input, decompressed. A terminal is refused, because it alters and echoes the data.
+pub(super) fn open_input() -> Result<Stream, Failure> {
+    const REMEDY: &str = "redirect a file to it, and give `kubectl exec` or `docker exec` -i without -t";
+    if io::stdin().is_terminal() {
+        return Err(Failure::Usage(format!("standard input is a terminal; {REMEDY}")));
+    }
+    Stream::new(io::stdin()).map_err(|error| match error.kind() {
+        ErrorKind::UnexpectedEof => Failure::Usage(format!("standard input is empty; {REMEDY}")),
+        _ => input_failure(error),
+    })
+}
+
+/// Reads one small file. It has more than `limit` bytes if the input is too large.
+pub(super) fn read_input(limit: usize, is_csv: bool) -> Result<Vec<u8>, Failure> {
+    let mut stream = open_input()?;
+    if stream.is_archive {
+        return Err(Failure::Usage("standard input is a tar archive; send the file itself".into()));
+    }
+    let mut bytes = Vec::new();
+    stream.by_ref().take(limit as u64 + 4).read_to_end(&mut bytes).map_err(input_failure)?;
+    if is_csv && !stream.is_compressed && bytes.len() <= limit {
+        check_last_line(&bytes)?;
+    }
+    Ok(bytes)
+}
+
+/// CSV has no end marker. A row that a broken pipe has cut short would give an account a part of its password.
+pub(super) fn check_last_line(text: &[u8]) -> Result<(), Failure> {
+    let is_file =
+        rustix::fs::fstat(io::stdin()).is_ok_and(|it| rustix::fs::FileType::from_raw_mode(it.st_mode).is_file());
+    // The zero is the second byte of a line break in UTF-16.
+    if is_file || matches!(text, [.., b'\n' | b'\r'] | [.., b'\n' | b'\r', 0]) {
+        return Ok(());
+    }
+    Err(Failure::Usage(
+        "standard input ends within a line, so it may be truncated; end it with a line break, or send it through gzip"
+            .into(),
+    ))
+}
+
+/// Standard output, for data alone: from now on, messages go to standard error.
+pub(super) fn open_output() -> Result<File, Failure> {
+    if io::stdout().is_terminal() {
+        return Err(Failure::Usage(
+            "standard output is a terminal; redirect it to a file, and do not give `kubectl exec` or `docker exec` -t"
+                .into(),
+        ));
+    }
+    output::divert_to_stderr();
+    Ok(io::stdout().as_fd().try_clone_to_owned().map_err(output_failure)?.into())
+}
+
+/// Writes data to standard output. A closed pipe is an error.
+pub(super) fn write_output<T>(write: impl FnOnce(&mut dyn Write) -> Result<T, Failure>) -> Result<T, Failure> {
+    let mut buffer = BufWriter::with_capacity(BUFFER_BYTES, open_output()?);
+    let outcome = write(&mut buffer).and_then(|value| buffer.flush().map(|()| value).map_err(output_failure));
+    // After a failure, the buffer may hold the end marker that a dropped ZIP writer adds.
+    drop(buffer.into_parts());
+    outcome
+}
