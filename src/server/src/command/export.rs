@@ -4,18 +4,20 @@ use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
+use vesta_migration::tarball::Packer;
 use vesta_migration::xep0227::{Dialect, Exporter};
 use vesta_migration::{Progress, personal};
 use vesta_xmpp::BareJid;
 
 use super::database::{Database, ProgressDisplay, io_failure};
-use super::{Failure, RunArguments, output};
+use super::spool::Spool;
+use super::{Failure, RunArguments, output, stdio};
 use crate::compose::{self, ComposeError};
 
 /// The options of `vesta export`.
 #[derive(Debug, Args)]
 pub struct ExportArguments {
-    /// The new file. With `--for prosody`, a directory.
+    /// The new file. With `--for prosody`, a directory. `-` is standard output, where a directory is a tar archive.
     output: PathBuf,
     /// Export everything about this account, with its files and without its credentials, as a ZIP archive.
     #[arg(long, value_parser = BareJid::parse, conflicts_with_all = ["domain", "reader"])]
@@ -43,6 +45,9 @@ fn write_new_file<T>(
     path: &Path,
     content: impl FnOnce(&mut dyn Write) -> vesta_migration::Result<T>,
 ) -> Result<T, Failure> {
+    if stdio::is_dash(path) {
+        return stdio::write_output(|out| Ok(content(out)?));
+    }
     if path.exists() {
         return Err(Failure::Usage(format!("{} exists already", path.display())));
     }
@@ -74,12 +79,39 @@ impl ExportArguments {
         }
     }
 
+    fn output_name(&self) -> String {
+        if stdio::is_dash(&self.output) { "standard output".into() } else { self.output.display().to_string() }
+    }
+
+    /// Writes a tar archive with a file for each account. Each is spooled, because tar needs its size first.
+    fn pack_accounts<'a>(
+        &self,
+        exporter: &Exporter<'_>,
+        domains: impl Iterator<Item = &'a String>,
+        bar: &ProgressDisplay,
+        out: &mut dyn Write,
+    ) -> Result<(), Failure> {
+        let spool = Spool::new(&self.source.data)?;
+        let path = spool.path().join("account.xml");
+        let mut archive = Packer::new(out);
+        for domain in domains {
+            exporter.for_each_account(domain, |record| {
+                bar.advance(1);
+                let mut file = BufWriter::new(std::fs::File::create(&path)?);
+                exporter.write_account(&mut file, &record.account)?;
+                file.flush()?;
+                Ok(archive.move_file(&path, &format!("{}.xml", record.account))?)
+            })?;
+        }
+        archive.finish().map_err(stdio::output_failure)
+    }
+
     fn export_account(&self, database: &Database, exporter: &Exporter<'_>, account: &BareJid) -> Result<(), Failure> {
         let files = compose::open_upload_storage(&database.settings, &self.source.data);
         match write_new_file(&self.output, |out| {
             personal::export(exporter, vesta_admin::registry::module_declarations(), &files, account, out)
         })? {
-            0 => output::print_line(format_args!("Exported {account} to {}.", self.output.display())),
+            0 => output::print_line(format_args!("Exported {account} to {}.", self.output_name())),
             count => {
                 return Err(Failure::Unreachable(format!(
                     "{count} files could not be read; missing-files.txt in the archive says why"
@@ -107,7 +139,9 @@ impl ExportArguments {
         }
         hosts.retain(|domain, _| !empty.contains(domain));
         bar.begin(total);
-        if self.reader == Some(TargetServer::Prosody) {
+        if self.reader == Some(TargetServer::Prosody) && stdio::is_dash(&self.output) {
+            stdio::write_output(|out| self.pack_accounts(exporter, hosts.keys(), &bar, out))?;
+        } else if self.reader == Some(TargetServer::Prosody) {
             compose::make_directory(&self.output)?;
             for domain in hosts.keys() {
                 exporter.for_each_account(domain, |record| {
@@ -132,7 +166,7 @@ impl ExportArguments {
         output::print_line(format_args!(
             "Exported {total} accounts of {} to {}.",
             Vec::from_iter(hosts.into_keys()).join(", "),
-            self.output.display()
+            self.output_name()
         ));
         Ok(())
     }

@@ -8,8 +8,9 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use vesta_migration::{Importer, Options, RenameMap, Report, openfire, users, xep0227};
 
+use super::backup_location::BackupDirectory;
 use super::database::{Database, ProgressDisplay, host_services, io_failure, read_file};
-use super::{Failure, RunArguments, import_sqlite, output};
+use super::{Failure, RunArguments, import_sqlite, output, stdio};
 use crate::compose::authentication::password_rules;
 use crate::config::authentication::{Authentication, Provider};
 
@@ -19,15 +20,17 @@ pub enum ImportAction {
     /// Import an Openfire installation, and print the configuration that matches it.
     Openfire {
         /// A URL of PostgreSQL or MySQL; the directory of a stopped Openfire with an embedded database, or its .script file; an SQL
-        /// dump of PostgreSQL, MySQL, SQL Server or Oracle; or a directory with an SQL or CSV file for each table.
+        /// dump of PostgreSQL, MySQL, SQL Server or Oracle; or a directory with an SQL or CSV file for each table. `-` reads
+        /// a dump or a tar archive from standard input.
         source: String,
-        /// Openfire's conf/security.xml, for encrypted passwords. Default: the one in Openfire's directory.
+        /// Openfire's conf/security.xml, for encrypted passwords. Default: the one in Openfire's directory or archive.
+        /// `-` reads it, or a tar archive of conf, from standard input.
         #[arg(long, value_name = "FILE")]
         security_xml: Option<PathBuf>,
         /// Openfire's domain. Default: the one in its database.
         #[arg(long)]
         domain: Option<String>,
-        /// Save the configuration, with its secrets, to this new file instead of printing it.
+        /// Save the configuration, with its secrets, to this new file instead of printing it. `-` is standard output.
         #[arg(long, value_name = "FILE")]
         write_config: Option<PathBuf>,
         #[command(flatten)]
@@ -35,7 +38,7 @@ pub enum ImportAction {
     },
     /// Import XEP-0227 files, as ejabberd, Prosody, Tigase, Openfire's export plug-in and `vesta export` write them.
     Xep0227 {
-        /// Files, or directories of .xml files.
+        /// Files, or directories of .xml files. `-` reads a file or a tar archive from standard input.
         #[arg(required = true, value_name = "PATH")]
         paths: Vec<PathBuf>,
         /// The domain for a file in the Openfire plug-in's own format, which names none. Default: the only host.
@@ -46,7 +49,7 @@ pub enum ImportAction {
     },
     /// Create users from a CSV file with the columns username and password, and optionally name and email.
     Csv {
-        /// The CSV file to import.
+        /// The CSV file to import, or `-` for standard input.
         file: PathBuf,
         /// The domain of user names that have none. Default: the first host.
         #[arg(long)]
@@ -56,7 +59,7 @@ pub enum ImportAction {
     },
     /// Copy a single process's SQLite database and files into PostgreSQL and the configured file storage.
     Sqlite {
-        /// The single process's data directory, or a backup of it.
+        /// The single process's data directory, or a backup of it. `-` reads a tar archive from standard input.
         #[arg(value_name = "DIR")]
         directory: PathBuf,
         /// The PostgreSQL URL. Default: storage.url.
@@ -78,19 +81,30 @@ pub struct ImportOptions {
     pub(super) overwrite: bool,
     /// Print the report as JSON.
     #[arg(long)]
-    json: bool,
-    /// Also write the report to this CSV file, with a row for every changed or skipped item.
+    pub(super) json: bool,
+    /// Also write the report to this CSV file, with a row for every changed or skipped item. `-` is standard output.
     #[arg(long, value_name = "FILE")]
-    report: Option<PathBuf>,
+    pub(super) report: Option<PathBuf>,
     /// Rename accounts and rooms. Each line of the file has an old and a new name, such as `ann lee,ann.lee`. Not for `import sqlite`.
+    /// The file can be `-`, or part of the tar archive on standard input.
     #[arg(long, value_name = "FILE")]
-    rename_map: Option<PathBuf>,
+    pub(super) rename_map: Option<PathBuf>,
     #[command(flatten)]
     pub(super) target: RunArguments,
+    /// Identifies standard input across runs, because the path of its spool changes.
+    #[arg(skip)]
+    pub(super) stream_name: Option<String>,
 }
 
 impl ImportAction {
-    pub(super) fn run(self) -> Result<(), Failure> {
+    pub(super) fn run(mut self) -> Result<(), Failure> {
+        self.reserve_output()?;
+        let Some(mut received) = self.receive()? else { return self.import_files() };
+        let outcome = self.use_files(&mut received).and_then(|()| self.import_files());
+        outcome.map_err(|failure| received.without_paths(failure))
+    }
+
+    fn import_files(self) -> Result<(), Failure> {
         match self {
             Self::Openfire { source, security_xml, domain, write_config, common } => common.import_openfire(
                 &openfire::Source { location: source, security_xml_path: security_xml, domain },
@@ -108,7 +122,8 @@ impl ImportAction {
                 "`import sqlite` takes no --rename-map; use `vesta ctl user rename` afterwards".into(),
             )),
             Self::Sqlite { directory, to, common } => {
-                import_sqlite::run(&directory, to, &common).and_then(|report| common.conclude(&report, None))
+                let directory = BackupDirectory::open(&directory, &common.target)?;
+                import_sqlite::run(&directory.path, to, &common).and_then(|report| common.conclude(&report, None))
             }
         }
     }
@@ -142,6 +157,7 @@ impl ImportOptions {
         name: &str,
         read: impl FnOnce(&mut Importer) -> vesta_migration::Result<T>,
     ) -> Result<(Report, T), Failure> {
+        let name = self.stream_name.as_deref().unwrap_or(name);
         let options = Options {
             source_id: vesta_xmpp::sasl::encode_base64(
                 &vesta_xmpp::sasl::Hash::Sha256.compute_digest(name.as_bytes())[..12],
@@ -185,9 +201,13 @@ impl ImportOptions {
 
     /// An empty report, which also writes the file of `--report`.
     pub(super) fn new_report(&self) -> Result<Report, Failure> {
-        self.report
-            .as_deref()
-            .map_or_else(|| Ok(Report::default()), |path| Report::with_file(path).map_err(io_failure(path)))
+        match self.report.as_deref() {
+            None => Ok(Report::default()),
+            Some(path) if stdio::is_dash(path) => {
+                Report::with_output(stdio::open_output()?).map_err(stdio::output_failure)
+            }
+            Some(path) => Report::with_file(path).map_err(io_failure(path)),
+        }
     }
 
     fn finish_report_file(&self, report: &Report) -> Result<(), Failure> {
@@ -221,7 +241,7 @@ impl ImportOptions {
     }
 
     fn import_openfire(&self, source: &openfire::Source, config_file: Option<&Path>) -> Result<(), Failure> {
-        if let Some(path) = config_file.filter(|path| path.exists()) {
+        if let Some(path) = config_file.filter(|path| !stdio::is_dash(path) && path.exists()) {
             return Err(Failure::Usage(format!("{} exists already; --write-config needs a new file", path.display())));
         }
         // The input's name omits a URL's credentials, because they may change between two runs.
@@ -234,6 +254,11 @@ impl ImportOptions {
             self.import(&database, &name, |importer| openfire::import(importer, source, &database.settings))?;
         self.conclude(&report, config_file.is_none().then(|| configuration.to_text(false)))?;
         let Some(path) = config_file else { return Ok(()) };
+        if stdio::is_dash(path) {
+            return stdio::open_output()?
+                .write_all(configuration.to_text(true).as_bytes())
+                .map_err(stdio::output_failure);
+        }
         let file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(path);
         file.and_then(|mut file| file.write_all(configuration.to_text(true).as_bytes())).map_err(io_failure(path))
     }

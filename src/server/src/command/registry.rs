@@ -6,7 +6,7 @@
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, FromArgMatches};
 use serde_json::{Value, json};
-use vesta_admin::registry::{Command, Field, Input, Kind, command, commands, text_of};
+use vesta_admin::registry::{Command, FILE_BYTES_MAX, Field, Input, Kind, command, commands, text_of};
 
 use super::ctl::{Options, ask_password};
 use super::{Failure, output};
@@ -62,7 +62,7 @@ fn argument_for_field(field: &Field) -> Arg {
         _ if field.format == "password" => argument
             .action(ArgAction::SetTrue)
             .help(format!("{} It is read from the terminal or from standard input", field.description)),
-        _ if field.is_file() => argument.help(field.description.replace(", in base64.", "")),
+        _ if field.is_file() => argument.help(field.description.replace(", in base64.", ". `-` is standard input")),
         Kind::Flag => argument.num_args(0..=1).require_equals(true).default_missing_value("true"),
         Kind::List => argument.action(ArgAction::Append),
         _ if !field.choices.is_empty() => argument.value_parser(field.choices.clone()),
@@ -164,12 +164,7 @@ pub(super) async fn run(options: &Options, command: &Command, mut input: Input) 
             input.insert(field.name.clone(), String::from_utf8_lossy(ask_password()?.expose()).into());
         }
     }
-    for field in command.inputs.iter().filter(|field| field.is_file()) {
-        if let Some(value) = input.get_mut(&field.name) {
-            let content = super::database::read_file(text_of(value).as_ref(), vesta_admin::registry::FILE_BYTES_MAX)?;
-            *value = vesta_xmpp::sasl::encode_base64(&content).into();
-        }
-    }
+    read_files(command, &mut input)?;
     let wants_all = !input.contains_key("limit");
     let limit = command.input("limit").filter(|_| wants_all).map(|field| (field.name.clone(), Value::from(1000)));
     // Audited reads get large pages, because each page is an audit entry. For other lists, an older server may not know `limit`.
@@ -203,6 +198,23 @@ pub(super) async fn run(options: &Options, command: &Command, mut input: Input) 
         true => Err(Failure::Unreachable("the test has failed".into())),
         false => Ok(()),
     }
+}
+
+/// Replaces the names of files with their content.
+fn read_files(command: &Command, input: &mut Input) -> Result<(), Failure> {
+    let fields = command.inputs.iter().filter(|field| field.is_file());
+    if fields.clone().filter(|field| input.get(&field.name).is_some_and(|value| value == "-")).count() > 1 {
+        return Err(Failure::Usage("only one file can be `-`; PEM files can be joined with `cat`".into()));
+    }
+    for field in fields {
+        let Some(value) = input.get_mut(&field.name) else { continue };
+        let content = match text_of(value).as_str() {
+            "-" => super::stdio::read_input(FILE_BYTES_MAX, command.name == "user.import")?,
+            path => super::database::read_file(path.as_ref(), FILE_BYTES_MAX)?,
+        };
+        *value = vesta_xmpp::sasl::encode_base64(&content).into();
+    }
+    Ok(())
 }
 
 fn print_result(command: &Command, result: &Value) {

@@ -11,7 +11,8 @@ use vesta_xmpp::sasl::Mechanism;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Jid, MessageType};
 
-use super::{Failure, build_runtime};
+use super::received::Received;
+use super::{DEFAULT_DATA_DIRECTORY, Failure, build_runtime, stdio};
 
 /// Servers refuse much larger stanzas.
 const TEXT_BYTES_MAX: u64 = 64 * 1024;
@@ -27,10 +28,11 @@ pub struct SendArguments {
     /// The account to send from.
     #[arg(long, value_name = "ACCOUNT")]
     from: String,
-    /// File with its password. Default: the variable XMPP_PASSWORD.
+    /// File with its password. Default: the variable XMPP_PASSWORD. With `--file -`, it can be part of the archive.
+    /// `-` is standard input.
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// Send this file: straight to a device, and otherwise by HTTP upload.
+    /// Send this file: straight to a device, and otherwise by HTTP upload. `-` reads a tar archive with the file from standard input.
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
     /// Join the recipient as a room, under this nickname.
@@ -45,7 +47,28 @@ pub struct SendArguments {
 }
 
 impl SendArguments {
-    pub(super) fn run(self) -> Result<(), Failure> {
+    /// Points the options at the files on standard input, if one of them is `-`.
+    fn receive_files(&mut self) -> Result<Option<Received>, Failure> {
+        let reads_text = self.text.is_none() && self.file.is_none();
+        let options = [("file", &mut self.file), ("password", &mut self.password_file), ("ca", &mut self.ca)];
+        let paths = options.into_iter().filter_map(|(name, path)| Some((name, path.as_mut()?)));
+        let (mut dashes, named): (Vec<_>, Vec<_>) = paths.partition(|(_, path)| stdio::is_dash(path));
+        let Some((_, dash)) = dashes.pop() else { return Ok(None) };
+        if reads_text || !dashes.is_empty() {
+            return Err(Failure::Usage("only the text or one option can use standard input".into()));
+        }
+        let mut received = Received::new(stdio::open_input()?, DEFAULT_DATA_DIRECTORY.as_ref())?;
+        for (name, path) in named {
+            if let Some(member) = received.member(path) {
+                *path = received.set_aside(&member, name)?;
+            }
+        }
+        *dash = received.only_file()?;
+        Ok(Some(received))
+    }
+
+    pub(super) fn run(mut self) -> Result<(), Failure> {
+        let _received = self.receive_files()?;
         let to = Jid::parse(&self.to)
             .map_err(|error| Failure::Usage(format!("{:?} is not an address: {error}", self.to)))?;
         let (config, text) =
