@@ -1,16 +1,20 @@
 //! `vesta backup`: makes or checks a backup.
 
 use std::fmt::Display;
-use std::path::{Path, PathBuf};
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
 
 use clap::Args;
 use tokio::runtime::Runtime;
 use vesta_migration::backup::layout::RECORDED_CONFIGURATION;
 use vesta_migration::backup::{self, Backup, CreateOptions, Created, FileStorage, Installation};
 
+use super::backup_location::{bucket_path, is_archive, open_archive, open_repository};
+use super::backup_series::{self, Candidate};
 use super::data_directory::{FileAccess, load_settings, open_installation};
 use super::database::{io_failure, no_database_error};
-use super::{Failure, RunArguments, build_runtime, output};
+use super::spool::Spool;
+use super::{Failure, RunArguments, build_runtime, output, stdio};
 use crate::clock;
 use crate::compose::SQLITE_FILE_NAME;
 use crate::config::record::Record;
@@ -21,12 +25,22 @@ const PRINTED_LINES_MAX: usize = 20;
 /// The options of `vesta backup`.
 #[derive(Debug, Args)]
 pub struct BackupArguments {
-    /// A new or empty directory for the backup. With --check, an existing backup.
+    /// A new or empty directory for the backup, or `-` for a tar archive on standard output. With --check, an existing backup:
+    /// a directory, an archive, or `-` for standard input.
     #[arg(value_name = "DIR")]
     destination: PathBuf,
     /// Make no backup, but check that DIR is complete and undamaged.
-    #[arg(long, conflicts_with_all = ["without_uploads", "allow_missing_files"])]
+    #[arg(long, group = "mode", conflicts_with_all = ["without_uploads", "allow_missing_files"])]
     check: bool,
+    /// Add a checked archive to the series in DIR, and then delete all but the newest COUNT. DIR can be s3://BUCKET/PREFIX.
+    #[arg(long, group = "mode", value_name = "COUNT")]
+    keep: Option<NonZeroUsize>,
+    /// Make no backup, but list the series in DIR, the oldest first.
+    #[arg(long, group = "mode")]
+    list: bool,
+    /// Make no backup, but copy an archive that --list shows to standard output.
+    #[arg(long, group = "mode")]
+    fetch: bool,
     /// Leave out the uploaded files, because you back up their bucket or directory in another way.
     #[arg(long)]
     without_uploads: bool,
@@ -40,12 +54,35 @@ pub struct BackupArguments {
 impl BackupArguments {
     pub(super) fn run(self) -> Result<(), Failure> {
         let runtime = build_runtime(1)?;
-        if self.check { self.run_check(&runtime) } else { self.create(&runtime) }
+        if self.check {
+            self.run_check(&runtime)
+        } else if self.list {
+            backup_series::list(&runtime, &self.destination, &self.source)
+        } else if self.fetch {
+            backup_series::fetch(&self.destination, &self.source)
+        } else {
+            self.create(&runtime)
+        }
+    }
+
+    fn destination_name(&self) -> String {
+        match stdio::is_dash(&self.destination) {
+            true if self.check => "standard input".into(),
+            true => "standard output".into(),
+            false => self.destination.display().to_string(),
+        }
     }
 
     fn run_check(&self, runtime: &Runtime) -> Result<(), Failure> {
-        let backup = check(runtime, &self.destination)?;
-        let directory = self.destination.display();
+        let backup = if is_archive(&self.destination) {
+            let archive = open_archive(&self.destination, &self.source)?;
+            let spool = Spool::new(&self.source.data)?;
+            Backup::check_archive(runtime.handle(), archive, spool.path(), clock::now())?
+        } else {
+            Backup::check(runtime.handle(), &self.destination, clock::now())?
+        };
+        print_findings(&backup);
+        let directory = self.destination_name();
         if !backup.problems().is_empty() {
             return Err(Failure::Unreachable(format!("the backup in {directory} has failed the check")));
         }
@@ -70,24 +107,63 @@ impl BackupArguments {
             without_uploads: self.without_uploads,
             now: clock::now(),
         };
-        let created = backup::create(&mut source, &self.destination, &options)?;
-        print_left_out("tables that are not Vesta's", &created.foreign_tables);
         print_left_out("files that the configuration names outside the data directory", &outside_files);
-        print_left_out("files that this user cannot read", &created.skipped_files);
-        print_list(&created.missing_uploads);
-        print_list(&created.read_errors);
-        print_list(created.bucket_error.as_slice());
+        match self.keep {
+            Some(keep) => self.add_to_series(runtime, &mut source, &options, keep.get()),
+            None => self.create_single(&mut source, &options),
+        }
+    }
+
+    fn create_single(&self, source: &mut Installation, options: &CreateOptions) -> Result<(), Failure> {
+        let is_stream = stdio::is_dash(&self.destination);
+        let created = if is_stream {
+            let spool = Spool::new(&source.data)?;
+            stdio::write_output(|out| Ok(backup::create_archive(source, spool.path(), out, options)?))?
+        } else if bucket_path(&self.destination).is_some() {
+            return Err(Failure::Usage("a bucket holds a series of backups; add --keep COUNT".into()));
+        } else {
+            backup::create(source, &self.destination, options)?
+        };
+        print_omissions(&created);
         if let Some(reason) = self.why_incomplete(&created, &source.files) {
-            let message = format!("the backup in {} is incomplete: {reason}", self.destination.display());
-            if requires_uploads(&source) || !created.read_errors.is_empty() {
+            let message = format!("the backup in {} is incomplete: {reason}", self.destination_name());
+            if is_stream || requires_uploads(source) || !created.read_errors.is_empty() {
                 return Err(Failure::Unreachable(message));
             }
             output::print_error_line(format_args!("Warning: {message}."));
-        } else if let Err(error) = source.record_backup(options.now) {
-            output::print_error_line(format_args!("The console will not show this backup: {error}"));
+        } else {
+            record_success(source, options);
         }
         let note = self.note_on_uploads(&created, &source.files);
-        output::print_line(format_args!("The backup is in {}.{note}", self.destination.display()));
+        output::print_line(format_args!("The backup is in {}.{note}", self.destination_name()));
+        Ok(())
+    }
+
+    /// Older backups are deleted only when the new one is complete, checked and stored.
+    fn add_to_series(
+        &self,
+        runtime: &Runtime,
+        source: &mut Installation,
+        options: &CreateOptions,
+        keep: usize,
+    ) -> Result<(), Failure> {
+        let repository = open_repository(&self.destination, &self.source)?;
+        let candidate = Candidate::write(&repository, source, options)?;
+        print_omissions(&candidate.created);
+        if let Some(reason) = self.why_incomplete(&candidate.created, &source.files) {
+            return Err(Failure::Unreachable(format!("the new backup is incomplete, and is discarded: {reason}")));
+        }
+        candidate.check(runtime, options.now)?;
+        let name = runtime.block_on(repository.add(&candidate.path, options.now))?;
+        record_success(source, options);
+        let note = self.note_on_uploads(&candidate.created, &source.files);
+        output::print_line(format_args!(
+            "The backup is in {}, and has passed its check.{note}",
+            self.destination.join(&name).display()
+        ));
+        for deleted in runtime.block_on(repository.prune(keep, &name))? {
+            output::print_line(format_args!("Deleted {deleted}."));
+        }
         Ok(())
     }
 
@@ -122,14 +198,25 @@ fn requires_uploads(source: &Installation) -> bool {
     source.postgres.is_some() || source.data.join(RECORDED_CONFIGURATION).exists()
 }
 
-/// Checks a backup, and prints the findings.
-pub(super) fn check(runtime: &Runtime, directory: &Path) -> Result<Backup, Failure> {
-    let backup = Backup::check(runtime.handle(), directory, clock::now())?;
+fn record_success(source: &mut Installation, options: &CreateOptions) {
+    if let Err(error) = source.record_backup(options.now) {
+        output::print_error_line(format_args!("The console will not show this backup: {error}"));
+    }
+}
+
+fn print_omissions(created: &Created) {
+    print_left_out("tables that are not Vesta's", &created.foreign_tables);
+    print_left_out("files that this user cannot read", &created.skipped_files);
+    print_list(&created.missing_uploads);
+    print_list(&created.read_errors);
+    print_list(created.bucket_error.as_slice());
+}
+
+pub(super) fn print_findings(backup: &Backup) {
     let mut problems = backup.problems();
     problems.sort_by_key(|problem| problem.is_upload());
     print_list(&backup.notes);
     print_list(&problems);
-    Ok(backup)
 }
 
 fn print_list(lines: &[impl Display]) {

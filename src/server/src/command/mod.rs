@@ -3,6 +3,8 @@
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod backup;
+mod backup_location;
+mod backup_series;
 mod ban;
 mod bridge;
 mod certificates;
@@ -16,11 +18,18 @@ mod data_directory;
 mod database;
 mod export;
 mod group;
+mod idle;
 mod import;
+mod import_input;
 mod import_sqlite;
 mod invite;
+mod kubernetes;
+mod metrics_listener;
 mod output;
+mod probe;
+mod preflight;
 mod pubsub;
+mod received;
 mod recover;
 mod registry;
 mod report;
@@ -30,6 +39,8 @@ mod room;
 mod send;
 mod serve;
 mod smoke_test;
+mod spool;
+mod stdio;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -63,6 +74,8 @@ enum Action {
     Ctl(ctl::Ctl),
     /// Send a message or a file, through any XMPP server.
     Send(send::SendArguments),
+    /// Log in and send a message at an interval, and report the result as metrics.
+    Probe(Box<probe::ProbeArguments>),
     /// Print or check the configuration.
     #[command(subcommand)]
     Config(config::ConfigAction),
@@ -86,6 +99,11 @@ enum Action {
     Backup(backup::BackupArguments),
     /// Check a backup, and restore it to the configured database and file storage.
     Restore(restore::RestoreArguments),
+    /// Record the configuration and wait, without a server. This keeps a container alive for restores and imports.
+    Idle(RunArguments),
+    /// Run a task of the Helm chart's Jobs, inside a pod.
+    #[command(subcommand)]
+    Kubernetes(kubernetes::KubernetesAction),
     /// Print a script that completes vesta's commands in a shell.
     Completions {
         /// The shell to print the script for.
@@ -140,6 +158,12 @@ pub enum Failure {
     /// The server refused an administration command.
     #[error(transparent)]
     Refused(#[from] vesta_admin::Error),
+    /// A call to the Kubernetes API has failed.
+    #[error(transparent)]
+    Kubernetes(#[from] crate::kubernetes::ApiError),
+    /// A Helm release's Secrets could not be brought up to date.
+    #[error(transparent)]
+    Secrets(#[from] crate::kubernetes::secrets::SecretsError),
     /// The server does not answer.
     #[error("{0}")]
     Unreachable(String),
@@ -214,6 +238,7 @@ impl Command {
             Action::SessionRouter(arguments) => serve::run(&arguments, Roles::SessionRouter),
             Action::Bridge(arguments) => arguments.run(),
             Action::Send(arguments) => arguments.run(),
+            Action::Probe(arguments) => arguments.run(),
             Action::Ctl(ctl) => ctl.run(),
             Action::Config(action) => action.run(),
             Action::Check(action) => action.run(),
@@ -224,6 +249,8 @@ impl Command {
             Action::Export(arguments) => arguments.run(),
             Action::Backup(arguments) => arguments.run(),
             Action::Restore(arguments) => arguments.run(),
+            Action::Idle(arguments) => idle::run(&arguments),
+            Action::Kubernetes(action) => action.run(),
             Action::Completions { shell } => {
                 let mut script = Vec::new();
                 clap_complete::generate(shell, &mut Self::clap_definition(), "vesta", &mut script);

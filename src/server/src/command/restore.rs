@@ -1,11 +1,12 @@
 //! `vesta restore`: restores a backup to the configured database and file storage.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use vesta_migration::backup::layout::RECORDED_CONFIGURATION;
-use vesta_migration::backup::{RestoreOptions, restore};
+use vesta_migration::backup::{Backup, RestoreOptions, restore};
 
+use super::backup_location::BackupDirectory;
 use super::data_directory::{FileAccess, load_settings, open_installation};
 use super::database::io_failure;
 use super::{Failure, RunArguments, backup, build_runtime, output};
@@ -16,7 +17,7 @@ use crate::config::{Settings, environment};
 /// The options of `vesta restore`.
 #[derive(Debug, Args)]
 pub struct RestoreArguments {
-    /// A directory that `vesta backup` has made. It is not changed.
+    /// A directory or archive that `vesta backup` has made, or `-` for an archive on standard input. It is not changed.
     #[arg(value_name = "DIR")]
     backup: PathBuf,
     /// Check the backup and the target, but restore nothing.
@@ -38,11 +39,13 @@ impl RestoreArguments {
         let RunArguments { data, config } = &self.target;
         let settings = load_settings(config.as_deref(), data, FileAccess::Write)?;
         let runtime = build_runtime(1)?;
-        let backup = backup::check(&runtime, &self.backup)?;
+        let directory = BackupDirectory::open(&self.backup, &self.target)?;
+        let backup = Backup::check(runtime.handle(), &directory.path, crate::clock::now())?;
+        backup::print_findings(&backup);
         let mut target = open_installation(&runtime, &settings, data)?;
         let options = RestoreOptions { dry_run, overwrite, allow_missing_files, now: crate::clock::now() };
         restore(&backup, &mut target, &options)?.iter().for_each(output::print_error_line);
-        if !dry_run && let Err(error) = self.record_configuration(settings) {
+        if !dry_run && let Err(error) = self.record_configuration(&directory.path, settings) {
             output::print_error_line(format_args!(
                 "Other commands need --config until the server has started: {error}"
             ));
@@ -61,13 +64,13 @@ impl RestoreArguments {
     }
 
     /// Gives a new data directory a record, so that other commands find the restored data before a server has started.
-    fn record_configuration(&self, mut settings: Settings) -> Result<(), Failure> {
+    fn record_configuration(&self, backup: &Path, mut settings: Settings) -> Result<(), Failure> {
         let RunArguments { data, config } = &self.target;
         if data.join(RECORDED_CONFIGURATION).exists() {
             return Ok(());
         }
         if config.is_none() {
-            let Some(mut record) = Record::read(&self.backup)? else { return Ok(()) };
+            let Some(mut record) = Record::read(backup)? else { return Ok(()) };
             record.move_to(data);
             settings = record.without_locations().settings(environment().collect())?;
         }
