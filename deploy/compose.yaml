@@ -7,11 +7,12 @@
 #
 # DOMAIN sets the XMPP domain. The connection managers show self-signed certificates until you mount your own and name them in
 # VESTA_HOSTS. The chat page is at http://localhost:7070. To publish it, put a TLS proxy in front of that port and set PUBLIC_URL.
+# Compose builds the image unless it is loaded. CONVERSE sets the Containerfile's argument of that name.
 name: vesta
 
 x-vesta: &vesta
   image: vesta:0.1.2
-  build: {context: .., dockerfile: deploy/Containerfile}
+  build: {context: .., dockerfile: deploy/Containerfile, args: {CONVERSE: "${CONVERSE:-}"}}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -36,12 +37,14 @@ x-router: &router
     <<: *node-environment
     VESTA_CLUSTER_CERTIFICATE: /tls/session-router.pem
     VESTA_CLUSTER_KEY: /tls/session-router.key
+    VESTA_ADMINISTRATION_PROBE_PASSWORD_FILE: /probe/password
     VESTA_CLUSTER_REJOIN: "true"
     VESTA_STORAGE_URL: postgres://vesta@postgres/vesta
     PGPASSWORD: ${DATABASE_PASSWORD:?set DATABASE_PASSWORD}
   depends_on:
     postgres: {condition: service_healthy}
     router-certificate: {condition: service_completed_successfully}
+    probe: {condition: service_started}
 
 x-manager: &manager
   <<: *vesta
@@ -85,9 +88,9 @@ services:
     volumes: ["postgres:/var/lib/postgresql/data"]
     healthcheck: {test: [CMD, pg_isready, --host, localhost, --username, vesta], interval: 2s, retries: 30}
 
-  router-1: {<<: *router, hostname: router-1, volumes: ["router-tls:/tls:ro", "router-1:/var/lib/vesta"]}
-  router-2: {<<: *router, hostname: router-2, volumes: ["router-tls:/tls:ro", "router-2:/var/lib/vesta"]}
-  router-3: {<<: *router, hostname: router-3, volumes: ["router-tls:/tls:ro", "router-3:/var/lib/vesta"]}
+  router-1: {<<: *router, hostname: router-1, volumes: ["router-tls:/tls:ro", "probe:/probe:ro", "router-1:/var/lib/vesta"]}
+  router-2: {<<: *router, hostname: router-2, volumes: ["router-tls:/tls:ro", "probe:/probe:ro", "router-2:/var/lib/vesta"]}
+  router-3: {<<: *router, hostname: router-3, volumes: ["router-tls:/tls:ro", "probe:/probe:ro", "router-3:/var/lib/vesta"]}
 
   manager-1: {<<: *manager, hostname: manager-1}
   manager-2: {<<: *manager, hostname: manager-2}
@@ -98,6 +101,15 @@ services:
     ports: ["5222:5222", "5223:5223", "127.0.0.1:7070:7070"]
     volumes: ["./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
     depends_on: [manager-1, manager-2]
+
+  # Logs in through HAProxy. The routers read its password, and create its account.
+  probe:
+    <<: *vesta
+    command: [probe, "${DOMAIN:-localhost}", "--server=haproxy:5222", --password-file=/var/lib/vesta/password, --create-password, --allow-unknown-certificate]
+    hostname: probe
+    restart: unless-stopped
+    environment: {OTEL_EXPORTER_OTLP_ENDPOINT: "http://collector:4317", OTEL_LOGS_EXPORTER: none}
+    volumes: ["probe:/var/lib/vesta"]
 
   collector:
     image: otel/opentelemetry-collector-contrib:0.165.0
@@ -123,4 +135,4 @@ services:
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/vesta/dashboards/overview.json
     volumes: ["./monitoring/grafana:/etc/grafana/provisioning:ro", "./monitoring/dashboards:/etc/vesta/dashboards:ro"]
 
-volumes: {files: {}, ca: {}, prometheus: {}, router-tls: {}, manager-tls: {}, postgres: {}, router-1: {}, router-2: {}, router-3: {}}
+volumes: {files: {}, ca: {}, probe: {}, prometheus: {}, router-tls: {}, manager-tls: {}, postgres: {}, router-1: {}, router-2: {}, router-3: {}}
