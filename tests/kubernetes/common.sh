@@ -61,11 +61,17 @@ mount_private_directories() {
 
 # load_image TAG BUILD_ARGUMENT…: builds an image without pulling anything, and imports it on every node.
 load_image() {
-    local node buildah=(buildah --root "$lab/images" --runroot /run/buildah --storage-driver vfs)
+    local buildah=(buildah --root "$lab/images" --runroot /run/buildah --storage-driver vfs)
     "${buildah[@]}" build --quiet --isolation chroot --pull-never --tag "$@" >/dev/null
     rm -f "$lab/image.tar"
     "${buildah[@]}" push --quiet "$1" "docker-archive:$lab/image.tar:$1"
+    import_archive "$lab/image.tar"
+}
+
+# import_archive FILE: imports an image archive on every node.
+import_archive() {
+    local node
     for node in "${nodes[@]}"; do
-        ctr --address "$lab/node$node/containerd.sock" --namespace k8s.io images import "$lab/image.tar" >/dev/null
+        ctr --address "$lab/node$node/containerd.sock" --namespace k8s.io images import "$1" >/dev/null
     done
 }
