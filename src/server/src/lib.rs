@@ -8,6 +8,7 @@
 //! | [`extension`] | custom binaries with additional modules |
 //! | `chat_page` | the installation of Converse.js |
 //! | `kubernetes` | the calls to the Kubernetes API |
+//! | [`probe`] | the client that monitors logins and delivery |
 //! | [`telemetry`] | logs, and the export of traces, metrics and logs |
 
 mod chat_page;
@@ -18,6 +19,7 @@ pub mod config;
 mod deprecated;
 pub mod extension;
 mod kubernetes;
+pub mod probe;
 mod signals;
 pub mod telemetry;
 

@@ -11,7 +11,7 @@ use rustls::pki_types::pem::PemObject;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
-use vesta_client::{Client, Config, Event, Events, Security, Trust, stanza};
+use vesta_client::{Config, Event, Security, Stream, Trust};
 use vesta_wire::administration::{AccountAction, Administration};
 use vesta_wire::grpc::AdministrationClient;
 use vesta_xmpp::BareJid;
@@ -20,6 +20,7 @@ use super::ctl::{parse_account, run_account_action};
 use super::{Failure, output, parse_period};
 use crate::config::quantity::Period;
 use crate::kubernetes::Api;
+use crate::probe::session::{self, Session};
 
 /// How often the second account logs in again, to get the load balancer to place it on a different connection manager than the first.
 const DISTINCT_MANAGER_ATTEMPTS: usize = 10;
@@ -43,21 +44,12 @@ pub struct SmokeTest {
     timeout: Period,
 }
 
-/// A temporary account that is logged in.
-struct User {
-    client: Client,
-    events: Events,
-    jid: vesta_xmpp::FullJid,
-}
-
 fn step_failure(step: &str, reason: impl std::fmt::Display) -> Failure {
     Failure::Unreachable(format!("{step} failed: {reason}"))
 }
 
 fn random_hex() -> Result<String, Failure> {
-    let mut bytes = [0; 16];
-    aws_lc_rs::rand::fill(&mut bytes).map_err(|error| step_failure("drawing a random number", error))?;
-    Ok(format!("{:032x}", u128::from_be_bytes(bytes)))
+    session::random_hex().map_err(|error| step_failure("drawing a random number", error))
 }
 
 impl SmokeTest {
@@ -111,10 +103,8 @@ impl SmokeTest {
         let log_in = async |account: &BareJid, relay: &TcpRelay| {
             let config = Config::new(account.as_str(), password).map_err(|error| step_failure("logging in", error))?;
             let config = config.with_server("127.0.0.1", relay.port, Security::StartTls).with_trust(trust.clone());
-            let (client, events) =
-                Box::pin(Client::connect(config)).await.map_err(|error| step_failure("logging in", error))?;
-            let jid = client.jid().ok_or_else(|| step_failure("logging in", "the session ended at once"))?;
-            Ok::<_, Failure>(User { client, events, jid })
+            let stream = Box::pin(Stream::dial(&config)).await.map_err(|error| step_failure("logging in", error))?;
+            Box::pin(Session::log_in(stream, config)).await.map_err(|error| step_failure("logging in", error))
         };
         let mut first = log_in(&accounts[0], &stable_relay).await?;
         let mut second = log_in(&accounts[1], &cuttable_relay).await?;
@@ -129,8 +119,8 @@ impl SmokeTest {
         let managers = (self.manager_of(server, &first).await?, self.manager_of(server, &second).await?);
         let name = |manager: &Option<String>| manager.clone().unwrap_or_else(|| "an unknown connection manager".into());
         output::print_line(format_args!("Two accounts logged in, at {} and {}.", name(&managers.0), name(&managers.1)));
-        check_message_delivery(&first, &mut second).await?;
-        check_message_delivery(&second, &mut first).await?;
+        check_message_delivery(&mut first, &mut second).await?;
+        check_message_delivery(&mut second, &mut first).await?;
         output::print_line("Messages arrived in both directions.");
 
         if self.delete_pod {
@@ -142,39 +132,23 @@ impl SmokeTest {
         } else {
             cuttable_relay.disconnect_signal.notify_waiters();
         }
-        second.wait_for("resuming a session", |event| matches!(event, Event::Resumed)).await?;
-        check_message_delivery(&first, &mut second).await?;
+        let resumed = second.wait_for(|event| matches!(event, Event::Resumed).then_some(())).await;
+        resumed.map_err(|error| step_failure("resuming a session", error))?;
+        check_message_delivery(&mut first, &mut second).await?;
         output::print_line("A session was resumed, and received a message.");
         tokio::join!(first.client.close(), second.client.close());
         Ok(())
     }
 
     /// The connection manager of the user's session. `None` if the domain has more sessions than one request lists.
-    async fn manager_of(&self, server: &AdministrationClient, user: &User) -> Result<Option<String>, Failure> {
+    async fn manager_of(&self, server: &AdministrationClient, user: &Session) -> Result<Option<String>, Failure> {
         let sessions = server.sessions(Some(user.jid.domain()), u32::MAX).await?;
         Ok(sessions.into_iter().find(|session| session.jid == user.jid).map(|session| session.manager))
     }
 }
 
-async fn check_message_delivery(from: &User, to: &mut User) -> Result<(), Failure> {
-    let text = random_hex()?;
-    from.client.chat(to.jid.clone(), &text).await.map_err(|error| step_failure("sending a message", error))?;
-    let is_expected =
-        |event: &Event| matches!(event, Event::Message(message) if stanza::body(message).as_deref() == Some(&text));
-    to.wait_for("receiving a message", is_expected).await
-}
-
-impl User {
-    async fn wait_for(&mut self, step: &str, is_wanted: impl Fn(&Event) -> bool) -> Result<(), Failure> {
-        loop {
-            match self.events.next().await {
-                Some(event) if is_wanted(&event) => return Ok(()),
-                Some(Event::Ended { reason, .. }) => return Err(step_failure(step, reason)),
-                Some(Event::NewSession { .. }) | None => return Err(step_failure(step, "The session was lost.")),
-                Some(_) => {}
-            }
-        }
-    }
+async fn check_message_delivery(from: &mut Session, to: &mut Session) -> Result<(), Failure> {
+    from.deliver_to(to, &[]).await.map_err(|error| step_failure("delivering a message", error))
 }
 
 /// Forwards a loopback port to the server, so that the test can cut a client's connection.
