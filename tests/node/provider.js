@@ -23,13 +23,19 @@ const provider = new Provider(issuer, {
   clients: [
     { client_id: "vesta", client_secret: "a secret: with & and %", redirect_uris: [redirectUri] },
     { client_id: "other", client_secret: "unused", redirect_uris: [redirectUri] },
+    { client_id: "monitor", client_secret: "a secret: with & and %", grant_types: ["client_credentials"], response_types: [] },
   ],
   jwks: { keys: [{ ...(await exportJWK(privateKey)), kid }] },
   claims: { openid: ["sub"], profile: ["preferred_username", "name", "groups"] },
   scopes: ["openid", "offline_access"],
   pkce: { required: () => true },
   cookies: { keys: [kid] },
-  features: { introspection: { enabled: true, allowedPolicy: () => true }, revocation: { enabled: true } },
+  features: {
+    clientCredentials: { enabled: true },
+    introspection: { enabled: true, allowedPolicy: () => true },
+    revocation: { enabled: true },
+  },
+  extraTokenClaims: (_, token) => (token.kind === "ClientCredentials" ? claimsOf(token.clientId) : undefined),
   findAccount: (_, user) => ({ accountId: user, claims: () => claimsOf(user) }),
 });
 

@@ -58,14 +58,23 @@ fn command_line_reference_is_current() {
 /// The table row of each metric that a process with these roles has.
 fn metric_rows(roles: Roles) -> BTreeSet<String> {
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
-    let (_entered, sources, mut text) = (runtime.enter(), MetricSources::default(), String::new());
+    let (_entered, sources) = (runtime.enter(), MetricSources::default());
     sources.router.set_database_durability("crash", true);
     sources.router.set_service_counts("any", 0, 0);
-    sources.router.count_module_event("any", "any", 0);
     vesta_plugins::metrics::add_samples("any");
     drop(vesta_bridges::Status::new("any", "irc", "any"));
-    let registry = sources.registry(roles, Path::new("/"));
-    prometheus_client::encoding::text::encode(&mut text, &registry).expect("writing to a string succeeds");
+    registry_rows(&sources.registry(roles, Path::new("/")))
+}
+
+fn probe_metric_rows() -> BTreeSet<String> {
+    let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
+    let _entered = runtime.enter();
+    registry_rows(&vesta_server::probe::Metrics::default().registry())
+}
+
+fn registry_rows(registry: &prometheus_client::registry::Registry) -> BTreeSet<String> {
+    let mut text = String::new();
+    prometheus_client::encoding::text::encode(&mut text, registry).expect("writing to a string succeeds");
     let lines_with = |prefix| -> BTreeMap<_, _> {
         text.lines().filter_map(|line| line.strip_prefix(prefix)?.split_once(' ')).collect()
     };
@@ -97,6 +106,7 @@ fn metrics_page() -> String {
         ("Connection managers", &manager - &router),
         ("Session routers", &router - &manager),
         ("Bridges", &(&metric_rows(Roles::All) - &router) - &manager),
+        ("The probe", &probe_metric_rows() - &manager),
     ];
     let tables = tables.map(|(title, rows)| {
         format!(

@@ -63,26 +63,11 @@ impl BridgeArguments {
 async fn serve(settings: &Settings, bridges: Vec<BridgeFuture>) -> Result<(), Failure> {
     let (telemetry, mut registry) = (telemetry::start(settings, Roles::All)?, Registry::default());
     telemetry::register_process_metrics(&mut registry);
+    telemetry::register_build_info(&mut registry, "bridge");
     vesta_bridges::register_metrics(&mut registry);
     let registry = Arc::new(registry);
     let telemetry = telemetry.with_metrics(registry.clone());
-    // Listen only if `administration.http` is set explicitly, because a server on this machine may be using the default port.
-    let address = settings.administration.http.filter(|_| settings.explicit.sets("administration.http"));
-    let metrics = async {
-        let Some(address) = address else { return std::future::pending().await };
-        let serve = async {
-            vesta_admin::serve(
-                tokio::net::TcpListener::bind(address).await?,
-                Default::default(),
-                registry,
-                Default::default(),
-            )
-            .await
-        };
-        serve
-            .await
-            .map_err(|reason| Failure::Io { what: format!("administration.http: cannot serve on {address}"), reason })
-    };
+    let metrics = super::metrics_listener::serve(settings, registry);
     // The bridges run on a worker thread, so that their wake-ups do not cross threads.
     let mut running = tokio::task::JoinSet::new();
     running.spawn(async { select_all(bridges).await.0 });

@@ -26,14 +26,16 @@ pub(super) async fn start(
     console: Listeners,
 ) -> Result<(Arc<Admin>, Option<String>), ComposeError> {
     let file_settings = live.get();
+    let proxies = file_settings.console.trusted_proxies.as_ref().unwrap_or(&file_settings.clients.trusted_proxies);
     let config = Config {
         admins: file_settings.administration.admins.iter().filter_map(|account| BareJid::parse(account).ok()).collect(),
         default_domain: file_settings.hosts[0].domain.clone(),
         console_url: console.url.clone(),
-        trusted_proxies: file_settings.clients.trusted_proxies.iter().map(|range| range.0).collect(),
+        trusted_proxies: proxies.iter().map(|range| range.0).collect(),
         openfire_secret: secrets::openfire_secret(&file_settings)?,
         openfire_userservice: file_settings.console.openfire_userservice,
     };
+    provision_probe_account(&file_settings, running_router);
     let files = super::open_upload_storage(&file_settings, data);
     let last_applied_settings = Mutex::new((Vec::new(), file_settings.clone()));
     let configuration = RouterConfiguration {
@@ -63,6 +65,17 @@ pub(super) async fn start(
     }
     let url = console.serve(&admin, running_router);
     Ok((admin, url))
+}
+
+fn provision_probe_account(settings: &Settings, running_router: &RunningRouter) {
+    let Some(password_file) = settings.administration.probe_password_file.clone() else { return };
+    let provisioner = crate::probe::account::Provisioner {
+        password_file,
+        domain: settings.hosts[0].domain.clone(),
+        store: running_router.store.clone(),
+        administration: running_router.administration.clone(),
+    };
+    running_router.router.spawn(provisioner.run());
 }
 
 struct RouterConfiguration {

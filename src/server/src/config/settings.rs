@@ -43,6 +43,8 @@ pub struct Settings {
     pub files: Files,
     /// The SOCKS5 proxy (XEP-0065), through which clients send files to each other.
     pub proxy: super::proxy::Proxy,
+    /// Moving sessions to new connection managers after a scale-up.
+    pub rebalancing: super::rebalancing::Rebalancing,
     /// Certificates from Let's Encrypt or another ACME server.
     pub acme: Acme,
     /// Streams with other servers.
@@ -91,6 +93,7 @@ impl Default for Settings {
             smtp: Default::default(),
             files: Files::default(),
             proxy: Default::default(),
+            rebalancing: Default::default(),
             acme: Acme::default(),
             federation: Federation::default(),
             components: Components::default(),
@@ -199,8 +202,9 @@ pub struct Clients {
     /// Listen addresses for direct TLS (XEP-0368).
     #[serde(deserialize_with = "address::deserialize_list")]
     pub direct_tls: Vec<SocketAddr>,
-    /// Address ranges of load balancers that may send a PROXY protocol header (version 1 or 2) or `X-Forwarded-For`, such as
+    /// Address ranges of load balancers that may send a PROXY protocol header (version 1 or 2), such as
     /// `["10.0.0.0/24"]`. Limits and bans then apply to the client address in the header. Every host in these ranges can claim any address.
+    /// It also applies to each other listener that has no `trusted_proxies` of its own.
     pub trusted_proxies: Vec<IpRange>,
     /// Requires TLS before login. `false` is for development, and allows SCRAM but never PLAIN over plaintext.
     pub require_tls: bool,
@@ -429,10 +433,18 @@ pub struct Administration {
     /// Accounts that administer all domains, over XMPP and in the console. Nobody can register these names, so create
     /// them with `vesta ctl user add`.
     pub admins: Vec<String>,
+    /// An account to create with the role `administrator`, such as `admin` or `admin@example.com`. That happens once per database, and never
+    /// to an existing account.
+    pub first_admin: Option<String>,
+    /// File with that account's initial password, of at least 8 characters.
+    pub first_admin_password_file: Option<PathBuf>,
     /// How long audit log entries are kept, such as `"400 days"`. At least one day. Default: for ever. It cannot be changed at run time.
     pub audit_retention: Option<Period>,
     /// How long login attempts are kept, with their IP addresses. `"0s"` turns the login history off and deletes it.
     pub login_history_retention: Period,
+    /// File with the random password of `vesta probe`, of at least 20 characters. Routers create an ordinary account for it in the
+    /// first domain, named `vesta-probe-…`.
+    pub probe_password_file: Option<PathBuf>,
     /// The DNS servers that the DNS check asks, such as `["192.0.2.53:53"]`. Set it if this network sees other records than clients do.
     /// Default: the system's.
     pub dns_servers: Vec<SocketAddr>,
@@ -444,7 +456,10 @@ impl Default for Administration {
             http: Some(SocketAddr::from(([127, 0, 0, 1], 5281))),
             grpc: None,
             admins: Vec::new(),
+            first_admin: None,
+            first_admin_password_file: None,
             audit_retention: None,
+            probe_password_file: None,
             login_history_retention: Period(std::time::Duration::from_secs(30 * 24 * 3600)),
             dns_servers: Vec::new(),
         }

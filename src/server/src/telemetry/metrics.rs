@@ -2,6 +2,9 @@
 //!
 //! The registry is read through prometheus-client's own data model, so names, labels and values match `/metrics` by construction. Counters
 //! and histograms are cumulative since the exporter started, so the next export makes up for a missed one.
+//!
+//! A series' first point is its baseline of 0, and its value follows in the next export. If both were sent together, a Collector that is
+//! scraped would keep only the value, and `rate()` would miss the first events.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,26 +23,43 @@ use prometheus_client::encoding::prometheus_protobuf::prometheus_data_model as p
 use prometheus_client::registry::Registry;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
+use vesta_telemetry::Reading;
 
 use super::signal::SignalExportState;
+use super::target_labels::TargetLabels;
 use super::transport::Connection;
 use crate::clock;
+
+const NANOS_PER_MILLI: u64 = 1_000_000;
 
 /// The OTLP metrics exporter.
 pub(super) struct MetricsExporter {
     connection: Connection,
     resource: ResourceAttributesWithSchema,
+    target_labels: TargetLabels,
     registry: Arc<Registry>,
     signal: Arc<SignalExportState>,
     /// The start time of cumulative counts, in nanoseconds since the Unix epoch.
     start_unix_nanos: u64,
+    /// The last export that the receiver has accepted.
+    last_export: Reading,
 }
 
-/// The start and end time of all points in one export, in nanoseconds since the Unix epoch.
+/// The start and end time of a point, in nanoseconds since the Unix epoch.
 #[derive(Clone, Copy, Debug)]
 struct Interval {
     start_unix_nanos: u64,
     end_unix_nanos: u64,
+}
+
+impl Interval {
+    /// Ends the interval at the metric's own timestamp, which only a baseline has.
+    fn of(self, metric: &prometheus::Metric) -> Self {
+        match metric.timestamp_ms {
+            0 => self,
+            millis => Self { end_unix_nanos: millis as u64 * NANOS_PER_MILLI, ..self },
+        }
+    }
 }
 
 impl MetricsExporter {
@@ -49,11 +69,22 @@ impl MetricsExporter {
         registry: Arc<Registry>,
         signal: Arc<SignalExportState>,
     ) -> Self {
-        Self { connection, resource: resource.into(), registry, signal, start_unix_nanos: now_unix_nanos() }
+        // The first baselines must be older than any other point.
+        let last_export = Reading::new(clock::now().0.saturating_sub(1));
+        let start_unix_nanos = last_export.unix_millis() * NANOS_PER_MILLI;
+        Self {
+            connection,
+            resource: resource.into(),
+            target_labels: TargetLabels::of(resource),
+            registry,
+            signal,
+            start_unix_nanos,
+            last_export,
+        }
     }
 
     /// Exports immediately, then every `interval`, and once more when `stop` is cancelled.
-    pub(super) async fn run(self, interval: Duration, stop: CancellationToken) {
+    pub(super) async fn run(mut self, interval: Duration, stop: CancellationToken) {
         let mut timer = tokio::time::interval(interval);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -61,23 +92,39 @@ impl MetricsExporter {
                 _ = timer.tick() => false,
                 () = stop.cancelled() => true,
             };
-            self.send().await;
+            let has_deferred_values = self.send().await;
             if is_last {
+                if has_deferred_values {
+                    self.send().await;
+                }
                 return;
             }
         }
     }
 
-    async fn send(&self) {
+    /// Exports once. Returns whether the receiver got baselines, whose values are due in the next export.
+    async fn send(&mut self) -> bool {
+        let mut reading = Reading::new(clock::now().0);
         // Only a metric's own encoder can fail, in which case `/metrics` fails too.
-        let Ok(families) = encode(&self.registry) else {
-            return self.signal.record_outcome(0, Some("cannot encode the metrics"));
+        let Ok(mut families) = encode(&self.registry) else {
+            self.signal.record_outcome(0, Some("cannot encode the metrics"));
+            return false;
         };
+        let has_baselines = substitute_baselines(&mut families, &mut reading, &self.last_export);
+        self.target_labels.add_to(&mut families);
         let points = families.iter().map(|family| family.metric.len()).sum();
-        let interval = Interval { start_unix_nanos: self.start_unix_nanos, end_unix_nanos: now_unix_nanos() };
+        let interval = Interval {
+            start_unix_nanos: self.start_unix_nanos,
+            end_unix_nanos: reading.unix_millis() * NANOS_PER_MILLI,
+        };
         let metrics = families.into_iter().map(|family| convert_family(family, interval)).collect();
         let sent = self.connection.export_metrics(self.build_request(metrics)).await;
+        let is_accepted = sent.is_ok();
         self.signal.record_outcome(points, sent.err());
+        if is_accepted {
+            self.last_export = reading;
+        }
+        is_accepted && has_baselines
     }
 
     fn build_request(&self, metrics: Vec<Metric>) -> ExportMetricsServiceRequest {
@@ -91,6 +138,41 @@ impl MetricsExporter {
         let schema_url = self.resource.schema_url.clone().unwrap_or_default();
         let resource_metrics = vec![ResourceMetrics { resource: Some(resource), scope_metrics, schema_url }];
         ExportMetricsServiceRequest { resource_metrics }
+    }
+}
+
+/// Replaces each series that is new and above 0 by its baseline. Returns whether there was any.
+fn substitute_baselines(families: &mut [prometheus::MetricFamily], reading: &mut Reading, previous: &Reading) -> bool {
+    let mut has_baselines = false;
+    for family in families {
+        for metric in &mut family.metric {
+            let labels = Vec::from_iter(metric.label.iter().map(|label| (&label.name, &label.value)));
+            if reading.add(&family.name, labels, previous) && has_events(metric) {
+                set_to_zero(metric);
+                metric.timestamp_ms = previous.unix_millis() as i64;
+                has_baselines = true;
+            }
+        }
+    }
+    has_baselines
+}
+
+fn has_events(metric: &prometheus::Metric) -> bool {
+    metric.counter.as_ref().is_some_and(|it| it.value > 0.0)
+        || metric.histogram.as_ref().is_some_and(|it| it.sample_count > 0)
+}
+
+fn set_to_zero(metric: &mut prometheus::Metric) {
+    if let Some(counter) = &mut metric.counter {
+        counter.value = 0.0;
+    }
+    if let Some(histogram) = &mut metric.histogram {
+        histogram.sample_count = 0;
+        histogram.sample_sum = 0.0;
+        for bucket in &mut histogram.bucket {
+            bucket.cumulative_count = 0;
+            bucket.exemplar = None;
+        }
     }
 }
 
@@ -121,6 +203,7 @@ fn convert_family(family: prometheus::MetricFamily, interval: Interval) -> Metri
 }
 
 fn number_point(metric: prometheus::Metric, interval: Interval) -> Option<NumberDataPoint> {
+    let interval = interval.of(&metric);
     let counter = metric.counter.map(|counter| counter.value);
     let gauge = metric.gauge.map(|gauge| gauge.value);
     let value = counter.or(gauge).or(metric.untyped.map(|untyped| untyped.value))?;
@@ -136,6 +219,7 @@ fn number_point(metric: prometheus::Metric, interval: Interval) -> Option<Number
 /// Converts a histogram. Prometheus buckets are cumulative and may end with an unbounded one. OTLP buckets are not cumulative, and the
 /// unbounded one is implied.
 fn histogram_point(metric: prometheus::Metric, interval: Interval) -> Option<HistogramDataPoint> {
+    let interval = interval.of(&metric);
     let histogram = metric.histogram?;
     let (mut explicit_bounds, mut bucket_counts, mut previous_count) = (Vec::new(), Vec::new(), 0);
     for bucket in histogram.bucket.iter().filter(|bucket| bucket.upper_bound < f64::MAX) {
@@ -187,26 +271,21 @@ fn convert_exemplar(exemplar: &prometheus::Exemplar) -> Option<Exemplar> {
     })
 }
 
-fn now_unix_nanos() -> u64 {
-    clock::now().0 * 1_000_000
-}
-
 #[cfg(test)]
 mod tests {
-    use prometheus_client::encoding::{EncodeLabelSet, text};
+    use prometheus_client::encoding::text;
     use prometheus_client::metrics::counter::Counter;
-    use prometheus_client::metrics::family::Family;
     use prometheus_client::metrics::gauge;
     use prometheus_client::metrics::histogram;
     use prometheus_client::registry::Unit;
+    use vesta_telemetry::{Family, configured, label_set};
 
     use super::*;
 
     const INTERVAL: Interval = Interval { start_unix_nanos: 1, end_unix_nanos: 2 };
 
-    #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-    struct ReasonLabel {
-        reason: &'static str,
+    label_set! {
+        struct ReasonLabel { reason: &'static str = configured() }
     }
 
     fn registry() -> Registry {

@@ -11,6 +11,7 @@
 //! | `signal` | the export queue and counters of one OpenTelemetry signal |
 //! | `spans` | spans of messages and logins, converted for the SDK |
 //! | `metrics` | the registry behind `/metrics`, as OTLP data points |
+//! | `target_labels` | the labels `namespace` and `pod` of those data points |
 //! | `process` | process and runtime metrics |
 //!
 //! Telemetry blocks the server in only two cases: while an error-level log line is written, and for at most 6 s at exit.
@@ -23,6 +24,7 @@ mod process;
 mod signal;
 mod spans;
 mod stderr;
+mod target_labels;
 #[cfg(test)]
 mod tests;
 mod transport;
@@ -90,10 +92,20 @@ pub struct Telemetry {
 /// # Errors
 /// See [`TelemetryError`].
 pub fn start(settings: &Settings, roles: Roles) -> Result<Telemetry, TelemetryError> {
+    install(settings, &ExportSettings::resolve(&settings.telemetry, crate::config::environment())?, roles)
+}
+
+/// Like [`start`], for a process that is not a node. `name` is its default `service.name`.
+pub(crate) fn start_service(settings: &Settings, name: &str) -> Result<Telemetry, TelemetryError> {
+    let mut export = ExportSettings::resolve(&settings.telemetry, crate::config::environment())?;
+    export.service_name.get_or_insert_with(|| name.to_owned());
+    install(settings, &export, Roles::All)
+}
+
+fn install(settings: &Settings, export: &ExportSettings, roles: Roles) -> Result<Telemetry, TelemetryError> {
     let colours = std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     let (writer, guard) = stderr::non_blocking_writer(signal::METRICS.dropped_counter("stderr"));
-    let export = ExportSettings::resolve(&settings.telemetry, crate::config::environment())?;
-    let (dispatch, telemetry) = build(settings, &export, roles, writer, colours, &signal::METRICS)?;
+    let (dispatch, telemetry) = build(settings, export, roles, writer, colours, &signal::METRICS)?;
     // This fails only on a second call in one process (in tests). The first subscriber then stays installed.
     drop(dispatch.try_init());
     export.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
@@ -115,6 +127,13 @@ pub(crate) fn print_database_warnings() {
 /// `directives` is not a valid log filter.
 pub fn check_log_level(directives: &str) -> Result<(), TelemetryError> {
     Ok(logs::parse_filter(directives).map(drop)?)
+}
+
+/// Registers `vesta_build_info`, by which the dashboards find a process.
+pub fn register_build_info(registry: &mut Registry, role: &'static str) {
+    let info = vesta_telemetry::GaugeFamily::default();
+    info.get_or_create(&[("role", role), ("version", env!("CARGO_PKG_VERSION"))]).set(1);
+    registry.register("vesta_build_info", "Always 1. The labels give the node's role and version", info);
 }
 
 /// Registers the metrics that every process reports, whatever its roles: memory, files, workers and telemetry export.

@@ -12,6 +12,7 @@ mod ldap_synchronization;
 mod oidc;
 mod ownership;
 mod policy;
+mod probe;
 mod revocation;
 mod slapd;
 

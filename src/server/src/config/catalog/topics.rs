@@ -55,10 +55,10 @@ const SECTIONS: &[(&str, &str, &[&str])] = &[
     ("integrations", "plugins", &["plugins.", "bridges."]),
     ("integrations", "extensions", &["extensions"]),
     ("logging", "logging", &["telemetry.log", "telemetry.format"]),
-    ("logging", "telemetry", &["telemetry.", "administration.http"]),
+    ("logging", "telemetry", &["telemetry.", "administration.http", "administration.probe_"]),
     ("system", "node", &["name", "threads", "hosts"]),
     ("system", "database", &["storage.", "redis."]),
-    ("system", "cluster", &["cluster.", "modules.shared_state.", "kubernetes."]),
+    ("system", "cluster", &["cluster.", "rebalancing.", "modules.shared_state.", "kubernetes."]),
 ];
 
 /// Where a key is shown. Places sort in the order of [`SECTIONS`].

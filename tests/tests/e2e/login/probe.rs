@@ -1,0 +1,183 @@
+//! Tests `vesta probe` with its own account, a directory's user, and an OpenID provider's client.
+
+use std::net::SocketAddr;
+use std::path::Path;
+
+use rcgen::{CertificateParams, KeyPair, date_time_ymd};
+use vesta_tests::deployment::{Certificate, DOMAIN, Options, PASSWORD, SingleServer, free_address};
+use vesta_tests::otlp::Receiver;
+use vesta_tests::pki::Ca;
+use vesta_tests::process::{Output, Process, ProcessOptions, run_vesta};
+use vesta_tests::{http, poll_until, run_async_test};
+
+use super::ctl_json;
+use super::ldap::ldap_options;
+use super::oidc::{CLIENT_SECRET, start_oidc_provider};
+use super::slapd::{Slapd, person_ldif};
+
+fn command_line(server: &SingleServer, password_file: &Path, options: &str) -> String {
+    let address = server.endpoints.starttls_addresses[0];
+    format!("probe {DOMAIN} --server={address} --timeout=50s --password-file={} {options}", password_file.display())
+}
+
+fn trust_option(server: &SingleServer) -> String {
+    format!("--server-certificate={}", server.endpoints.certificate.certificate_path.display())
+}
+
+async fn probe_once(server: &SingleServer, password: &str, options: &str) -> Output {
+    let file = server.directory().join("password");
+    std::fs::write(&file, password).unwrap();
+    let line = command_line(server, &file, &format!("--once {options}"));
+    run_vesta(&Vec::from_iter(line.split_whitespace()), "").await
+}
+
+#[track_caller]
+fn assert_fails(output: &Output, message: &str) {
+    assert!(output.code == Some(1) && output.stderr.contains(message), "{output:?}");
+}
+
+struct RunningProbe {
+    process: Process,
+    address: SocketAddr,
+}
+
+impl RunningProbe {
+    fn start(server: &SingleServer, password_file: &Path, options: &str, variables: &[(&str, &str)]) -> Self {
+        let address = free_address(None);
+        let mut environment = vec![("VESTA_ADMINISTRATION_HTTP".to_owned(), address.to_string())];
+        environment.extend(variables.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())));
+        let line = command_line(server, password_file, &format!("--interval=100ms {options}"));
+        let arguments = Vec::from_iter(line.split_whitespace());
+        let options = ProcessOptions { environment, ..ProcessOptions::default() };
+        Self { process: Process::start("probe", &arguments, &server.directory().join("probe.log"), &options), address }
+    }
+
+    async fn metric(&self, series: &str) -> Option<i64> {
+        http::fetch_metric(self.address, &format!("vesta_probe_{series}")).await
+    }
+
+    async fn wait_for(&self, series: &str, at_least: i64) {
+        poll_until(series, async || self.metric(series).await.filter(|value| *value >= at_least)).await;
+    }
+
+    async fn wait_for_further_attempts(&self) {
+        self.wait_for("attempts_total", self.metric("attempts_total").await.unwrap() + 3).await;
+    }
+}
+
+#[test]
+fn probe_gets_an_account_stores_nothing_and_reports_an_outage() {
+    run_async_test(async {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("password");
+        std::fs::write(&file, PASSWORD).unwrap();
+        let settings =
+            format!("administration.probe_password_file = {file:?}\nclients.trusted_proxies = ['127.0.0.0/8']");
+        let mut server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+        let receiver = Receiver::start().await;
+        let endpoint = format!("http://{}", receiver.http_address);
+        let variables = [
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint.as_str()),
+            ("OTEL_RESOURCE_ATTRIBUTES", "k8s.namespace.name=chat,k8s.pod.name=probe-1"),
+        ];
+        let mut probe =
+            RunningProbe::start(&server, &file, "--allow-unknown-certificate --create-password", &variables);
+        probe.wait_for("success", 1).await;
+        probe.wait_for_further_attempts().await;
+        assert_eq!(probe.metric(r#"failures_total{step="message"}"#).await, Some(0));
+        for kind in ["archive", "offline"] {
+            let stored = format!(r#"vesta_database_stored_messages_total{{kind="{kind}"}}"#);
+            assert_eq!(http::fetch_metric(server.http_address, &stored).await, Some(0));
+        }
+        assert_eq!(ctl_json(&server.endpoints, "audit list").await["items"], serde_json::json!([]));
+
+        server.process.kill().await;
+        probe.wait_for(r#"failing{step="connect"}"#, 1).await;
+        assert_eq!(probe.metric("success").await, Some(0));
+        server.restart().await;
+        probe.wait_for("success", 1).await;
+        let users = server.endpoints.run_ctl_with_retry(&["user", "list", DOMAIN], "").await;
+        assert!(users.starts_with("vesta-probe-") && users.lines().count() == 1, "{users}");
+
+        assert!(probe.process.terminate().await.success());
+        let pushed = receiver.received_telemetry();
+        let attempts =
+            pushed.counts_by_series.keys().find(|series| series.starts_with("vesta_probe_attempts")).unwrap();
+        assert!(attempts.ends_with(r#"{"namespace": "chat", "pod": "probe-1"}"#), "{attempts}");
+    });
+}
+
+#[test]
+fn probe_follows_new_passwords_and_certificates_but_refuses_an_expired_one() {
+    run_async_test(async {
+        let directory = tempfile::tempdir().unwrap();
+        let server = SingleServer::start().await;
+        server.endpoints.add_user(&format!("ann@{DOMAIN}")).await;
+        assert_fails(&probe_once(&server, PASSWORD, "--user=ann").await, "the step tls failed");
+        assert_fails(&probe_once(&server, "short", "").await, "at least 20");
+
+        let served = &server.endpoints.certificate;
+        let (password, trusted) = (directory.path().join("password"), directory.path().join("trusted"));
+        std::fs::write(&password, "wrong").unwrap();
+        std::fs::copy(&served.certificate_path, &trusted).unwrap();
+        let mut probe = RunningProbe::start(
+            &server,
+            &password,
+            &format!("--user=ann --server-certificate={}", trusted.display()),
+            &[],
+        );
+        probe.wait_for(r#"failing{step="login"}"#, 1).await;
+        std::fs::write(&password, PASSWORD).unwrap();
+        probe.wait_for("success", 1).await;
+
+        // The probe gets the next certificate before the server does.
+        std::fs::rename(Certificate::generate(directory.path()).certificate_path, &trusted).unwrap();
+        probe.wait_for_further_attempts().await;
+        assert_eq!(probe.metric(r#"failures_total{step="tls"}"#).await, Some(0));
+
+        let key = KeyPair::from_pem(&std::fs::read_to_string(&served.key_path).unwrap()).unwrap();
+        let mut expired = CertificateParams::new([DOMAIN.to_owned()]).unwrap();
+        expired.not_after = date_time_ymd(2001, 1, 1);
+        std::fs::write(&served.certificate_path, expired.self_signed(&key).unwrap().pem()).unwrap();
+        server.process.signal("HUP").await;
+        probe.process.wait_for_log("expired").await;
+        let options = format!("--user=ann --allow-unknown-certificate {}", trust_option(&server));
+        assert_fails(&probe_once(&server, PASSWORD, &options).await, "expired");
+    });
+}
+
+#[test]
+fn probe_sends_a_directory_password_only_to_a_verified_server() {
+    run_async_test(async {
+        let directory = tempfile::tempdir().unwrap();
+        let ca = Ca::new(directory.path(), "ca");
+        let slapd = Slapd::start(&ca, &person_ldif("ann")).await;
+        let mut options = ldap_options(&ca, &[format!("ldap://{}", slapd.ldap_address)], "");
+        options.overrides = options.overrides.replace(", 'internal'", "");
+        let server = SingleServer::start_with(&options).await;
+        probe_once(&server, "ann's password", &format!("--user=ann@{DOMAIN} {}", trust_option(&server)))
+            .await
+            .expect_success();
+        assert_fails(
+            &probe_once(&server, "ann's password", "--user=ann --allow-unknown-certificate").await,
+            "no mechanism",
+        );
+    });
+}
+
+#[test]
+fn probe_logs_in_with_client_credentials() {
+    run_async_test(async {
+        let (directory, address) = (tempfile::tempdir().unwrap(), free_address(None));
+        let _provider = start_oidc_provider(address.port(), &directory.path().join("log")).await;
+        let settings = format!(
+            "authentication.providers = ['oidc']\n[authentication.oidc]\nissuer = 'http://{address}'\nclient_id = 'vesta'\n\
+             client_secret = '{CLIENT_SECRET}'\naudiences = ['monitor']"
+        );
+        let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+        let options =
+            format!("--user=monitor --oidc-issuer=http://{address} --oidc-client-id=monitor {}", trust_option(&server));
+        probe_once(&server, CLIENT_SECRET, &options).await.expect_success();
+        assert_fails(&probe_once(&server, "wrong", &options).await, "invalid_client");
+    });
+}
