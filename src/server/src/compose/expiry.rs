@@ -10,6 +10,8 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use vesta_connection_manager::{HttpsCertificates, ManagerControl};
 use vesta_wire::tls::NodeTls;
 
+use crate::kubernetes::secrets::{LOADED_METRIC, fingerprint};
+
 type HostExpiryReader = Box<dyn Fn() -> Vec<(String, i64)> + Send + Sync>;
 
 /// The collector of the certificate expiry metric. Clones share the watched certificates.
@@ -78,6 +80,13 @@ impl Collector for CertificateExpiry {
         for report in reports.iter().filter(|it| it.will_be_renewed(vesta_admin::types::now())) {
             let expires = (report.validity.end / 1000) as i64;
             ConstGauge::new(expires).encode(metric.encode_family(&[("domain", report.name.as_str())])?)?;
+        }
+        let help =
+            "Always 1. The fingerprint identifies the CAs and the certificate for new connections between nodes.";
+        let mut metric = encoder.encode_descriptor(LOADED_METRIC, help, None, MetricType::Gauge)?;
+        if let Some(tls) = self.node_tls.get() {
+            let labels = [("fingerprint", fingerprint(&tls.certificates()))];
+            ConstGauge::new(1_i64).encode(metric.encode_family(&labels)?)?;
         }
         Ok(())
     }

@@ -1,6 +1,9 @@
 //! The few calls that Vesta makes to the Kubernetes API, as the service account of its pod.
 
+mod objects;
+pub mod secrets;
 mod trust;
+pub(crate) mod upgrade;
 
 use std::net::IpAddr;
 use std::ops::Range;
@@ -11,6 +14,8 @@ use reqwest::header::CONTENT_TYPE;
 use reqwest::{Client, Method, RequestBuilder, StatusCode, Url};
 use serde_json::{Value, json};
 
+pub use self::objects::Kind;
+
 const SERVICE_ACCOUNT_DIRECTORY: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -18,6 +23,13 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Kubernetes API: {0}")]
 pub struct ApiError(String);
+
+impl ApiError {
+    /// Whether another client has created or changed the object first.
+    pub fn is_conflict(&self) -> bool {
+        self.0.starts_with(StatusCode::CONFLICT.as_str())
+    }
+}
 
 /// Whether this process runs in a pod.
 pub fn is_running_in_pod() -> bool {

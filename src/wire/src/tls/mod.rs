@@ -96,6 +96,7 @@ struct LoadedKeys {
 pub(crate) struct NodeKeys {
     pub(crate) identity: NodeIdentity,
     expiry: CertificateExpiries,
+    certificates: Vec<CertificateDer<'static>>,
     pub(crate) client: Arc<ClientConfig>,
     pub(crate) server: Arc<ServerConfig>,
 }
@@ -133,6 +134,11 @@ impl NodeTls {
         self.keys().expiry
     }
 
+    /// The trusted CAs' certificates, followed by the node's own chain. Reloads the files first if they have changed.
+    pub fn certificates(&self) -> Vec<CertificateDer<'static>> {
+        self.keys().certificates.clone()
+    }
+
     /// Returns the keys for a new connection. Changed files are reloaded first, and if that fails, the old keys stay in use. The files are
     /// small and local, so reading them blocks the thread no longer than writing a log line.
     pub(crate) fn keys(&self) -> Arc<NodeKeys> {
@@ -162,7 +168,7 @@ impl NodeKeys {
     fn read(files: &NodeTlsFiles) -> Result<Self, TlsError> {
         let ca_certificates = read_certificates(&files.ca)?;
         let ca_expiry = ca_certificates.iter().filter_map(expires_at).max();
-        let roots = root_store(ca_certificates)?;
+        let roots = root_store(ca_certificates.clone())?;
         let chain = read_certificates(&files.certificate)?;
         let key = PrivateKeyDer::from_pem_slice(&read_file(&files.key)?)
             .map_err(|_| TlsError::Content { path: files.key.clone(), expected: "private key" })?;
@@ -171,6 +177,7 @@ impl NodeKeys {
         Ok(Self {
             identity,
             expiry: CertificateExpiries { node_expires_at: expires_at(&chain[0]), ca_expires_at: ca_expiry },
+            certificates: [ca_certificates, chain.clone()].concat(),
             client: Arc::new(client_config(roots.clone(), chain.clone(), key.clone_key()).map_err(unusable_error)?),
             server: Arc::new(server_config(roots, chain, key)?),
         })

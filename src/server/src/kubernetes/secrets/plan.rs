@@ -1,0 +1,158 @@
+//! Decides the next change to the CA and the role certificates, without I/O.
+//!
+//! The roles converge on whichever CA is in the CA's Secret. So a replaced, a lost and a restored CA are the same case.
+
+use vesta_wire::tls::{NodeIdentity, PemCertificateAndKey, Role, create_ca, issue_certificate};
+
+use super::SecretsError;
+use super::certificate::{Certificate, DAY, fingerprint, from_pem, is_signed_by, to_pem, validity};
+use super::secret::{CERTIFICATE, Secret, TRUSTED};
+use super::spec::InternalTls;
+
+const CA_DAYS: u64 = 7300;
+const GENERATION: &str = "vesta-ca-generation";
+// Older charts read and write these two annotations too.
+const SETTINGS: &str = "vesta-settings";
+const RENEW_AFTER: &str = "vesta-renew-after";
+
+#[derive(Clone)]
+pub(super) struct RoleSecret {
+    pub role: Role,
+    pub secret: Secret,
+}
+
+impl RoleSecret {
+    /// The fingerprint that a pod reports once it has loaded this Secret.
+    pub fn fingerprint(&self) -> String {
+        fingerprint(&[self.secret.certificates(TRUSTED), self.secret.certificates(CERTIFICATE)].concat())
+    }
+}
+
+/// A change to a role's Secret. A change waits until no role needs an earlier one, and never makes an earlier one necessary.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Change {
+    Create,
+    TrustNewCa,
+    Reissue,
+    DropOldCa,
+    Renew,
+}
+
+impl Change {
+    fn description(self) -> &'static str {
+        match self {
+            Self::Create => "issued a certificate",
+            Self::TrustNewCa => "added the new CA",
+            Self::Reissue => "issued a certificate from the new CA",
+            Self::DropOldCa => "removed the old CA",
+            Self::Renew => "renewed the certificate",
+        }
+    }
+}
+
+/// Writes that are safe in any order, also if only some succeed.
+pub(super) struct Step {
+    pub writes: Vec<Secret>,
+    pub description: &'static str,
+    /// Whether every pod must first have loaded the present content of its Secret.
+    pub needs_confirmation: bool,
+}
+
+/// The desired and the present state.
+pub(super) struct Planner<'a> {
+    pub tls: &'a InternalTls,
+    pub ca: Secret,
+    pub roles: Vec<RoleSecret>,
+    pub replace_ca: bool,
+    pub now: u64,
+}
+
+impl Planner<'_> {
+    /// Returns `None` if all Secrets are up to date.
+    pub fn next_step(&self) -> Result<Option<Step>, SecretsError> {
+        if !self.ca.exists() || (self.replace_ca && self.generation() < self.tls.ca_generation) {
+            return self.new_ca().map(Some);
+        }
+        let ca = self.usable_ca().ok_or_else(|| SecretsError::UnusableCa(self.ca.name.clone()))?;
+        let Some(change) = self.roles.iter().filter_map(|role| self.needed_change(role, &ca)).min() else {
+            return Ok(None);
+        };
+        let affected = self.roles.iter().filter(|role| self.needed_change(role, &ca) == Some(change));
+        Ok(Some(Step {
+            writes: affected.map(|role| self.apply(change, role, &ca)).collect::<Result<_, _>>()?,
+            description: change.description(),
+            needs_confirmation: matches!(change, Change::Reissue | Change::DropOldCa),
+        }))
+    }
+
+    /// The value of `internalTls.caGeneration` when the CA was created.
+    pub fn generation(&self) -> u64 {
+        self.ca.annotation(GENERATION).parse().unwrap_or(0)
+    }
+
+    fn new_ca(&self) -> Result<Step, SecretsError> {
+        let mut secret = self.ca.clone();
+        secret.set_pair(&create_ca(validity(self.now, CA_DAYS)).map_err(|error| self.ca.cannot_generate(error))?);
+        secret.annotate(GENERATION, self.tls.ca_generation);
+        Ok(Step { writes: vec![secret], description: "created a new CA", needs_confirmation: false })
+    }
+
+    /// The CA's certificate, if it verifies a signature of the CA's key.
+    fn usable_ca(&self) -> Option<Certificate> {
+        let ca = self.ca.certificates(CERTIFICATE).into_iter().next()?;
+        let sample = self.issue(Role::Administrator).ok()?;
+        is_signed_by(&from_pem(&sample.certificate), &ca).then_some(ca)
+    }
+
+    fn needed_change(&self, RoleSecret { secret, .. }: &RoleSecret, ca: &Certificate) -> Option<Change> {
+        let chain = secret.certificates(CERTIFICATE);
+        let trusted = secret.certificates(TRUSTED);
+        let renew_after: u64 = secret.annotation(RENEW_AFTER).parse().unwrap_or(0);
+        let rules = [
+            (Change::Create, chain.is_empty()),
+            (Change::TrustNewCa, !trusted.contains(ca)),
+            (Change::Reissue, !is_signed_by(&chain, ca)),
+            (Change::DropOldCa, trusted.len() > 1),
+            (Change::Renew, self.now >= renew_after || secret.annotation(SETTINGS) != self.settings()),
+        ];
+        rules.into_iter().find_map(|(change, is_needed)| is_needed.then_some(change))
+    }
+
+    fn apply(&self, change: Change, role: &RoleSecret, ca: &Certificate) -> Result<Secret, SecretsError> {
+        let mut secret = role.secret.clone();
+        match change {
+            Change::Create | Change::TrustNewCa => secret.set(TRUSTED, &to_pem(&self.all_cas(ca))),
+            Change::DropOldCa => secret.set(TRUSTED, &to_pem(std::slice::from_ref(ca))),
+            Change::Reissue | Change::Renew => {}
+        }
+        if matches!(change, Change::Create | Change::Reissue | Change::Renew) {
+            secret.set_pair(&self.issue(role.role).map_err(|error| role.secret.cannot_generate(error))?);
+            secret.annotate(SETTINGS, self.settings());
+            secret.annotate(RENEW_AFTER, self.now + u64::from(self.tls.days.get()) * DAY / 2);
+        }
+        Ok(secret)
+    }
+
+    /// `ca`, and every other CA that a role trusts.
+    fn all_cas(&self, ca: &Certificate) -> Vec<Certificate> {
+        let mut all = vec![ca.clone()];
+        for trusted in self.roles.iter().flat_map(|role| role.secret.certificates(TRUSTED)) {
+            if !all.contains(&trusted) {
+                all.push(trusted);
+            }
+        }
+        all
+    }
+
+    fn issue(&self, role: Role) -> Result<PemCertificateAndKey, vesta_wire::tls::IssueError> {
+        issue_certificate(
+            &self.ca.pair(),
+            &NodeIdentity { role, name: None },
+            validity(self.now, self.tls.days.get().into()),
+        )
+    }
+
+    fn settings(&self) -> String {
+        format!("rotation={},days={}", self.tls.rotation, self.tls.days)
+    }
+}

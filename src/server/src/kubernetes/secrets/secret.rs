@@ -1,0 +1,120 @@
+//! A local copy of a Secret, which is written back only if the original is unchanged.
+
+use std::collections::BTreeMap;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use reqwest::Method;
+use reqwest::header::USER_AGENT;
+use serde_json::{Value, json};
+use vesta_wire::tls::PemCertificateAndKey;
+
+use super::SecretsError;
+use super::certificate::{self, Certificate};
+use super::spec::Metadata;
+use crate::kubernetes::{Api, ApiError, Kind};
+
+pub(super) const TRUSTED: &str = "ca.crt";
+pub(super) const CERTIFICATE: &str = "tls.crt";
+const KEY: &str = "tls.key";
+
+/// Older charts render these Secrets. Helm 4 refuses to roll back to them if another field manager has changed a field.
+const FIELD_MANAGER: &str = "helm";
+/// Makes an object subject to `kubectl apply --prune`, and holds a copy of its keys.
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
+#[derive(Clone)]
+pub(super) struct Secret {
+    pub name: String,
+    pub object: Value,
+}
+
+impl Secret {
+    /// A Secret that does not exist yet.
+    pub fn missing(name: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            object: json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": name } }),
+        }
+    }
+
+    pub async fn read(api: &Api, name: &str) -> Result<Self, ApiError> {
+        let found = api.get(Kind::SECRET, name).await?;
+        Ok(found.map_or_else(|| Self::missing(name), |object| Self { name: name.to_owned(), object }))
+    }
+
+    /// Fails with a conflict if the Secret has been created or changed since it was read.
+    pub async fn write(&self, api: &Api) -> Result<(), ApiError> {
+        let request = if self.exists() {
+            api.object_request(Method::PUT, Kind::SECRET, Some(&self.name))?
+        } else {
+            api.object_request(Method::POST, Kind::SECRET, None)?
+        };
+        // The API server takes the field manager from the user agent.
+        let written = api.send(request.header(USER_AGENT, FIELD_MANAGER).json(&self.object)).await?;
+        written
+            .map(drop)
+            .ok_or_else(|| ApiError(format!("the Secret {} has just been deleted; run this again", self.name)))
+    }
+
+    pub fn exists(&self) -> bool {
+        self.object["metadata"]["resourceVersion"].is_string()
+    }
+
+    /// A key's content. Empty if it is missing or not text.
+    fn text(&self, key: &str) -> String {
+        let bytes = self.object["data"][key].as_str().and_then(|encoded| BASE64_STANDARD.decode(encoded).ok());
+        bytes.and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or_default()
+    }
+
+    pub fn set(&mut self, key: &str, text: &str) {
+        self.object["data"][key] = BASE64_STANDARD.encode(text).into();
+    }
+
+    pub fn certificates(&self, key: &str) -> Vec<Certificate> {
+        certificate::from_pem(&self.text(key))
+    }
+
+    pub fn pair(&self) -> PemCertificateAndKey {
+        PemCertificateAndKey { certificate: self.text(CERTIFICATE), key: self.text(KEY) }
+    }
+
+    pub fn set_pair(&mut self, pair: &PemCertificateAndKey) {
+        if !self.exists() {
+            self.object["type"] = "kubernetes.io/tls".into();
+        }
+        self.set(CERTIFICATE, &pair.certificate);
+        self.set(KEY, &pair.key);
+    }
+
+    /// An annotation's value. Empty if it is missing.
+    pub fn annotation(&self, name: &str) -> &str {
+        self.object["metadata"]["annotations"][name].as_str().unwrap_or_default()
+    }
+
+    pub fn annotate(&mut self, name: &str, value: impl ToString) {
+        self.object["metadata"]["annotations"][name] = value.to_string().into();
+    }
+
+    pub fn has_metadata(&self, metadata: &Metadata) -> bool {
+        let has_all = |field: &str, entries: &BTreeMap<String, String>| {
+            entries.iter().all(|(name, value)| self.object["metadata"][field][name] == *value)
+        };
+        has_all("labels", &metadata.labels) && has_all("annotations", &metadata.annotations)
+    }
+
+    pub fn add_metadata(&mut self, metadata: &Metadata) {
+        for (name, value) in &metadata.labels {
+            self.object["metadata"]["labels"][name] = value.as_str().into();
+        }
+        for (name, value) in &metadata.annotations {
+            self.annotate(name, value);
+        }
+        if let Some(annotations) = self.object["metadata"]["annotations"].as_object_mut() {
+            annotations.remove(LAST_APPLIED);
+        }
+    }
+
+    pub fn cannot_generate(&self, reason: impl ToString) -> SecretsError {
+        SecretsError::Generate { name: self.name.clone(), reason: reason.to_string() }
+    }
+}
