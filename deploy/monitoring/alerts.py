@@ -19,6 +19,7 @@ class Alert:
     severity: str
     # Has a value in a healthy cluster too, which lets a test tell a quiet alert from a broken one.
     query: str
+    # A comparison with a number, such as "> 0.5". The chart's values can replace the number.
     condition: str
     duration: str
     summary: str
@@ -45,7 +46,8 @@ ALERTS = [
     Alert(
         "VestaShardsUnreachable",
         "critical",
-        "vesta_uplink_unreachable_shards",
+        # The last values that a stopping manager has pushed stay visible for minutes.
+        "vesta_uplink_unreachable_shards unless xmpp_server_draining > 0",
         "> 0",
         "1m",
         "{{ $labels.instance }} cannot reach the leaders of {{ $value }} shards.",
@@ -153,6 +155,14 @@ ALERTS = [
         "< 3600",
         "0s",
         "The database has lost committed writes, or was replaced.",
+    ),
+    Alert(
+        "VestaBackupOverdue",
+        "warning",
+        f"(time() - max by ({CLUSTER}) (vesta_backup_last_success_timestamp_seconds)) / 3600",
+        "> 26",
+        "1h",
+        "The last successful backup is too old, or there has never been one.",
     ),
     Alert(
         "VestaAuthenticationFailures",

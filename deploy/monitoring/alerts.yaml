@@ -11,7 +11,7 @@ groups:
       summary: '{{ $value }} shards have no leader.'
       runbook_url: docs/operators/alerts.md#vestashardwithoutleader
   - alert: VestaShardsUnreachable
-    expr: (vesta_uplink_unreachable_shards) > 0
+    expr: (vesta_uplink_unreachable_shards unless xmpp_server_draining > 0) > 0
     for: 1m
     labels:
       severity: critical
@@ -122,6 +122,14 @@ groups:
     annotations:
       summary: The database has lost committed writes, or was replaced.
       runbook_url: docs/operators/alerts.md#vestadatabaserolledback
+  - alert: VestaBackupOverdue
+    expr: ((time() - max by (namespace, job) (vesta_backup_last_success_timestamp_seconds)) / 3600) > 26
+    for: 1h
+    labels:
+      severity: warning
+    annotations:
+      summary: The last successful backup is too old, or there has never been one.
+      runbook_url: docs/operators/alerts.md#vestabackupoverdue
   - alert: VestaAuthenticationFailures
     expr: (sum by (namespace, job) (rate(xmpp_server_authentications_total{result="Failure"}[5m]))) > 5
     for: 10m
@@ -242,3 +250,190 @@ groups:
     annotations:
       summary: Most connections to other servers fail.
       runbook_url: docs/operators/alerts.md#vestafederationfailing
+  - alert: VestaPluginFailing
+    expr: (sum by (namespace, job, plugin) (rate(vesta_plugin_calls_total{result="failure"}[5m])) / sum by (namespace, job, plugin) (rate(vesta_plugin_calls_total[5m]))) > 0.1
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value | humanizePercentage }} of the calls to the plug-in {{ $labels.plugin }} fail.'
+      runbook_url: docs/operators/alerts.md#vestapluginfailing
+  - alert: VestaPluginDisconnected
+    expr: (round(sum by (namespace, job, plugin) (increase(vesta_plugin_stream_failures_total[5m])))) > 3
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: The event stream to the plug-in {{ $labels.plugin }} keeps failing.
+      runbook_url: docs/operators/alerts.md#vestaplugindisconnected
+  - alert: VestaPluginSlow
+    expr: (histogram_quantile(0.9, sum by (le, namespace, job, plugin) (rate(vesta_plugin_call_seconds_bucket[5m])))) > 0.6
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: 10 % of the calls to the plug-in {{ $labels.plugin }} take more than {{ $value | humanizeDuration }}.
+      runbook_url: docs/operators/alerts.md#vestapluginslow
+  - alert: VestaPluginDrops
+    expr: (sum by (namespace, job, kind) (rate(vesta_plugin_dropped_total[5m]))) > 0
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: A queue of plug-ins, webhooks or rules is full and drops {{ $labels.kind }}s.
+      runbook_url: docs/operators/alerts.md#vestaplugindrops
+  - alert: VestaWebhookFailing
+    expr: (sum by (namespace, job, webhook) (rate(vesta_webhook_deliveries_total{result!="delivered"}[15m])) / sum by (namespace, job, webhook) (rate(vesta_webhook_deliveries_total[15m]))) > 0.9
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: Nearly all requests of the webhook {{ $labels.webhook }} fail.
+      runbook_url: docs/operators/alerts.md#vestawebhookfailing
+  - alert: VestaWebhookEventsLost
+    expr: (round(sum by (namespace, job, webhook, result) (increase(vesta_webhook_deliveries_total{result=~"failed|dropped"}[1h])))) > 0
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value }} events of the webhook {{ $labels.webhook }} were not delivered: {{ $labels.result }}.'
+      runbook_url: docs/operators/alerts.md#vestawebhookeventslost
+  - alert: VestaBridgeAbsent
+    expr: (group by (namespace, job, bridge) (vesta_bridge_connected) or 0 * group by (namespace, job, bridge) (last_over_time(vesta_bridge_connected[6h]))) < 1
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: The bridge {{ $labels.bridge }} has stopped reporting metrics.
+      runbook_url: docs/operators/alerts.md#vestabridgeabsent
+  - alert: VestaBridgeDisconnected
+    expr: (max by (namespace, job, bridge, side) (vesta_bridge_connected)) < 1
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: The bridge {{ $labels.bridge }} has no connection on its {{ $labels.side }} side.
+      runbook_url: docs/operators/alerts.md#vestabridgedisconnected
+  - alert: VestaBridgeLinksFailing
+    expr: (sum by (namespace, job, bridge) (1 - vesta_bridge_link_up{link!=""}) * min by (namespace, job, bridge) (vesta_bridge_connected)) > 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value }} links of the bridge {{ $labels.bridge }} are failing.'
+      runbook_url: docs/operators/alerts.md#vestabridgelinksfailing
+  - alert: VestaBridgeDrops
+    expr: (round(sum by (namespace, job, bridge, reason) (increase(vesta_bridge_dropped_messages_total{reason=~"queue_full|link_down|unconfirmed"}[15m])))) > 10
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: 'The bridge {{ $labels.bridge }} has dropped {{ $value }} messages: {{ $labels.reason }}.'
+      runbook_url: docs/operators/alerts.md#vestabridgedrops
+  - alert: VestaLdapFailing
+    expr: (sum by (namespace, job) (rate(vesta_identity_requests_total{result="failure",provider="ldap"}[5m])) / sum by (namespace, job) (rate(vesta_identity_requests_total{provider="ldap"}[5m]))) > 0.3
+    for: 5m
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $value | humanizePercentage }} of the requests to LDAP servers fail.'
+      runbook_url: docs/operators/alerts.md#vestaldapfailing
+  - alert: VestaOidcFailing
+    expr: (sum by (namespace, job, operation) (rate(vesta_identity_requests_total{result="failure",provider="oidc"}[5m])) / sum by (namespace, job, operation) (rate(vesta_identity_requests_total{provider="oidc"}[5m]))) > 0.3
+    for: 5m
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $value | humanizePercentage }} of the {{ $labels.operation }} requests to OpenID providers fail.'
+      runbook_url: docs/operators/alerts.md#vestaoidcfailing
+  - alert: VestaAcmeOrdersFailing
+    expr: (round(sum by (namespace, job) (increase(vesta_acme_orders_total{result="Failure"}[6h])))) > 2
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value }} certificate orders have failed within 6 hours.'
+      runbook_url: docs/operators/alerts.md#vestaacmeordersfailing
+  - alert: VestaPushFailing
+    expr: (sum by (namespace, job) (rate(vesta_module_events_total{module="push",event=~"failed|dropped"}[15m])) / sum by (namespace, job) (rate(vesta_module_events_total{module="push",event=~"sent|dropped"}[15m]))) > 0.5
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: Most push notifications fail.
+      runbook_url: docs/operators/alerts.md#vestapushfailing
+  - alert: VestaEmailFailing
+    expr: (sum by (namespace, job) (rate(vesta_module_events_total{event!="email_sent",event=~"email_(sent|failed|dropped)"}[1h])) / sum by (namespace, job) (rate(vesta_module_events_total{event=~"email_(sent|failed|dropped)"}[1h]))) > 0.5
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: Most emails of the account pages cannot be sent.
+      runbook_url: docs/operators/alerts.md#vestaemailfailing
+  - alert: VestaModuleJobFailing
+    expr: (sum by (namespace, job, module) (rate(vesta_module_events_total{event="job_failed",event=~"job_.*"}[3h])) / sum by (namespace, job, module) (rate(vesta_module_events_total{event=~"job_.*"}[3h])) or on () vector(0)) > 0.5
+    for: 1h
+    labels:
+      severity: warning
+    annotations:
+      summary: A periodic job of the module {{ $labels.module }} keeps failing.
+      runbook_url: docs/operators/alerts.md#vestamodulejobfailing
+  - alert: VestaFileSweepFailing
+    expr: (round(sum by (namespace, job) (increase(vesta_web_file_sweep_failures_total[6h])))) > 0
+    for: 0s
+    labels:
+      severity: info
+    annotations:
+      summary: Expired files could not be deleted.
+      runbook_url: docs/operators/alerts.md#vestafilesweepfailing
+  - alert: VestaRedisUnreachable
+    expr: (max by (namespace, job) (max_over_time(xmpp_server_limits_shared[6h])) - min by (namespace, job) (xmpp_server_limits_shared)) > 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: A connection manager no longer shares its limits through Redis.
+      runbook_url: docs/operators/alerts.md#vestaredisunreachable
+- name: vesta-availability
+  interval: 10s
+  rules:
+  - alert: VestaDown
+    expr: (sum by (namespace) ((max_over_time(vesta_ready[65s]) unless last_over_time(process_uptime_seconds[1h]) == process_uptime_seconds offset 65s) >= bool 0) or 0 * group by (namespace) (max_over_time(vesta_build_info[1h]) or ALERTS{alertname="VestaDown",namespace!=""}) or on () vector(0)) < 1
+    for: 30s
+    labels:
+      severity: critical
+    annotations:
+      summary: No node reports metrics.
+      runbook_url: docs/operators/alerts.md#vestadown
+  - alert: VestaNoConnectionManager
+    expr: (sum by (namespace) ((max_over_time(vesta_ready[65s]) unless last_over_time(process_uptime_seconds[1h]) == process_uptime_seconds offset 65s) and ignoring (role, version) last_over_time(vesta_build_info{role=~"connection-manager|all"}[65s])) or 0 * group by (namespace) (max_over_time(vesta_build_info[1h]) or ALERTS{alertname="VestaNoConnectionManager",namespace!=""}) or on () vector(0)) < 1
+    for: 30s
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $value }} connection managers are ready.'
+      runbook_url: docs/operators/alerts.md#vestanoconnectionmanager
+  - alert: VestaNoRouter
+    expr: (sum by (namespace) ((max_over_time(vesta_ready[65s]) unless last_over_time(process_uptime_seconds[1h]) == process_uptime_seconds offset 65s) and ignoring (role, version) last_over_time(vesta_build_info{role=~"session-router|all"}[65s])) or 0 * group by (namespace) (max_over_time(vesta_build_info[1h]) or ALERTS{alertname="VestaNoRouter",namespace!=""}) or on () vector(0)) < 1
+    for: 30s
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $value }} routers are ready.'
+      runbook_url: docs/operators/alerts.md#vestanorouter
+  - alert: VestaProbeFailing
+    expr: (max by (namespace, job) (last_over_time(vesta_probe_success[65s]) unless last_over_time(process_uptime_seconds[1h]) == process_uptime_seconds offset 65s)) < 1
+    for: 40s
+    labels:
+      severity: critical
+    annotations:
+      summary: The probe cannot log in or deliver a message.
+      runbook_url: docs/operators/alerts.md#vestaprobefailing
+  - alert: VestaProbeAbsent
+    expr: (sum by (namespace) ((last_over_time(vesta_probe_success[65s]) unless last_over_time(process_uptime_seconds[1h]) == process_uptime_seconds offset 65s) >= bool 0) or 0 * group by (namespace) (max_over_time(vesta_build_info[1h]) or ALERTS{alertname="VestaProbeAbsent",namespace!=""}) or on () vector(0)) < 1
+    for: 30s
+    labels:
+      severity: warning
+    annotations:
+      summary: No probe reports whether users can log in.
+      runbook_url: docs/operators/alerts.md#vestaprobeabsent

@@ -1,16 +1,20 @@
 """The contents of the dashboards. A row holds six numbers or three graphs."""
 
 from alerts import EXPIRY, FRESH_FROM_ACME
-from panels import Panel, graph, number, percentiles
+from availability import STOPPED, running
+from availability_panels import availability_numbers, node_number, probe_graphs, running_total, service_number
+from panels import Panel, graph, number, percentiles, without_idle_series
 from promql import quantile, rate, total
 
 NODE = "{{instance}}"
+REFUSALS_SUCCEED = "A refused credential counts as a success."
 DELIVERY = "xmpp_server_delivery_duration_seconds"
 MESSAGES = 'xmpp_server_stanzas_total{direction="in",kind="message"}'
 SERVER_ERRORS = 'xmpp_server_stanza_errors_total{condition=~"resource-constraint|internal-server-error"}'
 LOGINS_SERVED = 'xmpp_server_logins_total{outcome=~"bound|resumed"}'
 # Wrong passwords and clients that give up do not count against the service.
 LOGINS_DUE = 'xmpp_server_logins_total{outcome=~"bound|resumed|temporary-auth-failure|resource-constraint"}'
+RUNNING_PROCESSES = f"vesta_build_info unless ignoring (role, version) {STOPPED}"
 # Infinite if all certificates are fresh ones from ACME.
 FIRST_EXPIRY = f"min({EXPIRY} unless ({FRESH_FROM_ACME})) - time() or min({EXPIRY}) * Inf"
 
@@ -19,8 +23,10 @@ def per_node(title: str, unit: str, series: str, description: str = "") -> Panel
     return graph(title, unit, {NODE: total(series, "instance")}, description)
 
 
-def rate_by(title: str, counter: str, label: str, description: str = "") -> Panel:
-    return graph(title, "cps", {"{{" + label + "}}": rate(counter, label)}, description)
+def rate_by(title: str, counter: str, labels: str, description: str = "") -> Panel:
+    legend = " ".join("{{" + label + "}}" for label in labels.split(", "))
+    panel = graph(title, "cps", {legend: rate(counter, labels)}, description)
+    return panel if labels == "instance" else without_idle_series(panel)
 
 
 def queues(title: str, names: str) -> Panel:
@@ -30,33 +36,40 @@ def queues(title: str, names: str) -> Panel:
 
 def overview() -> list[Panel]:
     return [
-        number(
+        *availability_numbers(),
+        service_number(
             "Login success",
             "percentunit",
             f"{rate(LOGINS_SERVED, window='$__range')} / {rate(LOGINS_DUE, window='$__range')}",
             red_below=0.999,
         ),
-        number("Delivery p99", "s", quantile(0.99, DELIVERY, window="$__range"), red_from=0.5),
-        number("Server errors", "short", total(f"increase({SERVER_ERRORS}[$__range])"), red_from=1),
-        number("Queue drops", "short", total("increase(vesta_queue_dropped_total[$__range])"), red_from=1),
-        number("Shards without a leader", "short", "max(vesta_cluster_leaderless_shards)", red_from=1),
-        number("Database up", "bool_yes_no", "min(vesta_database_up)", red_below=1),
-        number("Sessions", "short", total("xmpp_session_active")),
-        number("Messages", "cps", rate(MESSAGES)),
-        number("Nodes ready", "short", total("vesta_ready")),
-        number("Nodes not ready", "short", total("1 - vesta_ready"), red_from=1),
-        number("Nodes draining", "short", total("xmpp_server_draining")),
-        number("First certificate expiry", "s", FIRST_EXPIRY, red_below=14 * 86400).description(
+        service_number("Delivery p99", "s", quantile(0.99, DELIVERY, window="$__range"), red_from=0.5),
+        service_number("Server errors", "short", total(f"increase({SERVER_ERRORS}[$__range])"), red_from=1),
+        service_number("Queue drops", "short", total("increase(vesta_queue_dropped_total[$__range])"), red_from=1),
+        node_number("Shards without a leader", "short", f"max{running('vesta_cluster_leaderless_shards')}", red_from=1),
+        node_number("Database up", "bool_yes_no", f"min{running('vesta_database_up')}", red_below=1),
+        service_number("Sessions", "short", running_total("xmpp_session_active")),
+        service_number("Messages", "cps", rate(MESSAGES)),
+        service_number("Nodes ready", "short", running_total("vesta_ready")),
+        node_number("Nodes not ready", "short", running_total("1 - vesta_ready"), red_from=1),
+        node_number("Nodes draining", "short", running_total("xmpp_server_draining")),
+        node_number("First certificate expiry", "s", FIRST_EXPIRY, red_below=14 * 86400).description(
             "A certificate from ACME counts only once its renewal is due."
         ),
         graph(
-            "Sessions", "short", {"connected": total("xmpp_session_active"), "detached": total("vesta_router_sessions_detached")}
+            "Sessions",
+            "short",
+            {
+                "connected": running_total("xmpp_session_active") + " or vector(0)",
+                "detached": running_total("vesta_router_sessions_detached"),
+            },
         ),
         rate_by("Stanzas from clients", 'xmpp_server_stanzas_total{direction="in"}', "kind"),
         percentiles("Delivery time", DELIVERY, "From the sender's connection to the recipient's. Dots link to traces."),
         rate_by("Logins", "xmpp_server_logins_total", "outcome"),
         rate_by("Errors sent to clients", "xmpp_server_stanza_errors_total", "condition"),
-        graph("Nodes", "short", {"{{role}} {{version}}": total("vesta_build_info", "role, version")}),
+        graph("Nodes", "short", {"{{role}} {{version}}": total(RUNNING_PROCESSES, "role, version")}),
+        *probe_graphs(),
     ]
 
 
@@ -65,10 +78,13 @@ def managers() -> list[Panel]:
         per_node("Connections", "short", "xmpp_server_active_connections", "During a drain, the clients that remain."),
         graph("Connections by transport", "short", {"{{transport}}": "sum by (transport) (xmpp_server_active_connections)"}),
         rate_by("New connections", "xmpp_server_accepted_connections_total", "transport"),
+        rate_by("Rebalanced sessions", "vesta_rebalance_sessions_total", "outcome", "Clients asked to reconnect after a scale-up."),
+        graph("Managers by rebalancing state", "short", {"{{state}}": total("vesta_rebalance_state", "state")}),
         rate_by("Closed streams", "xmpp_server_closed_streams_total", "reason"),
         percentiles("Login time", 'xmpp_server_login_duration_seconds{outcome="bound"}', "Includes the client's round trips."),
         percentiles("Resumption time", 'xmpp_server_login_duration_seconds{outcome="resumed"}'),
         per_node("Logins waiting for admission", "short", "xmpp_server_logins_waiting_peak"),
+        per_node("New sessions waiting", "short", "xmpp_server_session_starts_waiting", "Delayed by `limits.login_stanzas`."),
         graph(
             "Client traffic", "Bps", {"in": rate("xmpp_server_io_in_bytes_total"), "out": rate("xmpp_server_io_out_bytes_total")}
         ),
@@ -85,6 +101,9 @@ def managers() -> list[Panel]:
         per_node("Links to routers", "short", "vesta_uplink_links"),
         per_node("Unreachable shards", "short", "vesta_uplink_unreachable_shards"),
         rate_by("Frames refused", "vesta_uplink_frames_refused_total", "instance", "Normal for a moment after a leader changes."),
+        per_node("Detached sessions", "short", "xmpp_session_detached"),
+        per_node("Data waiting for clients", "bytes", "xmpp_session_outgoing_bytes"),
+        rate_by("Clock skew", "vesta_uplink_clock_skew_total", "instance", "Messages that arrived before they were sent."),
     ]
 
 
@@ -104,13 +123,14 @@ def routers() -> list[Panel]:
                 "moving": "max(vesta_router_shards_moving)",
             },
         ),
-        per_node("Shards led", "short", "vesta_router_led_shards"),
+        graph("Shards led", "short", {NODE: total("vesta_router_led_shards", "instance"), "all": "max(vesta_cluster_shards)"}),
         graph(
             "Leadership changes",
             "cps",
             {
                 "new leaders": rate("vesta_router_leaderships_total"),
                 "rebalanced": rate("vesta_router_shards_handed_over_total"),
+                "moved to other voters": rate("vesta_router_shards_moved_total"),
                 "quorum recoveries": rate("vesta_router_shards_reopened_total"),
             },
         ),
@@ -126,6 +146,9 @@ def routers() -> list[Panel]:
         graph("Snapshot data", "Bps", {NODE: rate("vesta_raft_snapshot_bytes_total", "instance")}),
         per_node("Sessions", "short", "vesta_router_sessions"),
         queues("Queues", "raft_.*|authentication|manager_link"),
+        rate_by("New sessions", "vesta_router_sessions_bound_total", "instance"),
+        per_node("Hibernating sessions", "short", "vesta_router_sessions_hibernating", "Kept for push notifications."),
+        per_node("Linked connection managers", "short", "vesta_router_managers"),
     ]
 
 
@@ -159,6 +182,17 @@ def delivery() -> list[Panel]:
         rate_by("Sessions resumed", "vesta_router_sessions_resumed_total", "instance"),
         graph("Resumptions refused", "cps", {legend: rate(counter, "reason") for legend, counter in refused.items()}),
         percentiles("Time until resumption", "vesta_router_resumption_age_seconds"),
+        graph(
+            "Stanzas in transit",
+            "short",
+            {"to routers": total("xmpp_session_unaccepted"), "between shards": total("vesta_router_forward_queue")},
+        ),
+        rate_by("Events refused by busy accounts", "vesta_router_events_refused_total", "reason"),
+        graph(
+            "Slow and hibernating clients",
+            "cps",
+            {"sessions ended": rate("vesta_router_outbox_overflows_total"), "stanzas dropped": rate("vesta_router_stanzas_thinned_total")},
+        ),
     ]
 
 
@@ -174,12 +208,9 @@ def rooms() -> list[Panel]:
             {"sent": rate("vesta_router_stanzas_spread_total"), "received": rate("vesta_router_message_fan_out_recipients_sum")},
         ),
         rate_by("Copies between nodes", "vesta_router_stanzas_spread_copies_total", "instance"),
-        graph(
-            "Module events",
-            "cps",
-            {"{{module}} {{event}}": rate("vesta_module_events_total", "module, event") + " or on () vector(0)"},
-            "Pubsub, PEP, push notifications, spam reports and invitations.",
-        ),
+        rate_by("Module events", "vesta_module_events_total", "module, event", "Pubsub, PEP, spam reports, invitations and jobs."),
+        rate_by("Push notifications", 'vesta_module_events_total{module="push"}', "event"),
+        rate_by("Account pages and email", 'vesta_module_events_total{module="account_pages"}', "event"),
     ]
 
 
@@ -190,6 +221,26 @@ def federation() -> list[Panel]:
         per_node("Queued messages", "short", "vesta_peer_queued_messages", "`vesta ctl federation list` names the peers."),
         per_node("Oldest queued stanza", "s", "vesta_peer_oldest_message_seconds"),
         queues("Queue utilization", "peer"),
+    ]
+
+
+def extensions() -> list[Panel]:
+    return [
+        rate_by("Plug-in calls", "vesta_plugin_calls_total", "plugin, method, result"),
+        graph("Plug-in call time p99", "s", {"{{plugin}}": quantile(0.99, "vesta_plugin_call_seconds", "plugin")}),
+        rate_by("Plug-in stream failures", "vesta_plugin_stream_failures_total", "plugin", "`vesta ctl plugin list` shows the error."),
+        rate_by("Webhook requests", "vesta_webhook_deliveries_total", "webhook, result"),
+        rate_by("Rule matches", "vesta_rule_matches_total", "rule"),
+        rate_by("Dropped at full queues", "vesta_plugin_dropped_total", "kind", "Of plug-ins, webhooks and rules."),
+        graph("Bridges connected", "bool_yes_no", {"{{bridge}} {{side}}": "max by (bridge, side) (vesta_bridge_connected)"}),
+        graph(
+            "Failing bridge links",
+            "short",
+            {"{{bridge}}": total('1 - vesta_bridge_link_up{link!=""}', "bridge")},
+            "`vesta ctl bridge links` names them.",
+        ),
+        rate_by("Bridged messages", "vesta_bridge_messages_total", "bridge, outcome"),
+        rate_by("Messages dropped by bridges", "vesta_bridge_dropped_messages_total", "bridge, reason"),
     ]
 
 
@@ -209,7 +260,11 @@ def storage() -> list[Panel]:
             {"{{state}}": total("vesta_database_connections", "state"), "limit": total("vesta_database_connections_limit")},
         ),
         queues("Queues", "database_.*"),
-        graph("SQL statements", "ops", {"statements": rate("vesta_database_statements_total")}),
+        graph(
+            "SQL statements",
+            "ops",
+            {"statements": rate("vesta_database_statements_total"), "batched reads": rate("vesta_database_batched_reads_total")},
+        ),
         graph(
             "Cache of offline accounts",
             "ops",
@@ -230,6 +285,9 @@ def storage() -> list[Panel]:
         ),
         graph("Acknowledged data survives", "bool_yes_no", {"{{loss}}": "min by (loss) (vesta_router_database_durable)"}),
         per_node("Free disk space", "bytes", "vesta_disk_free_bytes", "The data directory, with the Raft log or SQLite."),
+        graph("Database rollbacks", "short", {"total": "max(vesta_database_rollbacks_total)"}, "Each one has lost committed writes."),
+        per_node("File store failing", "bool_yes_no", "vesta_web_file_store_failing"),
+        per_node("Expired files not deleted", "short", "increase(vesta_web_file_sweep_failures_total[1h])", "In the past hour."),
     ]
 
 
@@ -244,6 +302,10 @@ def security() -> list[Panel]:
         per_node("Limits shared through Redis", "bool_yes_no", "xmpp_server_limits_shared"),
         graph("Time until certificates expire", "s", {"{{kind}} {{domain}}": expiry}),
         rate_by("Configuration reloads", "vesta_config_reloads_total", "result"),
+        graph("ACME orders", "short", {"{{result}}": total("increase(vesta_acme_orders_total[1h])", "result")}, "In the past hour."),
+        rate_by("LDAP requests", 'vesta_identity_requests_total{provider="ldap"}', "operation, result", REFUSALS_SUCCEED),
+        graph("LDAP removals to confirm", "short", {"pending": "max(vesta_ldap_pending_removals)"}, "See `vesta ctl ldap confirm`."),
+        rate_by("OIDC requests", 'vesta_identity_requests_total{provider="oidc"}', "operation, result", REFUSALS_SUCCEED),
     ]
 
 
@@ -266,6 +328,7 @@ def capacity() -> list[Panel]:
         per_node("Disk usage", "percentunit", "1 - vesta_disk_free_bytes / vesta_disk_size_bytes"),
         rate_by("Telemetry exported", "vesta_telemetry_exported_total", "signal"),
         rate_by("Telemetry dropped", "vesta_telemetry_dropped_total", "signal"),
+        per_node("Uptime", "s", "process_uptime_seconds"),
     ]
 
 
@@ -276,6 +339,7 @@ DASHBOARDS = {
     "delivery": ("Delivery", delivery),
     "rooms": ("Rooms and modules", rooms),
     "federation": ("Federation and components", federation),
+    "extensions": ("Plug-ins, webhooks and bridges", extensions),
     "storage": ("Storage", storage),
     "security": ("Security", security),
     "capacity": ("Capacity", capacity),

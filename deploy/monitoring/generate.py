@@ -5,7 +5,9 @@ from pathlib import Path
 
 import yaml
 from alerts import ALERTS
+from availability import ABSENT_AFTER, AVAILABILITY_ALERTS, EVALUATION_INTERVAL
 from dashboards import DASHBOARDS
+from feature_alerts import FEATURE_ALERTS
 from grafana_foundation_sdk.cog.encoder import JSONEncoder
 from panels import board
 
@@ -15,17 +17,22 @@ CHART = ROOT / "helm/vesta/files"
 
 
 def rules(selector: str, runbooks: str) -> str:
-    group = {"name": "vesta", "rules": [alert.rule(selector, runbooks) for alert in ALERTS]}
+    group = {"name": "vesta", "rules": [alert.rule(selector, runbooks) for alert in ALERTS + FEATURE_ALERTS]}
+    availability = {
+        "name": "vesta-availability",
+        "interval": EVALUATION_INTERVAL,
+        "rules": [alert.rule(selector, runbooks) for alert in AVAILABILITY_ALERTS],
+    }
     return "# Generated from deploy/monitoring/alerts.py. Do not edit.\n" + yaml.safe_dump(
-        {"groups": [group]}, sort_keys=False, width=1000
+        {"groups": [group, availability]}, sort_keys=False, width=1000
     )
 
 
 def files() -> dict[Path, str]:
-    """The content of each generated file. The chart fills in the two placeholders."""
+    """The content of each generated file. The chart fills in the placeholders."""
     generated = {
         MONITORING / "alerts.yaml": rules("", "docs/operators/alerts.md"),
-        CHART / "alerts.yaml": rules("SELECTOR", "RUNBOOKS"),
+        CHART / "alerts.yaml": rules("SELECTOR", "RUNBOOKS").replace(ABSENT_AFTER, "ABSENT_AFTER"),
     }
     for name, (title, panels) in DASHBOARDS.items():
         model = json.loads(JSONEncoder().encode(board(name, title, panels()).build()))

@@ -13,6 +13,8 @@ from grafana_foundation_sdk.models.common import (
 from grafana_foundation_sdk.models.dashboard import (
     DashboardCursorSync,
     DashboardLinkType,
+    DynamicConfigValue,
+    MatcherConfig,
     Threshold,
     ThresholdsMode,
     VariableOption,
@@ -39,6 +41,12 @@ def graph(title: str, unit: str, queries: Mapping[str, str], description: str = 
     return panel.targets([target(number, *query) for number, query in enumerate(queries.items())])
 
 
+def without_idle_series(panel: timeseries.Panel) -> timeseries.Panel:
+    """Leaves the series that stay at 0 out of the legend and the tooltip. Every possible error has such a series."""
+    is_idle = MatcherConfig("byValue", options={"reducer": "max", "op": "eq", "value": 0})
+    return panel.with_override(is_idle, [DynamicConfigValue("custom.hideFrom", {"legend": True, "tooltip": True, "viz": False})])
+
+
 def percentiles(title: str, histogram: str, description: str = "", unit: str = "s") -> timeseries.Panel:
     return graph(title, unit, {f"p{rank}": quantile(rank / 100, histogram) for rank in (50, 90, 99)}, description)
 
@@ -52,7 +60,9 @@ def number(title: str, unit: str, query: str, red_from: float | None = None, red
         steps = [Threshold(color="red"), Threshold(red_below, "green")]
     panel = stat.Panel().title(title).datasource(DATASOURCE).unit(unit).span(4).height(4).color_mode(BigValueColorMode.VALUE)
     panel.thresholds(dashboard.ThresholdsConfig().mode(ThresholdsMode.ABSOLUTE).steps(steps))
-    return panel.reduce_options(common.ReduceDataOptions().calcs(["last"])).no_value("none").with_target(target(0, title, query))
+    # A range query would keep showing the last value of a series that has ended.
+    panel.with_target(target(0, title, query).instant())
+    return panel.reduce_options(common.ReduceDataOptions().calcs(["last"])).no_value("none")
 
 
 def variable(label: str, selector: str) -> dashboard.QueryVariable:

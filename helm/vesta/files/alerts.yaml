@@ -11,7 +11,7 @@ groups:
       summary: '{{ $value }} shards have no leader.'
       runbook_url: RUNBOOKS#vestashardwithoutleader
   - alert: VestaShardsUnreachable
-    expr: (vesta_uplink_unreachable_shards{SELECTOR}) > 0
+    expr: (vesta_uplink_unreachable_shards{SELECTOR} unless xmpp_server_draining{SELECTOR} > 0) > 0
     for: 1m
     labels:
       severity: critical
@@ -122,6 +122,14 @@ groups:
     annotations:
       summary: The database has lost committed writes, or was replaced.
       runbook_url: RUNBOOKS#vestadatabaserolledback
+  - alert: VestaBackupOverdue
+    expr: ((time() - max by (namespace, job) (vesta_backup_last_success_timestamp_seconds{SELECTOR})) / 3600) > 26
+    for: 1h
+    labels:
+      severity: warning
+    annotations:
+      summary: The last successful backup is too old, or there has never been one.
+      runbook_url: RUNBOOKS#vestabackupoverdue
   - alert: VestaAuthenticationFailures
     expr: (sum by (namespace, job) (rate(xmpp_server_authentications_total{SELECTOR,result="Failure"}[5m]))) > 5
     for: 10m
@@ -242,3 +250,190 @@ groups:
     annotations:
       summary: Most connections to other servers fail.
       runbook_url: RUNBOOKS#vestafederationfailing
+  - alert: VestaPluginFailing
+    expr: (sum by (namespace, job, plugin) (rate(vesta_plugin_calls_total{SELECTOR,result="failure"}[5m])) / sum by (namespace, job, plugin) (rate(vesta_plugin_calls_total{SELECTOR}[5m]))) > 0.1
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value | humanizePercentage }} of the calls to the plug-in {{ $labels.plugin }} fail.'
+      runbook_url: RUNBOOKS#vestapluginfailing
+  - alert: VestaPluginDisconnected
+    expr: (round(sum by (namespace, job, plugin) (increase(vesta_plugin_stream_failures_total{SELECTOR}[5m])))) > 3
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: The event stream to the plug-in {{ $labels.plugin }} keeps failing.
+      runbook_url: RUNBOOKS#vestaplugindisconnected
+  - alert: VestaPluginSlow
+    expr: (histogram_quantile(0.9, sum by (le, namespace, job, plugin) (rate(vesta_plugin_call_seconds_bucket{SELECTOR}[5m])))) > 0.6
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: 10 % of the calls to the plug-in {{ $labels.plugin }} take more than {{ $value | humanizeDuration }}.
+      runbook_url: RUNBOOKS#vestapluginslow
+  - alert: VestaPluginDrops
+    expr: (sum by (namespace, job, kind) (rate(vesta_plugin_dropped_total{SELECTOR}[5m]))) > 0
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: A queue of plug-ins, webhooks or rules is full and drops {{ $labels.kind }}s.
+      runbook_url: RUNBOOKS#vestaplugindrops
+  - alert: VestaWebhookFailing
+    expr: (sum by (namespace, job, webhook) (rate(vesta_webhook_deliveries_total{SELECTOR,result!="delivered"}[15m])) / sum by (namespace, job, webhook) (rate(vesta_webhook_deliveries_total{SELECTOR}[15m]))) > 0.9
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: Nearly all requests of the webhook {{ $labels.webhook }} fail.
+      runbook_url: RUNBOOKS#vestawebhookfailing
+  - alert: VestaWebhookEventsLost
+    expr: (round(sum by (namespace, job, webhook, result) (increase(vesta_webhook_deliveries_total{SELECTOR,result=~"failed|dropped"}[1h])))) > 0
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value }} events of the webhook {{ $labels.webhook }} were not delivered: {{ $labels.result }}.'
+      runbook_url: RUNBOOKS#vestawebhookeventslost
+  - alert: VestaBridgeAbsent
+    expr: (group by (namespace, job, bridge) (vesta_bridge_connected{SELECTOR}) or 0 * group by (namespace, job, bridge) (last_over_time(vesta_bridge_connected{SELECTOR}[6h]))) < 1
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: The bridge {{ $labels.bridge }} has stopped reporting metrics.
+      runbook_url: RUNBOOKS#vestabridgeabsent
+  - alert: VestaBridgeDisconnected
+    expr: (max by (namespace, job, bridge, side) (vesta_bridge_connected{SELECTOR})) < 1
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: The bridge {{ $labels.bridge }} has no connection on its {{ $labels.side }} side.
+      runbook_url: RUNBOOKS#vestabridgedisconnected
+  - alert: VestaBridgeLinksFailing
+    expr: (sum by (namespace, job, bridge) (1 - vesta_bridge_link_up{SELECTOR,link!=""}) * min by (namespace, job, bridge) (vesta_bridge_connected{SELECTOR})) > 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value }} links of the bridge {{ $labels.bridge }} are failing.'
+      runbook_url: RUNBOOKS#vestabridgelinksfailing
+  - alert: VestaBridgeDrops
+    expr: (round(sum by (namespace, job, bridge, reason) (increase(vesta_bridge_dropped_messages_total{SELECTOR,reason=~"queue_full|link_down|unconfirmed"}[15m])))) > 10
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: 'The bridge {{ $labels.bridge }} has dropped {{ $value }} messages: {{ $labels.reason }}.'
+      runbook_url: RUNBOOKS#vestabridgedrops
+  - alert: VestaLdapFailing
+    expr: (sum by (namespace, job) (rate(vesta_identity_requests_total{SELECTOR,result="failure",provider="ldap"}[5m])) / sum by (namespace, job) (rate(vesta_identity_requests_total{SELECTOR,provider="ldap"}[5m]))) > 0.3
+    for: 5m
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $value | humanizePercentage }} of the requests to LDAP servers fail.'
+      runbook_url: RUNBOOKS#vestaldapfailing
+  - alert: VestaOidcFailing
+    expr: (sum by (namespace, job, operation) (rate(vesta_identity_requests_total{SELECTOR,result="failure",provider="oidc"}[5m])) / sum by (namespace, job, operation) (rate(vesta_identity_requests_total{SELECTOR,provider="oidc"}[5m]))) > 0.3
+    for: 5m
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $value | humanizePercentage }} of the {{ $labels.operation }} requests to OpenID providers fail.'
+      runbook_url: RUNBOOKS#vestaoidcfailing
+  - alert: VestaAcmeOrdersFailing
+    expr: (round(sum by (namespace, job) (increase(vesta_acme_orders_total{SELECTOR,result="Failure"}[6h])))) > 2
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $value }} certificate orders have failed within 6 hours.'
+      runbook_url: RUNBOOKS#vestaacmeordersfailing
+  - alert: VestaPushFailing
+    expr: (sum by (namespace, job) (rate(vesta_module_events_total{SELECTOR,module="push",event=~"failed|dropped"}[15m])) / sum by (namespace, job) (rate(vesta_module_events_total{SELECTOR,module="push",event=~"sent|dropped"}[15m]))) > 0.5
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: Most push notifications fail.
+      runbook_url: RUNBOOKS#vestapushfailing
+  - alert: VestaEmailFailing
+    expr: (sum by (namespace, job) (rate(vesta_module_events_total{SELECTOR,event!="email_sent",event=~"email_(sent|failed|dropped)"}[1h])) / sum by (namespace, job) (rate(vesta_module_events_total{SELECTOR,event=~"email_(sent|failed|dropped)"}[1h]))) > 0.5
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: Most emails of the account pages cannot be sent.
+      runbook_url: RUNBOOKS#vestaemailfailing
+  - alert: VestaModuleJobFailing
+    expr: (sum by (namespace, job, module) (rate(vesta_module_events_total{SELECTOR,event="job_failed",event=~"job_.*"}[3h])) / sum by (namespace, job, module) (rate(vesta_module_events_total{SELECTOR,event=~"job_.*"}[3h])) or on () vector(0)) > 0.5
+    for: 1h
+    labels:
+      severity: warning
+    annotations:
+      summary: A periodic job of the module {{ $labels.module }} keeps failing.
+      runbook_url: RUNBOOKS#vestamodulejobfailing
+  - alert: VestaFileSweepFailing
+    expr: (round(sum by (namespace, job) (increase(vesta_web_file_sweep_failures_total{SELECTOR}[6h])))) > 0
+    for: 0s
+    labels:
+      severity: info
+    annotations:
+      summary: Expired files could not be deleted.
+      runbook_url: RUNBOOKS#vestafilesweepfailing
+  - alert: VestaRedisUnreachable
+    expr: (max by (namespace, job) (max_over_time(xmpp_server_limits_shared{SELECTOR}[6h])) - min by (namespace, job) (xmpp_server_limits_shared{SELECTOR})) > 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: A connection manager no longer shares its limits through Redis.
+      runbook_url: RUNBOOKS#vestaredisunreachable
+- name: vesta-availability
+  interval: 10s
+  rules:
+  - alert: VestaDown
+    expr: (sum((max_over_time(vesta_ready{SELECTOR}[ABSENT_AFTER]) unless last_over_time(process_uptime_seconds{SELECTOR}[1h]) == process_uptime_seconds{SELECTOR} offset ABSENT_AFTER) >= bool 0) or vector(0)) < 1
+    for: 30s
+    labels:
+      severity: critical
+    annotations:
+      summary: No node reports metrics.
+      runbook_url: RUNBOOKS#vestadown
+  - alert: VestaNoConnectionManager
+    expr: (sum((max_over_time(vesta_ready{SELECTOR}[ABSENT_AFTER]) unless last_over_time(process_uptime_seconds{SELECTOR}[1h]) == process_uptime_seconds{SELECTOR} offset ABSENT_AFTER) and ignoring (role, version) last_over_time(vesta_build_info{SELECTOR,role=~"connection-manager|all"}[ABSENT_AFTER])) or vector(0)) < 1
+    for: 30s
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $value }} connection managers are ready.'
+      runbook_url: RUNBOOKS#vestanoconnectionmanager
+  - alert: VestaNoRouter
+    expr: (sum((max_over_time(vesta_ready{SELECTOR}[ABSENT_AFTER]) unless last_over_time(process_uptime_seconds{SELECTOR}[1h]) == process_uptime_seconds{SELECTOR} offset ABSENT_AFTER) and ignoring (role, version) last_over_time(vesta_build_info{SELECTOR,role=~"session-router|all"}[ABSENT_AFTER])) or vector(0)) < 1
+    for: 30s
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $value }} routers are ready.'
+      runbook_url: RUNBOOKS#vestanorouter
+  - alert: VestaProbeFailing
+    expr: (max by (namespace, job) (last_over_time(vesta_probe_success{SELECTOR}[ABSENT_AFTER]) unless last_over_time(process_uptime_seconds{SELECTOR}[1h]) == process_uptime_seconds{SELECTOR} offset ABSENT_AFTER)) < 1
+    for: 40s
+    labels:
+      severity: critical
+    annotations:
+      summary: The probe cannot log in or deliver a message.
+      runbook_url: RUNBOOKS#vestaprobefailing
+  - alert: VestaProbeAbsent
+    expr: (sum((last_over_time(vesta_probe_success{SELECTOR}[ABSENT_AFTER]) unless last_over_time(process_uptime_seconds{SELECTOR}[1h]) == process_uptime_seconds{SELECTOR} offset ABSENT_AFTER) >= bool 0) or vector(0)) < 1
+    for: 30s
+    labels:
+      severity: warning
+    annotations:
+      summary: No probe reports whether users can log in.
+      runbook_url: RUNBOOKS#vestaprobeabsent
