@@ -13,7 +13,8 @@ use crate::{http, poll_until};
 /// A running Prometheus.
 pub struct Prometheus {
     address: SocketAddr,
-    _process: Process,
+    /// The process, which a test can pause.
+    pub process: Process,
     _directory: TempDir,
 }
 
@@ -25,13 +26,18 @@ pub fn monitoring_path(name: &str) -> PathBuf {
 impl Prometheus {
     /// Starts Prometheus with these scrape targets, and waits until it is ready.
     pub async fn start_scraping(targets: impl IntoIterator<Item = SocketAddr>) -> Self {
-        let (directory, address) = (tempfile::tempdir().expect("a directory"), free_address(None));
         let targets: Vec<_> = targets.into_iter().collect();
         let config = json!({
             "global": {"scrape_interval": "1s"},
             "rule_files": [monitoring_path("alerts.yaml")],
             "scrape_configs": [{"job_name": "vesta", "honor_labels": true, "static_configs": [{"targets": targets}]}],
         });
+        Self::start(&config).await
+    }
+
+    /// Starts Prometheus with this configuration, and waits until it is ready.
+    pub async fn start(config: &Value) -> Self {
+        let (directory, address) = (tempfile::tempdir().expect("a directory"), free_address(None));
         let (file, log) = (directory.path().join("prometheus.yaml"), directory.path().join("log"));
         std::fs::write(&file, config.to_string()).expect("a writable directory");
         let arguments = [
@@ -46,7 +52,7 @@ impl Prometheus {
             http::get(address, "/-/ready").await.filter(|(status, _)| *status == 200)
         })
         .await;
-        Self { address, _process: process, _directory: directory }
+        Self { address, process, _directory: directory }
     }
 
     /// Calls the HTTP API and returns the response's `data` field. The call must succeed.
@@ -65,6 +71,20 @@ impl Prometheus {
         let data = self.call_api("query", query).await;
         let series = data["result"].as_array().expect("a vector");
         series.iter().map(|it| it["value"][1].as_str().and_then(|it| it.parse().ok()).expect("a number")).collect()
+    }
+
+    /// The sum of `increase()` over all samples of these series, without its extrapolation.
+    pub async fn exact_increase(&self, selector: &str) -> f64 {
+        let data = self.call_api("query", &format!("{selector}[1h]")).await;
+        let value = |sample: &Value| sample[1].as_str().and_then(|it| it.parse::<f64>().ok()).expect("a number");
+        let mut increase = 0.0;
+        for series in data["result"].as_array().expect("a matrix") {
+            for pair in series["values"].as_array().expect("samples").windows(2) {
+                let (earlier, later) = (value(&pair[0]), value(&pair[1]));
+                increase += if later < earlier { later } else { later - earlier };
+            }
+        }
+        increase
     }
 
     /// The name and expression of every alert.

@@ -27,18 +27,13 @@ spec:
   selector: {matchLabels: {{ include "vesta.selector" (list . "metrics") }}}
   endpoints: {{ $endpoints }}
 {{- end }}
+{{- include "vesta.checkAlertNames" . }}
 {{- if $prometheus.rules.enabled }}
-{{- $selector := $prometheus.rules.selector | default (printf "namespace=%q" (include "vesta.namespace" .)) }}
-{{- $spec := .Files.Get "files/alerts.yaml" | fromYaml }}
-{{- range $rule := (first $spec.groups).rules }}
-  {{- $_ := set $rule "expr" (replace "SELECTOR" $selector $rule.expr) }}
-  {{- $_ := set $rule.annotations "runbook_url" (replace "RUNBOOKS" $prometheus.rules.runbookUrl $rule.annotations.runbook_url) }}
-{{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata: {name: {{ $name }}, labels: {{ toJson $prometheus.labels }}}
-spec: {{ toJson $spec }}
+spec: {{ include "vesta.alertRules" . }}
 {{- end }}
 {{- if .Values.telemetry.dashboards.enabled }}
 ---
