@@ -44,7 +44,7 @@
   {{- $_ := set $config "storage" (set $storage "pool_size" (int $v.postgresql.poolSize)) -}}
   {{- if $v.routers.followStatefulSet }}{{ $_ := set $config "kubernetes" (dict "statefulset" (printf "%s-router" $name)) }}{{ end -}}
 {{- else -}}
-  {{- $_ := set $config "clients" (dict "trusted_proxies" (concat $v.service.trustedProxies $v.web.trustedProxies | uniq)) -}}
+  {{- $_ := set $config "clients" (dict "trusted_proxies" $v.service.trustedProxies) -}}
   {{- if $v.redis.existingSecret }}{{ $_ := set $config "redis" (dict "url_file" "/etc/vesta/redis/url") }}{{ end -}}
 {{- end -}}
 
@@ -78,7 +78,6 @@
   {{- if ($v.console.openfire).userservice }}{{ $_ := set $config.console "openfire_userservice" true }}{{ end -}}
   {{- with $v.console.host }}{{ $_ := set $config.console "public_url" (printf "https://%s" .) }}{{ end -}}
 {{- end -}}
-{{- if and (eq $component "router") $v.web.trustedProxies }}{{ $_ := set $config "clients" (dict "trusted_proxies" $v.web.trustedProxies) }}{{ end -}}
 {{- if $v.console.searchIndex }}{{ $_ := merge $config (dict "storage" (dict "search_index" true)) }}{{ end -}}
 
 {{- /* Routers see from the listeners that there are peers. */ -}}
@@ -92,6 +91,20 @@
 {{- end -}}
 {{- with $external }}{{ $_ := set $config "components" (dict "listen" (list ":5275") "external" .) }}{{ end -}}
 
+{{- /* A listener without a list of its own trusts the proxies of the client ports. That is right only for the ports of the same Service. */ -}}
+{{- $proxies := dict -}}
+{{- if ne $component "router" }}{{ $proxies = dict "web" $v.web.trustedProxies "components" list }}{{ end -}}
+{{- if ne $component "manager" }}{{ $_ := set $proxies "console" ($v.console.trustedProxies | default $v.web.trustedProxies) }}{{ end -}}
+{{- range $table, $ranges := $proxies -}}
+  {{- if or $ranges (dig "clients" "trusted_proxies" list $config) -}}
+    {{- $_ := set $config $table (set (get $config $table | default dict) "trusted_proxies" $ranges) -}}
+  {{- end -}}
+{{- end -}}
+
+{{- if and $v.firstAdmin.existingSecret (ne $component "manager") -}}
+  {{- $_ := merge $config.administration (dict "first_admin" $v.firstAdmin.account "first_admin_password_file" "/etc/vesta/first-admin/password") -}}
+{{- end -}}
+
 {{- if $v.authentication.kerberosSecret -}}
   {{- $_ := merge $config (dict "authentication" (dict "kerberos" (dict "keytab_file" "/etc/vesta/kerberos/keytab"))) -}}
 {{- end -}}
@@ -102,6 +115,10 @@
 
 {{- if ne $component "manager" }}{{ $_ := merge $config (include "vesta.accountPageConfig" . | fromJson) }}{{ end -}}
 
+{{- if and (ne $component "manager") (include "vesta.probeSecret" $root) -}}
+  {{- $_ := set $config.administration "probe_password_file" "/etc/vesta/probe/password" -}}
+{{- end -}}
+
 {{- with $v.turn.services -}}
   {{- if and (regexMatch "(^|,)turn" (join "," .)) (not $v.turn.existingSecret) }}{{ fail "turn.existingSecret is required for a TURN server" }}{{ end -}}
   {{- $_ := set $config "modules" (dict "external_services" (dict "services" . "secret_file" "/etc/vesta/turn/secret")) -}}
@@ -110,6 +127,12 @@
 {{- if eq $component "manager" -}}
   {{- $_ := set $config.clients "drain_delay" (printf "%d s" (int $v.managers.drain.delaySeconds)) -}}
   {{- $_ := set $config.clients "drain_timeout" (printf "%d s" (int $v.managers.drain.timeoutSeconds)) -}}
+  {{- $rebalancing := $v.managers.rebalancing -}}
+  {{- if $rebalancing.enabled -}}
+    {{- $_ := set $config "rebalancing" (dict "enabled" true "delay" (printf "%d s" (int $rebalancing.delaySeconds))) -}}
+    {{- $_ := set $config.rebalancing "tolerance_percent" (int $rebalancing.tolerancePercent) -}}
+    {{- $_ := set $config.rebalancing "sessions_per_second" (int $rebalancing.sessionsPerSecond) -}}
+  {{- end -}}
   {{- if $v.managers.podDeletionCost }}{{ $_ := set $config "kubernetes" (dict "pod_deletion_cost" true) }}{{ end -}}
 {{- end -}}
 {{- /* `--set` gives integers, and stored values give floats. Through JSON both render alike, so no pod restarts over it. */}}

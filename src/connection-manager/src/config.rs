@@ -30,8 +30,10 @@ pub struct Config {
     pub bytestream_addresses: Vec<SocketAddr>,
     /// Certificates to order by ACME.
     pub acme: Option<crate::AcmeConfig>,
-    /// Peers that may begin a connection with a PROXY protocol header, or send `X-Forwarded-For`.
+    /// Peers that may begin a connection to a client port with a PROXY protocol header.
     pub trusted_proxies: Vec<IpNet>,
+    /// The same for the other listeners. The web listener's proxies may also send `X-Forwarded-For`.
+    pub listener_proxies: crate::ListenerProxies,
     /// The accept backlog of each listener, capped by `net.core.somaxconn`. Beyond it, clients appear to connect and are reset when they
     /// send data.
     pub listen_backlog: u32,
@@ -84,6 +86,7 @@ impl Config {
             peers: None,
             bytestream_addresses: Vec::new(),
             trusted_proxies: Vec::new(),
+            listener_proxies: Default::default(),
             listen_backlog: 4096,
             router_addresses: vec!["".into()],
             tls: TlsConfig { certificates: Vec::new(), directory, reload_interval: Duration::from_secs(5) },

@@ -16,6 +16,7 @@
 //! | [`reputation`] | failed logins and bans per address, local to one manager or shared by all |
 //! | `uplink` | links to routers, and the sessions on them |
 //! | `sweeper`, `drain`, `leaderless` | idle peers, draining, and clients whose routers are unreachable |
+//! | `rebalance` | moving sessions to new connection managers |
 
 mod acme;
 mod budgets;
@@ -33,12 +34,14 @@ mod manager;
 pub mod metrics;
 pub mod peers;
 mod random;
+mod rebalance;
 pub mod reputation;
 mod shared_state;
 mod sweeper;
 #[cfg(test)]
 mod tests;
 mod tls;
+mod trusted_proxies;
 mod uplink;
 pub mod web;
 
@@ -51,9 +54,11 @@ pub use manager::{ConnectionManager, Handle, ListenAddresses, StartError};
 pub use metrics::{Metrics, register};
 #[cfg(feature = "testing")]
 pub use random::set_source as set_random_source;
+pub use rebalance::{LoadReport, RebalanceConfig, Rebalancer, RouterAnswer};
 pub use tls::TlsError;
 pub use tls::certificates::check_certificate;
 pub use tls::client_certificates::ClientCa;
 pub use tls::https::{HttpsCertificates, certificate_name};
 pub use tls::self_signed::local_ca_file;
 pub use tls::summary::{CertificateSummary, ServedCertificate};
+pub use trusted_proxies::ListenerProxies;

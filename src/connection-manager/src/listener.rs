@@ -100,7 +100,7 @@ impl Listener {
 
     fn admit(&self, web: &Arc<WebServer>, stream: TcpStream, peer: SocketAddr) {
         let (shared, peer) = (&web.shared, peer.ip().to_canonical());
-        if !shared.is_trusted_proxy(peer) {
+        if !shared.trusted_proxies.contains(self.protocol, peer) {
             return serve(web, stream, peer, self.protocol);
         }
         let Some(reservation) = shared.admission.reserve_connection_slot() else { return };
@@ -112,7 +112,7 @@ impl Listener {
             match header {
                 Ok(Ok(client)) => serve(&web, stream, client.unwrap_or(peer), protocol),
                 Ok(Err(error)) if error.kind() == io::ErrorKind::InvalidData => {
-                    tracing::warn!(proxy = %peer, %error, "invalid PROXY protocol header; enable the protocol on the proxy, or remove it from clients.trusted_proxies");
+                    tracing::warn!(proxy = %peer, listener = protocol.purpose(), %error, "invalid PROXY protocol header; enable the protocol on the proxy, or remove it from this listener's trusted_proxies");
                 }
                 Ok(Err(error)) => {
                     tracing::debug!(proxy = %peer, %error, "connection closed before its PROXY protocol header")

@@ -123,3 +123,58 @@ fn sighup_reloads_the_log_level_and_survives_an_invalid_file() {
         assert_eq!(server.process.terminate().await.code(), Some(0));
     });
 }
+
+/// Whether a listener gives its usual answer to a greeting that follows a PROXY protocol header from `127.0.0.HOST`.
+async fn accepts_proxy_header(listener: SocketAddr, host: u8, greeting: &str, usual_answer: &str) -> bool {
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.bind((Ipv4Addr::new(127, 0, 0, host), 0).into()).expect("a loopback address");
+    let mut stream = socket.connect(listener).await.expect("a connection");
+    let request = format!("PROXY TCP4 192.0.2.1 127.0.0.1 1 2\r\n{greeting}");
+    stream.write_all(request.as_bytes()).await.expect("an open connection");
+    let mut answer = Vec::new();
+    while with_timeout("an answer", stream.read_buf(&mut answer)).await.is_ok_and(|count| count > 0) {
+        if String::from_utf8_lossy(&answer).contains(usual_answer) {
+            return true;
+        }
+    }
+    false
+}
+
+#[test]
+fn each_listener_trusts_only_its_own_proxies() {
+    run_async_test(async {
+        let [web, console, federation, components, proxy] = [None; 5].map(free_address);
+        let settings = format!(
+            "clients.trusted_proxies = ['127.0.0.10']
+             web = {{ http = ['{web}'], trusted_proxies = ['127.0.0.11'] }}
+             console = {{ http = '{console}', trusted_proxies = ['127.0.0.12'] }}
+             federation = {{ starttls = ['{federation}'], trusted_proxies = ['127.0.0.13'] }}
+             proxy = {{ enabled = true, listen = ['{proxy}'], trusted_proxies = ['127.0.0.14'] }}
+             [components]
+             listen = ['{components}']
+             trusted_proxies = ['127.0.0.15']
+             external = [{{ domain = 'bot.{DOMAIN}', secret = 'a shared secret' }}]"
+        );
+        let server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+        let header = |namespace: &str, to: &str| {
+            format!(
+                "<stream:stream xmlns='jabber:{namespace}' xmlns:stream='http://etherx.jabber.org/streams' to='{to}' version='1.0'>"
+            )
+        };
+        let get = "GET /users HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
+        let component = format!("bot.{DOMAIN}");
+        for (listener, trusted, greeting, answer) in [
+            (server.endpoints.starttls_addresses[0], 10, header("client", DOMAIN), "starttls"),
+            (web, 11, get.into(), "HTTP/1.1 404"),
+            (console, 12, get.into(), "HTTP/1.1 401"),
+            (federation, 13, header("server", DOMAIN), "starttls"),
+            (proxy, 14, "\x05\x01\x00".into(), "\x05\x00"),
+            (components, 15, header("component:accept", &component), &component),
+        ] {
+            for host in 10..=15 {
+                let is_accepted = accepts_proxy_header(listener, host, &greeting, answer).await;
+                assert_eq!(is_accepted, host == trusted, "proxy {host} at the listener of proxy {trusted}");
+            }
+        }
+    });
+}

@@ -49,7 +49,7 @@ pub(super) async fn serve(
 async fn read_proxy_header(socket: &mut TcpStream, proxy: IpAddr) -> io::Result<IpAddr> {
     let client = proxy_protocol::read_client_address(socket).await.inspect_err(|error| {
         if error.kind() == io::ErrorKind::InvalidData {
-            tracing::warn!(%proxy, %error, "invalid PROXY protocol header at the console; correct the proxy, or remove it from clients.trusted_proxies");
+            tracing::warn!(%proxy, %error, "invalid PROXY protocol header at the console; correct the proxy, or set console.trusted_proxies without it");
         }
     })?;
     Ok(client.unwrap_or(proxy))

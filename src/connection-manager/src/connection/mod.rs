@@ -35,7 +35,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
-use ipnet::IpNet;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use vesta_common::logins::LoginBuffer;
@@ -47,6 +46,7 @@ use crate::config::{Config, LimitsConfig};
 use crate::metrics::Metrics;
 use crate::reputation::ReputationTracker;
 use crate::tls::Certificates;
+use crate::trusted_proxies::TrustedProxies;
 use crate::uplink::Uplink;
 use crate::uplink::session::ResumptionConfig;
 use limits::{AdmissionControl, AdmittedConnection};
@@ -60,7 +60,7 @@ pub(crate) use websocket::WebSocket;
 #[derive(Debug)]
 pub(crate) struct ManagerState {
     pub(crate) limits: LimitsConfig,
-    trusted_proxies: Vec<IpNet>,
+    pub(crate) trusted_proxies: TrustedProxies,
     feature_offer: ArcSwap<Offer>,
     pub(crate) certificates: Arc<Certificates>,
     features_by_host: ArcSwap<BTreeMap<String, HostOffer>>,
@@ -104,7 +104,7 @@ impl ManagerState {
             client_cas: ArcSwap::from_pointee(config.client_cas.clone()),
             kerberos_acceptors: ArcSwap::from_pointee(config.kerberos_acceptors.clone()),
             bind2_feature_flags: ArcSwap::from_pointee(config.bind2_feature_flags.clone()),
-            trusted_proxies: config.trusted_proxies.clone(),
+            trusted_proxies: TrustedProxies::new(config),
             certificates,
             uplink,
             peers: crate::peers::Peers::new(config),
@@ -183,10 +183,6 @@ impl ManagerState {
             SessionRequest::Resume => LoginStep::Resume,
         };
         self.login_queue.run(step, admitted).await?.ok_or_else(|| self.login_queue.record_overload())
-    }
-
-    pub(crate) fn is_trusted_proxy(&self, address: std::net::IpAddr) -> bool {
-        vesta_common::client_address::is_in_ranges(&self.trusted_proxies, address)
     }
 
     /// Whether `entity` belongs to a virtual host or to a service on a subdomain of one. Only the server may assert data in such an

@@ -44,7 +44,7 @@ pub(super) fn respond(
 }
 
 fn requested_url(web: &WebServer, connection: &Connection, request: &Request) -> Option<Url> {
-    let is_forwarded_https = web.shared.is_trusted_proxy(connection.peer)
+    let is_forwarded_https = web.is_trusted_proxy(connection.peer)
         && request.headers().get("x-forwarded-proto").is_some_and(|scheme| scheme == "https");
     let scheme = if connection.scheme == Scheme::Https || is_forwarded_https { "https" } else { "http" };
     format!("{scheme}://{}", caller::authority(request)?).parse().ok()

@@ -14,7 +14,7 @@ use super::server::{Connection, Scheme};
 use super::{
     HttpError, Request, WebServer, account_pages, bosh, caller, chat, files, host_meta, module_routes, websocket,
 };
-use crate::metrics::LimitLabel;
+use crate::metrics::{LimitLabel, STATUS_CLASSES, WebRequestLabels};
 
 const ACME_CHALLENGE_PREFIX: &str = "/.well-known/acme-challenge/";
 
@@ -30,6 +30,13 @@ enum Route {
     Account,
     Module,
     Unknown,
+}
+
+/// The metric labels of all routes.
+pub(crate) fn route_labels() -> [&'static str; 10] {
+    use Route::*;
+    [WebSocket, Bosh, HostMeta { is_json: false }, Upload, Download, AcmeChallenge, Chat, Account, Module, Unknown]
+        .map(|route| route.label_and_methods().0)
 }
 
 impl Route {
@@ -103,8 +110,12 @@ async fn respond(web: &Arc<WebServer>, connection: &Connection, route: Route, re
         Err(error) if route == Route::Account => account_pages::refusal(web, error, languages.as_ref()),
         outcome => outcome.into_response(),
     };
-    let status = ["1xx", "2xx", "3xx", "4xx", "5xx"][usize::from(response.status().as_u16() / 100).clamp(1, 5) - 1];
-    web.shared.metrics.web_requests.get_or_create(&[("route", route.label_and_methods().0), ("status", status)]).inc();
+    let status = STATUS_CLASSES[usize::from(response.status().as_u16() / 100).clamp(1, 5) - 1];
+    web.shared
+        .metrics
+        .web_requests
+        .get_or_create(&WebRequestLabels { route: route.label_and_methods().0, status })
+        .inc();
     let headers = response.headers_mut();
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     if let Some(origin) = allowed_origin {
@@ -119,7 +130,7 @@ async fn dispatch(
     route: Route,
     request: Request,
 ) -> Result<Response, HttpError> {
-    let client = caller::client_ip(connection.peer, request.headers(), |it| web.shared.is_trusted_proxy(it));
+    let client = caller::client_ip(connection.peer, request.headers(), |it| web.is_trusted_proxy(it));
     let is_costly =
         matches!(route, Route::Upload | Route::Download | Route::AcmeChallenge | Route::Module | Route::Account);
     web.shared.admission.check_request(client, is_costly, Instant::now()).map_err(|limit| match limit {

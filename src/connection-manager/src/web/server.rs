@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{WebServer, routes};
 use crate::connection::Transport;
 use crate::connection::limits::AdmittedConnection;
+use crate::listener::Protocol;
 use crate::metrics::{LimitLabel, ResultLabel, TransportLabel};
 use crate::tls;
 
@@ -59,10 +60,14 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executo
 }
 
 impl WebServer {
+    pub(super) fn is_trusted_proxy(&self, address: IpAddr) -> bool {
+        self.shared.trusted_proxies.contains(Protocol::Web(Scheme::Http), address)
+    }
+
     /// Serves a new connection, unless a limit refuses it.
     pub(crate) fn accept(self: &Arc<Self>, stream: TcpStream, peer: IpAddr, scheme: Scheme) {
         let admission = &self.shared.admission;
-        let (admitted, reservation) = match self.shared.is_trusted_proxy(peer) {
+        let (admitted, reservation) = match self.is_trusted_proxy(peer) {
             true => (None, admission.reserve_connection_slot()),
             false => (admission.admit(peer, TransportLabel::Http, Instant::now()), None),
         };
@@ -155,7 +160,7 @@ impl WebServer {
                 let accept = async { timeout(limit, tls::accept_web(&shared.certificates, hello)).await };
                 shared
                     .run_handshake_when_admitted(
-                        shared.admission.quota_key(peer).filter(|_| !shared.is_trusted_proxy(peer)),
+                        shared.admission.quota_key(peer).filter(|_| !self.is_trusted_proxy(peer)),
                         accept,
                     )
                     .await

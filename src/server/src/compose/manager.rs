@@ -12,6 +12,7 @@ use vesta_engine::Engine;
 
 use super::{ComposeError, RedisReputation, node_name, open_files};
 use crate::config::Settings;
+use crate::config::address::IpRange;
 use crate::config::secrets::Credentials;
 
 /// The directory in the data directory that holds the certificates that Vesta has issued.
@@ -23,7 +24,14 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
     let clients = &settings.clients;
     let mut config = Config::new(hosts, data.join(CERTIFICATES_DIRECTORY));
     config.name = node_name(settings).into();
-    config.trusted_proxies = clients.trusted_proxies.iter().map(|range| range.0).collect();
+    let networks = |ranges: &[IpRange]| Vec::from_iter(ranges.iter().map(|range| range.0));
+    config.trusted_proxies = networks(&clients.trusted_proxies);
+    config.listener_proxies = vesta_connection_manager::ListenerProxies {
+        web: settings.web.trusted_proxies.as_deref().map(networks),
+        federation: settings.federation.trusted_proxies.as_deref().map(networks),
+        components: settings.components.trusted_proxies.as_deref().map(networks),
+        bytestreams: settings.proxy.trusted_proxies.as_deref().map(networks),
+    };
     config.starttls_addresses = clients.starttls.clone();
     config.direct_tls_addresses = clients.direct_tls.clone();
     config.bytestream_addresses = if settings.proxy.enabled { settings.proxy.listen.clone() } else { Vec::new() };

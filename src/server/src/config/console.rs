@@ -27,6 +27,8 @@ pub struct Console {
     pub key: Option<PathBuf>,
     /// The URL at which people reach the console, without a path. An `http://` URL allows logins without TLS.
     pub public_url: Option<String>,
+    /// Address ranges of proxies that may send `X-Forwarded-For` or a PROXY protocol header here. Default: `clients.trusted_proxies`.
+    pub trusted_proxies: Option<Vec<address::IpRange>>,
     /// If not empty, the console and the REST APIs answer only these address ranges, such as `["10.0.0.0/8"]`.
     pub allowed_networks: Vec<address::IpRange>,
     /// Address ranges that the console and the REST APIs refuse, even within `allowed_networks`.
@@ -46,6 +48,7 @@ impl Default for Console {
             certificate: None,
             key: None,
             public_url: None,
+            trusted_proxies: None,
             allowed_networks: Vec::new(),
             blocked_networks: Vec::new(),
             openfire_secret_file: None,

@@ -25,6 +25,8 @@ pub struct Federation {
     /// Listen addresses for direct TLS (XEP-0368), usually `[":5270"]`.
     #[serde(deserialize_with = "address::deserialize_list")]
     pub direct_tls: Vec<SocketAddr>,
+    /// Address ranges of load balancers that may send a PROXY protocol header here. Default: `clients.trusted_proxies`.
+    pub trusted_proxies: Option<Vec<IpRange>>,
     /// If not empty, only these domains and their subdomains are reachable.
     pub allow: Vec<String>,
     /// Domains that are never reachable, with their subdomains.
@@ -66,6 +68,7 @@ impl Default for Federation {
         Self {
             starttls,
             direct_tls,
+            trusted_proxies: None,
             allow,
             deny,
             dialback: false,
@@ -102,6 +105,8 @@ pub struct Components {
     /// Listen addresses for direct TLS.
     #[serde(deserialize_with = "address::deserialize_list")]
     pub direct_tls: Vec<SocketAddr>,
+    /// Address ranges of load balancers that may send a PROXY protocol header here. Default: `clients.trusted_proxies`.
+    pub trusted_proxies: Option<Vec<IpRange>>,
     /// One table per component. Only routers need its secret.
     pub external: Vec<External>,
 }

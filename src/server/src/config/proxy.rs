@@ -18,6 +18,8 @@ pub struct Proxy {
     /// The connection managers' listen addresses.
     #[serde(deserialize_with = "address::deserialize_list")]
     pub listen: Vec<SocketAddr>,
+    /// Address ranges of load balancers that may send a PROXY protocol header here. Default: `clients.trusted_proxies`.
+    pub trusted_proxies: Option<Vec<address::IpRange>>,
     /// The name or IP address at which clients reach them. Default: the first virtual host's domain.
     pub public_host: Option<String>,
     /// The port that clients connect to at `public_host`. Default: the port of the first listen address.
@@ -29,6 +31,7 @@ impl Default for Proxy {
         Self {
             enabled: false,
             listen: vec![(Ipv4Addr::UNSPECIFIED, DEFAULT_PORT).into(), (Ipv6Addr::UNSPECIFIED, DEFAULT_PORT).into()],
+            trusted_proxies: None,
             public_host: None,
             public_port: None,
         }

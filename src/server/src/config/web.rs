@@ -33,6 +33,8 @@ pub struct Web {
     /// Origins of other sites whose pages may use WebSocket and BOSH, such as `["https://app.example.net"]`, or `["*"]` for all.
     /// Pages on a virtual host's domain and on the listener's own host name always may.
     pub origins: Vec<String>,
+    /// Address ranges of proxies that may send `X-Forwarded-For` or a PROXY protocol header here. Default: `clients.trusted_proxies`.
+    pub trusted_proxies: Option<Vec<address::IpRange>>,
     /// Serves the chat page at `/chat/`.
     pub chat: bool,
     /// The directory that `vesta chat-page install` has filled. Default: `/usr/share/vesta/chat` if it exists, otherwise `chat` in
@@ -43,7 +45,18 @@ pub struct Web {
 impl Default for Web {
     fn default() -> Self {
         let (http, https, public_url, public_ips, certificate, key, origins, chat_directory) = Default::default();
-        Self { http, https, public_url, public_ips, certificate, key, origins, chat: true, chat_directory }
+        Self {
+            http,
+            https,
+            public_url,
+            public_ips,
+            certificate,
+            key,
+            origins,
+            trusted_proxies: None,
+            chat: true,
+            chat_directory,
+        }
     }
 }
 
