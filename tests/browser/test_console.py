@@ -10,7 +10,7 @@ from playwright.sync_api import expect
 
 def test_the_first_administrator_is_created_and_logs_out(server, new_page):
     page = new_page()
-    page.goto(re.search(r"http\S+/setup\S+", server.log.read_text())[0])
+    page.goto(re.search(r"http\S+/setup\S+", server.ctl("console", "setup"))[0])
     assert_accessible(page)
     page.get_by_label("Password", exact=True).fill(PASSWORD)
     page.get_by_label("Repeat the password").fill(PASSWORD)

@@ -138,6 +138,10 @@ spec:
 {{- if and (ne $component "manager") ($v.console.openfire).existingSecret }}
 - {name: openfire, secretName: {{ quote $v.console.openfire.existingSecret }}}
 {{- end }}
+{{- with and (ne $component "manager") $v.firstAdmin.existingSecret }}
+{{- /* Optional, so that pods still start after the used Secret is deleted. */}}
+- {name: first-admin, secretName: {{ quote . }}, optional: true, items: [{key: {{ quote $v.firstAdmin.passwordKey }}, path: password}]}
+{{- end }}
 {{- if and (ne $component "manager") (eq $consoleCertificate "own") }}
 - {name: console-tls, secretName: {{ quote $v.console.https.existingSecret }}}
 {{- end }}
@@ -165,6 +169,9 @@ spec:
 {{- end }}
 {{- if and $v.turn.existingSecret (ne $component "manager") }}
 - {name: turn, secretName: {{ quote $v.turn.existingSecret }}, items: [{key: secret, path: secret}]}
+{{- end }}
+{{- with and (ne $component "manager") (include "vesta.probeSecret" $root) }}
+- {name: probe, secretName: {{ . }}, optional: true}
 {{- end }}
 {{- with $v.telemetry.otlp.headersSecret }}
 - {name: otlp, secretName: {{ quote . }}, items: [{key: headers, path: headers}]}

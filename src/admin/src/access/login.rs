@@ -149,7 +149,7 @@ impl Admin {
     }
 
     /// Checks a password against the stored SCRAM verifiers. Also returns the credential generation that they belong to.
-    async fn verify_stored_password(
+    pub(super) async fn verify_stored_password(
         &self,
         account: &BareJid,
         password: Secret,

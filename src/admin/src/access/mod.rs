@@ -1,5 +1,6 @@
 //! Access control for administration: roles, and the credentials that identify a caller.
 
+mod first_administrator;
 mod login;
 mod rights;
 mod throttle;
@@ -12,6 +13,7 @@ pub use vesta_management::Role;
 use vesta_storage::roles::StoredRole;
 use vesta_xmpp::{BareJid, Element};
 
+pub use self::first_administrator::FirstAdministrator;
 pub(crate) use self::login::parse_login_name;
 pub use self::rights::ConfiguredAdministrators;
 use crate::Admin;

@@ -154,7 +154,11 @@ impl Admin {
         Ok(Caller::for_account(account, grant.ok_or_else(expired_error)?, Some(generation), "console"))
     }
 
-    async fn has_administrator(&self) -> Result<bool> {
+    /// Whether any account administers all domains.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn has_administrator(&self) -> Result<bool> {
         let is_administrator = |assignment: &RoleAssignment| {
             assignment.grant == Grant::UNRESTRICTED && assignment.provider != oidc::PROVIDER_NAME
         };

@@ -271,6 +271,9 @@ pub(super) async fn submit_setup(
         if password != repeated {
             return Err(invalid_input("the two passwords differ"));
         }
+        // As at the login, a name needs no domain. `user.add` explains what is wrong with an invalid one.
+        let parsed = crate::access::parse_login_name(account, &admin.config.default_domain);
+        let account = parsed.as_ref().map_or(account, |parsed| parsed.as_str());
         let caller = Caller::unrestricted("set-up link", "console");
         admin.call_with_json(&caller, "user.add", json!({ "account": account, "password": password })).await?;
         // If two requests use the same set-up link, only the one that revokes the token gets the role.

@@ -1,7 +1,7 @@
 //! Runs `vesta serve`, `vesta connection-manager` and `vesta session-router`, from loading the configuration to process exit.
 
 use std::fs::{File, TryLockError};
-use std::io::Write;
+use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
 use tokio::signal::unix::Signal;
@@ -44,6 +44,7 @@ async fn serve(settings: Settings, arguments: &RunArguments, roles: Roles) -> Re
     reloading.spawn(telemetry.watch_settings(&live));
     let record_in = (roles != Roles::ConnectionManager).then(|| arguments.data.clone());
     reloading.spawn(reload_on_sighup(hangups, arguments.config.clone(), record_in, live.clone()));
+    super::spool::remove_abandoned(&arguments.data);
     let is_first_start = !arguments.data.exists();
     tracing::info!(version = env!("CARGO_PKG_VERSION"), ?roles, data = %arguments.data.display(), "Vesta is starting");
     if let Ok(values) = crate::config::runtime::list_settings(&settings, &settings, &[], None) {
@@ -131,12 +132,25 @@ async fn print_startup_info(
         return;
     }
     let mut text = if is_first_start { first_start_instructions(settings, arguments) } else { String::new() };
-    text.extend(node.console_hint().await);
+    text.extend(match is_stdout_logged() {
+        true => node.console_hint_without_link(&format!("vesta ctl{}", data_option(&arguments.data))).await,
+        false => node.console_hint().await,
+    });
     text.extend(chat_page_hint(settings, arguments, node));
     let file_store_problem = node.manager().and_then(|manager| manager.control().file_store_problem());
     text.extend(file_store_problem.map(|problem| format!("The store for uploads is failing: {problem}\n")));
     // Standard output may be closed or full, so nothing waits for this thread.
     std::thread::spawn(move || std::io::stdout().write_all(text.as_bytes()));
+}
+
+/// Whether standard output may end up in a log. A container's runtime also logs a terminal, as with `tty: true`. The parent of a container's
+/// main process is 0, or an init process.
+fn is_stdout_logged() -> bool {
+    !std::io::stdout().is_terminal() || std::os::unix::process::parent_id() <= 1
+}
+
+fn data_option(data: &Path) -> String {
+    if data == Path::new(DEFAULT_DATA_DIRECTORY) { String::new() } else { format!(" --data {}", data.display()) }
 }
 
 /// The chat page's URL, and the command that installs it if that is still needed.
@@ -156,8 +170,7 @@ fn chat_page_hint(settings: &Settings, arguments: &RunArguments, node: &Node) ->
 fn first_start_instructions(settings: &Settings, arguments: &RunArguments) -> String {
     let data = &arguments.data;
     let domain = &settings.hosts[0].domain;
-    let option =
-        if data == Path::new(DEFAULT_DATA_DIRECTORY) { String::new() } else { format!(" --data {}", data.display()) };
+    let option = data_option(data);
     let ca = vesta_connection_manager::local_ca_file(&data.join(crate::compose::CERTIFICATES_DIRECTORY), domain);
     let certificate = match ca.exists() {
         true => format!(

@@ -37,6 +37,7 @@ use crate::kubernetes::Api;
 
 /// The name of the administration socket in the data directory.
 pub const ADMIN_SOCKET_FILE: &str = "administration.sock";
+const FIRST_ADMIN_WAIT: std::time::Duration = std::time::Duration::from_secs(30);
 
 /// A running Vesta process with its roles: router, connection manager or both.
 pub struct Node {
@@ -48,8 +49,9 @@ pub struct Node {
     router: Option<RunningRouter>,
     statefulset: Option<StatefulSet>,
     engine_builder: EngineBuilder,
-    /// The administration layer and the console's URL, if the console listens.
-    console: Option<(Arc<Admin>, String)>,
+    admin: Option<Arc<Admin>>,
+    /// The console's URL, if the console listens.
+    console_url: Option<String>,
     manager_certificates: ManagerCertificates,
     /// Cancelled once the connection manager has the run-time settings.
     settings_received: CancellationToken,
@@ -94,7 +96,8 @@ impl Node {
             router: None,
             statefulset: None,
             engine_builder: EngineBuilder::new(roles),
-            console: None,
+            admin: None,
+            console_url: None,
             manager_certificates: ManagerCertificates::default(),
             settings_received: CancellationToken::new(),
             health,
@@ -159,6 +162,7 @@ impl Node {
             router::build(&self.settings, config, dialers, raft, store, engine.clone(), router_metrics).await?;
         let administration = self.attach_router(&running_router).await?;
         join(running_router.router.clone(), running_router.raft.clone()).await?;
+        self.create_first_administrator().await?;
         self.serve_admin_socket(administration.clone())?;
         if let Some(address) = self.settings.administration.grpc {
             let services = Services { administration: Some(administration), ..Services::default() };
@@ -205,7 +209,22 @@ impl Node {
         };
         self.serve_grpc(listener, security, services, &running_router);
         self.serve_admin_socket(administration)?;
-        self.join_cluster(&running_router).await
+        self.join_cluster(&running_router).await?;
+        self.create_first_administrator().await
+    }
+
+    /// Delays readiness until the configured administrator can log in, but for at most [`FIRST_ADMIN_WAIT`].
+    async fn create_first_administrator(&self) -> Result<(), ComposeError> {
+        let first = crate::config::first_admin::parse(&self.settings)?;
+        let Some((first, admin)) = first.zip(self.admin.clone()) else { return Ok(()) };
+        let decided = CancellationToken::new();
+        self.spawn(first.run(admin, decided.clone()));
+        if tokio::time::timeout(FIRST_ADMIN_WAIT, decided.cancelled()).await.is_err() {
+            tracing::warn!(
+                "the first administrator is created once the database and the account's shard are available"
+            );
+        }
+        Ok(())
     }
 
     async fn join_cluster(&self, running_router: &RunningRouter) -> Result<(), ComposeError> {
@@ -237,6 +256,8 @@ impl Node {
         self.router = Some(running_router.clone());
         RollbackWatch::start(running_router, self.settings.cluster.auto_recover).await?;
         readiness::add_router_checks(&self.health, running_router);
+        let record = super::uses_sqlite(&self.settings)?.then(|| self.data_directory.join(super::BACKUP_RECORD_FILE));
+        running_router.router.spawn(super::last_backup::watch(running_router.store.clone(), record));
         running_router.router.spawn(vesta_router::sampler::run(running_router.router.clone()));
         let (store, current) = (running_router.store.clone(), secrets::storage_credentials(&self.settings)?);
         self.spawn(self.live_settings.clone().watch_changes(
@@ -261,7 +282,9 @@ impl Node {
             console,
         )
         .await?;
-        self.console = url.map(|url| (admin.clone(), url));
+        admin.set_health(self.health.clone());
+        self.admin = Some(admin.clone());
+        self.console_url = url;
         Ok(Arc::new(vesta_admin::grpc::Service(admin)))
     }
 
@@ -310,6 +333,8 @@ impl Node {
         let reporter = Reporter {
             started_at: vesta_admin::types::now(),
             control: handle.control(),
+            rebalancer: handle.rebalancer(self.settings.rebalancing.manager_config().filter(|_| roles != Roles::All)),
+            health: self.health.clone(),
             metrics,
             certificate_expiries: Box::new(handle.certificate_expiries()),
             file_settings: self.settings.clone(),
@@ -392,9 +417,23 @@ impl Node {
         self.manager.as_ref()
     }
 
-    /// A line that tells a person where the console is, or how to create its first administrator.
+    /// Like [`Self::console_hint`], but fit for a log: it names the command for the set-up link. `ctl` is how to run `vesta ctl`.
+    pub(crate) async fn console_hint_without_link(&self, ctl: &str) -> Option<String> {
+        let (admin, url) = self.admin.as_ref().zip(self.console_url.as_ref())?;
+        let mut text = format!("The console is at {url}/\n");
+        match admin.has_administrator().await {
+            Ok(true) => {}
+            Ok(false) => {
+                text += &format!("Get a one-time link that creates its first administrator:\n    {ctl} console setup\n")
+            }
+            Err(error) => tracing::warn!(%error, "cannot tell whether the console has an administrator"),
+        }
+        Some(text)
+    }
+
+    /// A line that tells a person where the console is, or has the secret link that creates its first administrator.
     pub async fn console_hint(&self) -> Option<String> {
-        let (admin, url) = self.console.as_ref()?;
+        let (admin, url) = self.admin.as_ref().zip(self.console_url.as_ref())?;
         let warn_failure = |error: &_| tracing::warn!(%error, "cannot create the console's set-up link; run `vesta ctl console setup`");
         Some(match admin.setup_link().await.inspect_err(warn_failure).ok().flatten() {
             Some(link) => {

@@ -196,6 +196,9 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
     if settings.hosts.is_empty() {
         return invalid("hosts", "at least one virtual host is needed".into());
     }
+    if settings.rebalancing.sessions_per_second == 0 {
+        return invalid("rebalancing.sessions_per_second", "set at least 1; rebalancing.enabled turns it off".into());
+    }
     if settings.telemetry.trace_ratio.is_nan() {
         return invalid("telemetry.trace_ratio", "set a number from 0.0 to 1.0".into());
     }
@@ -250,6 +253,7 @@ pub(super) fn validate(mut settings: Settings) -> Result<Settings, ConfigError> 
             "set at least 1 day, or leave it out to keep every entry".into(),
         );
     }
+    super::first_admin::parse(&settings)?;
     settings.console.validate()?;
     if settings.cluster.shards == 0 || settings.cluster.shards > SHARDS_MAX {
         return invalid("cluster.shards", format!("must be 1 to {SHARDS_MAX}; 64 is recommended"));

@@ -6,6 +6,7 @@ mod archive;
 mod certificates;
 mod commands;
 mod console;
+mod first_admin;
 mod listener;
 mod monitoring;
 mod objects;

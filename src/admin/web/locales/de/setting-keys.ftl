@@ -503,6 +503,8 @@ key-federation-certificate_domains = Server, die immer ein gültiges Zertifikat 
     .help = Sie dürfen nie Dialback nutzen. Subdomains sind eingeschlossen.
 key-federation-starttls = Server-Ports (STARTTLS)
     .help = Meist `:5269`. Ohne Server-Port ist die Föderation aus.
+key-federation-trusted_proxies = Vertraute Proxys
+    .help = Rechner in diesen Bereichen können jede Client-Adresse angeben. Ohne Angabe gelten die vertrauten Load Balancer der Client-Ports.
 key-federation-direct_tls = Server-Ports (direktes TLS)
     .help = Meist `:5270`.
 key-federation-ca = Weitere vertraute CAs
@@ -558,6 +560,8 @@ key-proxy-enabled = Proxy für Dateiübertragungen anbieten
 key-proxy-listen = Proxy-Ports
     .help = Die Adressen, an denen der Proxy lauscht.
     .words = 7777
+key-proxy-trusted_proxies = Vertraute Proxys
+    .help = Rechner in diesen Bereichen können jede Client-Adresse angeben. Ohne Angabe gelten die vertrauten Load Balancer der Client-Ports.
 key-proxy-public_host = Öffentlicher Name des Proxys
     .help = Standard ist die erste Domain.
     .words = xmpp.proxy.externalip
@@ -583,6 +587,8 @@ key-web-key = Schlüssel des Web-Zertifikats
 key-web-origins = Erlaubte Websites
     .help = Ihre Seiten dürfen WebSocket und BOSH nutzen. `*` steht für alle.
     .words = CORS
+key-web-trusted_proxies = Vertraute Proxys
+    .help = Rechner in diesen Bereichen können jede Client-Adresse angeben. Ohne Angabe gelten die vertrauten Load Balancer der Client-Ports.
 key-web-chat = Chat-Seite anbieten
     .help = Benutzer chatten im Browser unter `/chat/`.
     .words = inVerse, web client
@@ -593,6 +599,8 @@ key-web-chat_directory = Verzeichnis der Chat-Seite
 
 key-console-enabled = Konsole bereitstellen
     .help = Stellt auch die REST-APIs bereit.
+key-console-trusted_proxies = Vertraute Proxys
+    .help = Rechner in diesen Bereichen können jede Client-Adresse angeben. Ohne Angabe gelten die vertrauten Load Balancer der Client-Ports.
 key-console-allowed_networks = Erlaubte Netze der Konsole
     .help = Gibt es Einträge, antworten Konsole und REST-APIs nur diesen Adressbereichen.
     .words = adminConsole.access.ip-allowlist
@@ -624,6 +632,9 @@ key-administration-http = Port für Statusprüfungen und Metriken
     .words = Prometheus
 key-administration-grpc = Port für Fernbefehle
     .help = Hier nimmt ein Einzelserver `vesta ctl` von anderen Rechnern an.
+key-administration-first_admin = Erster Administrator
+    .help = Dieses Konto wird einmal angelegt.
+key-administration-first_admin_password_file = Datei mit dem Passwort des ersten Administrators
 key-administration-admins = Feste Administratoren
     .help = Sie verwalten alle Domains.
     .words = admin.authorizedJIDs
@@ -631,6 +642,8 @@ key-administration-audit_retention = Audit-Protokoll aufbewahren für
     .help = Ohne Wert bleiben Einträge unbegrenzt erhalten.
 key-administration-login_history_retention = Anmeldeverlauf aufbewahren für
     .help = Er enthält IP-Adressen. 0 schaltet ihn aus und löscht ihn.
+key-administration-probe_password_file = Datei mit dem Passwort der Sonde
+    .help = Der Server legt damit ein Konto an, das Anmeldung und Zustellung überwacht.
 key-administration-dns_servers = DNS-Server für die DNS-Prüfung
     .help = Nötig, wenn dieses Netz andere Einträge sieht als die Clients.
 
@@ -691,6 +704,17 @@ key-clients-drain_timeout = Dauer des Leerens
 key-clients-drain_delay = Verzögerung vor dem Leeren
     .help = Gibt dem Load Balancer Zeit, es zu bemerken.
 
+## rebalancing
+
+key-rebalancing-enabled = Sitzungen auf neue Verbindungsmanager verteilen
+    .help = Erfordert einen Load Balancer ohne Affinität.
+key-rebalancing-tolerance_percent = Toleranz der Umverteilung
+    .help = Um wie viel Prozent die Sitzungen eines Verbindungsmanagers über dem Mittel liegen dürfen.
+key-rebalancing-sessions_per_second = Verschobene Sitzungen pro Sekunde
+    .help = Die Obergrenze je Verbindungsmanager.
+key-rebalancing-delay = Verzögerung vor der Umverteilung
+    .help = So lange muss der Cluster störungsfrei und unverändert sein.
+
 ## limits
 
 key-limits-exempt = Netze ohne Grenzen
@@ -747,6 +771,8 @@ key-limits-roster_items = Kontakte pro Benutzer
 key-components-listen = Ports für Komponenten
     .help = Sie haben kein TLS und sollten privat bleiben.
     .words = 5275
+key-components-trusted_proxies = Vertraute Proxys
+    .help = Rechner in diesen Bereichen können jede Client-Adresse angeben. Ohne Angabe gelten die vertrauten Load Balancer der Client-Ports.
 key-components-direct_tls = Ports für Komponenten (direktes TLS)
     .help = Für Komponenten auf anderen Rechnern.
 key-components-external = Externe Komponenten

@@ -501,6 +501,8 @@ key-federation-certificate_domains = Servers that always need a valid certificat
     .help = They can never use dialback. Subdomains are included.
 key-federation-starttls = Server ports (STARTTLS)
     .help = Usually `:5269`. Federation is off unless a server port is set.
+key-federation-trusted_proxies = Trusted proxies
+    .help = Hosts in these ranges can state any client address. If unset, the trusted load balancers of the client ports apply.
 key-federation-direct_tls = Server ports (direct TLS)
     .help = Usually `:5270`.
 key-federation-ca = Additional trusted CAs
@@ -556,6 +558,8 @@ key-proxy-enabled = Offer the file transfer proxy
 key-proxy-listen = Proxy ports
     .help = The addresses at which the proxy listens.
     .words = 7777
+key-proxy-trusted_proxies = Trusted proxies
+    .help = Hosts in these ranges can state any client address. If unset, the trusted load balancers of the client ports apply.
 key-proxy-public_host = Public name of the proxy
     .help = The default is the first domain.
     .words = xmpp.proxy.externalip
@@ -581,6 +585,8 @@ key-web-key = Key of the web certificate
 key-web-origins = Allowed websites
     .help = Their pages can use WebSocket and BOSH. `*` means all.
     .words = CORS
+key-web-trusted_proxies = Trusted proxies
+    .help = Hosts in these ranges can state any client address. If unset, the trusted load balancers of the client ports apply.
 key-web-chat = Offer the chat page
     .help = Users chat in the browser, at `/chat/`.
     .words = inVerse, web client
@@ -591,6 +597,8 @@ key-web-chat_directory = Directory of the chat page
 
 key-console-enabled = Serve the console
     .help = Also serves the REST APIs.
+key-console-trusted_proxies = Trusted proxies
+    .help = Hosts in these ranges can state any client address. If unset, the trusted load balancers of the client ports apply.
 key-console-allowed_networks = Allowed console networks
     .help = If any are listed, the console and the REST APIs answer only these address ranges.
     .words = adminConsole.access.ip-allowlist
@@ -622,6 +630,9 @@ key-administration-http = Port for health checks and metrics
     .words = Prometheus
 key-administration-grpc = Port for remote commands
     .help = A single server accepts `vesta ctl` from other machines here.
+key-administration-first_admin = First administrator
+    .help = This account is created once.
+key-administration-first_admin_password_file = File with the first administrator’s password
 key-administration-admins = Permanent administrators
     .help = They administer all domains.
     .words = admin.authorizedJIDs
@@ -629,6 +640,8 @@ key-administration-audit_retention = Keep the audit log for
     .help = If not set, entries are kept forever.
 key-administration-login_history_retention = Keep the login history for
     .help = It includes IP addresses. 0 turns the history off and deletes it.
+key-administration-probe_password_file = File with the probe's password
+    .help = The server creates an account with it, which monitors logins and delivery.
 key-administration-dns_servers = DNS servers for the DNS check
     .help = Set them if this network sees other records than clients do.
 
@@ -689,6 +702,17 @@ key-clients-drain_timeout = Draining time
 key-clients-drain_delay = Delay before draining
     .help = Gives the load balancer time to notice.
 
+## rebalancing
+
+key-rebalancing-enabled = Move sessions to new connection managers
+    .help = Needs a load balancer without affinity.
+key-rebalancing-tolerance_percent = Rebalancing tolerance
+    .help = How far a connection manager’s sessions may exceed the mean, in percent.
+key-rebalancing-sessions_per_second = Sessions moved per second
+    .help = The limit for each connection manager.
+key-rebalancing-delay = Delay before rebalancing
+    .help = How long the cluster must have been healthy and unchanged.
+
 ## limits
 
 key-limits-exempt = Networks without limits
@@ -745,6 +769,8 @@ key-limits-roster_items = Contacts per user
 key-components-listen = Component ports
     .help = They have no TLS, so keep them private.
     .words = 5275
+key-components-trusted_proxies = Trusted proxies
+    .help = Hosts in these ranges can state any client address. If unset, the trusted load balancers of the client ports apply.
 key-components-direct_tls = Component ports (direct TLS)
     .help = For components on other machines.
 key-components-external = External components

@@ -503,6 +503,8 @@ key-federation-certificate_domains = Servidores que siempre necesitan certificad
     .help = Nunca pueden usar dialback. Incluye los subdominios.
 key-federation-starttls = Puertos de servidor (STARTTLS)
     .help = Normalmente `:5269`. Sin puerto de servidor, no hay federación.
+key-federation-trusted_proxies = Proxies de confianza
+    .help = Los equipos de estos rangos pueden indicar cualquier dirección de cliente. Si no se define, se aplican los balanceadores de confianza de los puertos de clientes.
 key-federation-direct_tls = Puertos de servidor (TLS directo)
     .help = Normalmente `:5270`.
 key-federation-ca = CA de confianza adicionales
@@ -558,6 +560,8 @@ key-proxy-enabled = Ofrecer el proxy de transferencia
 key-proxy-listen = Puertos del proxy
     .help = Las direcciones en las que escucha el proxy.
     .words = 7777
+key-proxy-trusted_proxies = Proxies de confianza
+    .help = Los equipos de estos rangos pueden indicar cualquier dirección de cliente. Si no se define, se aplican los balanceadores de confianza de los puertos de clientes.
 key-proxy-public_host = Nombre público del proxy
     .help = Por defecto, el primer dominio.
     .words = xmpp.proxy.externalip
@@ -583,6 +587,8 @@ key-web-key = Clave del certificado web
 key-web-origins = Sitios web permitidos
     .help = Sus páginas pueden usar WebSocket y BOSH. `*` significa todos.
     .words = CORS
+key-web-trusted_proxies = Proxies de confianza
+    .help = Los equipos de estos rangos pueden indicar cualquier dirección de cliente. Si no se define, se aplican los balanceadores de confianza de los puertos de clientes.
 key-web-chat = Ofrecer la página de chat
     .help = Los usuarios chatean en el navegador, en `/chat/`.
     .words = inVerse, web client
@@ -593,6 +599,8 @@ key-web-chat_directory = Directorio de la página de chat
 
 key-console-enabled = Servir la consola
     .help = También sirve las API REST.
+key-console-trusted_proxies = Proxies de confianza
+    .help = Los equipos de estos rangos pueden indicar cualquier dirección de cliente. Si no se define, se aplican los balanceadores de confianza de los puertos de clientes.
 key-console-allowed_networks = Redes permitidas en la consola
     .help = Si hay alguna, la consola y las API REST solo responden a estos rangos de direcciones.
     .words = adminConsole.access.ip-allowlist
@@ -624,6 +632,9 @@ key-administration-http = Puerto de estado y métricas
     .words = Prometheus
 key-administration-grpc = Puerto para órdenes remotas
     .help = Aquí un servidor único acepta `vesta ctl` desde otras máquinas.
+key-administration-first_admin = Primer administrador
+    .help = Esta cuenta se crea una sola vez.
+key-administration-first_admin_password_file = Archivo con la contraseña del primer administrador
 key-administration-admins = Administradores permanentes
     .help = Administran todos los dominios.
     .words = admin.authorizedJIDs
@@ -631,6 +642,8 @@ key-administration-audit_retention = Conservar la auditoría durante
     .help = Sin valor, las entradas se conservan siempre.
 key-administration-login_history_retention = Conservar el historial de accesos durante
     .help = Incluye direcciones IP. 0 lo desactiva y lo borra.
+key-administration-probe_password_file = Archivo con la contraseña de la sonda
+    .help = El servidor crea con ella una cuenta que supervisa el acceso y la entrega.
 key-administration-dns_servers = Servidores para la comprobación DNS
     .help = Defínalos si esta red ve otros registros que los clientes.
 
@@ -691,6 +704,17 @@ key-clients-drain_timeout = Tiempo de vaciado
 key-clients-drain_delay = Demora antes del vaciado
     .help = Da tiempo al balanceador para detectarlo.
 
+## rebalancing
+
+key-rebalancing-enabled = Mover sesiones a nuevos gestores de conexiones
+    .help = Requiere un balanceador sin afinidad.
+key-rebalancing-tolerance_percent = Tolerancia del reequilibrio
+    .help = Porcentaje en que las sesiones de un gestor de conexiones pueden superar la media.
+key-rebalancing-sessions_per_second = Sesiones movidas por segundo
+    .help = El límite de cada gestor de conexiones.
+key-rebalancing-delay = Demora antes del reequilibrio
+    .help = Tiempo que el clúster debe llevar sin fallos ni cambios.
+
 ## limits
 
 key-limits-exempt = Redes sin límites
@@ -747,6 +771,8 @@ key-limits-roster_items = Contactos por usuario
 key-components-listen = Puertos de componentes
     .help = No tienen TLS; manténgalos privados.
     .words = 5275
+key-components-trusted_proxies = Proxies de confianza
+    .help = Los equipos de estos rangos pueden indicar cualquier dirección de cliente. Si no se define, se aplican los balanceadores de confianza de los puertos de clientes.
 key-components-direct_tls = Puertos de componentes (TLS directo)
     .help = Para componentes en otras máquinas.
 key-components-external = Componentes externos
