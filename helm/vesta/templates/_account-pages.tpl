@@ -15,7 +15,8 @@
 {{- end -}}
 
 {{- define "vesta.smtpPort" -}}
-{{ .Values.smtp.port | default (get (dict "tls" 465 "none" 25) (toString .Values.smtp.security)) | default 587 }}
+{{- $smtp := merge (dict) (.Values.config.smtp | default dict) .Values.smtp -}}
+{{ $smtp.port | default (get (dict "tls" 465 "none" 25) (toString $smtp.security)) | default 587 }}
 {{- end -}}
 
 {{- /* The tables [account_pages] and [smtp] of a router, as JSON. Takes the root and the component. */ -}}

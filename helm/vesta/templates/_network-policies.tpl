@@ -8,16 +8,17 @@
   {{- $ports = append $policy.databasePorts $v.postgresql.port -}}
   {{- if or $v.routers.followStatefulSet $v.routers.zoneAware }}{{ $ports = concat $ports $policy.apiServerPorts }}{{ end -}}
 {{- else -}}
-  {{- if $v.redis.existingSecret }}{{ $ports = $policy.redisPorts }}{{ end -}}
+  {{- if or $v.redis.existingSecret $v.config.redis }}{{ $ports = $policy.redisPorts }}{{ end -}}
   {{- if $v.managers.podDeletionCost }}{{ $ports = concat $ports $policy.apiServerPorts }}{{ end -}}
 {{- end -}}
 {{- if and (ne $component "manager") (or $v.authentication.ldapSecret $v.authentication.oidcSecret $v.config.authentication) -}}
   {{- $ports = concat $ports $v.authentication.egressPorts -}}
 {{- end -}}
-{{- if and (ne $component "manager") ($v.smtp).host }}{{ $ports = append $ports (include "vesta.smtpPort" $) }}{{ end -}}
+{{- if and (ne $component "manager") (dig "smtp" "host" $v.smtp.host $v.config) }}{{ $ports = append $ports (include "vesta.smtpPort" $) }}{{ end -}}
 {{- range ternary (list) $v.plugins (eq $component "manager") }}{{ $ports = append $ports .port }}{{ end -}}
-{{- $s3 := ternary ($v.s3.endpoint | default "https://s3") "" (and (or (ne $component "router") $v.s3.routers) (not (empty $v.s3.bucket))) -}}
-{{- range compact (list $v.telemetry.otlp.endpoint $s3) -}}
+{{- $usesBucket := and (or (ne $component "router") $v.s3.routers) (dig "files" "s3_bucket" $v.s3.bucket $v.config) -}}
+{{- $s3 := ternary "" (dig "files" "s3_endpoint" $v.s3.endpoint $v.config | default "https://s3") (empty $usesBucket) -}}
+{{- range compact (list (dig "telemetry" "otlp" $v.telemetry.otlp.endpoint $v.config) $s3) -}}
   {{- $port := regexFind ":[0-9]+$" (urlParse .).host | trimPrefix ":" -}}
   {{- $ports = append $ports ($port | default (ternary 443 80 (hasPrefix "https" .))) -}}
 {{- end -}}
@@ -60,6 +61,7 @@ spec:
         - {{ toJson . }}
         {{- end }}
     {{- end }}
+    {{- include "vesta.certificateJobsIngress" $ | nindent 4 }}
     {{- with $policy.metricsFrom }}
     - ports: [{port: http}]
       from: {{ toJson . }}
@@ -83,6 +85,7 @@ spec:
         - {protocol: TCP}
         {{- end }}
     {{- end }}
+    {{- if $usesBucket }}{{ include "vesta.cloudIdentityEgress" $ | nindent 4 }}{{ end }}
     {{- range $policy.extraEgress }}
     - {{ toJson . }}
     {{- end }}

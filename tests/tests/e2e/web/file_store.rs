@@ -23,13 +23,13 @@ const PAGE: &str = "operators/files.md";
 
 /// A mock of S3 with only its basic requests.
 #[derive(Default)]
-struct Bucket {
+pub(super) struct Bucket {
     objects: BTreeMap<String, Bytes>,
     /// Requests whose `METHOD URI` contains the text get this status and error code.
     refusal: Option<(&'static str, u16, &'static str)>,
 }
 
-async fn answer(
+pub(super) async fn answer(
     State(bucket): State<Arc<Mutex<Bucket>>>,
     Query(query): Query<HashMap<String, String>>,
     method: Method,

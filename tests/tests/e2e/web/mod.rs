@@ -6,6 +6,7 @@ mod bosh;
 mod file_store;
 mod files;
 mod listener;
+mod web_identity;
 mod websocket;
 
 use std::net::SocketAddr;

@@ -53,6 +53,12 @@ impl Operation {
             "AuthorizationHeaderMalformed" | "InvalidRegion" | "IllegalLocationConstraintException" => {
                 return element_text(document, "Region").map_or_else(|| WRONG_REGION.into(), region_remedy);
             }
+            "AccessDenied" if document.contains("AssumeRoleWithWebIdentity") => {
+                "Check AWS_ROLE_ARN, and that the role's trust policy names this pod's service account"
+            }
+            "InvalidIdentityToken" | "ExpiredTokenException" => {
+                "Check AWS_WEB_IDENTITY_TOKEN_FILE, and that IAM has the token's issuer as an OIDC provider"
+            }
             "AccessDenied" | "AllAccessDisabled" => {
                 return format!("Check the access key, and allow it {} on the bucket", self.verb_and_permission().1);
             }
@@ -88,6 +94,9 @@ fn transport_remedy(text: &str, kind: Option<ErrorKind>) -> &'static str {
         _ if has("/latest/api/token") || has("/latest/meta-data/") => {
             "No credentials were found. Set files.s3_access_key_id and files.s3_secret_file, or give the machine a role"
         }
+        _ if has("Failed to read token file") => "Correct AWS_WEB_IDENTITY_TOKEN_FILE, or the file's permissions",
+        // The client hides only the URL of STS, because that contains the token.
+        _ if has("POST REDACTED") => "STS is unavailable. Check the network, and AWS_ENDPOINT_URL_STS if it is set",
         _ if has("redirect without LOCATION") => WRONG_REGION,
         _ if has("UnsupportedCertVersion") || has("CaUsedAsEndEntity") => {
             "Reissue the server's certificate as X.509 version 3, with a subjectAltName and CA:FALSE"
