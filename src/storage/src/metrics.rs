@@ -4,10 +4,9 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use vesta_telemetry::{Histogram, Queue};
+use vesta_telemetry::{Family, Histogram, Queue, label_set};
 
 pub(crate) static WRITE_QUEUE: Queue =
     Queue::new("database_write", "Writes waiting for their commit. When full, further writes fail.");
@@ -23,18 +22,22 @@ pub(crate) static ACCOUNT_READ_QUEUE: Queue = Queue::new(
 /// The store's bounded queues.
 pub static QUEUES: [&Queue; 3] = [&WRITE_QUEUE, &LOGIN_READ_QUEUE, &ACCOUNT_READ_QUEUE];
 
-type Label = [(&'static str, &'static str); 1];
+label_set! {
+    struct OperationLabel { operation: &'static str = ["read", "write"] }
+    struct MessageLabel { kind: &'static str = ["archive", "offline"] }
+    struct ConnectionLabel { state: &'static str = ["used", "idle"] }
+}
 
 #[derive(Default)]
 pub(crate) struct Metrics {
     pub(crate) database_up: Gauge,
-    operation_durations: Family<Label, Histogram>,
-    errors: Family<Label, Counter>,
+    operation_durations: Family<OperationLabel, Histogram>,
+    errors: Family<OperationLabel, Counter>,
     pub(crate) writes: Counter,
     pub(crate) statements: Counter,
     pub(crate) batched_reads: Counter,
-    messages: Family<Label, Counter>,
-    connections: Family<Label, Gauge>,
+    messages: Family<MessageLabel, Counter>,
+    connections: Family<ConnectionLabel, Gauge>,
     connections_limit: Gauge,
 }
 
@@ -43,15 +46,15 @@ pub(crate) static METRICS: LazyLock<Metrics> = LazyLock::new(Metrics::default);
 impl Metrics {
     /// Records one attempt at a `read` statement or a `write` transaction.
     pub(crate) fn record_operation(&self, operation: &'static str, duration: Duration, is_ok: bool) {
-        self.operation_durations.get_or_create(&[("operation", operation)]).observe(duration);
+        self.operation_durations.get_or_create(&OperationLabel { operation }).observe(duration);
         if !is_ok {
-            self.errors.get_or_create(&[("operation", operation)]).inc();
+            self.errors.get_or_create(&OperationLabel { operation }).inc();
         }
     }
 
     pub(crate) fn record_messages(&self, archived: usize, offline: usize) {
-        self.messages.get_or_create(&[("kind", "archive")]).inc_by(archived as u64);
-        self.messages.get_or_create(&[("kind", "offline")]).inc_by(offline as u64);
+        self.messages.get_or_create(&MessageLabel { kind: "archive" }).inc_by(archived as u64);
+        self.messages.get_or_create(&MessageLabel { kind: "offline" }).inc_by(offline as u64);
     }
 
     pub(crate) fn record_pool<D: sqlx::Database>(&self, pool: &sqlx::Pool<D>) {
@@ -61,20 +64,14 @@ impl Metrics {
     }
 
     fn record_connections(&self, used: i64, idle: i64) {
-        self.connections.get_or_create(&[("state", "used")]).set(used);
-        self.connections.get_or_create(&[("state", "idle")]).set(idle);
+        self.connections.get_or_create(&ConnectionLabel { state: "used" }).set(used);
+        self.connections.get_or_create(&ConnectionLabel { state: "idle" }).set(idle);
     }
 }
 
 /// Adds the database metrics to a registry.
 pub fn register(registry: &mut Registry) {
     let metrics = &*METRICS;
-    for operation in ["read", "write"] {
-        metrics.operation_durations.get_or_create_owned(&[("operation", operation)]);
-        metrics.errors.get_or_create_owned(&[("operation", operation)]);
-    }
-    metrics.record_messages(0, 0);
-    metrics.record_connections(0, 0);
     let registry = registry.sub_registry_with_prefix("vesta_database");
     registry.register("up", "1 if the database answered the last health check, 0 if not", metrics.database_up.clone());
     let help = "Duration of a read statement, including the wait for a connection, or of a write transaction";

@@ -2,6 +2,8 @@
 //!
 //! | file | subject |
 //! |---|---|
+//! | `family` | metrics with labels, whose series start at 0 |
+//! | `baseline` | the 0 that precedes events before the first scrape or export |
 //! | `histogram` | histograms whose exemplars link to traces |
 //! | `queue` | the depth, utilization and drops of a bounded queue |
 //! | `trace` | the trace context that travels with a message or a login |
@@ -11,12 +13,16 @@
 //! A `tracing` span costs about as much as routing a stanza, even if it is not sampled. So a [`Span`] here is a few integers, and
 //! becomes an OpenTelemetry span only if it is exported.
 
+mod baseline;
+mod family;
 mod histogram;
 mod queue;
 mod span;
 mod trace;
 mod tracer;
 
+pub use baseline::Reading;
+pub use family::{Family, GaugeFamily, LabelSet, configured};
 pub use histogram::Histogram;
 pub use queue::{Queue, QueueCollector, QueueLevel};
 pub use span::{AttributeValue, FinishedSpan, Span};
