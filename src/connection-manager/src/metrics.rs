@@ -1,15 +1,17 @@
 //! The connection manager's metrics. Callers hold their metric handles, so no label is looked up per stanza.
 
+mod labels;
+
 use std::time::Duration;
 
-use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use vesta_telemetry::{AttributeValue, Histogram, Queue, Span, Trace};
+use vesta_telemetry::{AttributeValue, Family, Histogram, Queue, Span, Trace};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{BareJid, Envelope, MessageType, StanzaType};
+
+pub use self::labels::*;
 
 pub(crate) static CLIENT_WINDOW_QUEUE: Queue =
     Queue::new("client_window", "A client's stanzas that no router has accepted. When full, its socket is not read.");
@@ -25,31 +27,27 @@ pub static QUEUES: [&Queue; 4] = [&CLIENT_WINDOW_QUEUE, &CLIENT_OUTPUT_QUEUE, &L
 
 /// If a message's arrival time is this much earlier than its send time, the nodes' clocks count as skewed.
 const CLOCK_SKEW_MAX: Duration = Duration::from_millis(50);
-const STANZA_KINDS: [&str; 3] = ["message", "presence", "iq"];
-
-type Labels<const N: usize> = [(&'static str, &'static str); N];
 
 /// The metric series that every stanza updates. Their labels are resolved once, at start-up.
 #[derive(Clone, Debug)]
 struct StanzaMetrics {
-    stanzas: Family<Labels<2>, Counter>,
+    stanzas: Family<StanzaLabels, Counter>,
     /// Stanzas read from clients, indexed in the order of [`STANZA_KINDS`].
     read_by_kind: [Counter; 3],
     written_by_kind: [Counter; 3],
-    delivery_latency: Family<Labels<1>, Histogram>,
+    delivery_latency: Family<DeliveryLabel, Histogram>,
     direct_delivery_latency: Histogram,
     room_delivery_latency: Histogram,
 }
 
 impl Default for StanzaMetrics {
     fn default() -> Self {
-        let (stanzas, delivery_latency): (Family<Labels<2>, Counter>, Family<Labels<1>, Histogram>) =
-            Default::default();
-        let [read_by_kind, written_by_kind] = ["in", "out"].map(|direction| {
-            STANZA_KINDS.map(|kind| stanzas.get_or_create_owned(&[("direction", direction), ("kind", kind)]))
-        });
+        let stanzas = Family::<StanzaLabels, Counter>::default();
+        let delivery_latency = Family::<DeliveryLabel, Histogram>::default();
+        let [read_by_kind, written_by_kind] = ["in", "out"]
+            .map(|direction| STANZA_KINDS.map(|kind| stanzas.get_or_create_owned(&StanzaLabels { direction, kind })));
         let [direct_delivery_latency, room_delivery_latency] =
-            ["direct", "room"].map(|kind| delivery_latency.get_or_create_owned(&[("kind", kind)]));
+            ["direct", "room"].map(|kind| delivery_latency.get_or_create_owned(&DeliveryLabel { kind }));
         Self {
             stanzas,
             read_by_kind,
@@ -67,99 +65,6 @@ fn stanza_kind_index(kind: StanzaType) -> usize {
         StanzaType::Presence(_) => 1,
         StanzaType::Iq(_) => 2,
     }
-}
-
-/// How a client is connected.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
-pub enum TransportLabel {
-    /// TCP, plaintext or upgraded by STARTTLS.
-    Starttls,
-    /// TLS from the first byte.
-    DirectTls,
-    /// A stream over WebSocket.
-    WebSocket,
-    /// A BOSH session, whose requests also use HTTP connections.
-    Bosh,
-    /// An HTTP connection that is not a WebSocket.
-    Http,
-    /// A stream from another server.
-    Federation,
-    /// An external component's stream.
-    Component,
-}
-
-/// The label set of connection metrics.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct TransportLabelSet {
-    /// How the client is connected.
-    pub transport: TransportLabel,
-}
-
-/// The outcome of a handshake or an authentication.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
-pub enum ResultLabel {
-    /// The handshake or authentication succeeded.
-    Success,
-    /// The handshake or authentication failed because of the client, for example with a wrong password.
-    Failure,
-    /// The server could not decide in time.
-    Unavailable,
-}
-
-/// The label set of handshake and authentication metrics.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct ResultLabelSet {
-    /// The outcome.
-    pub result: ResultLabel,
-}
-
-/// A limit that was hit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
-pub enum LimitLabel {
-    /// Total connections.
-    Connections,
-    /// Connections per address.
-    ConnectionsPerAddress,
-    /// New connections per address and second.
-    ConnectionRate,
-    /// The address is banned.
-    Banned,
-    /// The byte limit before authentication.
-    Authentication,
-    /// The TLS handshake timeout.
-    Handshake,
-    /// The maximum wait for login admission.
-    Logins,
-    /// The memory limit: a new connection or login was refused.
-    Memory,
-    /// Bytes or stanzas per second: reading was throttled.
-    Rate,
-    /// The limit on a session's stanzas that no router has accepted yet: reading from its socket was paused.
-    Window,
-    /// Bytes or stanzas waiting for a client that does not read: the stream was ended.
-    Outgoing,
-    /// The idle timeout: the stream was ended.
-    Idle,
-    /// New accounts of one address per hour.
-    Registrations,
-    /// HTTP requests of one address per second.
-    RequestRate,
-    /// An address's or account's quota of the buffers for BOSH requests, uploads or downloads.
-    Share,
-}
-
-/// The label set of the limit metric.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct LimitLabelSet {
-    /// The limit that was hit.
-    pub limit: LimitLabel,
-}
-
-/// The label of refused resumptions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub struct ReasonLabelSet {
-    /// Why the resumption was refused.
-    pub reason: &'static str,
 }
 
 /// All metrics of a connection manager. Cloning shares them.
@@ -209,23 +114,24 @@ pub struct Metrics {
     pub unreachable_shards: Gauge,
     /// 1 while the manager is draining.
     pub draining: Gauge,
+    pub(crate) rebalance: crate::rebalance::metrics::RebalanceMetrics,
     /// The time until a router accepts a message.
     pub(crate) ack_duration: Histogram,
     /// HTTP requests, by route and status class.
-    pub(crate) web_requests: Family<Labels<2>, Counter>,
+    pub(crate) web_requests: Family<WebRequestLabels, Counter>,
     /// 1 while the check of the file store fails.
     pub(crate) file_store_failing: Gauge,
     /// Objects and folders that a sweep had to skip.
     pub(crate) file_sweep_failures: Counter,
     /// Bytes of files, by direction.
-    pub(crate) file_bytes: Family<Labels<1>, Counter>,
+    pub(crate) file_bytes: Family<DirectionLabel, Counter>,
     /// ACME orders, by result.
     pub(crate) acme_orders: Family<ResultLabelSet, Counter>,
     stanza_metrics: StanzaMetrics,
-    stanza_errors: Family<Labels<1>, Counter>,
-    closed_streams: Family<Labels<1>, Counter>,
-    logins: Family<Labels<2>, Counter>,
-    login_duration: Family<Labels<1>, Histogram>,
+    stanza_errors: Family<StanzaErrorLabel, Counter>,
+    closed_streams: Family<StreamEndLabel, Counter>,
+    logins: Family<LoginLabels, Counter>,
+    login_duration: Family<SessionStartLabel, Histogram>,
     clock_skew_events: Counter,
 }
 
@@ -269,57 +175,27 @@ impl Metrics {
 
     fn record_stanza_error(&self, stanza: &Envelope, recipients: u64) {
         let condition = stanza.error_condition().unwrap_or(Condition::UndefinedCondition);
-        self.stanza_errors.get_or_create(&[("condition", condition.name())]).inc_by(recipients);
+        self.stanza_errors.get_or_create(&StanzaErrorLabel { condition: condition.name() }).inc_by(recipients);
     }
 
     /// Counts the end of a bound stream: `closed`, `lost`, or the condition of the stream error.
     pub(crate) fn record_stream_closed(&self, reason: &'static str) {
-        self.closed_streams.get_or_create(&[("reason", reason)]).inc();
+        self.closed_streams.get_or_create(&StreamEndLabel { reason }).inc();
     }
 
     /// Records a login and ends its trace. `outcome` is `bound`, `resumed`, or the cause of the failure.
     pub(crate) fn record_login(&self, trace: Trace, mechanism: &'static str, outcome: &'static str) {
-        self.logins.get_or_create(&[("mechanism", mechanism), ("outcome", outcome)]).inc();
+        self.logins.get_or_create(&LoginLabels { mechanism, outcome }).inc();
         let is_ok = matches!(outcome, "bound" | "resumed");
         if is_ok {
             let age = trace.age().unwrap_or_default();
-            self.login_duration.get_or_create(&[("outcome", outcome)]).observe_trace(age, trace);
+            self.login_duration.get_or_create(&SessionStartLabel { outcome }).observe_trace(age, trace);
         }
         let attributes = [
             ("xmpp.sasl.mechanism", AttributeValue::Text(mechanism)),
             ("xmpp.login.outcome", AttributeValue::Text(outcome)),
         ];
         Span::root(trace).end("login", (!is_ok).then_some(outcome), &attributes);
-    }
-
-    /// Creates the common series with the value zero, so that Prometheus sees their first increase.
-    fn create_series(&self) {
-        use TransportLabel::{Bosh, DirectTls, Http, Starttls, WebSocket};
-        self.web_requests.get_or_create_owned(&[("route", "upload"), ("status", "5xx")]);
-        self.acme_orders.get_or_create_owned(&ResultLabelSet { result: ResultLabel::Failure });
-        for direction in ["in", "out"] {
-            self.file_bytes.get_or_create_owned(&[("direction", direction)]);
-        }
-        for transport in [Starttls, DirectTls, WebSocket, Bosh, Http] {
-            self.connections.get_or_create_owned(&TransportLabelSet { transport });
-            self.connections_accepted.get_or_create_owned(&TransportLabelSet { transport });
-        }
-        for result in [ResultLabel::Success, ResultLabel::Failure, ResultLabel::Unavailable] {
-            self.tls_handshakes.get_or_create_owned(&ResultLabelSet { result });
-            self.authentications.get_or_create_owned(&ResultLabelSet { result });
-        }
-        for limit in [LimitLabel::Connections, LimitLabel::Banned, LimitLabel::Rate, LimitLabel::Window] {
-            self.limit_hits.get_or_create_owned(&LimitLabelSet { limit });
-        }
-        for condition in [Condition::InternalServerError, Condition::ResourceConstraint] {
-            self.stanza_errors.get_or_create_owned(&[("condition", condition.name())]);
-        }
-        for (outcome, reason) in [("bound", "closed"), ("resumed", "lost")] {
-            self.logins.get_or_create_owned(&[("mechanism", "SCRAM-SHA-256"), ("outcome", outcome)]);
-            self.login_duration.get_or_create_owned(&[("outcome", outcome)]);
-            self.closed_streams.get_or_create_owned(&[("reason", reason)]);
-        }
-        self.resumptions_refused.get_or_create_owned(&ReasonLabelSet { reason: "no_router" });
     }
 
     /// Logs and counts a resumption that this connection manager refuses by itself.
@@ -341,7 +217,7 @@ impl Metrics {
 
 /// Adds all metrics to a registry.
 pub fn register(metrics: &Metrics, registry: &mut Registry) {
-    metrics.create_series();
+    metrics.rebalance.register(registry);
     let m = metrics.clone();
     let gauges = [
         ("xmpp_session_active", "Sessions bound at this connection manager", m.sessions),

@@ -38,6 +38,7 @@ use vesta_xmpp::stanza_error::Condition;
 
 pub use self::chat::is_installed as is_chat_installed;
 pub use self::config::{ChatConfig, FilesConfig, S3Config, Storage, WebConfig};
+pub(crate) use self::routes::route_labels;
 pub(crate) use self::server::Scheme;
 use crate::bytestreams::Bytestreams;
 use crate::connection::ManagerState;

@@ -13,6 +13,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::File;
 use super::diagnosis::{Operation, is_missing_object};
+use crate::metrics::DirectionLabel;
 use crate::web::{HttpError, WebServer};
 
 /// The media types that browsers may display. All others are downloads.
@@ -67,7 +68,7 @@ pub(in crate::web) async fn download(web: &WebServer, client: IpAddr, request: P
         let content = object.into_stream().inspect_err(|error| {
             tracing::warn!(problem = %Operation::Read.explain(error), "the file store has interrupted a download");
         });
-        let counter = web.shared.metrics.file_bytes.get_or_create_owned(&[("direction", "out")]);
+        let counter = web.shared.metrics.file_bytes.get_or_create_owned(&DirectionLabel { direction: "out" });
         Body::from_stream(content.inspect_ok(move |bytes| {
             let _permit_guard = &permit;
             counter.inc_by(bytes.len() as u64);

@@ -13,6 +13,7 @@ use tokio::time::timeout;
 
 use super::{File, Files, Operation, STALL_TIMEOUT};
 use crate::budgets::UPLOADS_PER_ACCOUNT;
+use crate::metrics::DirectionLabel;
 use crate::random;
 use crate::web::{HttpError, Request, WebServer};
 
@@ -91,7 +92,7 @@ async fn copy_body(
     writer: &mut BufWriter,
 ) -> Result<(), HttpError> {
     let wrong_length = || HttpError::new(StatusCode::BAD_REQUEST, format!("The upload must have {size} bytes."));
-    let counter = web.shared.metrics.file_bytes.get_or_create_owned(&[("direction", "in")]);
+    let counter = web.shared.metrics.file_bytes.get_or_create_owned(&DirectionLabel { direction: "in" });
     let mut remaining = size;
     loop {
         let frame = timeout(STALL_TIMEOUT, body.frame()).await;
