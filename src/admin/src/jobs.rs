@@ -18,6 +18,7 @@ pub(crate) fn start(admin: &Arc<Admin>) {
 }
 
 async fn run_periodically(admin: Arc<Admin>, job: &'static Job) {
+    admin.router.metrics.declare_module_events(job.module, &["job_done", "job_failed"]);
     loop {
         tokio::time::sleep(job.interval.max(JOB_INTERVAL_MIN)).await;
         for host in admin.hosts().iter().filter_map(|host| BareJid::parse(host).ok()) {

@@ -3,18 +3,26 @@
 use std::sync::LazyLock;
 
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use vesta_telemetry::{Family, configured, label_set};
 
 use crate::link::DropReason;
 
-type Labels = Vec<(&'static str, String)>;
+const OUTCOMES: [&str; 3] = ["received", "sent", "dropped"];
+const SIDES: [&str; 2] = ["xmpp", "remote"];
 
-static MESSAGES: LazyLock<Family<Labels, Counter>> = LazyLock::new(Family::default);
-static CONNECTED: LazyLock<Family<Labels, Gauge>> = LazyLock::new(Family::default);
-static DROPPED: LazyLock<Family<Labels, Counter>> = LazyLock::new(Family::default);
-static LINK_UP: LazyLock<Family<Labels, Gauge>> = LazyLock::new(Family::default);
+label_set! {
+    struct MessageLabels { bridge: String = configured(), outcome: &'static str = OUTCOMES }
+    struct SideLabels { bridge: String = configured(), side: &'static str = SIDES }
+    struct LinkLabels { bridge: String = configured(), link: String = configured() }
+    struct DropLabels { bridge: String = configured(), link: String = configured(), reason: &'static str = DropReason::LABELS }
+}
+
+static MESSAGES: LazyLock<Family<MessageLabels, Counter>> = LazyLock::new(Family::default);
+static CONNECTED: LazyLock<Family<SideLabels, Gauge>> = LazyLock::new(Family::default);
+static DROPPED: LazyLock<Family<DropLabels, Counter>> = LazyLock::new(Family::default);
+static LINK_UP: LazyLock<Family<LinkLabels, Gauge>> = LazyLock::new(Family::default);
 
 /// Registers the metrics of all bridges in this process.
 pub fn register_metrics(registry: &mut Registry) {
@@ -40,12 +48,9 @@ pub fn register_metrics(registry: &mut Registry) {
     );
 }
 
-/// Escapes the values, which the Prometheus encoder writes as they are.
-fn labels(pairs: &[(&'static str, &str)]) -> Labels {
-    pairs
-        .iter()
-        .map(|(name, value)| (*name, value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', " ")))
-        .collect()
+/// Escapes a label's value, which the Prometheus encoder writes as it is.
+fn escape(value: &str) -> String {
+    value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', " ")
 }
 
 pub(crate) struct BridgeMetrics {
@@ -58,10 +63,10 @@ pub(crate) struct BridgeMetrics {
 
 impl BridgeMetrics {
     pub(crate) fn new(bridge: &str) -> Self {
-        let [received, sent, dropped] = ["received", "sent", "dropped"]
-            .map(|it| MESSAGES.get_or_create_owned(&labels(&[("bridge", bridge), ("outcome", it)])));
+        let [received, sent, dropped] =
+            OUTCOMES.map(|outcome| MESSAGES.get_or_create_owned(&MessageLabels { bridge: escape(bridge), outcome }));
         let [xmpp_connected, remote_connected] =
-            ["xmpp", "remote"].map(|it| CONNECTED.get_or_create_owned(&labels(&[("bridge", bridge), ("side", it)])));
+            SIDES.map(|side| CONNECTED.get_or_create_owned(&SideLabels { bridge: escape(bridge), side }));
         Self { received, sent, dropped, xmpp_connected, remote_connected }
     }
 }
@@ -74,10 +79,10 @@ pub(crate) struct LinkMetrics {
 
 impl LinkMetrics {
     pub(crate) fn new(bridge: &str, link: &str) -> Self {
-        let (bridge, link) = (("bridge", bridge), ("link", link));
+        let drop_labels = |reason| DropLabels { bridge: escape(bridge), link: escape(link), reason };
         Self {
-            up: LINK_UP.get_or_create_owned(&labels(&[bridge, link])),
-            dropped: DropReason::LABELS.map(|it| DROPPED.get_or_create_owned(&labels(&[bridge, link, ("reason", it)]))),
+            up: LINK_UP.get_or_create_owned(&LinkLabels { bridge: escape(bridge), link: escape(link) }),
+            dropped: DropReason::LABELS.map(|reason| DROPPED.get_or_create_owned(&drop_labels(reason))),
         }
     }
 }

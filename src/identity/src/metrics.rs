@@ -2,21 +2,39 @@
 
 use std::sync::LazyLock;
 
+use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use vesta_telemetry::{Family, LabelSet};
 
-type Labels = [(&'static str, &'static str); 3];
+const OPERATIONS_BY_PROVIDER: [(&str, &[&str]); 2] =
+    [("ldap", &["connect", "bind", "search"]), ("oidc", &["discovery", "keys", "token", "introspection", "userinfo"])];
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct Labels {
+    provider: &'static str,
+    operation: &'static str,
+    result: &'static str,
+}
+
+impl LabelSet for Labels {
+    fn initial() -> Vec<Self> {
+        let mut all = Vec::new();
+        for (provider, operations) in OPERATIONS_BY_PROVIDER {
+            for operation in operations {
+                all.extend(["success", "failure"].map(|result| Self { provider, operation, result }));
+            }
+        }
+        all
+    }
+}
 
 static REQUESTS: LazyLock<Family<Labels, Counter>> = LazyLock::new(Family::default);
 static PENDING_REMOVALS: LazyLock<Gauge> = LazyLock::new(Gauge::default);
 
 /// Registers the identity providers' metrics.
 pub fn register(registry: &mut Registry) {
-    for result in ["success", "failure"] {
-        REQUESTS.get_or_create_owned(&[("provider", "ldap"), ("operation", "bind"), ("result", result)]);
-    }
     registry.register(
         "vesta_identity_requests",
         "Requests to LDAP servers and OpenID providers. A refused credential counts as a success",
@@ -30,13 +48,8 @@ pub fn register(registry: &mut Registry) {
 }
 
 pub(crate) fn count_request(provider: &'static str, operation: &'static str, is_ok: bool) {
-    REQUESTS
-        .get_or_create(&[
-            ("provider", provider),
-            ("operation", operation),
-            ("result", if is_ok { "success" } else { "failure" }),
-        ])
-        .inc();
+    let result = if is_ok { "success" } else { "failure" };
+    REQUESTS.get_or_create(&Labels { provider, operation, result }).inc();
 }
 
 /// Sets the number of removals that wait for confirmation, on all hosts.

@@ -196,7 +196,7 @@ impl Client {
     /// Runs a call with the configured timeout. Returns `None` if the call fails or `read` rejects the response.
     async fn call<R, T>(
         &self,
-        method: &str,
+        method: &'static str,
         call: impl Future<Output = Result<Response<R>, Status>>,
         read: impl FnOnce(R) -> Result<T, String>,
     ) -> Option<T> {
@@ -272,7 +272,10 @@ impl Client {
                 Err(status) if status.code() == Code::Unimplemented && self.config.events.is_empty() => {
                     return self.hub.record_outcome(&self.config.name, false, None);
                 }
-                Err(status) => self.hub.record_outcome(&self.config.name, false, Some(&describe_status(&status))),
+                Err(status) => {
+                    metrics::count_stream_failure(&self.config.name);
+                    self.hub.record_outcome(&self.config.name, false, Some(&describe_status(&status)));
+                }
             }
             tokio::time::sleep(RECONNECT_DELAY).await;
         }

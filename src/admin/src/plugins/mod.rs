@@ -35,6 +35,9 @@ async fn watch_config(admin: Arc<Admin>) {
         (Config::default(), PluginStreams::default(), JoinSet::new(), JoinSet::new());
     loop {
         let config = admin.configuration.plugins();
+        if config != current {
+            vesta_plugins::metrics::declare_series(&config);
+        }
         if config.grpc != current.grpc {
             update_streams(&admin, &config, &mut streams);
         }

@@ -1,19 +1,19 @@
 //! The gauges of the cluster's health, which `sampler` sets.
 
-use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use vesta_telemetry::GaugeFamily;
 
 #[derive(Debug, Default)]
 pub(crate) struct HealthGauges {
     pub(crate) shards: Gauge,
     pub(crate) leaderless_shards: Gauge,
     pub(crate) shards_at_risk: Gauge,
-    pub(crate) members: Family<[(&'static str, &'static str); 1], Gauge>,
+    pub(crate) members: GaugeFamily<[(&'static str, &'static str); 1]>,
     pub(crate) desired_members: Gauge,
     pub(crate) apply_lag: Gauge,
-    pub(crate) entities: Family<[(&'static str, String); 1], Gauge>,
-    pub(crate) records: Family<[(&'static str, String); 1], Gauge>,
+    pub(crate) entities: GaugeFamily<[(&'static str, String); 1]>,
+    pub(crate) records: GaugeFamily<[(&'static str, String); 1]>,
 }
 
 impl HealthGauges {

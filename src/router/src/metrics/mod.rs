@@ -16,27 +16,32 @@ pub(crate) mod raft;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock};
 
-use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use vesta_telemetry::Histogram;
+use vesta_telemetry::{Family, GaugeFamily, Histogram, configured, label_set};
+use vesta_xmpp::sasl::SaslCondition;
 use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
 
 /// Stanzas dropped from hibernating sessions.
 pub(crate) static HIBERNATION_DROPS: LazyLock<Counter> = LazyLock::new(Counter::default);
 
-/// The `reason` label of a refusal or an authentication outcome.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ReasonLabel {
-    reason: &'static str,
-}
-
-/// The `loss` label: the kind of database failure, `crash` or `failover`.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct FailureLabel {
-    loss: &'static str,
+label_set! {
+    struct RefusedResumptionLabel {
+        reason: &'static str =
+            ["ended", "unknown", "state_lost", "unsettled", "revoked", "unchecked", "superseded", "handled_count_too_high"],
+    }
+    struct RefusedEventLabel {
+        reason: &'static str = ["stanza", "bind", "login", "register", "resume", "administer", "session"],
+    }
+    struct AuthenticationLabel {
+        reason: &'static str =
+            SaslCondition::ALL.iter().map(|it| it.name()).chain(["salt", "accepted", "redirected", "overloaded"]),
+    }
+    struct ModuleEventLabels {
+        module: &'static str = configured(),
+        event: &'static str = configured(),
+    }
 }
 
 /// Counts the copies of broadcast messages sent on one link. Consecutive frames with the same message count once, because the link
@@ -94,7 +99,7 @@ pub struct RouterMetrics {
     pub detached_duration: Histogram,
     sessions_bound: Counter,
     sessions_resumed: Counter,
-    resumptions_refused: Family<ReasonLabel, Counter>,
+    resumptions_refused: Family<RefusedResumptionLabel, Counter>,
     archive_entries_pruned: Counter,
     stanzas_routed: Counter,
     stanzas_forwarded: Counter,
@@ -102,12 +107,12 @@ pub struct RouterMetrics {
     broadcast_copies: Counter,
     stanzas_bounced: Counter,
     stanzas_dropped: Counter,
-    module_events: Family<[(&'static str, &'static str); 2], Counter>,
+    module_events: Family<ModuleEventLabels, Counter>,
     outbox_overflows: Counter,
     duplicates_dropped: Counter,
-    events_refused: Family<ReasonLabel, Counter>,
-    authentications: Family<ReasonLabel, Counter>,
-    database_durable: Family<FailureLabel, Gauge<i64, AtomicI64>>,
+    events_refused: Family<RefusedEventLabel, Counter>,
+    authentications: Family<AuthenticationLabel, Counter>,
+    database_durable: GaugeFamily<[(&'static str, &'static str); 1]>,
     shards_moved: Counter,
     leadership_transfers: Counter,
     quorum_recoveries: Counter,
@@ -136,7 +141,6 @@ impl RouterMetrics {
         cache::register(registry);
         self.health_gauges.register(registry);
         self.peers.register(registry);
-        self.create_series();
         let registry = registry.sub_registry_with_prefix("vesta_router");
         let counters = [
             ("sessions_bound", "Sessions bound", &self.sessions_bound),
@@ -207,12 +211,11 @@ impl RouterMetrics {
             ("forward_queue", "Stanzas queued for, or in flight to, shard leaders", &self.forward_queue_length),
         ];
         gauges.into_iter().for_each(|(name, help, gauge)| registry.register(name, help, gauge.clone()));
-        let by_reason = [
-            ("resumptions_refused", "Resumptions refused by a shard's leader, by reason", &self.resumptions_refused),
-            ("events_refused", "Events refused by an account's full queue, by kind", &self.events_refused),
-            ("authentications", "SASL steps answered, by outcome", &self.authentications),
-        ];
-        by_reason.into_iter().for_each(|(name, help, family)| registry.register(name, help, family.clone()));
+        let help = "Resumptions refused by a shard's leader, by reason";
+        registry.register("resumptions_refused", help, self.resumptions_refused.clone());
+        let help = "Events refused by an account's full queue, by kind";
+        registry.register("events_refused", help, self.events_refused.clone());
+        registry.register("authentications", "SASL steps answered, by outcome", self.authentications.clone());
         let help = "1 if the database's settings keep acknowledged data through a crash or a failover, 0 if not";
         registry.register("database_durable", help, self.database_durable.clone());
         let help = "Time from the loss of a session's connection to its resumption";
@@ -223,16 +226,9 @@ impl RouterMetrics {
         registry.register("presence_fan_out_recipients", help, self.fan_out.presence.clone());
     }
 
-    /// Starts the usual series at zero, so that their first increase is visible.
-    fn create_series(&self) {
-        let series = [
-            (&self.resumptions_refused, &["ended", "unknown", "state_lost"][..]),
-            (&self.events_refused, &["stanza"]),
-            (&self.authentications, &["accepted", "not-authorized"]),
-        ];
-        for (family, reasons) in series {
-            reasons.iter().for_each(|reason| drop(family.get_or_create(&ReasonLabel { reason })));
-        }
+    /// Starts the series of a module's events at 0.
+    pub fn declare_module_events(&self, module: &'static str, events: &[&'static str]) {
+        events.iter().for_each(|event| self.module_events.declare(&ModuleEventLabels { module, event }));
     }
 
     /// Records the number of recipients of a broadcast message or presence.
@@ -256,7 +252,7 @@ impl RouterMetrics {
 
     /// Counts a refused resumption.
     pub fn count_refused_resumption(&self, reason: &'static str) {
-        self.resumptions_refused.get_or_create(&ReasonLabel { reason }).inc();
+        self.resumptions_refused.get_or_create(&RefusedResumptionLabel { reason }).inc();
     }
 
     /// Counts pruned archive entries.
@@ -293,7 +289,7 @@ impl RouterMetrics {
 
     /// Counts a module's event.
     pub fn count_module_event(&self, module: &'static str, event: &'static str, times: u64) {
-        self.module_events.get_or_create(&[("module", module), ("event", event)]).inc_by(times);
+        self.module_events.get_or_create(&ModuleEventLabels { module, event }).inc_by(times);
     }
 
     /// Counts a best-effort stanza that was dropped.
@@ -329,17 +325,17 @@ impl RouterMetrics {
 
     /// Counts a stanza or other work for an account that was refused because the account's queue was full.
     pub fn count_refused_event(&self, reason: &'static str) {
-        self.events_refused.get_or_create(&ReasonLabel { reason }).inc();
+        self.events_refused.get_or_create(&RefusedEventLabel { reason }).inc();
         queues::ACCOUNT_QUEUE.record_overflow();
     }
 
     /// Records whether all acknowledged data survives a failure: a database `crash`, or a `failover` after the loss of its machine.
     pub fn set_database_durability(&self, loss: &'static str, survives: bool) {
-        self.database_durable.get_or_create(&FailureLabel { loss }).set(survives.into());
+        self.database_durable.get_or_create(&[("loss", loss)]).set(survives.into());
     }
 
     /// Counts an answered SASL step.
     pub fn count_authentication(&self, reason: &'static str) {
-        self.authentications.get_or_create(&ReasonLabel { reason }).inc();
+        self.authentications.get_or_create(&AuthenticationLabel { reason }).inc();
     }
 }

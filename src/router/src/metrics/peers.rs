@@ -1,28 +1,30 @@
 //! Metrics of the queues for other servers and components.
 
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use vesta_engine::Timestamp;
-use vesta_telemetry::QueueLevel;
+use vesta_telemetry::{Family, QueueLevel, label_set};
 
 use crate::clock;
 
 const PEER_STATE_LABELS: [&str; 4] = ["connected", "connecting", "failing", "idle"];
 
+label_set! {
+    struct OutcomeLabel { outcome: &'static str = ["received", "sent", "bounced"] }
+    struct StateLabel { state: &'static str = PEER_STATE_LABELS }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct PeerMetrics {
-    stanzas: Family<[(&'static str, &'static str); 1], Counter>,
-    queues: Family<[(&'static str, &'static str); 1], Gauge>,
+    stanzas: Family<OutcomeLabel, Counter>,
+    queues: Family<StateLabel, Gauge>,
     unacked_messages: Gauge,
     oldest_stanza_age: Gauge,
 }
 
 impl PeerMetrics {
     pub(super) fn register(&self, registry: &mut Registry) {
-        ["received", "sent", "bounced"].into_iter().for_each(|outcome| self.count_stanzas(outcome, 0));
-        PEER_STATE_LABELS.into_iter().for_each(|state| drop(self.queues.get_or_create_owned(&[("state", state)])));
         registry.register(
             "vesta_peer_stanzas",
             "Stanzas from and to other servers and components, by outcome",
@@ -46,14 +48,14 @@ impl PeerMetrics {
     }
 
     pub(crate) fn count_stanzas(&self, outcome: &'static str, stanzas: usize) {
-        self.stanzas.get_or_create(&[("outcome", outcome)]).inc_by(stanzas as u64);
+        self.stanzas.get_or_create(&OutcomeLabel { outcome }).inc_by(stanzas as u64);
     }
 
     /// Updates the gauges from each queue's state, its number of stored messages, and the time its oldest stanza was queued.
     pub(crate) fn update_gauges(&self, queues: &[(&str, u64, Option<Timestamp>)], limit: usize) {
         for state in PEER_STATE_LABELS {
             self.queues
-                .get_or_create(&[("state", state)])
+                .get_or_create(&StateLabel { state })
                 .set(queues.iter().filter(|(queue_state, ..)| *queue_state == state).count() as i64);
         }
         self.unacked_messages.set(queues.iter().map(|(_, messages, _)| messages).sum::<u64>() as i64);

@@ -15,6 +15,39 @@ use vesta_telemetry::{Queue, QueueCollector};
 use super::{CertificateExpiry, Roles};
 use crate::config::live::RELOAD_COUNTER;
 
+/// The events that built-in modules count. `tests/monitoring/test_coverage.py` compares this table with their code.
+const MODULE_EVENTS: &[(&str, &[&str])] = &[
+    (
+        "account_pages",
+        &[
+            "deleted",
+            "email_dropped",
+            "email_failed",
+            "email_sent",
+            "email_skipped",
+            "email_throttled",
+            "exported",
+            "login",
+            "login_failed",
+            "password_changed",
+            "password_reset",
+            "registered",
+            "throttled",
+        ],
+    ),
+    ("caps", &["queried", "unverified"]),
+    ("groups", &["loaded", "published"]),
+    ("invitations", &["created", "registered"]),
+    ("login", &["account_taken_over", "foreign_account", "token_replayed", "verifier_upgraded"]),
+    ("pep", &["last_item_hit", "last_item_miss", "notified", "published"]),
+    ("proxy", &["activated"]),
+    ("pubsub", &["last_item_hit", "last_item_miss", "notified", "published"]),
+    ("push", &["dropped", "failed", "sent", "unregistered"]),
+    ("spam_reports", &["reported"]),
+    ("strangers", &["refused"]),
+    ("upload", &["slot"]),
+];
+
 /// The parts of a node that metrics are read from.
 #[derive(Clone, Default)]
 pub struct MetricSources {
@@ -34,9 +67,7 @@ impl MetricSources {
         let mut registry = Registry::default();
         crate::telemetry::register_process_metrics(&mut registry);
         vesta_wire::metrics::register(&mut registry);
-        for result in ["success", "failure"] {
-            RELOAD_COUNTER.get_or_create_owned(&[("result", result)]);
-        }
+        crate::telemetry::register_build_info(&mut registry, role_label(roles));
         registry.register(
             "vesta_config_reloads",
             "Reloads of the configuration or a secret file, by result",
@@ -47,8 +78,12 @@ impl MetricSources {
         }
         if roles != Roles::ConnectionManager {
             self.router.register(&mut registry);
+            for (module, events) in MODULE_EVENTS {
+                self.router.declare_module_events(module, events);
+            }
             vesta_storage::metrics::register(&mut registry);
             super::rollback::register_metrics(&mut registry);
+            super::last_backup::register_metrics(&mut registry);
             vesta_identity::metrics::register(&mut registry);
             vesta_plugins::metrics::register(&mut registry);
             crate::extension::register_metrics(&mut registry);
@@ -64,6 +99,14 @@ impl MetricSources {
             data_directory: data.into(),
         }));
         registry
+    }
+}
+
+fn role_label(roles: Roles) -> &'static str {
+    match roles {
+        Roles::All => "all",
+        Roles::ConnectionManager => "connection-manager",
+        Roles::SessionRouter => "session-router",
     }
 }
 
@@ -95,15 +138,6 @@ impl fmt::Debug for NodeState {
 
 impl Collector for NodeState {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let role = match self.roles {
-            Roles::All => "all",
-            Roles::ConnectionManager => "connection-manager",
-            Roles::SessionRouter => "session-router",
-        };
-        let help = "Always 1. The labels give the node's role and version.";
-        let mut info = encoder.encode_descriptor("vesta_build_info", help, None, MetricType::Gauge)?;
-        ConstGauge::new(1_u64)
-            .encode(info.encode_family(&[("role", role), ("version", env!("CARGO_PKG_VERSION"))])?)?;
         let mut gauge = |name: &str, help: &str, value: u64| {
             ConstGauge::new(value).encode(encoder.encode_descriptor(name, help, None, MetricType::Gauge)?)
         };

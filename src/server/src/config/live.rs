@@ -6,20 +6,25 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
 use tokio::sync::watch;
+use vesta_telemetry::{Family, label_set};
 
 use super::{ConfigError, Settings};
 
 /// How often files with secrets are checked for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
+label_set! {
+    /// The label of [`RELOAD_COUNTER`].
+    pub struct ReloadLabel { result: &'static str = ["success", "failure"] }
+}
+
 /// Counts reloads of the configuration and of secrets, by result.
-pub static RELOAD_COUNTER: LazyLock<Family<[(&str, &str); 1], Counter>> = LazyLock::new(Family::default);
+pub static RELOAD_COUNTER: LazyLock<Family<ReloadLabel, Counter>> = LazyLock::new(Family::default);
 
 /// Counts one reload.
 pub fn count_reload(is_ok: bool) {
-    RELOAD_COUNTER.get_or_create(&[("result", if is_ok { "success" } else { "failure" })]).inc();
+    RELOAD_COUNTER.get_or_create(&ReloadLabel { result: if is_ok { "success" } else { "failure" } }).inc();
 }
 
 /// The latest configuration. Clones see the same updates.

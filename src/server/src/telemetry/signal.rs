@@ -10,11 +10,9 @@ use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::error::OTelSdkResult;
 use opentelemetry_sdk::logs::{LogBatch, LogExporter, LogProcessor, SdkLogRecord};
 use opentelemetry_sdk::trace::{Span, SpanData, SpanExporter, SpanProcessor};
-use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
-use vesta_telemetry::{Queue, QueueLevel};
+use vesta_telemetry::{Family, Queue, QueueLevel, label_set};
 
 static SPAN_QUEUE: Queue =
     Queue::new("telemetry_spans", "Spans waiting for export. When full, further spans are dropped.");
@@ -27,10 +25,9 @@ pub static QUEUES: [&Queue; 2] = [&SPAN_QUEUE, &LOG_QUEUE];
 /// The export counters. They are global because telemetry, like logging, is process-wide.
 pub(super) static METRICS: LazyLock<ExportMetrics> = LazyLock::new(ExportMetrics::default);
 
-/// The `signal` label of the export counters: traces, metrics, logs or stderr.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct SignalLabel {
-    signal: &'static str,
+label_set! {
+    /// The label of the export counters. The log's writer adds `stderr` to the dropped items.
+    struct SignalLabel { signal: &'static str = ["traces", "metrics", "logs"] }
 }
 
 /// The export counters of all signals. Clones share the counters.
@@ -43,11 +40,6 @@ pub(super) struct ExportMetrics {
 impl ExportMetrics {
     /// Registers the counters.
     pub(super) fn register(&self, registry: &mut Registry) {
-        for signal in ["traces", "metrics", "logs"] {
-            // Each series starts at zero, so that its first increase is visible.
-            self.exported_items.get_or_create_owned(&SignalLabel { signal });
-            self.dropped_counter(signal);
-        }
         let registry = registry.sub_registry_with_prefix("vesta_telemetry");
         let exported = "Spans, metric points and log records accepted by the OTLP receiver";
         registry.register("exported", exported, self.exported_items.clone());
