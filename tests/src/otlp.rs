@@ -14,6 +14,8 @@ use opentelemetry_proto::tonic::collector::trace::v1::trace_service_server::{Tra
 use opentelemetry_proto::tonic::collector::trace::v1::{ExportTraceServiceRequest, ExportTraceServiceResponse};
 use opentelemetry_proto::tonic::common::v1::KeyValue;
 use opentelemetry_proto::tonic::common::v1::any_value::Value;
+use opentelemetry_proto::tonic::metrics::v1::metric::Data;
+use opentelemetry_proto::tonic::metrics::v1::{Metric, number_data_point};
 use prost::Message;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -34,6 +36,8 @@ pub struct Receiver {
 pub struct ReceivedTelemetry {
     /// All spans.
     pub spans: Vec<Span>,
+    /// The exported values of each counter series and the counts of each histogram series, by name and attributes.
+    pub counts_by_series: BTreeMap<String, Vec<f64>>,
     /// For each HTTP path, the last request's headers and resource attributes.
     pub last_request_by_path: BTreeMap<String, (HeaderMap, BTreeMap<String, String>)>,
 }
@@ -85,6 +89,25 @@ impl TelemetryStore {
         self.0.lock().expect("no holder has panicked")
     }
 
+    fn add_counts(&self, metric: &Metric) {
+        let add = |attributes: &[KeyValue], count: f64| {
+            let series = format!("{}{:?}", metric.name, attributes_to_map(attributes));
+            self.lock().counts_by_series.entry(series).or_default().push(count);
+        };
+        match &metric.data {
+            Some(Data::Histogram(histogram)) => {
+                histogram.data_points.iter().for_each(|it| add(&it.attributes, it.count as f64))
+            }
+            Some(Data::Sum(sum)) => {
+                for point in &sum.data_points {
+                    let Some(number_data_point::Value::AsDouble(count)) = point.value else { panic!("{point:?}") };
+                    add(&point.attributes, count);
+                }
+            }
+            _ => {}
+        }
+    }
+
     fn add_spans(&self, request: ExportTraceServiceRequest) {
         for group in request.resource_spans {
             let node = &attributes_to_map(&group.resource.unwrap_or_default().attributes)["service.instance.id"];
@@ -119,7 +142,9 @@ async fn handle_http_export(State(store): State<TelemetryStore>, uri: Uri, heade
     }
     let resource = match uri.path().rsplit('/').next() {
         Some("metrics") => {
-            ExportMetricsServiceRequest::decode(&*bytes).expect("metrics").resource_metrics.remove(0).resource
+            let group = ExportMetricsServiceRequest::decode(&*bytes).expect("metrics").resource_metrics.remove(0);
+            group.scope_metrics.iter().flat_map(|scope| &scope.metrics).for_each(|metric| store.add_counts(metric));
+            group.resource
         }
         Some("logs") => ExportLogsServiceRequest::decode(&*bytes).expect("logs").resource_logs.remove(0).resource,
         _ => {

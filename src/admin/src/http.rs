@@ -1,18 +1,38 @@
 //! Serves the health checks and metrics over HTTP.
 
-use std::sync::Arc;
+mod baselines;
+
+use std::sync::{Arc, LazyLock};
 
 use axum::Router;
-use axum::extract::{Query, State};
+use axum::extract::connect_info::Connected;
+use axum::extract::{ConnectInfo, Query, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use axum::serve::IncomingStream;
+use parking_lot::Mutex;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
+use vesta_telemetry::Reading;
 
 use crate::Health;
+use crate::types::now;
+
+/// When this process began to serve metrics. An earlier process at the same address has no later sample.
+static START_UNIX_MILLIS: LazyLock<u64> = LazyLock::new(now);
+
+/// The last scrape on a connection. Prometheus keeps its connection open, so each of its replicas gets each baseline once.
+#[derive(Clone)]
+struct LastScrape(Arc<Mutex<Reading>>);
+
+impl Connected<IncomingStream<'_, TcpListener>> for LastScrape {
+    fn connect_info(_: IncomingStream<'_, TcpListener>) -> Self {
+        Self(Arc::new(Mutex::new(Reading::new(*START_UNIX_MILLIS))))
+    }
+}
 
 /// State shared by the handlers.
 #[derive(Clone)]
@@ -31,12 +51,14 @@ pub async fn serve(
     registry: Arc<Registry>,
     shutdown: CancellationToken,
 ) -> std::io::Result<()> {
+    LazyLock::force(&START_UNIX_MILLIS);
     let routes = Router::new()
         .route("/healthz", get(|| async { "ok\n" }))
         .route("/livez", get(|| async { "ok\n" }))
         .route("/readyz", get(serve_readiness))
         .route("/metrics", get(serve_metrics))
-        .with_state(MonitoringState { health, registry });
+        .with_state(MonitoringState { health, registry })
+        .into_make_service_with_connect_info::<LastScrape>();
     axum::serve(listener, routes).with_graceful_shutdown(shutdown.cancelled_owned()).await
 }
 
@@ -51,11 +73,19 @@ async fn serve_readiness(
 }
 
 /// Serves OpenMetrics, which has exemplars, to scrapers that ask for it, and Prometheus' text format to all others.
-async fn serve_metrics(State(shared): State<MonitoringState>, headers: HeaderMap) -> Response {
+async fn serve_metrics(
+    State(shared): State<MonitoringState>,
+    ConnectInfo(last_scrape): ConnectInfo<LastScrape>,
+    headers: HeaderMap,
+) -> Response {
     let accepted = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let mut text = String::new();
     match encode(&mut text, &shared.registry) {
         Ok(()) if accepted.contains("application/openmetrics-text") => {
+            // Other scrapers may ignore timestamps, or refuse a series that occurs twice.
+            if headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Prometheus/")) {
+                text = baselines::add_baselines(&text, &mut last_scrape.0.lock(), now());
+            }
             ([(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")], text)
                 .into_response()
         }
@@ -80,11 +110,15 @@ fn to_text_format(open_metrics: &str) -> String {
                 text += &format!("# HELP {name}_total {help}\n# TYPE {name}_total counter");
                 lines.next();
             }
-            None => text += line.split(" # {").next().unwrap_or(line),
+            None => text += without_exemplar(line),
         }
         text.push('\n');
     }
     text
+}
+
+fn without_exemplar(line: &str) -> &str {
+    line.split(" # {").next().unwrap_or(line)
 }
 
 #[cfg(test)]
