@@ -56,6 +56,9 @@ pub const FIRST_VERSION_WITH_RELAY: u32 = 6;
 /// The first version with [`ToRouter::Login`] and [`StreamDetails`].
 pub const FIRST_VERSION_WITH_LOGIN: u32 = 6;
 
+/// The error text in the [`ToManager::Close`] for a session that was resumed on another stream. Managers recognise a resumption by it.
+pub const RESUMED_ELSEWHERE_TEXT: &str = "Another stream has resumed this session.";
+
 /// Details of a stream's login, which are stored in the session that the stream binds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamDetails {

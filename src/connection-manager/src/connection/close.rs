@@ -12,6 +12,9 @@ use super::transport::Transport;
 
 /// The end tag of a stream.
 pub(super) const END_TAG: &[u8] = b"</stream:stream>";
+/// The last bytes of a connection that must look broken. Android's XML parser reports no error if the input ends between two elements, so
+/// Conversations would not notice until its next ping. A TCP reset would not pass every proxy.
+pub(super) const UNFINISHED_TAG: &[u8] = b"<r xmlns='urn:xmpp:sm:3'";
 /// Maximum bytes to read and discard while the peer closes its side.
 const LINGER_BYTES_MAX: usize = 1024 * 1024;
 

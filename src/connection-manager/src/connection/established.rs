@@ -100,7 +100,11 @@ impl EstablishedConnection {
             }
             StreamEnd::Failed(CloseCause { reason, error }) => {
                 self.handle.end(*reason);
-                close::write_error(&mut final_bytes, error);
+                if session.is_resumption_expected() && matches!(self.transport, Transport::Tcp(_) | Transport::Tls(_)) {
+                    final_bytes.extend_from_slice(close::UNFINISHED_TAG);
+                } else {
+                    close::write_error(&mut final_bytes, error);
+                }
             }
         }
         drop(self.handle);

@@ -53,6 +53,12 @@ pub(super) struct StreamManagement {
     pub(super) is_inline: bool,
     /// A new leader still needs copies of the unacked stanzas up to this sequence number, to restore its outbox.
     restore_up_to: Option<Sequence>,
+    /// When this stream enabled resumption or resumed, in seconds of the manager's clock.
+    pub(super) resumable_since_s: u32,
+    /// Whether this manager ends the stream in order that the client resumes elsewhere.
+    pub(super) is_resumption_expected: bool,
+    /// Whether the router has closed this stream because another one has resumed the session.
+    pub(super) was_resumed_elsewhere: bool,
 }
 
 /// Whether the client may resume the session.
@@ -88,6 +94,9 @@ impl StreamManagement {
             is_inline: false,
             resumption,
             restore_up_to,
+            resumable_since_s: 0,
+            is_resumption_expected: false,
+            was_resumed_elsewhere: false,
         }
     }
 

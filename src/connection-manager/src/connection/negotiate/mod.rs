@@ -211,6 +211,7 @@ impl Negotiation {
 
     fn into_established(self) -> Option<EstablishedConnection> {
         let (mut transport, bound) = (self.transport?, self.bound_session?);
+        bound.session().record_mechanism(self.state_machine.mechanism());
         // Raise the stanza size limit only after binding. From then on, the limit on an account's sessions also bounds its number of large
         // buffers.
         transport.set_element_limit(self.shared.limits.stanza_bytes_after_auth);

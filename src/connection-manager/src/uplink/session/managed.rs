@@ -1,6 +1,7 @@
 //! XEP-0198 on a session: stanza counting and enabling resumption.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::Poll;
 
 use vesta_wire::Sequence;
@@ -162,8 +163,9 @@ impl State {
         // The `Resumable` frame gets the next sequence number.
         let sequence = Sequence(sequence.0 + 1);
         let resumption = Resumption::Requested(sequence, Box::new(resumable.clone()));
-        self.stream_management =
-            Some(Box::new(StreamManagement::new(sequence, self.last_received_sequence, resumption)));
+        let mut management = StreamManagement::new(sequence, self.last_received_sequence, resumption);
+        management.resumable_since_s = session.last_contact_s.load(Ordering::Relaxed);
+        self.stream_management = Some(Box::new(management));
         self.outgoing.set_barrier();
         self.inbound_window.push(InboundEvent::Resumable(attach::ResumptionParameters {
             secret_digest,

@@ -10,6 +10,7 @@
 mod activity;
 mod backpressure;
 mod managed;
+mod mobility;
 mod progress;
 mod received;
 
@@ -20,7 +21,8 @@ use std::task::{Context, Waker};
 use parking_lot::Mutex;
 use vesta_telemetry::Histogram;
 use vesta_wire::attach::{
-    AnnounceOutcome, BoundSession, DeliveryTarget, EndReason, InboundEvent, ResumedSession, ToRouter,
+    AnnounceOutcome, BoundSession, DeliveryTarget, EndReason, InboundEvent, RESUMED_ELSEWHERE_TEXT, ResumedSession,
+    ToRouter,
 };
 use vesta_wire::high_water::BroadcastEntry;
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId, Term};
@@ -75,6 +77,8 @@ struct State {
     activity: Activity,
     /// Whether to wake the connection's task when the router next acknowledges input from the client.
     wakes_on_router_ack: bool,
+    /// Whether the client can authenticate again without its user, as a resumption requires.
+    has_reusable_credential: bool,
 }
 
 /// The client's state (XEP-0352), and whether the router knows it.
@@ -203,6 +207,8 @@ impl Session {
             high_water_marks,
         } = resumed;
         let counters = Counters::new(received_before_enable.0, sent_before_enable.0).with_acknowledged(delivered.0);
+        let mut management = StreamManagement::with_counters(counters, Resumption::Granted(resumption_timeout_seconds));
+        management.resumable_since_s = now_s;
         let state = State {
             attachment: Attachment::Attached(link.clone()),
             inbound_window: Window::starting_after(last_accepted),
@@ -210,10 +216,7 @@ impl Session {
             received_messages: ReceivedMessageTracker::new(received_messages, high_water_marks),
             last_delivered_sequence: delivered,
             last_reported_delivery: delivered,
-            stream_management: Some(Box::new(StreamManagement::with_counters(
-                counters,
-                Resumption::Granted(resumption_timeout_seconds),
-            ))),
+            stream_management: Some(Box::new(management)),
             ..State::default()
         };
         Self::with_state(bound_session, state, now_s)
@@ -363,7 +366,11 @@ impl Session {
 
     /// Handles a `Close` frame: the router has ended the session.
     pub(super) fn handle_close(&self, error: StreamError) {
-        self.state.lock().mark_removed(EndReason::Failed, error);
+        let mut state = self.state.lock();
+        if let Some(management) = &mut state.stream_management {
+            management.was_resumed_elsewhere = error.text.as_deref() == Some(RESUMED_ELSEWHERE_TEXT);
+        }
+        state.mark_removed(EndReason::Failed, error);
     }
 }
 

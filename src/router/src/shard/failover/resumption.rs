@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use tokio::time::timeout;
 use vesta_engine::SessionKey;
 use vesta_engine::hooks::Activity;
-use vesta_wire::attach::{BoundSession, RequestId, ResumedSession, ResumptionDigest, ToManager};
+use vesta_wire::attach::{BoundSession, RESUMED_ELSEWHERE_TEXT, RequestId, ResumedSession, ResumptionDigest, ToManager};
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
 use vesta_xmpp::management::{Counters, HandledCountTooHigh, Refusal};
 use vesta_xmpp::stanza_error::Condition;
@@ -360,8 +360,7 @@ impl Failover {
 
     fn close_old_stream(&self, old_record: ReplicatedSession) {
         if let Some(link) = self.router.managers.link(&old_record.manager) {
-            let conflict =
-                StreamError::new(StreamCondition::Conflict).with_text("Another stream has resumed this session.");
+            let conflict = StreamError::new(StreamCondition::Conflict).with_text(RESUMED_ELSEWHERE_TEXT);
             link.close_session(self.state.shard, old_record.session.key, conflict);
         }
     }

@@ -1,0 +1,59 @@
+//! Whether a session can move to another connection manager, and whether it has.
+
+use vesta_wire::Epoch;
+use vesta_xmpp::sasl::{bearer, gssapi};
+
+use super::{Activity, Attachment, Session};
+use crate::rebalance::plan::{Candidate, Disruption};
+
+/// A second login with these mechanisms may fail: tokens and tickets expire, and a guest gets another account.
+const UNREPEATABLE_MECHANISMS: [&str; 3] = [bearer::NAME, gssapi::NAME, "ANONYMOUS"];
+/// A session with a shorter resumption timeout could end before its client has reconnected.
+const RESUMPTION_SECONDS_MIN: u32 = 30;
+/// A client that has sent nothing for this long counts as idle.
+const IDLE_SECONDS_MIN: u32 = 10;
+
+impl Session {
+    /// Records the SASL mechanism with which the stream has authenticated.
+    pub(crate) fn record_mechanism(&self, mechanism: &str) {
+        self.state.lock().has_reusable_credential = !UNREPEATABLE_MECHANISMS.contains(&mechanism);
+    }
+
+    /// Describes the session to the planner. `None` if it might not survive a reconnection now.
+    pub(crate) fn as_candidate(&self, now_s: u32) -> Option<Candidate> {
+        let state = self.state.lock();
+        let management = state.stream_management.as_ref()?;
+        let can_resume = state.has_reusable_credential && management.resumption_timeout_s()? >= RESUMPTION_SECONDS_MIN;
+        let is_connected = state.is_writable() && matches!(state.attachment, Attachment::Attached(_));
+        // A backlog could overflow the outbox while the client is disconnected.
+        if !can_resume || !is_connected || management.has_backlog() {
+            return None;
+        }
+        let disruption = match state.activity {
+            Activity::Inactive | Activity::BecameInactive { .. } => Disruption::Asleep,
+            _ if self.idle_seconds(now_s) < IDLE_SECONDS_MIN => Disruption::Busy,
+            _ => Disruption::Idle,
+        };
+        let stream_seconds = now_s.saturating_sub(management.resumable_since_s);
+        Some(Candidate { stream_seconds, was_resumed: self.epoch > Epoch(1), disruption })
+    }
+
+    /// Records that the client is about to be asked to reconnect. Does nothing unless its stream is open and resumable.
+    pub(crate) fn expect_resumption(&self) {
+        let mut state = self.state.lock();
+        if state.is_writable()
+            && let Some(management) = &mut state.stream_management
+        {
+            management.is_resumption_expected = management.resumption_timeout_s().is_some();
+        }
+    }
+
+    pub(crate) fn is_resumption_expected(&self) -> bool {
+        self.state.lock().stream_management.as_ref().is_some_and(|management| management.is_resumption_expected)
+    }
+
+    /// Whether another stream has resumed the session.
+    pub(crate) fn was_resumed_elsewhere(&self) -> bool {
+        self.state.lock().stream_management.as_ref().is_some_and(|management| management.was_resumed_elsewhere)
+    }
+}
