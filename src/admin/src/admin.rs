@@ -1,6 +1,6 @@
 //! A router's administration layer, with the methods through which commands reach accounts and services.
 
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use tokio_util::sync::CancellationToken;
 use vesta_engine::admin_requests;
@@ -61,6 +61,7 @@ pub struct Admin {
     pub(crate) warnings: fn() -> Vec<Warning>,
     pub(crate) settings: AppliedSettings,
     pub(crate) nodes: Nodes,
+    health: OnceLock<crate::Health>,
     pub(crate) account_pages: crate::account::AccountPages,
     pub(crate) dns_cache: crate::domains::dns_cache::DnsCache,
     pub(crate) totals: crate::total_cache::TotalCache,
@@ -87,6 +88,7 @@ impl Admin {
             warnings,
             settings,
             nodes,
+            health: OnceLock::new(),
             account_pages,
             dns_cache: Default::default(),
             totals: Default::default(),
@@ -109,6 +111,15 @@ impl Admin {
         crate::jobs::start(&admin);
         crate::plugins::start(&admin);
         admin
+    }
+
+    /// Sets this node's readiness checks, once. Connection managers rebalance their sessions only while these pass.
+    pub fn set_health(&self, health: crate::Health) {
+        self.health.get_or_init(|| health);
+    }
+
+    pub(crate) fn is_router_stable(&self) -> bool {
+        self.health.get().is_some_and(crate::Health::is_ready) && !self.router.has_moving_shards()
     }
 
     pub(crate) fn stop_token(&self) -> CancellationToken {

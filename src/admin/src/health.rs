@@ -39,6 +39,11 @@ impl Health {
         checks.push(check);
     }
 
+    /// Whether all checks but the optional ones pass.
+    pub fn is_ready(&self) -> bool {
+        self.report(&[]).0
+    }
+
     /// Whether all checks but the optional and `excluded` ones pass, and a report with one line per check.
     pub fn report(&self, excluded: &[&str]) -> (bool, String) {
         self.report_requiring(&[], excluded)

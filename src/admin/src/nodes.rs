@@ -93,6 +93,10 @@ pub struct Report {
     pub process: Process,
     /// Whether it is moving its clients away, or has been ordered to.
     pub is_draining: bool,
+    /// The state of its rebalancing. `None` if that is off.
+    pub rebalancing: Option<String>,
+    /// Its load report for the other connection managers, which routers do not read. Null from an earlier release.
+    pub load_report: serde_json::Value,
 }
 
 /// An administrator's order to stop or restart a connection manager.
@@ -116,6 +120,10 @@ pub struct Directive {
     pub order: Option<Order>,
     /// Pending requests of `certificate.retry`.
     pub acme_retries: AcmeRetries,
+    /// Whether the router is ready and knows of no moving shard. False from an earlier release, and if rebalancing is off.
+    pub is_router_stable: bool,
+    /// The [`Report::load_report`] of each other connection manager, if this one has rebalancing on.
+    pub load_reports: Vec<serde_json::Value>,
 }
 
 /// Names of certificates, each with the time of the failed order to repeat, in milliseconds since 1970.
@@ -194,6 +202,12 @@ impl Nodes {
         let mut state = self.0.lock();
         state.remove_expired();
         state.reports.iter().map(|(name, (_, report, _))| (name.clone(), report.clone())).collect()
+    }
+
+    pub(crate) fn load_reports<'a>(&self, managers: impl Iterator<Item = &'a str>) -> Vec<serde_json::Value> {
+        let mut state = self.0.lock();
+        state.remove_expired();
+        managers.filter_map(|name| state.reports.get(name)).map(|(_, report, _)| report.load_report.clone()).collect()
     }
 
     /// Whether a connection manager reports an active ban of this network.

@@ -90,6 +90,12 @@ impl Admin {
             Request::FlushStatistics => json!(crate::statistics::flush(self).await?),
         })
     }
+
+    /// The load reports of the other linked connection managers. A dead one's link ends before its last report expires.
+    fn load_reports_except(&self, manager: &str) -> Vec<Value> {
+        let links = self.router.managers.links();
+        self.nodes.load_reports(links.iter().map(|link| &*link.name.name).filter(|name| *name != manager))
+    }
 }
 
 #[async_trait]
@@ -114,7 +120,12 @@ impl InspectionHandler for Admin {
         let (settings_hash, entries) = self.settings.get().unwrap_or_default();
         let settings = (!settings_hash.is_empty() && settings_hash != report.settings_hash)
             .then(|| entries.iter().filter_map(Entry::redacted_for_managers).collect());
+        let is_rebalancing = report.rebalancing.is_some();
+        let load_reports = if is_rebalancing { self.load_reports_except(manager) } else { Vec::new() };
+        let is_router_stable = is_rebalancing && self.is_router_stable();
         let (order, acme_retries) = (self.nodes.receive_report(manager, report), self.nodes.take_acme_retries(manager));
-        json!(Directive { settings_hash, settings, order, acme_retries }).to_string().into()
+        json!(Directive { settings_hash, settings, order, acme_retries, is_router_stable, load_reports })
+            .to_string()
+            .into()
     }
 }

@@ -233,6 +233,11 @@ impl Handle {
         crate::ManagerControl { shared: self.shared.clone(), web: self.web.clone(), acme: self.acme.clone() }
     }
 
+    /// Creates this manager's part in rebalancing. Without `config`, it only reports its load.
+    pub fn rebalancer(&self, config: Option<crate::RebalanceConfig>) -> crate::Rebalancer {
+        crate::Rebalancer::new(self.shared.clone(), config)
+    }
+
     /// The number of open connections.
     pub fn connection_count(&self) -> usize {
         self.shared.connection_tasks.len()

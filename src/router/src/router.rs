@@ -229,6 +229,12 @@ impl Router {
             .is_some_and(|meta| meta.read(|machine| machine.0.router(own).is_some() && !machine.0.is_staying(own)))
     }
 
+    /// Whether a shard's replicas are moving between routers.
+    pub fn has_moving_shards(&self) -> bool {
+        self.meta_group()
+            .is_some_and(|meta| meta.read(|machine| machine.0.placements().any(|(_, it)| !it.target_voters.is_empty())))
+    }
+
     /// Records that the cluster is bootstrapped, so its number of shards is known.
     pub fn set_bootstrapped(&self) {
         self.membership_state.bootstrapped.send_replace(true);

@@ -170,6 +170,9 @@ struct Manager {
     version: String,
     #[serde(flatten)]
     load: Load,
+    /// `balanced`, `waiting`, `moving`, `no_movable_sessions`, `ineffective` or `not_resuming`. Null if rebalancing is off.
+    #[schemars(extend("x-column" = false))]
+    rebalancing: Option<String>,
 }
 
 async fn list_managers(call: Call, _: Nothing) -> Result<Page<Manager>> {
@@ -177,7 +180,7 @@ async fn list_managers(call: Call, _: Nothing) -> Result<Page<Manager>> {
         .nodes
         .reports()
         .into_iter()
-        .map(|(manager, it)| Manager { manager, version: it.version, load: it.load })
+        .map(|(manager, it)| Manager { manager, version: it.version, load: it.load, rebalancing: it.rebalancing })
         .collect())
 }
 

@@ -54,6 +54,11 @@ impl AdmissionControl {
         (!is_in_ranges(&self.limits.exempt_networks, ip)).then(|| network_of(ip))
     }
 
+    /// Whether at most a tenth of the process's connection limit is free.
+    pub(crate) fn is_nearly_full(&self) -> bool {
+        self.table.lock().connection_count >= self.limits.connections_max - self.limits.connections_max / 10
+    }
+
     /// Synchronizes the shared limits with the other connection managers until `stop`.
     pub(crate) async fn sync_limits(self: Arc<Self>, stop: CancellationToken) {
         self.reputation.run(|| self.busiest_addresses(), stop).await;

@@ -114,10 +114,15 @@ impl LoginQueue {
         Self { limits, metrics, memory, state: Mutex::new(state) }
     }
 
+    /// Whether logins are refused for lack of memory.
+    pub(crate) fn is_memory_low(&self) -> bool {
+        self.memory.is_low(Instant::now())
+    }
+
     /// Admits a login, subject to the login rate limit. Refuses it if memory is short or it would time out in the queue for its first
     /// `step`.
     pub(super) async fn admit(&self, step: LoginStep) -> Result<(), Overloaded> {
-        if self.memory.is_low(Instant::now()) {
+        if self.is_memory_low() {
             self.metrics.record_limit(LimitLabel::Memory);
             return Err(Overloaded);
         }

@@ -85,6 +85,15 @@ pub(crate) struct Uplink {
     stop: CancellationToken,
 }
 
+/// A summary of the links to the routers.
+pub(crate) struct RouterLinks {
+    pub(crate) count: usize,
+    /// Whether every router of the cluster is linked, and every shard has a leader.
+    pub(crate) are_complete: bool,
+    /// The sum of all shards' terms.
+    pub(crate) term_sum: u64,
+}
+
 impl fmt::Debug for Uplink {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("Uplink").field("manager", &self.manager_name).finish_non_exhaustive()
@@ -134,6 +143,21 @@ impl Uplink {
     /// The shards whose leader is unknown or not linked. Empty until a router has reported the number of shards.
     pub(crate) fn leaderless_shards(&self) -> Vec<ShardId> {
         self.routes.read().leaderless_shards()
+    }
+
+    pub(crate) fn router_links(&self) -> RouterLinks {
+        let routers = self.routers.lock().clone();
+        let routes = self.routes.read();
+        RouterLinks {
+            count: routes.links().len(),
+            are_complete: routes.reaches_all_leaders() && routers.iter().all(|router| routes.is_linked(router.node)),
+            term_sum: routes.term_sum(),
+        }
+    }
+
+    /// Whether the session has been resumed at this manager.
+    pub(crate) fn has_newer_stream(&self, session: &Session) -> bool {
+        self.sessions.find(session.id).is_some_and(|current| current.epoch > session.epoch)
     }
 
     /// Samples the links and the reachability of the shards for the metrics.

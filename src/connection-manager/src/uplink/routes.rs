@@ -48,6 +48,10 @@ impl Routes {
         self.leaders.get(&shard).map(|(term, _)| *term).unwrap_or_default()
     }
 
+    pub(super) fn term_sum(&self) -> u64 {
+        self.leaders.values().map(|(term, _)| term.0).fold(0, u64::wrapping_add)
+    }
+
     /// The link to a shard's leader, if it is known and up.
     pub(super) fn leader_link(&self, shard: ShardId) -> Option<&Arc<RouterLink>> {
         self.links.get(&self.leaders.get(&shard)?.1?)

@@ -1,11 +1,12 @@
 //! `vesta ctl cluster …`: the cluster's status and size.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use vesta_wire::NodeId;
 use vesta_wire::administration::{
     Administration, AdministrationError, ClusterCommand, ClusterStatus, GroupStatus, RouterStatus,
@@ -13,10 +14,12 @@ use vesta_wire::administration::{
 use vesta_wire::grpc::AdministrationClient;
 
 use super::ctl::with_wait_notice;
+use super::request::list_all_pages;
 use super::{Failure, output, parse_period};
 use crate::config::quantity::Period;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const REBALANCING_STATES_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The subcommands of `vesta ctl cluster`.
 #[derive(Debug, Subcommand)]
@@ -64,9 +67,14 @@ pub struct WaitOptions {
 /// Runs a subcommand that needs a running server.
 pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), Failure> {
     match action {
-        Action::Status { json: false } => print_status(&with_wait_notice(server.cluster_status()).await?),
-        Action::Status { json: true } => {
-            output::print_json(&to_json(&with_wait_notice(server.cluster_status()).await?))
+        Action::Status { json } => {
+            let status = with_wait_notice(server.cluster_status()).await?;
+            let rebalancing = rebalancing_states(server).await;
+            if *json {
+                output::print_json(&to_json(&status, &rebalancing))
+            } else {
+                print_status(&status, &rebalancing)
+            }
         }
         Action::Decommission { router, wait } => {
             with_wait_notice(server.run_cluster_command(ClusterCommand::Decommission { router: router.clone() }))
@@ -95,6 +103,17 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
         Action::Recover { .. } => {}
     }
     Ok(())
+}
+
+/// The state of each connection manager that has rebalancing on, by its name.
+type RebalancingStates = BTreeMap<String, String>;
+
+/// Empty if the router does not tell, because the status must also work with an earlier release and in an outage.
+async fn rebalancing_states(server: &AdministrationClient) -> RebalancingStates {
+    let request = list_all_pages(server, "cluster.managers", json!({}));
+    let Ok(Ok(managers)) = timeout(REBALANCING_STATES_TIMEOUT, request).await else { return BTreeMap::new() };
+    let entry = |it: &Value| Some((it["manager"].as_str()?.to_owned(), it["rebalancing"].as_str()?.to_owned()));
+    managers.iter().filter_map(entry).collect()
 }
 
 impl WaitOptions {
@@ -145,7 +164,7 @@ fn format_summary(status: &ClusterStatus) -> String {
     format!("{} routers{size}, {state}", status.routers.len())
 }
 
-fn print_status(status: &ClusterStatus) {
+fn print_status(status: &ClusterStatus, rebalancing: &RebalancingStates) {
     let ClusterStatus { cluster, version, feature_level, .. } = status;
     output::print_line(format_args!("cluster {cluster} (Vesta {version}, feature level {feature_level})"));
     output::print_heading("routers");
@@ -161,7 +180,8 @@ fn print_status(status: &ClusterStatus) {
     }
     output::print_heading("connection managers");
     for manager in &status.managers {
-        output::print_line(format_args!("  {:<20} {} sessions", manager.name, manager.session_count));
+        let state = rebalancing.get(&manager.name).map_or_else(String::new, |state| format!(", rebalancing: {state}"));
+        output::print_line(format_args!("  {:<20} {} sessions{state}", manager.name, manager.session_count));
     }
     output::print_heading("groups");
     status.groups.iter().for_each(|group| output::print_line(format_args!("  {}", format_group_line(group))));
@@ -201,7 +221,7 @@ fn format_group_line(group: &GroupStatus) -> String {
     format!("{name:<10} {leader} in term {}, voters {}{next}{sessions}", group.term.0, list(&group.voters))
 }
 
-fn to_json(status: &ClusterStatus) -> Value {
+fn to_json(status: &ClusterStatus, rebalancing: &RebalancingStates) -> Value {
     let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect::<Vec<_>>();
     let router = |router: &RouterStatus| {
         let (replicas, leads) = shard_counts(router, status);
@@ -218,7 +238,7 @@ fn to_json(status: &ClusterStatus) -> Value {
         })
     };
     let managers =
-        status.managers.iter().map(|manager| json!({ "name": manager.name, "sessions": manager.session_count }));
+        status.managers.iter().map(|manager| json!({ "name": manager.name, "sessions": manager.session_count, "rebalancing": rebalancing.get(&manager.name) }));
     json!({
         "cluster": status.cluster,
         "version": status.version,

@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use prometheus_client::encoding::prometheus_protobuf::encode;
 use prometheus_client::registry::Registry;
+use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
+use vesta_admin::Health;
 use vesta_admin::nodes::process::Process;
 use vesta_admin::nodes::{Directive, Load, Order, REPORT_INTERVAL, Report};
 use vesta_admin::settings::{BAN_KEY, Entry};
 use vesta_admin::types::now;
-use vesta_connection_manager::{ManagerControl, Metrics};
+use vesta_connection_manager::{LoadReport, ManagerControl, Metrics, Rebalancer, RouterAnswer};
 
 use super::engine::EngineBuilder;
 use super::{Roles, manager};
@@ -25,6 +27,8 @@ pub struct Reporter {
     /// In milliseconds since 1970.
     pub started_at: u64,
     pub control: ManagerControl,
+    pub rebalancer: Rebalancer,
+    pub health: Health,
     pub metrics: Metrics,
     pub certificate_expiries: Box<dyn Fn() -> Vec<(String, i64)> + Send + Sync>,
     /// The configuration at start-up.
@@ -37,7 +41,7 @@ pub struct Reporter {
 }
 
 impl Reporter {
-    pub async fn run(self) {
+    pub async fn run(mut self) {
         let mut registry = Registry::default();
         vesta_connection_manager::register(&self.metrics, &mut registry);
         let (mut hash, mut entries, mut effective, mut last) =
@@ -47,10 +51,8 @@ impl Reporter {
             let totals = MetricTotals::read(&registry);
             let load = Load { sessions: self.metrics.sessions.get().max(0) as u64, ..totals.load_since(&last) };
             last = totals;
-            let answers = self
-                .control
-                .report_to_routers(serde_json::json!(self.build_report(load, &hash)).to_string().into())
-                .await;
+            let report = serde_json::json!(self.build_report(load, &hash)).to_string();
+            let answers = self.control.report_to_routers(report.into()).await;
             let directives: Vec<Directive> =
                 answers.iter().flatten().filter_map(|it| serde_json::from_slice(it).ok()).collect();
             let first = directives.iter().find(|it| !it.settings_hash.is_empty());
@@ -73,16 +75,19 @@ impl Reporter {
                 is_stopping = true;
                 crate::signals::stop_self(order == Order::Restart);
             }
-            tokio::time::sleep(if self.settings_received.is_cancelled() {
-                REPORT_INTERVAL
-            } else {
-                STARTUP_REPORT_INTERVAL
-            })
-            .await;
+            self.rebalance_until_next_report(&directives).await;
         }
     }
 
-    fn build_report(&self, load: Load, settings_hash: &str) -> Report {
+    async fn rebalance_until_next_report(&mut self, directives: &[Directive]) {
+        if !self.settings_received.is_cancelled() {
+            return tokio::time::sleep(STARTUP_REPORT_INTERVAL).await;
+        }
+        let answers: Vec<_> = directives.iter().map(router_answer).collect();
+        tokio::join!(tokio::time::sleep(REPORT_INTERVAL), self.rebalancer.step(&answers));
+    }
+
+    fn build_report(&mut self, load: Load, settings_hash: &str) -> Report {
         let bans = self
             .control
             .bans()
@@ -98,6 +103,8 @@ impl Reporter {
             file_store_problem: self.control.file_store_problem(),
             bans: bans.collect(),
             is_draining: self.metrics.draining.get() != 0,
+            rebalancing: self.rebalancer.state().map(str::to_owned),
+            load_report: serde_json::json!(self.rebalancer.report(self.health.is_ready())),
             process: match self.engines.roles {
                 Roles::All => Process::default(),
                 _ => Process::current(vesta_admin::types::Time(self.started_at)),
@@ -131,6 +138,12 @@ impl Reporter {
             }
         }
     }
+}
+
+fn router_answer(directive: &Directive) -> RouterAnswer {
+    // An unreadable report is from another release, which the default stands for.
+    let reports = directive.load_reports.iter().map(|report| LoadReport::deserialize(report).unwrap_or_default());
+    RouterAnswer { is_stable: directive.is_router_stable, other_managers: reports.collect() }
 }
 
 /// The counters that rates are computed from.
