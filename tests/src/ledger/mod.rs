@@ -9,12 +9,14 @@
 //! | [`rooms`] | room occupants that send messages and record their events |
 //! | [`visitors`] | clients that log in and leave again, one after the other |
 //! | [`relay`] | connections that can be cut |
+//! | [`balancer`] | a load balancer |
 //! | [`nemesis`] | the faults, each with a check that it took effect |
 //! | [`partition`] | the faults of the network between the nodes |
 //!
 //! A run has one of three results: the history is correct; it breaks a rule ([`check::Violation`]); or the run is *invalid*, because there
 //! was too little traffic or a fault did not take effect. An invalid run panics with "the run is invalid".
 
+pub mod balancer;
 pub mod check;
 pub mod clients;
 pub mod history;
