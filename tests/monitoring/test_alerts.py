@@ -18,6 +18,7 @@ CASES = {
     "VestaQueueDrops": {'vesta_queue_dropped_total{queue="forward"}': ("7x90", "0+9x90")},
     "VestaDatabaseDown": {"vesta_database_up": ("1x90", "0x90")},
     "VestaDatabaseRolledBack": {"vesta_database_rollback_timestamp_seconds": ("0x90", "0x59 3600x30")},
+    "VestaBackupOverdue": {"vesta_backup_last_success_timestamp_seconds": ("-80000x90", "-100000x90")},
     "VestaDatabaseNotDurable": {'vesta_router_database_durable{loss="crash"}': ("1x90", "0x90")},
     "VestaAuthenticationFailures": {'xmpp_server_authentications_total{result="Failure"}': ("0+6x90", "0+600x90")},
     "VestaDrainStuck": {"xmpp_server_draining": ("0x90", "1x90")},
@@ -93,4 +94,6 @@ def test_rules_and_prometheus_configuration_are_valid():
 
 def test_every_alert_has_a_runbook():
     lines = (ROOT / "docs/operators/alerts.md").read_text().splitlines()
-    assert [line[3:] for line in lines if line.startswith("## ")] == [alert.name for alert in ALERTS]
+    groups = yaml.safe_load((MONITORING / "alerts.yaml").read_text())["groups"]
+    names = [rule["alert"] for group in groups for rule in group["rules"]]
+    assert sorted(line[3:] for line in lines if line.startswith("## ")) == sorted(names)

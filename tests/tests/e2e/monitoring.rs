@@ -16,6 +16,8 @@ use vesta_tests::process::{Process, ProcessOptions};
 use vesta_tests::prometheus::{Prometheus, monitoring_path};
 use vesta_tests::{http, poll_until, postgres, run_async_test};
 
+use crate::first_events::extension_settings;
+
 /// Series that must be positive under this load. The other checks would miss a metric that is registered but never updated.
 const EXPECTED_NONZERO_SERIES: [&str; 17] = [
     "xmpp_server_delivery_duration_seconds_sum{kind='direct'}",
@@ -38,7 +40,7 @@ const EXPECTED_NONZERO_SERIES: [&str; 17] = [
 ];
 
 /// The queries of all panels, and of all annotations, with Grafana's variables set to "All".
-fn dashboard_queries() -> [Vec<String>; 2] {
+pub fn dashboard_queries() -> [Vec<String>; 2] {
     let files = std::fs::read_dir(monitoring_path("dashboards")).expect("the dashboards");
     let read =
         |file: std::io::Result<std::fs::DirEntry>| std::fs::read(file.expect("an entry").path()).expect("a file");
@@ -71,12 +73,15 @@ async fn check_queries(cluster: &Cluster, prometheus: &Prometheus) {
         let query = format!("max(max_over_time({series}[5m])) > 0");
         poll_until(&query, async || prometheus.query_values(&query).await.pop()).await;
     }
-    let [panels, annotations] = dashboard_queries();
+    let [mut panels, annotations] = dashboard_queries();
+    // No probe runs here.
+    panels.retain(|query| !query.contains("vesta_probe_"));
     let alerts = prometheus.alert_rules().await;
     assert!(panels.len() > 100 && alerts.len() > 20);
     // An alert's expression has the form `(query) condition`, and has a result only while it fires.
     let measured = alerts.iter().map(|(_, expression)| &expression[..=expression.rfind(')').expect("a query")]);
-    for query in panels.iter().map(String::as_str).chain(measured) {
+    // `kubernetes::metrics` checks the queries of bridges.
+    for query in panels.iter().map(String::as_str).chain(measured).filter(|it| !it.contains("vesta_bridge_")) {
         poll_until(&format!("data for {query}"), async || prometheus.query_values(query).await.pop()).await;
     }
     for query in annotations.iter().chain(alerts.iter().map(|(_, expression)| expression)) {
@@ -114,8 +119,9 @@ fn every_query_has_data_and_faults_raise_their_alerts() {
     run_async_test(async {
         let (receiver, (database, url)) = (Receiver::start().await, postgres::Server::start().await);
         let settings = format!(
-            "[telemetry]\notlp = 'http://{}'\nprotocol = 'http/protobuf'\ntrace_ratio = 0.5",
-            receiver.http_address
+            "[telemetry]\notlp = 'http://{}'\nprotocol = 'http/protobuf'\ntrace_ratio = 0.5\n{}",
+            receiver.http_address,
+            extension_settings()
         );
         let mut cluster = Cluster::start_on_database(&Options::with_overrides(&settings), &url).await;
         let prometheus = Prometheus::start_scraping(cluster.nodes().map(|node| node.http_address)).await;
@@ -177,7 +183,7 @@ fn metrics_keep_their_names_through_the_collector() {
         };
         let cluster = Cluster::start_with_process_options(
             3,
-            &Options::default(),
+            &Options::with_overrides(&extension_settings()),
             &postgres::create_database().await,
             process_options,
         )
