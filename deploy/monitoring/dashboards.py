@@ -3,7 +3,7 @@
 from alerts import EXPIRY, FRESH_FROM_ACME
 from availability import STOPPED, running
 from availability_panels import availability_numbers, node_number, probe_graphs, running_total, service_number
-from panels import Panel, graph, number, percentiles, without_idle_series
+from panels import Panel, graph, percentiles, without_idle_series
 from promql import quantile, rate, total
 
 NODE = "{{instance}}"
@@ -286,6 +286,12 @@ def storage() -> list[Panel]:
         graph("Acknowledged data survives", "bool_yes_no", {"{{loss}}": "min by (loss) (vesta_router_database_durable)"}),
         per_node("Free disk space", "bytes", "vesta_disk_free_bytes", "The data directory, with the Raft log or SQLite."),
         graph("Database rollbacks", "short", {"total": "max(vesta_database_rollbacks_total)"}, "Each one has lost committed writes."),
+        graph(
+            "Age of the last backup",
+            "s",
+            {"age": "time() - (max(vesta_backup_last_success_timestamp_seconds) > 0) or vector(NaN)"},
+            "Empty until a backup has succeeded.",
+        ),
         per_node("File store failing", "bool_yes_no", "vesta_web_file_store_failing"),
         per_node("Expired files not deleted", "short", "increase(vesta_web_file_sweep_failures_total[1h])", "In the past hour."),
     ]
