@@ -14,10 +14,18 @@
 {{- $table := dict "component" (dict "domain" .domain "host" $.Values.domain "server" $server "secret_file" "/etc/vesta/bridge/secret") -}}
 {{- if eq .protocol "matrix" }}{{ $_ := merge $table (dict "listen" "0.0.0.0:9009" "callback_url" (printf "http://%s.%s:9009" $name $suffix)) }}{{ end -}}
 {{- $telemetry := dict "log" $.Values.telemetry.logLevel "format" $.Values.telemetry.logFormat -}}
+{{- with $.Values.telemetry.otlp.endpoint -}}
+  {{- $_ := set $telemetry "otlp" . -}}
+  {{- if $.Values.telemetry.otlp.headersSecret }}{{ $_ := set $telemetry "headers_file" "/etc/vesta/otlp/headers" }}{{ end -}}
+{{- end -}}
+{{- $telemetry = mergeOverwrite $telemetry ($.Values.config.telemetry | default dict | toJson | fromJson) -}}
 {{- $config := dict "administration" (dict "http" "0.0.0.0:5281") "telemetry" $telemetry -}}
 {{- $config = set $config "bridges" (dict .protocol (list (mergeOverwrite $table (toJson .config | fromJson)))) | toToml -}}
 {{- $values := merge (pick . "resources") (include "vesta.taskValues" $ | fromJson) -}}
 {{- $secrets := list (dict "name" "bridge" "secretName" .existingSecret) -}}
+{{- with $.Values.telemetry.otlp.headersSecret -}}
+  {{- $secrets = append $secrets (dict "name" "otlp" "secretName" . "items" (list (dict "key" "headers" "path" "headers"))) -}}
+{{- end -}}
 {{- $pod := dict "root" $ "component" $component "args" (list "bridge" .protocol) "values" $values "secrets" $secrets "ports" (dict "callback" 9009) -}}
 {{- $pod = include "vesta.pod" $pod | fromYaml -}}
 {{- $_ := set $pod.metadata.annotations "checksum/config" (sha256sum $config) -}}

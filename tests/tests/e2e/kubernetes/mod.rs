@@ -1,3 +1,11 @@
 //! Tests the Helm chart on a real cluster. `tests/run --full kubernetes` starts the cluster and runs these tests in it.
 
+mod alerts;
+mod backups;
 mod cluster;
+mod install;
+mod image;
+mod metrics;
+mod rebalance;
+mod secrets;
+mod upgrades;
