@@ -1,13 +1,16 @@
 //! The `vesta config` subcommands.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use vesta_connection_manager::check_certificate;
 use vesta_wire::tls::NodeTls;
 
-use super::{Failure, output};
+use super::preflight::{PreflightArguments, Role};
+use super::received::Received;
+use super::{DEFAULT_DATA_DIRECTORY, Failure, output, stdio};
 use crate::compose::{Roles, host_certificates, node_tls_files};
+use crate::config::key_types::key_types;
 use crate::config::{ConfigError, Settings, document, environment, load, secrets};
 
 /// The subcommands of `vesta config`.
@@ -15,14 +18,22 @@ use crate::config::{ConfigError, Settings, document, environment, load, secrets}
 pub enum ConfigAction {
     /// Print every key with its documentation and default.
     PrintDefault,
+    /// Print every key with its type, including former names.
+    PrintKeys,
     /// Check a configuration file, the VESTA_… variables and the certificate and secret files that they name.
     Check {
-        /// The configuration file. Without one, the defaults and VESTA_… variables are checked.
+        /// The configuration file, or `-` for standard input. Without one, the defaults and VESTA_… variables are checked.
         file: Option<PathBuf>,
         /// The same as FILE.
         #[arg(long, value_name = "FILE", conflicts_with = "file")]
         config: Option<PathBuf>,
+        /// Check what this command needs to start, and only the files that it reads.
+        #[arg(long)]
+        role: Option<Role>,
     },
+    /// Check a pod's next configuration. The Helm chart runs this before an upgrade.
+    #[command(hide = true)]
+    Preflight(PreflightArguments),
 }
 
 impl ConfigAction {
@@ -30,47 +41,18 @@ impl ConfigAction {
     pub fn run(self) -> Result<(), Failure> {
         match self {
             ConfigAction::PrintDefault => output::print_text(document::default_file()),
-            ConfigAction::Check { file, config } => {
+            ConfigAction::Preflight(arguments) => arguments.run()?,
+            ConfigAction::PrintKeys => {
+                for (key, type_name) in key_types() {
+                    output::print_line(format_args!("{key}: {type_name}"));
+                }
+            }
+            ConfigAction::Check { file, config, role } => {
                 let file = file.or(config);
-                let settings = load(file.as_deref(), environment())?;
-                check_certificates(&settings)?;
-                let url = secrets::storage_credentials(&settings)?.url;
-                if url != "sqlite" {
-                    vesta_storage::SqlStore::validate_postgres_url(&url)
-                        .map_err(|error| ConfigError::Invalid { key: "storage.url", reason: error.to_string() })?;
-                }
-                secrets::s3_credentials(&settings)?;
-                secrets::redis_credentials(&settings)?;
-                secrets::acme_external_account(&settings)?;
-                secrets::openfire_secret(&settings)?;
-                crate::compose::account_pages_config(&settings)?;
-                crate::compose::authentication::policies(
-                    &settings,
-                    &crate::compose::plugins(&settings, Roles::All, Default::default())?,
-                )?;
-                crate::compose::authentication::client_cas(&settings)?;
-                if let Some(warning) = crate::compose::kerberos::check(&settings)? {
-                    output::print_error_line(warning);
-                }
-                crate::compose::check_addresses_unique(&settings)?;
-                if settings.components.external.iter().any(|it| it.secret.is_some() || it.secret_file.is_some()) {
-                    secrets::component_secrets(&settings)?;
-                } else if !settings.components.external.is_empty() {
-                    output::print_error_line(
-                        "vesta: warning: the components have no secrets, so only a connection manager can use this configuration",
-                    );
-                }
-                settings
-                    .bridges
-                    .build_bridges(None)
-                    .map_err(|reason| ConfigError::Invalid { key: "bridges", reason })?;
-                crate::compose::load_trust_store(&settings)?;
-                secrets::otlp_headers(&settings)?;
-                for host in &settings.hosts {
-                    secrets::load_module_secrets(&mut crate::config::load::host_modules_config(
-                        &settings.modules,
-                        host,
-                    )?)?;
+                let settings = load_file_or_input(file.as_deref())?;
+                match role {
+                    Some(role) => role.start_errors(&settings).into_iter().next().map_or(Ok(()), Err)?,
+                    None => check_for_any_role(&settings)?,
                 }
                 let export = crate::telemetry::ExportSettings::resolve(&settings.telemetry, environment())?;
                 for warning in export.warnings.into_iter().chain(settings.console.plaintext_warning()) {
@@ -84,6 +66,52 @@ impl ConfigAction {
         }
         Ok(())
     }
+}
+
+fn load_file_or_input(file: Option<&Path>) -> Result<Settings, Failure> {
+    if !file.is_some_and(stdio::is_dash) {
+        return Ok(load(file, environment())?);
+    }
+    let received = Received::new(stdio::open_input()?, DEFAULT_DATA_DIRECTORY.as_ref())?;
+    Ok(load(Some(&received.only_file()?), environment())?)
+}
+
+fn check_for_any_role(settings: &Settings) -> Result<(), Failure> {
+    check_certificates(settings)?;
+    let url = secrets::storage_credentials(settings)?.url;
+    if url != "sqlite" {
+        vesta_storage::SqlStore::validate_postgres_url(&url)
+            .map_err(|error| ConfigError::Invalid { key: "storage.url", reason: error.to_string() })?;
+    }
+    secrets::s3_credentials(settings)?;
+    secrets::redis_credentials(settings)?;
+    secrets::acme_external_account(settings)?;
+    secrets::openfire_secret(settings)?;
+    crate::compose::account_pages_config(settings)?;
+    let policies = crate::compose::authentication::policies(
+        settings,
+        &crate::compose::plugins(settings, Roles::All, Default::default())?,
+    )?;
+    crate::config::first_admin::check(settings, &policies)?;
+    crate::compose::authentication::client_cas(settings)?;
+    if let Some(warning) = crate::compose::kerberos::check(settings)? {
+        output::print_error_line(warning);
+    }
+    crate::compose::check_addresses_unique(settings)?;
+    if settings.components.external.iter().any(|it| it.secret.is_some() || it.secret_file.is_some()) {
+        secrets::component_secrets(settings)?;
+    } else if !settings.components.external.is_empty() {
+        output::print_error_line(
+            "vesta: warning: the components have no secrets, so only a connection manager can use this configuration",
+        );
+    }
+    settings.bridges.build_bridges(None).map_err(|reason| ConfigError::Invalid { key: "bridges", reason })?;
+    crate::compose::load_trust_store(settings)?;
+    secrets::otlp_headers(settings)?;
+    for host in &settings.hosts {
+        secrets::load_module_secrets(&mut crate::config::load::host_modules_config(&settings.modules, host)?)?;
+    }
+    Ok(crate::telemetry::check_log_level(&settings.telemetry.log)?)
 }
 
 /// Loads the certificates and keys as a starting server would.

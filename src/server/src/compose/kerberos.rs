@@ -13,7 +13,7 @@ const REPLAY_CACHE_FILE: &str = "kerberos-replay-cache";
 /// Active Directory lists a user's groups in the ticket, which Windows limits to 48,000 bytes. This fits them in base64, with SASL2's requests.
 const TICKET_ELEMENT_BYTES: usize = 72 << 10;
 
-fn acceptors(settings: &Settings, data: &Path) -> Result<BTreeMap<String, Acceptor>, ConfigError> {
+pub(super) fn acceptors(settings: &Settings, data: &Path) -> Result<BTreeMap<String, Acceptor>, ConfigError> {
     let mut acceptors = BTreeMap::new();
     for host in &settings.hosts {
         let config = Authentication::for_host(settings, host)?;

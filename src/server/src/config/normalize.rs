@@ -12,9 +12,22 @@ pub(super) fn normalize(table: &mut toml::Table, node: SchemaNode) {
     for (key, value) in table.iter_mut() {
         // A host's `modules` and `authentication` tables use the schema of the top-level ones.
         let parent = if key == "modules" || key == "authentication" { root } else { node };
-        if let Some(field) = parent.field(key) {
-            normalize_value(key, value, field);
+        let entry = SchemaNode { root: node.root, schema: &node.resolve().schema["additionalProperties"] };
+        match parent.field(key) {
+            Some(field) => normalize_value(key, value, field),
+            None if entry.has_type("string") => normalize_value(key, value, entry),
+            None => restore_integers(value),
         }
+    }
+}
+
+/// Turns Helm's whole floats into integers where there is no schema, as in an extension's table. A float field accepts both.
+fn restore_integers(value: &mut Value) {
+    match value {
+        Value::Table(table) => table.iter_mut().for_each(|(_, value)| restore_integers(value)),
+        Value::Array(items) => items.iter_mut().for_each(restore_integers),
+        Value::Float(number) if (*number as i64) as f64 == *number => *value = Value::Integer(*number as i64),
+        _ => {}
     }
 }
 
