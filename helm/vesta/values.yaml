@@ -10,7 +10,7 @@ extraDomains: []
 config: {}
 
 image:
-  # -- Image built from `deploy/Containerfile`.
+  # -- Image that `deploy/image` builds. No registry has the default: load it into the nodes, or push it to yours.
   # @schema {minLength: 1}
   repository: vesta
   # -- Image tag. Default: the chart's `appVersion`.
@@ -30,7 +30,7 @@ web:
   # -- Public host name for WebSocket, BOSH, files and the chat page, such as `chat.example.com`. Uploads need it.
   # @schema {pattern: "^[A-Za-z0-9.-]*$"}
   host: ""
-  # -- Address ranges of the ingress controller or gateway, whose `X-Forwarded-For` is trusted. Without them, all web clients share one address's limits.
+  # -- Address ranges of the ingress controller or gateway, whose `X-Forwarded-For` the web listener trusts. Without them, all web clients share one address's limits.
   # @schema {items: {type: string}}
   trustedProxies: []
   # -- Origins of other sites whose pages may connect.
@@ -49,10 +49,23 @@ web:
   # @schema {items: {type: object, required: [name]}}
   parentRefs: []
 
+firstAdmin:
+  # -- Secret with the first administrator's initial password, of at least 8 characters. The account is created once per database.
+  existingSecret: ""
+  # -- The Secret's key for the password.
+  # @schema {minLength: 1}
+  passwordKey: password
+  # -- The account: an address, or a name in `domain`.
+  # @schema {minLength: 1}
+  account: admin
+
 console:
   # -- Public host name of the console and the REST APIs, such as `admin.example.com`. Without one, use a port forward.
   # @schema {pattern: "^[A-Za-z0-9.-]*$"}
   host: ""
+  # -- Address ranges of the proxies whose `X-Forwarded-For` the console trusts. Default: `web.trustedProxies`.
+  # @schema {items: {type: string}}
+  trustedProxies: []
   # -- Keeps a full-text index of archived messages.
   searchIndex: false
   openfire:
@@ -66,7 +79,7 @@ console:
     # -- Secret of type `kubernetes.io/tls` with a certificate for the console. Default: the domains' certificates.
     existingSecret: ""
   ingress:
-    # -- Creates an Ingress for `console.host`. `web.trustedProxies` and `networkPolicy.consoleFrom` should name its controller.
+    # -- Creates an Ingress for `console.host`. `console.trustedProxies` and `networkPolicy.consoleFrom` should name its controller.
     enabled: false
     # -- Ingress class.
     className: ""
@@ -94,6 +107,14 @@ s3:
   routers: false
 
 postgresql:
+  throwaway:
+    # -- Installs a cluster with one PostgreSQL pod of its own, to try Vesta. That database has no standby and no TLS.
+    enabled: false
+    # -- A Debian variant of the official image. The data does not survive a change of the major version.
+    # @schema {minLength: 1}
+    image: docker.io/library/postgres:17
+    # -- Resources of that pod. It has the routers' storage class, node selector and tolerations.
+    resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 2Gi}}
   # -- Secret with the database URL, or with the password if `host` is set. Setting it installs a cluster instead of the trial.
   existingSecret: ""
   # -- The Secret's key for the URL.
@@ -226,11 +247,17 @@ internalTls:
   # -- Source of the certificates for mutual TLS between pods. Use `disabled` only under a service mesh.
   # @schema {enum: [helm, certManager, existingSecret, disabled]}
   mode: helm
-  # -- Lifetime of the role certificates. With `mode: helm`, an upgrade in the second half of it renews them.
+  # -- Lifetime of the role certificates. With `mode: helm`, they are renewed after half of it.
   # @schema {minimum: 1, maximum: 3650}
   days: 1095
   # -- Change this number to reissue the role certificates, with `mode: helm`.
   rotation: 0
+  # -- Raise this number to replace the CA while the pods keep running, with `mode: helm`. Lowering it has no effect.
+  # @schema {minimum: 0}
+  caGeneration: 0
+  # -- When a CronJob renews or restores the certificates of `mode: helm` and `tls.mode: selfSigned`, if necessary.
+  # @schema {minLength: 1}
+  schedule: "17 * * * *"
   # -- cert-manager issuer of a private CA, with `mode: certManager`. Default: a CA for this release alone.
   issuerRef: {}
   existingSecrets:
@@ -260,7 +287,7 @@ service:
   healthCheckNodePort: 0
   # -- Traffic distribution, such as `PreferSameZone`.
   trafficDistribution: ""
-  # -- Address ranges of load balancers that send the PROXY protocol.
+  # -- Address ranges of load balancers that send the PROXY protocol to this Service's ports.
   # @schema {items: {type: string}}
   trustedProxies: []
   starttls:
@@ -330,6 +357,18 @@ managers:
     # -- Seconds from SIGTERM until the pod has moved its clients and exits.
     # @schema {minimum: 1}
     timeoutSeconds: 60
+  rebalancing:
+    # -- After a scale-up, fuller pods gradually ask resumable clients to reconnect. Turn it off if the load balancer has affinity.
+    enabled: true
+    # -- How far a pod's sessions may exceed the mean, in percent.
+    # @schema {minimum: 0}
+    tolerancePercent: 5
+    # -- Most clients that one pod asks to reconnect per second.
+    # @schema {minimum: 1}
+    sessionsPerSecond: 100
+    # -- Seconds for which the cluster must have been healthy and unchanged.
+    # @schema {minimum: 4}
+    delaySeconds: 30
   # -- Must exceed `drain.timeoutSeconds` by 10.
   terminationGracePeriodSeconds: 75
   # -- Scaling down removes the pod with the fewest connections. Grants `patch` on all pods in the namespace.
@@ -374,6 +413,43 @@ routers:
   # @schema {propertyNames: {enum: [nodeSelector, tolerations, affinity, topologySpreadConstraints]}}
   scheduling: {}
 
+backup:
+  # -- Creates a CronJob that makes and checks a backup, and then deletes the oldest. A cluster also gets the idle pod `NAME-tools`, to list and fetch them.
+  enabled: false
+  # -- Schedule in cron format. If backups are more than a day apart, raise the threshold of `VestaBackupOverdue`.
+  # @schema {minLength: 1}
+  schedule: "17 3 * * *"
+  # -- Time zone of the schedule.
+  # @schema {minLength: 1}
+  timeZone: Etc/UTC
+  # -- Number of backups to keep.
+  # @schema {minimum: 1}
+  keep: 7
+  # -- Seconds after which a backup is stopped, so that the next one can start.
+  # @schema {minimum: 1}
+  timeoutSeconds: 21600
+  # -- Leaves out the uploaded files, if you back up their bucket in another way.
+  withoutUploads: false
+  # -- Accepts a backup although the file storage has lost uploads.
+  allowMissingFiles: false
+  # -- `BUCKET` or `BUCKET/PREFIX` to use instead of a volume. It is a second bucket beside `s3.bucket`, with the same server and credentials.
+  # @schema {pattern: "^([A-Za-z0-9._-]+(/[A-Za-z0-9._-]+)*/?)?$"}
+  bucket: ""
+  persistence:
+    # -- A claim of your own, for this release alone. Default: the claim `NAME-backups`, which outlives the release.
+    existingClaim: ""
+    # -- Size of that claim: room for one backup more than `keep`, and for an uncompressed copy of the database. It cannot shrink, even in a rollback.
+    size: 20Gi
+    # -- Storage class. Default: the cluster's.
+    storageClass: ""
+  # -- Source of the volume for temporary files of restores and of backups to a bucket, such as `ephemeral`. Default: an `emptyDir`.
+  scratchVolume: {}
+  # -- Resources of a backup's pod, and of `NAME-tools`.
+  resources: {requests: {cpu: 10m, memory: 64Mi}, limits: {memory: 1Gi}}
+
+# -- Stops all servers and scheduled backups, for a restore or an import with `--overwrite`. The trial's pod, or a cluster's `NAME-tools`, stays for `kubectl exec`.
+maintenance: false
+
 pods:
   # -- Labels of all server pods.
   labels: {}
@@ -407,6 +483,15 @@ pods:
   # -- Further containers.
   # @schema {items: {type: object, required: [name]}}
   extraContainers: []
+
+serviceAccount:
+  # -- Annotations of the service accounts of all pods that reach S3 or the database, such as `eks.amazonaws.com/role-arn`. A change restarts the pods.
+  annotations: {}
+  # -- An existing service account for those pods instead. The chart binds their Roles to it.
+  existing: ""
+  # -- `annotations` or `existing` for one of `trial`, `router`, `manager`, `migration` and `backup`.
+  # @schema {propertyNames: {enum: [trial, router, manager, migration, backup]}, additionalProperties: {type: object, additionalProperties: false, properties: {annotations: {type: object}, existing: {type: string}}}}
+  components: {}
 
 networkPolicy:
   # -- Creates NetworkPolicies that allow only the traffic that Vesta needs.
@@ -462,16 +547,62 @@ telemetry:
     rules:
       # -- Creates a PrometheusRule with Vesta's alerts.
       enabled: false
-      # -- Label matchers that select this release's series. By default, its namespace.
+      # -- Label matchers that select this release's series. Default: its namespace and its pods' names.
       selector: ""
       # -- Where your copy of the manual's page on alerts is.
       runbookUrl: docs/operators/alerts.md
+      # -- Time without a new sample after which a pod counts as absent. Default: 65s, or 5s more than a longer `interval`.
+      # @schema {pattern: "^([1-9][0-9]*[smh])?$"}
+      absentAfter: ""
+      # -- Changes to single alerts, by name: `enabled`, `threshold`, `for`, `severity`, `labels` and `annotations`.
+      # @schema {additionalProperties: {type: [object, "null"], additionalProperties: false, properties: {enabled: {type: boolean}, threshold: {type: [number, string], pattern: "^-?[0-9]*[.]?[0-9]+([eE][-+]?[0-9]{1,2})?$"}, for: {type: string, minLength: 2, pattern: "^([0-9]+d)?([0-9]+h)?([0-9]+m)?([0-9]+s)?$"}, severity: {type: string, minLength: 1}, labels: {type: object, propertyNames: {pattern: "^[A-Za-z_][A-Za-z0-9_]*$"}, additionalProperties: {type: [string, number, boolean]}}, annotations: {type: object, propertyNames: {pattern: "^[A-Za-z_][A-Za-z0-9_]*$"}, additionalProperties: {type: [string, number, boolean]}}}}}
+      alerts: {}
   dashboards:
     # -- Creates a ConfigMap with the Grafana dashboards.
     enabled: false
     # -- Labels by which Grafana's sidecar selects the ConfigMap.
     # @schema {additionalProperties: {type: string}}
     labels: {grafana_dashboard: "1"}
+
+probe:
+  # -- Runs a pod that logs in through the Service and sends a message: `true`, `false`, or `auto` for whenever `telemetry` has a monitor, rules, dashboards or an OTLP endpoint.
+  # @schema {type: [boolean, string], pattern: "^(auto|true|false)$"}
+  enabled: auto
+  # -- Seconds between checks.
+  # @schema {minimum: 1, maximum: 3600}
+  intervalSeconds: 10
+  # -- Seconds for two logins and a message.
+  # @schema {minimum: 1, maximum: 3600}
+  timeoutSeconds: 8
+  # -- Secret with the `username` and `password` of an account of `domain`. Default: the routers create an account, which needs the provider `internal`.
+  existingSecret: ""
+  # -- Secret with a private CA of the domain's certificate in `ca.crt`. The system's CAs and the certificate itself are always trusted.
+  caSecret: ""
+  oidc:
+    # -- Logs in with this client's access tokens. The `password` in `probe.existingSecret` is then the client's secret.
+    clientId: ""
+    # -- The OpenID provider. Default: `config.authentication.oidc.issuer`.
+    # @schema {pattern: "^(https?://.+)?$"}
+    issuer: ""
+    # -- Scopes to request, separated by spaces.
+    scope: ""
+  # -- Resources of the probe's pod.
+  resources: {requests: {cpu: 10m, memory: 64Mi}, limits: {memory: 256Mi}}
+  # -- Its `nodeSelector`, `tolerations` and `affinity`. Default: the node selector and tolerations of the routers or the trial.
+  # @schema {propertyNames: {enum: [nodeSelector, tolerations, affinity, topologySpreadConstraints]}}
+  scheduling: {}
+
+preflight:
+  # -- Before each install and upgrade, a Job checks the new configuration and its Secrets with the new image.
+  enabled: true
+  # -- Secrets and ConfigMaps (by name) and directories that this Job must not expect, because they come with the upgrade or are injected.
+  # @schema {items: {type: string}}
+  skip: [/vault/secrets, /var/run/secrets]
+  # -- Refuses to render a key in `config` that this chart's version of Vesta lacks. Turn it off for an image of another version.
+  checkKeys: true
+
+# -- Before each upgrade and rollback, a Job prepares for new replica counts and volume sizes. It may change the release's workloads and claims.
+prepareUpgrades: true
 
 tests:
   # -- `helm test` deletes a connection manager's pod to test resumption, instead of cutting one connection. Grants `delete` on pods.
@@ -493,3 +624,5 @@ overrides: {}
 # -- Further objects. They are rendered as templates.
 # @schema {items: {type: object, required: [apiVersion, kind, metadata]}}
 extraObjects: []
+# -- Do not set this. It tells the chart which values `helm upgrade --reuse-values` lacks.
+valuesVersion: 0.1.2

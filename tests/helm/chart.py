@@ -43,6 +43,16 @@ def pods(objects):
     return {name: pod for name, pod in found.items() if pod} | {n: i for n, i in objects.items() if i["kind"] == "Pod"}
 
 
+def server_pods(objects):
+    """The pods of the Deployments and StatefulSets."""
+    return {name: pod for name, pod in pods(objects).items() if name.startswith(("Deployment/", "StatefulSet/"))}
+
+
+def secret_holders(objects, text):
+    """The workloads whose pods mention a Secret, except the preflight Job, which checks the Secrets of all."""
+    return [name for name, pod in pods(objects).items() if text in json.dumps(pod) and "-preflight" not in name]
+
+
 def assert_current(path, text):
     if os.environ.get("VESTA_UPDATE"):
         path.write_text(text)

@@ -1,7 +1,9 @@
 """Generates values.schema.json, the file of defaults and the tables of values from the comments in values.yaml."""
 
 import json
+import os
 import re
+import subprocess
 
 import yaml
 from chart import CHART, ROOT, assert_current
@@ -66,6 +68,11 @@ def test_defaults_are_current():
             entry |= {key: constraints[key] for key in ("minimum", "maximum") if key in constraints}
         text += f"{name}: {json.dumps(entry)}\n"
     assert_current(file, text)
+
+
+def test_configuration_keys_are_current():
+    keys = subprocess.check_output([os.environ["VESTA_TEST_BINARY"], "config", "print-keys"], text=True)
+    assert_current(CHART / "files/config-keys.yaml", NOTICE + keys)
 
 
 def test_schema_is_current():

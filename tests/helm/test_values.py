@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 import tomllib
-from chart import CLUSTER, ROOT, TRIAL, helm, pods, refusal, render
+from chart import CLUSTER, ROOT, TRIAL, helm, pods, refusal, render, secret_holders, server_pods
 
 ROUTERS = "StatefulSet/vesta-router"
 
@@ -36,17 +36,18 @@ def test_wrong_values_are_refused_with_the_cause(values, message):
 
 
 def test_one_value_turns_the_trial_into_a_cluster():
-    assert set(pods(render(TRIAL))) == {"StatefulSet/vesta-trial", "Pod/vesta-test"}
+    assert set(server_pods(render(TRIAL))) == {"StatefulSet/vesta-trial"}
     objects = render(CLUSTER)
-    assert set(pods(objects)) == {ROUTERS, "Deployment/vesta-manager", "Job/vesta-migration", "Pod/vesta-test"}
+    assert set(server_pods(objects)) == {ROUTERS, "Deployment/vesta-manager"}
+    assert "Pod/vesta-test" in objects and any(name.startswith("Job/vesta-migration") for name in objects)
     assert "HorizontalPodAutoscaler/vesta-manager" in objects and "replicas" not in objects["Deployment/vesta-manager"]["spec"]
 
 
 def test_only_values_that_need_a_restart_change_the_pods():
-    before = pods(render(CLUSTER))
+    before = server_pods(render(CLUSTER))
     hot = {"routers": {"replicas": 5}, "managers": {"replicas": 4}, "internalTls": {"rotation": 1}}
-    assert pods(render(CLUSTER | hot)) == before
-    after = pods(render(CLUSTER | {"managers": {"drain": {"delaySeconds": 1}}}))
+    assert server_pods(render(CLUSTER | hot)) == before
+    after = server_pods(render(CLUSTER | {"managers": {"drain": {"delaySeconds": 1}}}))
     assert [name for name in before if before[name] != after[name]] == ["Deployment/vesta-manager"]
 
 
@@ -109,7 +110,7 @@ def test_two_releases_share_no_object_and_long_names_fit():
 
 def test_only_routers_get_the_turn_secret():
     objects = render(CLUSTER | {"turn": {"services": ["turn:turn.example.com"], "existingSecret": "coturn"}})
-    assert [name for name, pod in pods(objects).items() if "coturn" in json.dumps(pod)] == [ROUTERS]
+    assert secret_holders(objects, "coturn") == [ROUTERS]
     config = tomllib.loads(objects["ConfigMap/vesta-router"]["data"]["vesta.toml"])
     assert config["modules"]["external_services"]["secret_file"] == "/etc/vesta/turn/secret"
 
@@ -130,7 +131,7 @@ def test_routers_get_the_openfire_secret_and_userservice() -> None:
     objects = render(CLUSTER | {"console": {"openfire": {"existingSecret": "scripts", "userservice": True}}})
     console = tomllib.loads(objects["ConfigMap/vesta-router"]["data"]["vesta.toml"])["console"]
     assert console["openfire_userservice"] and console["openfire_secret_file"] == "/etc/vesta/openfire/secret"
-    assert [name for name, it in objects.items() if '"/etc/vesta/openfire"' in json.dumps(it)] == ["StatefulSet/vesta-router"]
+    assert secret_holders(objects, '"/etc/vesta/openfire"') == ["StatefulSet/vesta-router"]
 
 
 def test_routers_serve_the_console_inside_the_cluster_unless_an_ingress_is_asked_for():
@@ -179,7 +180,7 @@ def test_federation_opens_its_ports_and_only_routers_get_a_components_secret():
     objects = render(CLUSTER | {"domain": "example.com", "tls": tls, "federation": {"enabled": True}, "components": {"external": [gate]}})
     assert [port["port"] for port in objects["Service/vesta"]["spec"]["ports"]] == [5223, 5222, 5269, 5270]
     assert objects["Service/vesta-components"]["spec"]["ports"][0]["port"] == 5275
-    assert [name for name, pod in pods(objects).items() if "gate-secret" in json.dumps(pod)] == [ROUTERS]
+    assert secret_holders(objects, "gate-secret") == [ROUTERS]
     (certificate,) = [it for name, it in objects.items() if name.startswith("Certificate/")]
     assert certificate["spec"]["dnsNames"] == [f"{name}example.com" for name in ["", "rooms.", "pubsub.", "irc."]]
     assert {"ports": [{"protocol": "TCP"}]} in objects["NetworkPolicy/vesta-manager"]["spec"]["egress"]
@@ -201,7 +202,7 @@ def test_only_routers_get_the_secrets_of_identity_providers():
     config = {"authentication": {"providers": ["ldap"], "ldap": {"urls": ["ldaps://dc.example.com"]}}}
     objects = render(CLUSTER | {"authentication": secrets, "config": config})
     for secret in ("ldap-bind", "oidc-client"):
-        assert [name for name, pod in pods(objects).items() if secret in json.dumps(pod)] == [ROUTERS]
+        assert secret_holders(objects, secret) == [ROUTERS]
     router, manager = (tomllib.loads(objects[f"ConfigMap/vesta-{name}"]["data"]["vesta.toml"])["authentication"] for name in ("router", "manager"))
     assert router["ldap"] == {"urls": ["ldaps://dc.example.com"], "bind_password_file": "/etc/vesta/ldap/password"}
     assert manager == config["authentication"] | {"client_ca_file": "/etc/vesta/client-ca/ca.crt"}
@@ -210,7 +211,7 @@ def test_only_routers_get_the_secrets_of_identity_providers():
 
 def test_only_managers_get_the_keytab_and_a_replay_cache():
     objects = render(CLUSTER | {"authentication": {"kerberosSecret": "our-keytab"}})
-    holders = {name: json.dumps(pod) for name, pod in pods(objects).items() if "our-keytab" in json.dumps(pod)}
+    holders = {name: json.dumps(objects[name]) for name in secret_holders(objects, "our-keytab")}
     assert list(holders) == ["Deployment/vesta-manager"]
     assert "emptyDir" in holders["Deployment/vesta-manager"]
     for name in ("router", "manager"):
@@ -223,7 +224,7 @@ def test_only_routers_get_the_logo_and_the_mail_server():
     pages = {"name": "Example Chat", "logoSecret": "our-logo"}
     objects = render(CLUSTER | {"accountPages": pages, "smtp": smtp | {"existingSecret": "mail-login"}})
     for secret in ("our-logo", "mail-login"):
-        assert [name for name, pod in pods(objects).items() if secret in json.dumps(pod)] == [ROUTERS]
+        assert secret_holders(objects, secret) == [ROUTERS]
     router = tomllib.loads(objects["ConfigMap/vesta-router"]["data"]["vesta.toml"])
     assert router["account_pages"] == {"name": "Example Chat", "logo": "/etc/vesta/logo/logo.svg"}
     assert router["smtp"] == smtp | {"password_file": "/etc/vesta/smtp/password"}

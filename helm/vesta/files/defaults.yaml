@@ -15,7 +15,11 @@ web.ingress.className: {"since": "0.1.1", "default": ""}
 web.ingress.annotations: {"since": "0.1.1", "default": {}}
 web.ingress.tlsSecret: {"since": "0.1.1", "default": ""}
 web.parentRefs: {"since": "0.1.1", "default": []}
+firstAdmin.existingSecret: {"since": "0.1.2", "default": ""}
+firstAdmin.passwordKey: {"since": "0.1.2", "default": "password"}
+firstAdmin.account: {"since": "0.1.2", "default": "admin"}
 console.host: {"since": "0.1.1", "default": ""}
+console.trustedProxies: {"since": "0.1.2", "default": []}
 console.searchIndex: {"since": "0.1.1", "default": false}
 console.openfire.existingSecret: {"since": "0.1.2", "default": ""}
 console.openfire.userservice: {"since": "0.1.2", "default": false}
@@ -32,6 +36,9 @@ s3.region: {"since": "0.1.1", "default": ""}
 s3.accessKeyId: {"since": "0.1.1", "default": ""}
 s3.existingSecret: {"since": "0.1.1", "default": ""}
 s3.routers: {"since": "0.1.1", "default": false}
+postgresql.throwaway.enabled: {"since": "0.1.2", "default": false}
+postgresql.throwaway.image: {"since": "0.1.2", "default": "docker.io/library/postgres:17"}
+postgresql.throwaway.resources: {"since": "0.1.2", "default": {"requests": {"cpu": "100m", "memory": "256Mi"}, "limits": {"memory": "2Gi"}}}
 postgresql.existingSecret: {"since": "0.1.1", "default": ""}
 postgresql.urlKey: {"since": "0.1.1", "default": "uri"}
 postgresql.host: {"since": "0.1.1", "default": ""}
@@ -80,6 +87,8 @@ tls.issuerRef: {"since": "0.1.1", "default": {}}
 internalTls.mode: {"since": "0.1.1", "default": "helm"}
 internalTls.days: {"since": "0.1.1", "default": 1095}
 internalTls.rotation: {"since": "0.1.1", "default": 0}
+internalTls.caGeneration: {"since": "0.1.2", "default": 0}
+internalTls.schedule: {"since": "0.1.2", "default": "17 * * * *"}
 internalTls.issuerRef: {"since": "0.1.1", "default": {}}
 internalTls.existingSecrets.sessionRouter: {"since": "0.1.1", "default": ""}
 internalTls.existingSecrets.connectionManager: {"since": "0.1.1", "default": ""}
@@ -113,6 +122,10 @@ managers.autoscaling.extraMetrics: {"since": "0.1.1", "default": []}
 managers.autoscaling.kedaPrometheusUrl: {"since": "0.1.1", "default": ""}
 managers.drain.delaySeconds: {"since": "0.1.1", "default": 15}
 managers.drain.timeoutSeconds: {"since": "0.1.1", "default": 60}
+managers.rebalancing.enabled: {"since": "0.1.2", "default": true}
+managers.rebalancing.tolerancePercent: {"since": "0.1.2", "default": 5}
+managers.rebalancing.sessionsPerSecond: {"since": "0.1.2", "default": 100}
+managers.rebalancing.delaySeconds: {"since": "0.1.2", "default": 30}
 managers.terminationGracePeriodSeconds: {"since": "0.1.1", "default": 75}
 managers.podDeletionCost: {"since": "0.1.1", "default": false}
 managers.resources: {"since": "0.1.1", "default": {"requests": {"cpu": "250m", "memory": "256Mi"}, "limits": {"memory": "2Gi"}}}
@@ -130,6 +143,20 @@ routers.minReadySeconds: {"since": "0.1.1", "default": 10}
 routers.terminationGracePeriodSeconds: {"since": "0.1.1", "default": 600}
 routers.resources: {"since": "0.1.1", "default": {"requests": {"cpu": "250m", "memory": "512Mi"}, "limits": {"memory": "4Gi"}}}
 routers.scheduling: {"since": "0.1.1", "default": {}}
+backup.enabled: {"since": "0.1.2", "default": false}
+backup.schedule: {"since": "0.1.2", "default": "17 3 * * *"}
+backup.timeZone: {"since": "0.1.2", "default": "Etc/UTC"}
+backup.keep: {"since": "0.1.2", "default": 7}
+backup.timeoutSeconds: {"since": "0.1.2", "default": 21600}
+backup.withoutUploads: {"since": "0.1.2", "default": false}
+backup.allowMissingFiles: {"since": "0.1.2", "default": false}
+backup.bucket: {"since": "0.1.2", "default": ""}
+backup.persistence.existingClaim: {"since": "0.1.2", "default": ""}
+backup.persistence.size: {"since": "0.1.2", "default": "20Gi"}
+backup.persistence.storageClass: {"since": "0.1.2", "default": ""}
+backup.scratchVolume: {"since": "0.1.2", "default": {}}
+backup.resources: {"since": "0.1.2", "default": {"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"memory": "1Gi"}}}
+maintenance: {"since": "0.1.2", "default": false}
 pods.labels: {"since": "0.1.1", "default": {}}
 pods.annotations: {"since": "0.1.1", "default": {}}
 pods.securityContext: {"since": "0.1.1", "default": {"runAsNonRoot": true, "runAsUser": 65532, "runAsGroup": 65532, "fsGroup": 65532, "fsGroupChangePolicy": "OnRootMismatch", "seccompProfile": {"type": "RuntimeDefault"}}}
@@ -143,6 +170,9 @@ pods.extraEnvFrom: {"since": "0.1.1", "default": []}
 pods.extraVolumes: {"since": "0.1.1", "default": []}
 pods.extraVolumeMounts: {"since": "0.1.1", "default": []}
 pods.extraContainers: {"since": "0.1.1", "default": []}
+serviceAccount.annotations: {"since": "0.1.2", "default": {}}
+serviceAccount.existing: {"since": "0.1.2", "default": ""}
+serviceAccount.components: {"since": "0.1.2", "default": {}}
 networkPolicy.enabled: {"since": "0.1.1", "default": true}
 networkPolicy.metricsFrom: {"since": "0.1.1", "default": [{"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "monitoring"}}}]}
 networkPolicy.webFrom: {"since": "0.1.1", "default": []}
@@ -163,8 +193,24 @@ telemetry.prometheus.labels: {"since": "0.1.1", "default": {}}
 telemetry.prometheus.rules.enabled: {"since": "0.1.1", "default": false}
 telemetry.prometheus.rules.selector: {"since": "0.1.1", "default": ""}
 telemetry.prometheus.rules.runbookUrl: {"since": "0.1.1", "default": "docs/operators/alerts.md"}
+telemetry.prometheus.rules.absentAfter: {"since": "0.1.2", "default": ""}
+telemetry.prometheus.rules.alerts: {"since": "0.1.2", "default": {}}
 telemetry.dashboards.enabled: {"since": "0.1.1", "default": false}
 telemetry.dashboards.labels: {"since": "0.1.1", "default": {"grafana_dashboard": "1"}}
+probe.enabled: {"since": "0.1.2", "default": "auto"}
+probe.intervalSeconds: {"since": "0.1.2", "default": 10}
+probe.timeoutSeconds: {"since": "0.1.2", "default": 8}
+probe.existingSecret: {"since": "0.1.2", "default": ""}
+probe.caSecret: {"since": "0.1.2", "default": ""}
+probe.oidc.clientId: {"since": "0.1.2", "default": ""}
+probe.oidc.issuer: {"since": "0.1.2", "default": ""}
+probe.oidc.scope: {"since": "0.1.2", "default": ""}
+probe.resources: {"since": "0.1.2", "default": {"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"memory": "256Mi"}}}
+probe.scheduling: {"since": "0.1.2", "default": {}}
+preflight.enabled: {"since": "0.1.2", "default": true}
+preflight.skip: {"since": "0.1.2", "default": ["/vault/secrets", "/var/run/secrets"]}
+preflight.checkKeys: {"since": "0.1.2", "default": true}
+prepareUpgrades: {"since": "0.1.2", "default": true}
 tests.deletePod: {"since": "0.1.1", "default": false}
 nameOverride: {"since": "0.1.1", "default": ""}
 fullnameOverride: {"since": "0.1.1", "default": ""}

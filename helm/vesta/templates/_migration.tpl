@@ -6,18 +6,9 @@
 {{- range $key, $value := include "vesta.storage" (list . ($db.migration.user | default $db.user)) | fromJson -}}
   {{- $env = append $env (dict "name" (printf "VESTA_STORAGE_%s" (upper $key)) "value" $value) -}}
 {{- end -}}
-{{- $pod := dict "root" . "component" "migration" "args" (list "migrate") "env" $env "values" (include "vesta.taskValues" . | fromJson) -}}
+{{- $pod := dict "root" . "component" "migration" "args" (list "migrate") "env" $env "extras" true "meshed" true -}}
 {{- $_ := set $pod "secrets" (include "vesta.databaseSecrets" (list . ($db.migration.existingSecret | default $db.existingSecret)) | fromYamlArray) -}}
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: {{ include "vesta.fullname" . }}-migration
-  annotations:
-    helm.sh/hook: pre-install,pre-upgrade
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-spec:
-  backoffLimit: 4
-  template: {{- include "vesta.pod" $pod | nindent 4 }}
+{{ include "vesta.hookJob" $pod }}
 {{- end -}}
 {{- end -}}
 

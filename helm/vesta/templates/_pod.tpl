@@ -71,7 +71,7 @@ spec:
       {{- if .ports }}
       {{- $env = concat (include "vesta.resourceAttributes" $root | fromYamlArray) $env }}
       {{- end }}
-      env: {{ concat $env $v.pods.extraEnv | toJson }}
+      env: {{ concat $env $v.pods.extraEnv | default list | toJson }}
       envFrom: {{ toJson $v.pods.extraEnvFrom }}
       {{- if .ports }}
       ports:
@@ -103,13 +103,13 @@ spec:
       {{- if eq (.data | default "") "emptyDir" }}
       {{- $volumes = append $volumes (dict "name" "data" "emptyDir" (dict)) }}
       {{- end }}
-      volumeMounts: {{ concat $mounts $v.pods.extraVolumeMounts | toJson }}
+      volumeMounts: {{ concat $mounts $v.pods.extraVolumeMounts | default list | toJson }}
     {{- if .ports }}
     {{- range $v.pods.extraContainers }}
     - {{ toJson . }}
     {{- end }}
     {{- end }}
-  volumes: {{ concat $volumes $v.pods.extraVolumes | toJson }}
+  volumes: {{ concat $volumes $v.pods.extraVolumes | default list | toJson }}
 {{- end -}}
 
 {{- define "vesta.resourceAttributes" -}}

@@ -2,36 +2,34 @@
 Renders every object. The files that begin with an underscore define them as plain YAML documents. This file adds the namespace and
 the common labels, and applies `overrides`.
 */ -}}
+{{- include "vesta.prepareValues" . -}}
+{{- include "vesta.declareDatabase" . -}}
 {{- include "vesta.declareBridges" . -}}
 {{- include "vesta.validate" . -}}
-{{- $parts := list "certificates" "services" "web" "console" "components" "bridges" "plugins" "networkPolicies" "monitoring" "test" -}}
+{{- $parts := list "secrets" "certificates" "postgresql" "services" "web" "console" "components" "bridges" "plugins" "networkPolicies" "backup" "monitoring" "probe" "test" -}}
 {{- $parts = concat $parts (ternary (list "routers" "managers" "autoscaling" "migration") (list "trial") (not (empty .Values.postgresql.existingSecret))) -}}
-{{- $objects := list -}}
-{{- range $part := $parts -}}
-  {{- range $document := splitList "\n---\n" (printf "\n%s" (include (printf "vesta.%s" $part) $)) -}}
-    {{- $object := fromYaml $document -}}
-    {{- with $object.Error }}{{ fail (printf "cannot render the %s: %s" $part .) }}{{ end -}}
-    {{- if $object }}{{ $objects = append $objects $object }}{{ end -}}
-  {{- end -}}
-{{- end -}}
-{{- range .Values.extraObjects }}{{ $objects = append $objects (tpl (toYaml .) $ | fromYaml) }}{{ end -}}
+{{- $own := dict "root" . "objects" list -}}
+{{- range $parts }}{{ include "vesta.addPart" (list $own . $) }}{{ end -}}
+{{- include "vesta.applyServiceAccounts" $own -}}
+{{- include "vesta.finishObjects" $own -}}
 
-{{- $ids := list -}}
-{{- range $object := $objects -}}
-  {{- $id := printf "%s/%s" $object.kind $object.metadata.name -}}
-  {{- $ids = append $ids $id -}}
-  {{- $_ := set $object.metadata "labels" (merge (dict) ($object.metadata.labels | default dict) (include "vesta.labels" $ | fromYaml)) -}}
-  {{- if not (or $object.metadata.namespace (regexMatch "^Cluster." $object.kind)) -}}
-    {{- $_ := set $object.metadata "namespace" (include "vesta.namespace" $) -}}
-  {{- end -}}
-  {{- $override := get $.Values.overrides $id | default dict -}}
-  {{- $box := dict "node" (mergeOverwrite $object (deepCopy ($override.merge | default dict))) -}}
-  {{- range $override.patch -}}
-    {{- include "vesta.patch" (dict "box" $box "path" (splitList "/" .path | rest) "operation" . "id" $id) -}}
-  {{- end }}
+{{- $extra := dict "root" . "objects" list -}}
+{{- range .Values.extraObjects }}{{ $_ := set $extra "objects" (append $extra.objects (tpl (toYaml .) $ | fromYaml)) }}{{ end -}}
+{{- include "vesta.finishObjects" $extra -}}
+
+{{- /* These hooks are derived from the finished objects. */ -}}
+{{- $hooks := dict "root" . "objects" list "own" $own.objects "extra" $extra.objects -}}
+{{- include "vesta.addPart" (list $hooks "preflight" $hooks) -}}
+{{- include "vesta.applyMaintenance" $hooks -}}
+{{- include "vesta.addPart" (list $hooks "prepare" $hooks) -}}
+{{- include "vesta.finishObjects" $hooks -}}
+
+{{- range concat $hooks.own $extra.objects $hooks.objects }}
 ---
-{{ toYaml $box.node }}
+{{ toYaml . }}
 {{- end }}
+{{- $ids := concat $own.ids $extra.ids $hooks.ids }}
+{{- range $name, $_ := (include "vesta.secretsSpec" . | fromJson).metadata }}{{ $ids = append $ids (printf "Secret/%s" $name) }}{{ end }}
 {{- range $id, $_ := .Values.overrides }}
   {{- if not (has $id $ids) }}{{ fail (printf "overrides: there is no object %s. The objects are: %s" $id (join ", " $ids)) }}{{ end }}
 {{- end }}
