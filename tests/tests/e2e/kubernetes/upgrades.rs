@@ -1,0 +1,90 @@
+//! Upgrades that change the configuration, replica counts and volumes.
+
+use vesta_tests::kubernetes::HelmRelease;
+use vesta_tests::run_async_test;
+
+const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../helm/vesta");
+const SMALL_CLUSTER: &str = "postgresql.throwaway.enabled=true,postgresql.throwaway.image=localhost/postgres:lab,\
+    postgresql.throwaway.resources.requests.cpu=10m,routers.shards=4,config.threads=1,routers.resources.requests.cpu=10m,\
+    managers.resources.requests.cpu=10m,managers.autoscaling.enabled=false,managers.drain.delaySeconds=0";
+
+/// Runs an upgrade that may fail, and returns all that Helm prints.
+async fn try_upgrade(release: &HelmRelease, values: &str) -> String {
+    release.helm(&format!("upgrade vesta {CHART} --reuse-values --set '{values}' 2>&1 || true")).await
+}
+
+/// The ids of a component's pods that are not stopping.
+async fn running(release: &HelmRelease, component: &str) -> Vec<String> {
+    let pods = release.pods(component).await;
+    let running = pods.iter().filter(|pod| pod["metadata"]["deletionTimestamp"].is_null());
+    running.map(|pod| pod["metadata"]["uid"].to_string()).collect()
+}
+
+#[test]
+#[ignore = "needs a cluster: tests/run --full kubernetes"]
+fn a_wrong_setting_fails_the_upgrade_before_anything_changes() {
+    run_async_test(async {
+        let release = HelmRelease::create_namespace("upgrades-check").await;
+        release.install("trial.resources.requests.cpu=10m,telemetry.otlp.traceRatio=0.02").await;
+        let state = "get configmap,statefulset -o jsonpath='{.items[*].data}{.items[*].spec}'";
+        let before = release.kubectl(state).await;
+        for (values, cause) in [
+            ("config.limits.conections_per_second=5", "Did you mean connections_per_second"),
+            ("pods.extraEnv[0].name=VESTA_LIMITS_STANZA,pods.extraEnv[0].value=1", "limits.stanza"),
+            ("redis.existingSecret=absent", "the Secret absent is missing"),
+        ] {
+            let output = try_upgrade(&release, values).await;
+            assert!(output.contains("UPGRADE FAILED") && output.contains(cause), "{output}");
+            assert_eq!(release.kubectl(state).await, before);
+        }
+        release.kubectl("delete namespace upgrades-check --wait=false").await;
+    });
+}
+
+#[test]
+#[ignore = "needs a cluster: tests/run --full kubernetes"]
+fn a_new_volume_size_keeps_the_pod_and_expands_the_claim_if_its_class_can() {
+    run_async_test(async {
+        let release = HelmRelease::create_namespace("upgrades-size").await;
+        release.install("trial.resources.requests.cpu=10m").await;
+        let pods = running(&release, "trial").await;
+        let claimed = "get pvc data-vesta-trial-0 -o jsonpath={.spec.resources.requests.storage}";
+        let allow_expansion = |allow| format!("patch storageclass local -p 'allowVolumeExpansion: {allow}'");
+
+        let output = try_upgrade(&release, "trial.persistence.size=3Gi").await;
+        assert!(output.contains("STATUS: deployed") && output.contains("cannot be expanded to 3Gi"), "{output}");
+
+        release.kubectl(&allow_expansion(true)).await;
+        let output = try_upgrade(&release, "trial.persistence.size=4.5Gi").await;
+        release.kubectl(&allow_expansion(false)).await;
+        assert!(output.contains("STATUS: deployed"), "{output}");
+
+        release.helm("rollback vesta 1 --wait").await;
+        assert_eq!(release.kubectl(claimed).await, "4608Mi");
+        assert_eq!(running(&release, "trial").await, pods);
+        release.kubectl("delete namespace upgrades-size --wait=false").await;
+    });
+}
+
+#[test]
+#[ignore = "needs a cluster: tests/run --full kubernetes"]
+fn upgrades_follow_kubectl_scale_and_the_autoscaler_stops_no_manager() {
+    run_async_test(async {
+        let release = HelmRelease::create_namespace("upgrades-scale").await;
+        release.install(SMALL_CLUSTER).await;
+        let routers = running(&release, "router").await;
+        let managers = running(&release, "manager").await;
+
+        release.upgrade("managers.autoscaling.enabled=true,routers.persistence.size=11Gi").await;
+        assert_eq!(running(&release, "manager").await, managers);
+
+        release.kubectl("scale deployment vesta-manager --replicas 1").await;
+        release.kubectl("scale statefulset vesta-router --replicas 4").await;
+        let managers = running(&release, "manager").await;
+        release.upgrade("managers.autoscaling.enabled=false,managers.replicas=3").await;
+        release.wait_for_stable_placement(3, 3).await;
+        assert!(running(&release, "manager").await.iter().any(|pod| managers.contains(pod)));
+        assert_eq!(running(&release, "router").await, routers);
+        release.kubectl("delete namespace upgrades-scale --wait=false").await;
+    });
+}
