@@ -1,5 +1,9 @@
-# A cluster behind a load balancer, with certificates from cert-manager and metrics in Prometheus.
+# A cluster behind a load balancer, with certificates from cert-manager, metrics in Prometheus, and uploads and backups in S3.
+# The Secrets must exist.
 domain: example.com
+
+firstAdmin:
+  existingSecret: vesta-first-admin
 
 postgresql:
   existingSecret: vesta-postgresql
@@ -57,3 +61,11 @@ web:
     tlsSecret: chat-example-com-tls
     annotations: {cert-manager.io/cluster-issuer: letsencrypt}
 s3: {bucket: vesta-files, endpoint: "https://s3.example.com:9000", accessKeyId: vesta, existingSecret: vesta-s3}
+# On EKS, a role can replace the endpoint and the access key. Set s3.region too.
+# serviceAccount:
+#   annotations: {eks.amazonaws.com/role-arn: "arn:aws:iam::111122223333:role/vesta"}
+
+backup: {enabled: true, bucket: vesta-backups}
+
+smtp: {host: mail.example.com, from: chat@example.com, username: vesta, existingSecret: vesta-smtp}
+turn: {services: ["turn:turn.example.com:3478"], existingSecret: vesta-turn}
