@@ -25,13 +25,13 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
     let mut config = Config::new(hosts, data.join(CERTIFICATES_DIRECTORY));
     config.name = node_name(settings).into();
     let networks = |ranges: &[IpRange]| Vec::from_iter(ranges.iter().map(|range| range.0));
-    config.trusted_proxies = networks(&clients.trusted_proxies);
     config.listener_proxies = vesta_connection_manager::ListenerProxies {
         web: settings.web.trusted_proxies.as_deref().map(networks),
         federation: settings.federation.trusted_proxies.as_deref().map(networks),
         components: settings.components.trusted_proxies.as_deref().map(networks),
         bytestreams: settings.proxy.trusted_proxies.as_deref().map(networks),
     };
+    config.trusted_proxies = networks(&clients.trusted_proxies);
     config.starttls_addresses = clients.starttls.clone();
     config.direct_tls_addresses = clients.direct_tls.clone();
     config.bytestream_addresses = if settings.proxy.enabled { settings.proxy.listen.clone() } else { Vec::new() };
