@@ -1,9 +1,10 @@
 //! One attempt: two sessions of one account log in, and one sends a message to the other.
 
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tokio::net::TcpStream;
+use tokio::time::Instant;
 use vesta_client::{Config, Stream};
 use vesta_xmpp::payload::hint::Hint;
 use vesta_xmpp::sasl::Mechanism;

@@ -1,12 +1,13 @@
 //! Access tokens by the client credentials grant (RFC 6749 §4.4), for a domain that has only single sign-on.
 
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use reqwest::header::CONTENT_TYPE;
 use reqwest::{Method, RequestBuilder};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use tokio::time::Instant;
 use url::{Url, form_urlencoded};
 use vesta_common::http::{self, AllowList, Client};
 use vesta_xmpp::Secret;

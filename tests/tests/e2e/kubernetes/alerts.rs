@@ -22,9 +22,9 @@ struct Monitor<'a> {
 
 impl<'a> Monitor<'a> {
     async fn start(release: &'a HelmRelease) -> Self {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().expect("a directory");
         let rules = directory.path().join("rules.yaml");
-        std::fs::write(&rules, render_rules(release).await).unwrap();
+        std::fs::write(&rules, render_rules(release).await).expect("a writable directory");
         let config = json!({
             "global": {"scrape_interval": "3s"},
             "rule_files": [rules],
@@ -35,12 +35,13 @@ impl<'a> Monitor<'a> {
 
     async fn update_targets(&self) {
         let pods = self.release.kubectl("get pods -o json --field-selector status.phase=Running").await;
-        let pods: Value = serde_json::from_str(&pods).unwrap();
-        let targets = pods["items"].as_array().unwrap().iter().filter_map(|pod| {
+        let pods: Value = serde_json::from_str(&pods).expect("JSON");
+        let targets = pods["items"].as_array().expect("a list").iter().filter_map(|pod| {
             let address = format!("{}:5281", pod["status"]["podIP"].as_str()?);
             Some(json!({"targets": [address], "labels": {"namespace": NAMESPACE, "pod": pod["metadata"]["name"]}}))
         });
-        std::fs::write(self.directory.path().join("targets.json"), Value::from_iter(targets).to_string()).unwrap();
+        std::fs::write(self.directory.path().join("targets.json"), Value::from_iter(targets).to_string())
+            .expect("a writable directory");
     }
 
     async fn has_result(&self, query: &str) -> bool {
@@ -62,8 +63,9 @@ async fn render_rules(release: &HelmRelease) -> String {
     let chart = monitoring_path("../../helm/vesta");
     let rules = "telemetry.prometheus.rules.enabled=true,telemetry.prometheus.rules.absentAfter=15s";
     let objects = release.helm(&format!("template vesta {} --set domain=any,{VALUES},{rules}", chart.display())).await;
-    let object = objects.split("\n---\n").find(|object| object.contains("\nkind: PrometheusRule\n")).unwrap();
-    object.split_once("\nspec:\n").unwrap().1.to_owned()
+    let object =
+        objects.split("\n---\n").find(|object| object.contains("\nkind: PrometheusRule\n")).expect("a PrometheusRule");
+    object.split_once("\nspec:\n").expect("a spec").1.to_owned()
 }
 
 #[test]

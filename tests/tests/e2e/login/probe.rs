@@ -26,7 +26,7 @@ fn trust_option(server: &SingleServer) -> String {
 
 async fn probe_once(server: &SingleServer, password: &str, options: &str) -> Output {
     let file = server.directory().join("password");
-    std::fs::write(&file, password).unwrap();
+    std::fs::write(&file, password).expect("a writable directory");
     let line = command_line(server, &file, &format!("--once {options}"));
     run_vesta(&Vec::from_iter(line.split_whitespace()), "").await
 }
@@ -61,7 +61,7 @@ impl RunningProbe {
     }
 
     async fn wait_for_further_attempts(&self) {
-        self.wait_for("attempts_total", self.metric("attempts_total").await.unwrap() + 3).await;
+        self.wait_for("attempts_total", self.metric("attempts_total").await.expect("a count") + 3).await;
     }
 }
 
