@@ -1,0 +1,115 @@
+{{- /*
+The Secrets that `vesta kubernetes secrets` creates inside the cluster, so that no rendered object holds a random value.
+  Job NAME-secrets            creates missing Secrets first of all. It waits for no pod, so it cannot block an upgrade that repairs one
+  Job NAME-certificates       replaces the CA after an upgrade
+  CronJob NAME-certificates   renews certificates between upgrades, and completes an interrupted replacement
+*/ -}}
+{{- define "vesta.secrets" -}}
+{{- $all := include "vesta.secretsSpec" . | fromJson -}}
+{{- if $all.metadata }}
+{{- $job := include "vesta.secretsTask" $all | fromJson }}
+{{- $_ := merge $job (dict "component" "secrets" "events" "pre-install,pre-upgrade,pre-rollback" "weight" -10) }}
+{{ include "vesta.hookJob" (set $job "root" .) }}
+{{- end }}
+{{- if or $all.domains $all.internalTls }}
+{{- $certificates := omit (deepCopy $all) "passwords" }}
+{{- range $all.passwords }}{{ $_ := unset $certificates.metadata . }}{{ end }}
+---
+{{ include "vesta.certificateJobs" (list . $certificates) }}
+{{- end }}
+{{- end -}}
+
+{{- /* Takes the root and a spec. */ -}}
+{{- define "vesta.certificateJobs" -}}
+{{- $root := first . -}}
+{{- $spec := last . -}}
+{{- $task := include "vesta.secretsTask" $spec | fromJson -}}
+{{- $pod := dict "root" $root "component" "certificates" "args" (append $task.args "--replace-ca") "apiAccess" true -}}
+{{ include "vesta.taskAccess" (dict "root" $root "component" "certificates" "rules" $task.rules) }}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata: {name: {{ include "vesta.fullname" $root | trunc 39 | trimSuffix "-" }}-certificates}
+spec:
+  schedule: {{ quote $root.Values.internalTls.schedule }}
+  concurrencyPolicy: Forbid
+  startingDeadlineSeconds: 1800
+  successfulJobsHistoryLimit: 1
+  jobTemplate:
+    metadata: {labels: {{ merge (include "vesta.selector" (list $root "certificates") | fromJson) $root.Values.commonLabels | toJson }}}
+    spec:
+      activeDeadlineSeconds: 1800
+      backoffLimit: 4
+      template: {{ include "vesta.taskPod" $pod }}
+{{- if ($spec.internalTls).caGeneration }}
+{{- $job := include "vesta.hookJob" (set $pod "events" "post-install,post-upgrade") | fromYaml }}
+{{- $_ := set $job.spec "activeDeadlineSeconds" 1800 }}
+---
+{{ toYaml $job }}
+{{- end }}
+{{- end -}}
+
+{{- /* The `args` and `rules` for a spec, as JSON. RBAC cannot limit `create` to names. */ -}}
+{{- define "vesta.secretsTask" -}}
+{{- $rules := list (dict "apiGroups" (list "") "resources" (list "secrets") "verbs" (list "create")) -}}
+{{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "secrets") "verbs" (list "get" "update") "resourceNames" (keys .metadata | sortAlpha)) -}}
+{{- if .internalTls }}{{ $rules = append $rules (dict "apiGroups" (list "") "resources" (list "pods") "verbs" (list "list")) }}{{ end -}}
+{{ dict "args" (list "kubernetes" "secrets" (toJson .)) "rules" $rules | toJson }}
+{{- end -}}
+
+{{- /* The argument of `vesta kubernetes secrets`, as JSON. `metadata` has an entry for every Secret. */ -}}
+{{- define "vesta.secretsSpec" -}}
+{{- $spec := dict "passwords" (include "vesta.generatedPasswords" . | fromYamlArray | default list) "domains" dict "metadata" dict -}}
+{{- if eq .Values.tls.mode "selfSigned" -}}
+  {{- range include "vesta.domains" . | fromJsonArray }}{{ $_ := set $spec.domains .tlsSecret .domain }}{{ end -}}
+{{- end -}}
+{{- $names := concat $spec.passwords (keys $spec.domains) -}}
+{{- if eq .Values.internalTls.mode "helm" -}}
+  {{- $tls := dict "ca" (printf "%s-ca" (include "vesta.fullname" .)) "roles" dict -}}
+  {{- range list "days" "rotation" "caGeneration" }}{{ $_ := set $tls . (get $.Values.internalTls . | int) }}{{ end -}}
+  {{- /* A trial gets all roles too, so that none is outdated when it becomes a cluster. */ -}}
+  {{- range list "session-router" "connection-manager" "administrator" }}{{ $_ := set $tls.roles . (include "vesta.roleSecret" (list $ .)) }}{{ end -}}
+  {{- $_ := set $tls "podSelector" (printf "app.kubernetes.io/name=%s,app.kubernetes.io/instance=%s" (include "vesta.name" .) .Release.Name) -}}
+  {{- $_ := set $spec "internalTls" $tls -}}
+  {{- $names = concat $names (list $tls.ca) (values $tls.roles) -}}
+{{- end -}}
+{{- range $names }}{{ $_ := set $spec.metadata . (include "vesta.secretMetadata" (list $ .) | fromJson) }}{{ end -}}
+{{ toJson $spec }}
+{{- end -}}
+
+{{- /* A generated Secret's labels and annotations after `overrides`, as JSON. Takes the root and the Secret's name. */ -}}
+{{- define "vesta.secretMetadata" -}}
+{{- $root := first . -}}
+{{- $id := printf "Secret/%s" (last .) -}}
+{{- $override := get $root.Values.overrides $id | default dict -}}
+{{- $box := dict "node" (mergeOverwrite (include "vesta.secretOutline" $root | fromYaml) (deepCopy ($override.merge | default dict))) -}}
+{{- range $override.patch -}}
+  {{- include "vesta.patch" (dict "box" $box "path" (splitList "/" .path | rest) "operation" . "id" $id) -}}
+{{- end -}}
+{{ pick $box.node.metadata "labels" "annotations" | toJson }}
+{{- end -}}
+
+{{- define "vesta.secretOutline" -}}
+metadata:
+  labels: {{ include "vesta.labels" . }}
+  annotations:
+    # Older charts rendered these Secrets. Each tool reads its annotation from the live object before it prunes.
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+    kustomize.toolkit.fluxcd.io/prune: disabled
+    # With these, Helm lets an older chart adopt the Secret.
+    meta.helm.sh/release-name: {{ quote .Release.Name }}
+    meta.helm.sh/release-namespace: {{ quote .Release.Namespace }}
+data: {ca.crt: "", tls.crt: "", tls.key: ""}
+{{- end -}}
+
+{{- /* A server's ingress rule for the Jobs, which read from its metrics which certificates it has loaded. */ -}}
+{{- define "vesta.certificateJobsIngress" -}}
+{{- if eq .Values.internalTls.mode "helm" -}}
+- ports: [{port: http}]
+  from:
+    - podSelector: {matchLabels: {{ include "vesta.selector" (list . "secrets") }}}
+    - podSelector: {matchLabels: {{ include "vesta.selector" (list . "certificates") }}}
+{{- end -}}
+{{- end -}}
