@@ -4,7 +4,7 @@ A Job that Helm, Flux and Argo CD run as a hook, and `kubectl apply` as an ordin
   weight         Jobs run in ascending order. Default: 0. The chart's Secrets exist after -10
   rules          RBAC rules. The Job then gets a service account, a Role and a NetworkPolicy, which are hooks too
   backoffLimit   Default: 4
-  keepName       omits the name's suffix. `kubectl apply` can then change the Job only a minute after it has finished
+  unlimited      lets the Job run for over 30 minutes. The limit ends a Job whose pod cannot start, which no later Job replaces
   showLog        lets Helm print the log of a Job that succeeds too
   template       a pod template to use instead of vesta.taskPod's
 */ -}}
@@ -25,12 +25,13 @@ metadata:
   labels: {app.kubernetes.io/component: {{ .component }}}
   {{- $logPolicy := ternary "hook-failed" "hook-failed,hook-succeeded" (empty .showLog) }}
   annotations: {{ set (include "vesta.hookAnnotations" (list $events $weight) | fromJson) "helm.sh/hook-output-log-policy" $logPolicy | toJson }}
-  {{- if not .keepName }}
   needsSuffix: true
-  {{- end }}
 spec:
   backoffLimit: {{ ternary .backoffLimit 4 (hasKey . "backoffLimit") }}
-  ttlSecondsAfterFinished: {{ if .keepName }}60{{ else }}600{{ end }}
+  ttlSecondsAfterFinished: 600
+  {{- if not .unlimited }}
+  activeDeadlineSeconds: 1800
+  {{- end }}
   template: {{ if .template }}{{ toJson .template }}{{ else }}{{ include "vesta.taskPod" . }}{{ end }}
 {{- end -}}
 
@@ -100,7 +101,7 @@ spec:
 {{- end }}
 {{- end -}}
 
-{{- /* The names of the Secrets that are created once, each with 32 random letters and digits in the key `password`, as a YAML list. */ -}}
+{{- /* The names of the Secrets that are created once, each with 32 random hexadecimal digits in the key `password`, as a YAML list. */ -}}
 {{- define "vesta.generatedPasswords" -}}
 {{- with include "vesta.probeSecret" . }}
 - {{ . }}

@@ -6,7 +6,7 @@
 {{- range $key, $value := include "vesta.storage" (list . ($db.migration.user | default $db.user)) | fromJson -}}
   {{- $env = append $env (dict "name" (printf "VESTA_STORAGE_%s" (upper $key)) "value" $value) -}}
 {{- end -}}
-{{- $pod := dict "root" . "component" "migration" "args" (list "migrate") "env" $env "extras" true "meshed" true -}}
+{{- $pod := dict "root" . "component" "migration" "args" (list "migrate") "env" $env "extras" true "meshed" true "unlimited" true -}}
 {{- $_ := set $pod "secrets" (include "vesta.databaseSecrets" (list . ($db.migration.existingSecret | default $db.existingSecret)) | fromYamlArray) -}}
 {{ include "vesta.hookJob" $pod }}
 {{- end -}}

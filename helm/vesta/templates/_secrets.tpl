@@ -42,10 +42,8 @@ spec:
       backoffLimit: 4
       template: {{ include "vesta.taskPod" $pod }}
 {{- if ($spec.internalTls).caGeneration }}
-{{- $job := include "vesta.hookJob" (set $pod "events" "post-install,post-upgrade") | fromYaml }}
-{{- $_ := set $job.spec "activeDeadlineSeconds" 1800 }}
 ---
-{{ toYaml $job }}
+{{ include "vesta.hookJob" (set $pod "events" "post-install,post-upgrade") }}
 {{- end }}
 {{- end -}}
 
@@ -69,7 +67,9 @@ spec:
   {{- range list "days" "rotation" "caGeneration" }}{{ $_ := set $tls . (get $.Values.internalTls . | int) }}{{ end -}}
   {{- /* A trial gets all roles too, so that none is outdated when it becomes a cluster. */ -}}
   {{- range list "session-router" "connection-manager" "administrator" }}{{ $_ := set $tls.roles . (include "vesta.roleSecret" (list $ .)) }}{{ end -}}
-  {{- $_ := set $tls "podSelector" (printf "app.kubernetes.io/name=%s,app.kubernetes.io/instance=%s" (include "vesta.name" .) .Release.Name) -}}
+  {{- /* The preflight check mounts the certificates, but connects to no pod. */ -}}
+  {{- $selector := "app.kubernetes.io/name=%s,app.kubernetes.io/instance=%s,app.kubernetes.io/component!=preflight" -}}
+  {{- $_ := set $tls "podSelector" (printf $selector (include "vesta.name" .) .Release.Name) -}}
   {{- $_ := set $spec "internalTls" $tls -}}
   {{- $names = concat $names (list $tls.ca) (values $tls.roles) -}}
 {{- end -}}

@@ -39,7 +39,7 @@ impl KubernetesAction {
                 }
                 Self::Secrets { spec, replace_ca } => {
                     let report = |line: &str| super::output::print_line(line);
-                    Ok(Reconciler { api: &api, spec: &spec, replace_ca, report }.run().await?)
+                    Ok(Reconciler { api: &api, spec: &spec, replace_ca, report }.run_until_stopped().await?)
                 }
             }
         })

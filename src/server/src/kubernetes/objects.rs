@@ -42,12 +42,6 @@ impl Api {
         items.ok_or_else(|| ApiError(format!("cannot list {}", kind.plural)))
     }
 
-    /// Creates an object. If it exists, the error [is a conflict](ApiError::is_conflict).
-    pub async fn create(&self, kind: Kind, object: &Value) -> Result<Value, ApiError> {
-        let created = self.send(self.object_request(Method::POST, kind, None)?.json(object)).await?;
-        created.ok_or_else(|| ApiError(format!("there is no namespace {:?}", self.namespace)))
-    }
-
     /// Creates or updates an object by server-side apply, which RBAC can limit to one name.
     pub async fn apply(&self, kind: Kind, name: &str, object: &Value) -> Result<(), ApiError> {
         let request = self.object_request(Method::PATCH, kind, Some(name))?;

@@ -50,6 +50,9 @@ pub enum SecretsError {
     /// The CA cannot sign.
     #[error("the Secret {0} has no usable CA in tls.crt and tls.key; restore it, or delete it to get a new CA")]
     UnusableCa(String),
+    /// The pod was deleted.
+    #[error("stopped by a signal; the next run continues from here")]
+    Stopped,
 }
 
 /// One run of `vesta kubernetes secrets`.
@@ -65,8 +68,15 @@ pub struct Reconciler<'a> {
 }
 
 impl Reconciler<'_> {
-    /// Brings all Secrets up to date.
-    pub async fn run(&self) -> Result<(), SecretsError> {
+    /// Brings all Secrets up to date. Handles SIGTERM, which a container's first process would otherwise ignore.
+    pub async fn run_until_stopped(&self) -> Result<(), SecretsError> {
+        tokio::select! {
+            outcome = self.run() => outcome,
+            () = crate::signals::wait_for_stop() => Err(SecretsError::Stopped),
+        }
+    }
+
+    async fn run(&self) -> Result<(), SecretsError> {
         loop {
             match self.try_run().await {
                 Err(SecretsError::Api(error)) if error.is_conflict() => {

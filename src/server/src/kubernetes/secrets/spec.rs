@@ -44,7 +44,7 @@ pub(super) struct InternalTls {
     pub ca: String,
     /// Secrets by role.
     pub roles: BTreeMap<String, String>,
-    /// Selects all pods of the release.
+    /// Selects the pods that may connect to each other.
     pub pod_selector: String,
 }
 
