@@ -160,6 +160,13 @@ def test_a_signal_leaves_no_spool(site, number):
     pipe(site, "import", "csv", "-", "--dry-run", data=CSV)
 
 
+@pytest.mark.slow
+def test_a_pipe_that_nobody_reads_ends_the_command(site):
+    reader, writer = os.pipe()
+    with open(reader), open(writer, "w") as output:
+        pipe(site, "backup", "-", stdout=output, fails_with="nothing has read")
+
+
 def test_ctl_reads_standard_input(site):
     site.ctl("user", "import", "localhost", "-", text="username,password\ndee,a long password\n")
     assert "dee@localhost" in users(site)
@@ -187,6 +194,9 @@ def test_a_series_is_pruned_only_after_a_complete_backup(site, uploaded, vesta):
     assert (series / "vesta-mine.tar.gz").exists()
     assert "vesta.db" in unpack(pipe(site, "backup", newest, "--fetch"))
     pipe(vesta, "restore", newest)
+    pipe(vesta, "restore", newest, "--overwrite")
+    assert b": 1." in pipe(vesta, "restore", "--delete-replaced")
+    assert not list(vesta.data.glob("before-restore-*"))
     assert users(vesta) == users(site)
 
 

@@ -84,11 +84,6 @@ impl Report {
         Ok(Self { items: BTreeMap::new(), file: Some(Arc::new(Mutex::new(ReportFile::create(path)?))) })
     }
 
-    /// Like [`Report::with_file`], for an open file or a pipe.
-    pub fn with_output(output: std::fs::File) -> io::Result<Self> {
-        Ok(Self { items: BTreeMap::new(), file: Some(Arc::new(Mutex::new(ReportFile::new(output)?))) })
-    }
-
     /// Adds the numbers of imported items to the file, if there is one, and flushes it.
     pub fn finish_file(&self) -> io::Result<()> {
         for (key, items) in self.items.iter().filter(|(key, _)| key.outcome == Outcome::Imported) {

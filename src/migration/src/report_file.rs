@@ -25,10 +25,7 @@ impl ReportFile {
         if !start.is_empty() && start != HEADER {
             return Err(io::Error::other("the file exists and is not a report; give --report another name"));
         }
-        Self::new(File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?)
-    }
-
-    pub(crate) fn new(mut file: File) -> io::Result<Self> {
+        let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
         file.write_all(HEADER)?;
         Ok(Self {
             writer: csv::WriterBuilder::new().quote_style(csv::QuoteStyle::Always).from_writer(file),

@@ -30,7 +30,7 @@ pub use check::{Backup, Problem};
 pub use create::{CreateOptions, Created, create, create_archive};
 pub use disk::write_private_file;
 pub use repository::{Repository, StoredBackup};
-pub use restore::{RestoreOptions, restore};
+pub use restore::{RestoreOptions, delete_replaced, restore};
 use tokio::runtime::Handle;
 pub use upload_import::UploadImport;
 pub use uploads::FileStorage;

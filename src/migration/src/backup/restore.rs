@@ -53,6 +53,20 @@ pub fn restore(backup: &Backup, target: &mut Installation, options: &RestoreOpti
     Ok(restore.notes)
 }
 
+/// Deletes the files that restores have replaced and kept in `data`. Returns the number of those restores.
+pub fn delete_replaced(data: &Path) -> Result<usize> {
+    let mut count = 0;
+    for entry in data.read_dir().map_err(read_error(data))? {
+        let path = entry.map_err(read_error(data))?.path();
+        let time = path.file_name().and_then(|name| name.to_str()?.strip_prefix(REPLACED_PREFIX));
+        if time.is_some_and(|time| time.parse::<u64>().is_ok()) {
+            std::fs::remove_dir_all(&path).map_err(write_error(&path))?;
+            count += 1;
+        }
+    }
+    Ok(count)
+}
+
 /// Root may own a mount point that serves as the data directory, so the database's owner counts too.
 fn server_user(data: &Path, backup: &Path) -> Owner {
     if data.exists() { Owner::of(&[data, &data.join(DATABASE)]) } else { Owner::of(&[parent_of(data), backup]) }

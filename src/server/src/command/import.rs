@@ -10,6 +10,7 @@ use vesta_migration::{Importer, Options, RenameMap, Report, openfire, users, xep
 
 use super::backup_location::BackupDirectory;
 use super::database::{Database, ProgressDisplay, host_services, io_failure, read_file};
+use super::spool::Spool;
 use super::{Failure, RunArguments, import_sqlite, output, stdio};
 use crate::compose::authentication::password_rules;
 use crate::config::authentication::{Authentication, Provider};
@@ -99,6 +100,19 @@ pub struct ImportOptions {
 impl ImportAction {
     pub(super) fn run(mut self) -> Result<(), Failure> {
         self.reserve_output()?;
+        let options = self.options();
+        if !options.report.as_deref().is_some_and(stdio::is_dash) {
+            return self.receive_and_import();
+        }
+        // The report is sent last, so that its reader cannot stop the import halfway.
+        let spool = Spool::new(&options.target.data)?;
+        let path = options.report.insert(spool.path().join("report.csv"));
+        let report = std::fs::File::create_new(&path).map_err(io_failure(path))?;
+        let outcome = self.receive_and_import();
+        outcome.and(stdio::copy_to_output(report))
+    }
+
+    fn receive_and_import(mut self) -> Result<(), Failure> {
         let Some(mut received) = self.receive()? else { return self.import_files() };
         let outcome = self.use_files(&mut received).and_then(|()| self.import_files());
         outcome.map_err(|failure| received.without_paths(failure))
@@ -201,13 +215,9 @@ impl ImportOptions {
 
     /// An empty report, which also writes the file of `--report`.
     pub(super) fn new_report(&self) -> Result<Report, Failure> {
-        match self.report.as_deref() {
-            None => Ok(Report::default()),
-            Some(path) if stdio::is_dash(path) => {
-                Report::with_output(stdio::open_output()?).map_err(stdio::output_failure)
-            }
-            Some(path) => Report::with_file(path).map_err(io_failure(path)),
-        }
+        self.report
+            .as_deref()
+            .map_or_else(|| Ok(Report::default()), |path| Report::with_file(path).map_err(io_failure(path)))
     }
 
     fn finish_report_file(&self, report: &Report) -> Result<(), Failure> {
@@ -255,9 +265,7 @@ impl ImportOptions {
         self.conclude(&report, config_file.is_none().then(|| configuration.to_text(false)))?;
         let Some(path) = config_file else { return Ok(()) };
         if stdio::is_dash(path) {
-            return stdio::open_output()?
-                .write_all(configuration.to_text(true).as_bytes())
-                .map_err(stdio::output_failure);
+            return stdio::copy_to_output(configuration.to_text(true).as_bytes());
         }
         let file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(path);
         file.and_then(|mut file| file.write_all(configuration.to_text(true).as_bytes())).map_err(io_failure(path))

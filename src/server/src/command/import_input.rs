@@ -10,7 +10,7 @@ use super::received::Received;
 use super::stdio::{self, is_dash};
 
 impl ImportAction {
-    fn options(&mut self) -> &mut ImportOptions {
+    pub(super) fn options(&mut self) -> &mut ImportOptions {
         match self {
             Self::Openfire { common, .. }
             | Self::Xep0227 { common, .. }
@@ -49,7 +49,7 @@ impl ImportAction {
         let options = self.options();
         match usize::from(has_config) + usize::from(options.report.as_deref().is_some_and(is_dash)) {
             0 => Ok(()),
-            1 if !options.json => stdio::open_output().map(drop),
+            1 if !options.json => stdio::reserve_output(),
             _ => Err(Failure::Usage(
                 "only one of --json, `--report -` and `--write-config -` can use standard output; get the other with --dry-run".into(),
             )),

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use vesta_migration::backup::layout::RECORDED_CONFIGURATION;
-use vesta_migration::backup::{Backup, RestoreOptions, restore};
+use vesta_migration::backup::{Backup, RestoreOptions, delete_replaced, restore};
 
 use super::backup_location::BackupDirectory;
 use super::data_directory::{FileAccess, load_settings, open_installation};
@@ -18,8 +18,11 @@ use crate::config::{Settings, environment};
 #[derive(Debug, Args)]
 pub struct RestoreArguments {
     /// A directory or archive that `vesta backup` has made, or `-` for an archive on standard input. It is not changed.
-    #[arg(value_name = "DIR")]
-    backup: PathBuf,
+    #[arg(value_name = "DIR", required_unless_present = "delete_replaced")]
+    backup: Option<PathBuf>,
+    /// Restore nothing, but delete the databases and certificates that earlier restores have kept in the data directory.
+    #[arg(long, conflicts_with_all = ["backup", "dry_run", "overwrite", "allow_missing_files"])]
+    delete_replaced: bool,
     /// Check the backup and the target, but restore nothing.
     #[arg(long)]
     dry_run: bool,
@@ -35,11 +38,20 @@ pub struct RestoreArguments {
 
 impl RestoreArguments {
     pub(super) fn run(self) -> Result<(), Failure> {
-        let Self { dry_run, overwrite, allow_missing_files, .. } = self;
+        if let Some(backup) = &self.backup {
+            return self.restore_from(backup);
+        }
+        let count = delete_replaced(&self.target.data)?;
+        output::print_line(format_args!("Deleted the replaced files. Restores that had kept some: {count}."));
+        Ok(())
+    }
+
+    fn restore_from(&self, location: &Path) -> Result<(), Failure> {
+        let Self { dry_run, overwrite, allow_missing_files, .. } = *self;
         let RunArguments { data, config } = &self.target;
         let settings = load_settings(config.as_deref(), data, FileAccess::Write)?;
         let runtime = build_runtime(1)?;
-        let directory = BackupDirectory::open(&self.backup, &self.target)?;
+        let directory = BackupDirectory::open(location, &self.target)?;
         let backup = Backup::check(runtime.handle(), &directory.path, crate::clock::now())?;
         backup::print_findings(&backup);
         let mut target = open_installation(&runtime, &settings, data)?;

@@ -4,12 +4,16 @@ use std::fs::File;
 use std::io::{self, BufWriter, ErrorKind, IsTerminal, Read, Write};
 use std::os::fd::AsFd;
 use std::path::Path;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
+use std::time::Duration;
 
 use vesta_migration::tarball::Stream;
 
-use super::{Failure, output};
+use super::{Failure, output, spool};
 
-const BUFFER_BYTES: usize = 256 << 10;
+const BUFFER_BYTES: usize = 64 << 10;
+/// When `kubectl exec` disconnects, containerd stops reading but keeps the pipe open, and the image has no `kill`.
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) fn is_dash(path: &Path) -> bool {
     path.as_os_str() == "-"
@@ -63,8 +67,8 @@ pub(super) fn check_last_line(text: &[u8]) -> Result<(), Failure> {
     ))
 }
 
-/// Standard output, for data alone: from now on, messages go to standard error.
-pub(super) fn open_output() -> Result<File, Failure> {
+/// Reserves standard output for data: from now on, messages go to standard error.
+pub(super) fn reserve_output() -> Result<(), Failure> {
     if io::stdout().is_terminal() {
         return Err(Failure::Usage(
             "standard output is a terminal; redirect it to a file, and do not give `kubectl exec` or `docker exec` -t"
@@ -72,14 +76,54 @@ pub(super) fn open_output() -> Result<File, Failure> {
         ));
     }
     output::divert_to_stderr();
-    Ok(io::stdout().as_fd().try_clone_to_owned().map_err(output_failure)?.into())
+    Ok(())
 }
 
-/// Writes data to standard output. A closed pipe is an error.
+/// Writes data to standard output. A closed or stalled pipe is an error.
 pub(super) fn write_output<T>(write: impl FnOnce(&mut dyn Write) -> Result<T, Failure>) -> Result<T, Failure> {
-    let mut buffer = BufWriter::with_capacity(BUFFER_BYTES, open_output()?);
-    let outcome = write(&mut buffer).and_then(|value| buffer.flush().map(|()| value).map_err(output_failure));
-    // After a failure, the buffer may hold the end marker that a dropped ZIP writer adds.
-    drop(buffer.into_parts());
-    outcome
+    reserve_output()?;
+    let file = io::stdout().as_fd().try_clone_to_owned().map_err(output_failure)?.into();
+    let (events, receiver) = mpsc::sync_channel(2);
+    std::thread::scope(|scope| {
+        scope.spawn(move || exit_on_stall(&receiver));
+        let mut buffer = BufWriter::with_capacity(BUFFER_BYTES, WatchedOutput { file, events });
+        let outcome = write(&mut buffer).and_then(|value| buffer.flush().map(|()| value).map_err(output_failure));
+        // After a failure, the buffer may hold the end marker that a dropped ZIP writer adds.
+        drop(buffer.into_parts());
+        outcome
+    })
+}
+
+pub(super) fn copy_to_output(mut content: impl Read) -> Result<(), Failure> {
+    write_output(|out| io::copy(&mut content, out).map(drop).map_err(output_failure))
+}
+
+/// Sends an event before and after each write.
+struct WatchedOutput {
+    file: File,
+    events: SyncSender<()>,
+}
+
+impl Write for WatchedOutput {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.events.send(()).map_err(io::Error::other)?;
+        let outcome = self.file.write(&bytes[..bytes.len().min(BUFFER_BYTES)]);
+        self.events.send(()).map_err(io::Error::other)?;
+        outcome
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+fn exit_on_stall(events: &Receiver<()>) {
+    while events.recv().is_ok() {
+        if events.recv_timeout(STALL_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
+            output::print_error_line(
+                "vesta: nothing has read standard output for a minute, so the output is incomplete",
+            );
+            spool::exit(1);
+        }
+    }
 }
