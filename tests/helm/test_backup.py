@@ -35,6 +35,7 @@ def test_an_existing_claim_is_not_created():
 def test_the_job_reaches_the_database_and_the_buckets():
     objects = render(CLUSTER | S3 | {"backup": {"enabled": True, "bucket": "backups/chat"}})
     assert "s3://backups/chat" in job(objects)["spec"]["containers"][0]["args"]
+    assert "--allow-missing-files" not in str(job(objects))
     assert sources(job(objects), "secret", "secretName") == {"database", "s3"}
     assert "s3_secret_file" in tomllib.loads(objects["ConfigMap/vesta-backup"]["data"]["vesta.toml"])["files"]
     assert "s3_secret_file" not in str(objects["ConfigMap/vesta-router"])

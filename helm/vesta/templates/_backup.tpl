@@ -78,8 +78,11 @@ spec:
 {{- $backup := .Values.backup -}}
 {{- $isTrial := eq (include "vesta.backend" .) "trial" -}}
 {{- $args := list "backup" (ternary "/backups" (printf "s3://%s" $backup.bucket) (empty $backup.bucket)) (printf "--keep=%d" (int $backup.keep)) -}}
+{{- /* A cluster without a file storage may still list the uploads of the trial that it came from. */ -}}
+{{- $hasUploads := or $isTrial .Values.s3.bucket (.Values.config.files).s3_bucket (.Values.config.files).directory -}}
+{{- $hasUploads = or $hasUploads .Values.pods.extraEnvFrom (contains "VESTA_FILES_" (toJson .Values.pods.extraEnv)) -}}
 {{- if $backup.withoutUploads }}{{ $args = append $args "--without-uploads" }}{{ end -}}
-{{- if $backup.allowMissingFiles }}{{ $args = append $args "--allow-missing-files" }}{{ end -}}
+{{- if or $backup.allowMissingFiles (not $hasUploads) }}{{ $args = append $args "--allow-missing-files" }}{{ end -}}
 {{- $pod := include "vesta.backupPod" (list . $args) | fromJson -}}
 {{- if or $isTrial (not $backup.bucket) -}}
   {{- $holder := ternary (include "vesta.selector" (list . "trial")) (include "vesta.toolsSelector" .) $isTrial | fromJson -}}

@@ -7,6 +7,8 @@
 {{- if include "vesta.consoleCertificate" . }}{{ $_ := set $pod.ports "console-https" 9443 }}{{ end -}}
 {{- $_ := set $pod "secrets" (include "vesta.serverSecrets" (list . "trial") | fromYamlArray) -}}
 {{- $_ := set $pod "data" (ternary "volume" "emptyDir" $trial.persistence.enabled) -}}
+{{- $template := include "vesta.pod" $pod | fromYaml -}}
+{{- include "vesta.mountBackups" (list . $template) -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: {{ include "vesta.fullname" . }}-trial}
@@ -17,7 +19,7 @@ spec:
   podManagementPolicy: Parallel
   revisionHistoryLimit: {{ int .Values.pods.revisionHistoryLimit }}
   selector: {matchLabels: {{ include "vesta.selector" (list . "trial") }}}
-  template: {{- include "vesta.pod" $pod | nindent 4 }}
+  template: {{ toJson $template }}
   {{- include "vesta.volumeClaim" (list . $trial.persistence) | nindent 2 }}
 ---
 {{ include "vesta.configMap" (list . "trial") }}
