@@ -15,6 +15,12 @@ const CLUSTER_CHANGE_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Runs a shell command, and returns its output or its error output.
 async fn run_shell(line: &str) -> Result<String, String> {
+    // Elsewhere, kubectl and helm would act on the developer's current cluster.
+    let kubeconfig = std::env::var_os("VESTA_LAB").map(|lab| Path::new(&lab).join("kubeconfig").into_os_string());
+    assert!(
+        kubeconfig.is_some() && kubeconfig == std::env::var_os("KUBECONFIG"),
+        "this test runs only in the test cluster: use `tests/run --full kubernetes`"
+    );
     let output = Command::new("bash")
         .args(["-euo", "pipefail", "-c", line])
         .kill_on_drop(true)
@@ -74,6 +80,11 @@ impl HelmRelease {
     /// Runs `helm` in the namespace. `arguments` are shell syntax.
     pub async fn helm(&self, arguments: &str) -> String {
         self.run("helm", arguments).await
+    }
+
+    /// Runs Helm 3 in the namespace, under the name `helm`, which is also its name as a field manager.
+    pub async fn helm3(&self, arguments: &str) -> String {
+        self.run(concat!("exec -a helm $(", env!("CARGO_MANIFEST_DIR"), "/tool helm3)"), arguments).await
     }
 
     /// Installs the chart with values in the syntax of `--set`, and waits until it is ready.
