@@ -60,6 +60,7 @@ mod erasure;
 mod forms;
 pub mod groups;
 mod paging;
+pub mod probe_name;
 mod refusal;
 mod rename;
 pub mod shared_state;

@@ -21,6 +21,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, IqType, StanzaError, StanzaType, ns
 
 use crate::entity::{parse_stored_xml, service_address};
 use crate::paging;
+use crate::probe_name;
 use crate::refusal::{Refusal, respond};
 use crate::xep0054_vcard::{self, VCardExtension};
 
@@ -220,7 +221,7 @@ impl UserSearch {
             let rows =
                 page.into_iter().map(|row| (directory.0.get(&row.account).unwrap_or(&empty_values), row.account));
             found.extend(
-                rows.filter(|(values, account)| matches(account, values))
+                rows.filter(|(values, account)| !probe_name::matches(account) && matches(account, values))
                     .map(|(values, account)| (account, values.clone())),
             );
         }

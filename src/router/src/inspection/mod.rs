@@ -5,11 +5,12 @@ mod usage;
 
 use std::sync::{Arc, OnceLock, Weak};
 
+use arc_swap::ArcSwapOption;
 use async_trait::async_trait;
 use bytes::Bytes;
 use vesta_wire::ShardId;
 use vesta_wire::administration::AdministrationError;
-use vesta_xmpp::{Envelope, FullJid};
+use vesta_xmpp::{BareJid, Envelope, FullJid};
 
 pub use self::tap::{StanzaTracer, TracedStanza};
 pub use self::usage::{UsageCounters, UsageCounts};
@@ -37,6 +38,7 @@ pub struct Inspection {
     /// The stanzas of traced accounts.
     pub stanza_tracer: StanzaTracer,
     handler: OnceLock<Weak<dyn InspectionHandler>>,
+    probe_account: ArcSwapOption<BareJid>,
 }
 
 impl Inspection {
@@ -49,8 +51,19 @@ impl Inspection {
         self.handler.get()?.upgrade()
     }
 
+    /// Names the account of `vesta probe`. Its logins and messages do not count as usage, and its logins emit no events.
+    pub fn set_probe_account(&self, account: BareJid) {
+        self.probe_account.store(Some(Arc::new(account)));
+    }
+
+    pub(crate) fn is_probe(&self, session: &FullJid) -> bool {
+        self.probe_account.load().as_ref().is_some_and(|account| account.as_str() == session.bare_str())
+    }
+
     pub(crate) fn record_client_stanza(&self, shard: ShardId, session: &FullJid, stanza: &Envelope) {
-        self.usage.count_message(shard, session, stanza);
+        if !self.is_probe(session) {
+            self.usage.count_message(shard, session, stanza);
+        }
         if self.stanza_tracer.is_active() {
             self.stanza_tracer.record(session, true, stanza);
         }

@@ -72,6 +72,7 @@ fn provision_probe_account(settings: &Settings, running_router: &RunningRouter) 
     let provisioner = crate::probe::account::Provisioner {
         password_file,
         domain: settings.hosts[0].domain.clone(),
+        router: running_router.router.clone(),
         store: running_router.store.clone(),
         administration: running_router.administration.clone(),
     };

@@ -17,6 +17,7 @@ label_set! {
 #[derive(Debug, Default)]
 pub struct Metrics {
     success: Gauge,
+    awaiting_access: Gauge,
     attempts: Counter,
     failures: Family<StepLabel, Counter>,
     failing: Family<StepLabel, Gauge>,
@@ -40,6 +41,11 @@ impl Metrics {
             "1 if the last check logged in and delivered a message, 0 if not",
             self.success.clone(),
         );
+        probe.register(
+            "awaiting_access",
+            "1 if the server refuses the probe's own account, which has not logged in yet",
+            self.awaiting_access.clone(),
+        );
         probe.register("failing", "1 for the step at which the last check failed", self.failing.clone());
         probe.register("attempts", "Attempts, including retries", self.attempts.clone());
         probe.register("failures", "Failed attempts, by step", self.failures.clone());
@@ -55,6 +61,10 @@ impl Metrics {
         for step in Step::ALL {
             self.durations.get_or_create(&labels(step)).set(timer.duration_of(step).as_secs_f64());
         }
+    }
+
+    pub(super) fn set_awaiting_access(&self, is_awaiting: bool) {
+        self.awaiting_access.set(is_awaiting.into());
     }
 
     pub(super) fn record_check(&self, failed_step: Option<Step>) {

@@ -15,9 +15,17 @@ const BACKOFF_MAX: Duration = Duration::from_secs(300);
 pub(crate) async fn run(mut probe: Probe, interval: Duration) -> Infallible {
     let mut last_outcome = None;
     let mut rejections = 0;
+    let mut working_password = None;
     loop {
         let password = probe.read_password();
         let outcome = check(&mut probe, RETRY_DELAY.min(interval)).await;
+        if outcome.is_ok() {
+            working_password = Some(password.clone());
+        }
+        // The probe's own account may not exist yet, and the domain may not admit it at all. Neither is an outage.
+        let expects_access = probe.account.is_some() || working_password.as_ref() == Some(&password);
+        let is_refused = matches!(outcome, Err(StepError { cause: Cause::Rejected(_) | Cause::Excluded(_), .. }));
+        probe.metrics.set_awaiting_access(is_refused && !expects_access);
         probe.metrics.record_check(outcome.as_ref().err().map(|error| error.step));
         match &outcome {
             _ if last_outcome.as_ref() == Some(&outcome) => {}

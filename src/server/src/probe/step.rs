@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
-use vesta_client::ErrorKind;
+use vesta_client::{Error, ErrorKind};
+use vesta_xmpp::negotiation::initiating::Failure;
+use vesta_xmpp::stream_error::StreamCondition;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
@@ -37,6 +39,9 @@ pub(super) enum Cause {
     /// Such failures count towards a ban of the probe's address, or a directory's lockout.
     #[error("the server rejects the account or its credentials: {0}")]
     Rejected(String),
+    /// The domain's settings exclude the probe's network, or all of its SASL mechanisms.
+    #[error("{0}")]
+    Excluded(String),
     #[error("{0}")]
     Other(String),
 }
@@ -47,10 +52,19 @@ impl From<String> for Cause {
     }
 }
 
-impl From<vesta_client::Error> for Cause {
-    fn from(error: vesta_client::Error) -> Self {
-        let is_rejected = error.kind() == ErrorKind::Authentication && !error.is_transient();
-        if is_rejected { Cause::Rejected(error.to_string()) } else { Cause::Other(error.to_string()) }
+impl From<Error> for Cause {
+    fn from(error: Error) -> Self {
+        let reason = error.to_string();
+        match &error {
+            Error::Negotiation(Failure::NoMechanism(_)) => Cause::Excluded(reason),
+            Error::Stream(error) | Error::Negotiation(Failure::Stream(error))
+                if error.condition == StreamCondition::PolicyViolation =>
+            {
+                Cause::Excluded(reason)
+            }
+            _ if error.kind() == ErrorKind::Authentication && !error.is_transient() => Cause::Rejected(reason),
+            _ => Cause::Other(reason),
+        }
     }
 }
 

@@ -7,13 +7,14 @@ use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 use vesta_tests::deployment::{Certificate, DOMAIN, Options, PASSWORD, SingleServer, free_address};
 use vesta_tests::otlp::Receiver;
 use vesta_tests::pki::Ca;
-use vesta_tests::process::{Output, Process, ProcessOptions, run_vesta};
+use vesta_tests::player::TestClient;
+use vesta_tests::process::{Output, Process, ProcessOptions, run_program, run_vesta};
 use vesta_tests::{http, poll_until, run_async_test};
 
-use super::ctl_json;
 use super::ldap::ldap_options;
 use super::oidc::{CLIENT_SECRET, start_oidc_provider};
 use super::slapd::{Slapd, person_ldif};
+use super::{ctl_json, to_xml, user_config};
 
 fn command_line(server: &SingleServer, password_file: &Path, options: &str) -> String {
     let address = server.endpoints.starttls_addresses[0];
@@ -34,6 +35,13 @@ async fn probe_once(server: &SingleServer, password: &str, options: &str) -> Out
 #[track_caller]
 fn assert_fails(output: &Output, message: &str) {
     assert!(output.code == Some(1) && output.stderr.contains(message), "{output:?}");
+}
+
+/// Starts a server that creates the probe's account for the password in `file`.
+async fn start_with_probe_account(file: &Path, settings: &str) -> SingleServer {
+    std::fs::write(file, PASSWORD).expect("a writable directory");
+    let settings = format!("administration.probe_password_file = {file:?}\n{settings}");
+    SingleServer::start_with(&Options::with_overrides(&settings)).await
 }
 
 struct RunningProbe {
@@ -70,10 +78,7 @@ fn probe_gets_an_account_stores_nothing_and_reports_an_outage() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("password");
-        std::fs::write(&file, PASSWORD).unwrap();
-        let settings =
-            format!("administration.probe_password_file = {file:?}\nclients.trusted_proxies = ['127.0.0.0/8']");
-        let mut server = SingleServer::start_with(&Options::with_overrides(&settings)).await;
+        let mut server = start_with_probe_account(&file, "clients.trusted_proxies = ['127.0.0.0/8']").await;
         let receiver = Receiver::start().await;
         let endpoint = format!("http://{}", receiver.http_address);
         let variables = [
@@ -104,6 +109,91 @@ fn probe_gets_an_account_stores_nothing_and_reports_an_outage() {
         let attempts =
             pushed.counts_by_series.keys().find(|series| series.starts_with("vesta_probe_attempts")).unwrap();
         assert!(attempts.ends_with(r#"{"namespace": "chat", "pod": "probe-1"}"#), "{attempts}");
+    });
+}
+
+#[test]
+fn probe_is_left_out_of_analytics_webhooks_and_the_user_search() {
+    run_async_test(async {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let settings = "modules.search.enabled = true\nplugins.private_ranges = ['127.0.0.1']";
+        let mut server = start_with_probe_account(file.path(), settings).await;
+        server.process.wait_for_log("created the probe's account").await;
+        let endpoints = &server.endpoints;
+        ctl_json(endpoints, &format!("webhook add crm http://{} --events login", free_address(None))).await;
+        probe_once(&server, PASSWORD, &trust_option(&server)).await.expect_success();
+        endpoints.add_user(&format!("rob@{DOMAIN}")).await;
+        let mut rob = TestClient::new_online("rob", user_config(endpoints, "rob", PASSWORD)).await;
+
+        ctl_json(endpoints, &format!("analytics refresh {DOMAIN}")).await;
+        let totals = poll_until("the login's count", async || {
+            let days = ctl_json(endpoints, &format!("analytics daily {DOMAIN} --days 2")).await;
+            let days = days["items"].as_array()?;
+            let total = |figure: &str| days.iter().filter_map(|day| day[figure].as_u64()).sum::<u64>();
+            (total("logins") > 0).then(|| ["logins", "messages"].map(total))
+        })
+        .await;
+        assert_eq!(totals, [1, 0]);
+        let deliveries = poll_until("the login's event", async || {
+            let deliveries = ctl_json(endpoints, "webhook deliveries crm").await;
+            deliveries["items"].as_array().map(Vec::len).filter(|count| *count > 0)
+        })
+        .await;
+        assert_eq!(deliveries, 1);
+        let query = "<query xmlns='jabber:iq:search'><nick>rob</nick></query>";
+        let found = to_xml(&rob.send_iq(&format!("type='set' to='search.{DOMAIN}'"), query).await);
+        assert_eq!(found.matches("<item").count(), 1, "{found}");
+    });
+}
+
+#[test]
+fn previous_probe_account_is_removed_after_a_grace_period() {
+    const BACKDATE: &str = "import sqlite3, sys\n\
+        with sqlite3.connect(sys.argv[1]) as database: database.execute('UPDATE accounts SET created_at = 1')";
+    run_async_test(async {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let mut server = start_with_probe_account(file.path(), "").await;
+        server.process.wait_for_log("created the probe's account").await;
+        for name in ["vesta-probe-0000000000", "vesta-probe-team"] {
+            server.endpoints.add_user(&format!("{name}@{DOMAIN}")).await;
+        }
+        server.process.kill().await;
+        let database = server.endpoints.admin_data_directory.join("vesta.db");
+        run_program("python3", &["-c", BACKDATE, database.to_str().unwrap()]).await;
+        server.restart().await;
+        server.process.wait_for_log("removed the probe's previous account").await;
+        let users = server.endpoints.run_ctl_with_retry(&["user", "list", DOMAIN], "").await;
+        assert!(users.lines().count() == 2 && !users.contains("0000000000"), "{users}");
+    });
+}
+
+#[test]
+fn refusal_is_an_outage_only_after_the_probe_has_had_access() {
+    run_async_test(async {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for (setting, step) in [("allowed_networks = ['192.0.2.0/24']", "tls"), ("providers = ['anonymous']", "login")]
+        {
+            let mut server = start_with_probe_account(file.path(), &format!("authentication.{setting}")).await;
+            let probe = RunningProbe::start(&server, file.path(), &trust_option(&server), &[]);
+            probe.wait_for(&format!("failing{{step={step:?}}}"), 1).await;
+            assert_eq!(probe.metric("awaiting_access").await, Some(1));
+            server.process.kill().await;
+            probe.wait_for(r#"failing{step="connect"}"#, 1).await;
+            assert_eq!(probe.metric("awaiting_access").await, Some(0));
+        }
+
+        let server = start_with_probe_account(file.path(), "").await;
+        let probe = RunningProbe::start(&server, file.path(), &trust_option(&server), &[]);
+        probe.wait_for("success", 1).await;
+        let account = server.endpoints.run_ctl_with_retry(&["user", "list", DOMAIN], "").await;
+        server.endpoints.run_ctl_with_retry(&["user", "lock", account.trim()], "").await;
+        probe.wait_for(r#"failing{step="login"}"#, 1).await;
+        assert_eq!(probe.metric("awaiting_access").await, Some(0));
+
+        // The probe gets a new password before the routers do.
+        let other = server.directory().join("other");
+        std::fs::write(&other, PASSWORD.repeat(2)).unwrap();
+        RunningProbe::start(&server, &other, &trust_option(&server), &[]).wait_for("awaiting_access", 1).await;
     });
 }
 

@@ -64,7 +64,9 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
         AccountEvent::Bind { manager, request, resource, stream, details, trace } => {
             let span = Span::child_of(trace);
             let bound = process_bind(leader, account, &manager, resource, stream, *details).await;
-            if let Ok(Some(session)) = &bound {
+            if let Ok(Some(session)) = &bound
+                && !leader.router.inspection.is_probe(&session.jid)
+            {
                 engine.settings().emit(EventKind::Login, || {
                     vec![("account", account.jid.to_string()), ("session", session.jid.to_string())]
                 });
