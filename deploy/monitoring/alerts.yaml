@@ -422,7 +422,7 @@ groups:
       summary: '{{ $value }} routers are ready.'
       runbook_url: docs/operators/alerts.md#vestanorouter
   - alert: VestaProbeFailing
-    expr: (max by (namespace, job) (last_over_time(vesta_probe_success[65s]) unless last_over_time(process_uptime_seconds[1h]) == process_uptime_seconds offset 65s)) < 1
+    expr: (max by (namespace, job) (last_over_time(vesta_probe_success[65s]) unless last_over_time(vesta_probe_awaiting_access[65s]) == 1 unless last_over_time(process_uptime_seconds[1h]) == process_uptime_seconds offset 65s)) < 1
     for: 40s
     labels:
       severity: critical
@@ -430,8 +430,8 @@ groups:
       summary: The probe cannot log in or deliver a message.
       runbook_url: docs/operators/alerts.md#vestaprobefailing
   - alert: VestaProbeAbsent
-    expr: (sum by (namespace) ((last_over_time(vesta_probe_success[65s]) unless last_over_time(process_uptime_seconds[1h]) == process_uptime_seconds offset 65s) >= bool 0) or 0 * group by (namespace) (max_over_time(vesta_build_info[1h]) or ALERTS{alertname="VestaProbeAbsent",namespace!=""}) or on () vector(0)) < 1
-    for: 30s
+    expr: (sum by (namespace) ((last_over_time(vesta_probe_success[65s]) unless last_over_time(vesta_probe_awaiting_access[65s]) == 1 unless last_over_time(process_uptime_seconds[1h]) == process_uptime_seconds offset 65s) >= bool 0) or 0 * group by (namespace) (max_over_time(vesta_build_info[1h]) or ALERTS{alertname="VestaProbeAbsent",namespace!=""}) or on () vector(0)) < 1
+    for: 10m
     labels:
       severity: warning
     annotations:

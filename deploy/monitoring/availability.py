@@ -11,7 +11,9 @@ EVALUATION_INTERVAL = "10s"
 # Pushed series stay visible for minutes after their process ends, and a Collector repeats them with new timestamps. Their uptime stops.
 STOPPED = f"last_over_time(process_uptime_seconds[1h]) == process_uptime_seconds offset {ABSENT_AFTER}"
 RECENTLY_READY = f"max_over_time(vesta_ready[{ABSENT_AFTER}])"
-PROBE_RESULT = f"last_over_time(vesta_probe_success[{ABSENT_AFTER}])"
+# A probe that the server has not admitted yet says nothing about users' logins.
+AWAITS_ACCESS = f"last_over_time(vesta_probe_awaiting_access[{ABSENT_AFTER}]) == 1"
+PROBE_RESULT = f"last_over_time(vesta_probe_success[{ABSENT_AFTER}]) unless {AWAITS_ACCESS}"
 
 
 def running(gauge: str) -> str:
@@ -63,7 +65,8 @@ AVAILABILITY_ALERTS = [
         "warning",
         f"{running(PROBE_RESULT)} >= bool 0",
         "< 1",
-        "30s",
+        # An upgrade installs this rule before the probe runs, and before the routers create its account.
+        "10m",
         "No probe reports whether users can log in.",
     ),
 ]

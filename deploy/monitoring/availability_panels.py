@@ -1,6 +1,6 @@
 """The overview's panels that turn red in an outage, and those of the probe."""
 
-from availability import STOPPED, in_role, running, sum_or_zero
+from availability import AWAITS_ACCESS, STOPPED, in_role, running, sum_or_zero
 from grafana_foundation_sdk.builders import stat
 from grafana_foundation_sdk.models.dashboard import ValueMap, ValueMappingResult
 from panels import SCOPE, Panel, graph, number, target
@@ -10,7 +10,7 @@ from promql import rate, scoped, total
 INSTALLATIONS = 'namespace=~"$namespace",job=~"$job"'
 # Stands for a missing value, because Grafana does not colour "No data".
 MISSING = -1
-PROBE_SUCCESS = running("vesta_probe_success")
+PROBE_SUCCESS = running(f"vesta_probe_success unless {AWAITS_ACCESS}")
 
 
 def fewest_ready(role: str) -> str:

@@ -82,9 +82,14 @@ def test_probe_holds_only_its_password_and_reaches_only_the_client_port(defaults
 def test_domain_without_stored_passwords_needs_an_existing_account():
     values = with_rules() | {"config": {"authentication": {"providers": ["oidc"], "oidc": {"issuer": "https://login.example"}}}}
     without = render(values)
-    assert "Deployment/vesta-probe" not in without and "VestaProbeAbsent" in alerts(without)
+    assert "Deployment/vesta-probe" not in without and "VestaProbeAbsent" not in alerts(without)
     objects = render(values | {"probe": {"existingSecret": "monitor", "oidc": {"clientId": "monitor"}}})
     arguments = objects["Deployment/vesta-probe"]["spec"]["template"]["spec"]["containers"][0]["args"]
     assert {"--user=$(PROBE_USER)", "--oidc-issuer=https://login.example"} <= set(arguments)
     assert "probe" not in objects["ConfigMap/vesta-trial"]["data"]["vesta.toml"]
     assert {"port": 443} in objects["NetworkPolicy/vesta-probe"]["spec"]["egress"][0]["ports"]
+
+
+def test_probe_reaches_a_collector_that_is_set_in_config():
+    objects = render(with_rules() | {"config": {"telemetry": {"otlp": "http://collector:4317"}}})
+    assert {"port": 4317} in objects["NetworkPolicy/vesta-probe"]["spec"]["egress"][0]["ports"]

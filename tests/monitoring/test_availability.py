@@ -40,6 +40,8 @@ class Process:
     absent: tuple[float, float] = (0, 0)
     # When a node is not ready, or the probe fails.
     failing: tuple[float, float] = (0, 0)
+    # Until when the server refuses the probe's new account.
+    refused_until: float = 0
 
     def samples(self, transport, value_at, until):
         for time in range(0, until + STEP, STEP):
@@ -61,6 +63,8 @@ class Process:
             f"process_uptime_seconds{{{labels}}}": lambda time: time,
             f"{health}{{{labels}}}": lambda time: int(not self.failing[0] <= time < self.failing[1]),
         }
+        if self.role == "probe":
+            metrics[f"vesta_probe_awaiting_access{{{labels}}}"] = lambda time: int(time < self.refused_until)
         return [{"series": name, "values": " ".join(map(str, self.samples(transport, it, until)))} for name, it in metrics.items()]
 
 
@@ -78,7 +82,7 @@ def outages(period):
         ([replace(MANAGER, absent=period), ROUTER, PROBE], {"VestaNoConnectionManager"}),
         ([replace(MANAGER, failing=period), ROUTER, PROBE], {"VestaNoConnectionManager"}),
         ([MANAGER, replace(ROUTER, absent=period), PROBE], {"VestaNoRouter"}),
-        ([MANAGER, ROUTER, replace(PROBE, absent=period)], {"VestaProbeAbsent"}),
+        ([MANAGER, ROUTER, replace(PROBE, absent=period)], set()),
         ([MANAGER, ROUTER, replace(PROBE, failing=period)], {"VestaProbeFailing"}),
         ([replace(TRIAL, absent=period), PROBE], NO_NODE),
     ]
@@ -107,7 +111,8 @@ def check(request, tmp_path):
 
 
 def test_every_alert_has_an_outage():
-    assert {name for _, names in outages((0, 0)) for name in names} == {alert.name for alert in AVAILABILITY_ALERTS}
+    raised = {name for _, names in outages((0, 0)) for name in names}
+    assert raised | {"VestaProbeAbsent"} == {alert.name for alert in AVAILABILITY_ALERTS}
 
 
 def test_outage_of_110_seconds_fires_and_clears(check):
@@ -122,13 +127,13 @@ def test_outage_of_110_seconds_fires_and_clears(check):
 
 def test_alerts_outlast_every_series_of_the_installation(check):
     gone = [replace(it, absent=(FAULT, math.inf)) for it in (MANAGER, ROUTER, PROBE)]
-    expected = [firing(time, NO_NODE | {"VestaProbeAbsent"}) for time in range(360, 7200, 120)]
+    expected = [firing(time, NO_NODE | {"VestaProbeAbsent"}) for time in range(960, 7200, 120)]
     check([case(it, TRANSPORTS["default collector"], expected, until=7200) for it in (gone, gone + NEIGHBOURS, [])], interval="1m")
 
 
 def test_first_install_clears_the_alerts(check):
     late = [replace(it, absent=(0, FAULT)) for it in (TRIAL, PROBE)]
-    check([case(late, TRANSPORTS["scraped"], [firing(FAULT, NO_NODE | {"VestaProbeAbsent"}), firing(FAULT + 40, [])])])
+    check([case(late, TRANSPORTS["scraped"], [firing(FAULT, NO_NODE), firing(FAULT + 40, [])])])
 
 
 def test_upgrades_and_slow_scrapes_are_silent(check):
@@ -143,6 +148,15 @@ def test_upgrades_and_slow_scrapes_are_silent(check):
     never = [firing(600, [], 'max_over_time(ALERTS{alertstate="firing"}[10m])')]
     cases = [case(processes, transport, never) for processes in (rolling, restart) for transport in TRANSPORTS.values()]
     check([*cases, case([TRIAL, PROBE], Transport(60, marks_stale=True), never)])
+
+
+def test_probe_without_access_only_warns_and_not_during_its_rollout(check):
+    def refused_until(time, alerts):
+        probe = replace(PROBE, absent=(0, 90), failing=(0, time), refused_until=time)
+        ever = firing(900, alerts, 'max_over_time(ALERTS{alertstate="firing"}[15m])')
+        return case([TRIAL, probe], TRANSPORTS["scraped"], [ever], until=900)
+
+    check([refused_until(400, []), refused_until(math.inf, ["VestaProbeAbsent"])])
 
 
 def test_overview_turns_red(tmp_path):

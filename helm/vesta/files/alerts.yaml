@@ -422,7 +422,7 @@ groups:
       summary: '{{ $value }} routers are ready.'
       runbook_url: RUNBOOKS#vestanorouter
   - alert: VestaProbeFailing
-    expr: (max by (namespace, job) (last_over_time(vesta_probe_success{SELECTOR}[ABSENT_AFTER]) unless last_over_time(process_uptime_seconds{SELECTOR}[1h]) == process_uptime_seconds{SELECTOR} offset ABSENT_AFTER)) < 1
+    expr: (max by (namespace, job) (last_over_time(vesta_probe_success{SELECTOR}[ABSENT_AFTER]) unless last_over_time(vesta_probe_awaiting_access{SELECTOR}[ABSENT_AFTER]) == 1 unless last_over_time(process_uptime_seconds{SELECTOR}[1h]) == process_uptime_seconds{SELECTOR} offset ABSENT_AFTER)) < 1
     for: 40s
     labels:
       severity: critical
@@ -430,8 +430,8 @@ groups:
       summary: The probe cannot log in or deliver a message.
       runbook_url: RUNBOOKS#vestaprobefailing
   - alert: VestaProbeAbsent
-    expr: (sum((last_over_time(vesta_probe_success{SELECTOR}[ABSENT_AFTER]) unless last_over_time(process_uptime_seconds{SELECTOR}[1h]) == process_uptime_seconds{SELECTOR} offset ABSENT_AFTER) >= bool 0) or vector(0)) < 1
-    for: 30s
+    expr: (sum((last_over_time(vesta_probe_success{SELECTOR}[ABSENT_AFTER]) unless last_over_time(vesta_probe_awaiting_access{SELECTOR}[ABSENT_AFTER]) == 1 unless last_over_time(process_uptime_seconds{SELECTOR}[1h]) == process_uptime_seconds{SELECTOR} offset ABSENT_AFTER) >= bool 0) or vector(0)) < 1
+    for: 10m
     labels:
       severity: warning
     annotations:

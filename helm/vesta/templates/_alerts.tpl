@@ -15,7 +15,7 @@
     {{- end -}}
     {{- $changes := get $values.alerts $rule.alert | default dict -}}
     {{- include "vesta.tuneAlert" (list $rule $changes) -}}
-    {{- $lacksProbe := and (eq $rule.alert "VestaProbeAbsent") (not (include "vesta.probeAccount" $)) -}}
+    {{- $lacksProbe := and (eq $rule.alert "VestaProbeAbsent") (has (include "vesta.probeAccount" $) (list "" "missing")) -}}
     {{- $lacksSchedule := and (eq $rule.alert "VestaBackupOverdue") (not $.Values.backup.enabled) -}}
     {{- if dig "enabled" (not (or $lacksProbe $lacksSchedule)) $changes }}{{ $rules = append $rules $rule }}{{ end -}}
   {{- end -}}

@@ -126,7 +126,7 @@ secrets:
 {{- define "vesta.probeNetworkPolicy" -}}
 {{- $v := .Values -}}
 {{- $ports := ternary (list) $v.authentication.egressPorts (empty $v.probe.oidc.clientId) -}}
-{{- with $v.telemetry.otlp.endpoint -}}
+{{- with dig "telemetry" "otlp" $v.telemetry.otlp.endpoint $v.config -}}
   {{- $ports = append $ports (regexFind ":[0-9]+$" (urlParse .).host | trimPrefix ":" | default (ternary 443 80 (hasPrefix "https" .))) -}}
 {{- end -}}
 apiVersion: networking.k8s.io/v1
