@@ -11,6 +11,8 @@ claim templates. Takes a dict with `root`, and the `own` objects after `override
     {{- $workload := merge (dict "kind" .kind "name" .metadata.name) (pick .spec "selector" "replicas" "volumeClaimTemplates") -}}
     {{- $_ := set $plan "workloads" (append $plan.workloads $workload) -}}
     {{- $_ := set $names .kind (append (get $names .kind) .metadata.name) -}}
+    {{- /* The Job validates new claim templates in a dry run under this name. */ -}}
+    {{- if .spec.volumeClaimTemplates }}{{ $_ := set $names .kind (append (get $names .kind) (print .metadata.name "-check")) }}{{ end -}}
     {{- range $template := .spec.volumeClaimTemplates -}}
       {{- range until (int $object.spec.replicas) -}}
         {{- $claims = append $claims (printf "%s-%s-%d" $template.metadata.name $object.metadata.name .) -}}

@@ -44,10 +44,19 @@ impl Api {
 
     /// Creates or updates an object by server-side apply, which RBAC can limit to one name.
     pub async fn apply(&self, kind: Kind, name: &str, object: &Value) -> Result<(), ApiError> {
+        self.apply_with_query(kind, name, object, "fieldManager=vesta").await
+    }
+
+    /// Fails if [`Self::apply`] would, and stores nothing.
+    pub async fn dry_run(&self, kind: Kind, name: &str, object: &Value) -> Result<(), ApiError> {
+        self.apply_with_query(kind, name, object, "fieldManager=vesta&dryRun=All").await
+    }
+
+    async fn apply_with_query(&self, kind: Kind, name: &str, object: &Value, query: &str) -> Result<(), ApiError> {
         let request = self.object_request(Method::PATCH, kind, Some(name))?;
         let request = request.header(CONTENT_TYPE, "application/apply-patch+yaml").body(object.to_string());
         let mut request = request.build().map_err(super::error_with_causes)?;
-        request.url_mut().set_query(Some("fieldManager=vesta"));
+        request.url_mut().set_query(Some(query));
         self.send(RequestBuilder::from_parts(self.client.clone(), request)).await.map(drop)
     }
 

@@ -58,6 +58,7 @@ impl Plan {
                 return Err(workload.refusal("cannot change its selector. Restore nameOverride, or uninstall first"));
             }
             volumes::check(workload, &live)?;
+            volumes::validate_replacement(api, workload, &live).await?;
             existing.push((workload, live));
         }
         if let Some(name) = &self.replaced_autoscaler {

@@ -61,6 +61,19 @@ pub(super) fn check(workload: &Workload, live: &Value) -> Result<(), ApiError> {
     }
 }
 
+/// Lets the API server validate the replacement before the StatefulSet is deleted. Under its own name, that would be a forbidden update.
+pub(super) async fn validate_replacement(api: &Api, workload: &Workload, live: &Value) -> Result<(), ApiError> {
+    if matches!(change(workload, live), Change::None | Change::Removed) {
+        return Ok(());
+    }
+    let name = format!("{}-check", workload.name);
+    match api.dry_run(STATEFUL_SET, &name, &replacement(&name, workload, live)).await {
+        // A quota is checked last, and the deletion will make room.
+        Err(error) if error.0.contains("exceeded quota") => Ok(()),
+        outcome => outcome.map_err(|error| workload.refusal(&format!("cannot have these volumes: {error}"))),
+    }
+}
+
 /// Expands the claims that are too small. Returns a warning for each claim that still differs from its template.
 pub(super) async fn expand_claims(api: &Api, workload: &Workload) -> Result<Vec<String>, ApiError> {
     let mut warnings = Vec::new();
@@ -121,14 +134,19 @@ async fn delete(api: &Api, workload: &Workload, live: &Value, propagation: &str)
     outcome.map_err(|_| workload.refusal("is still being deleted. Check its finalizers, and upgrade again"))?
 }
 
-async fn recreate(api: &Api, workload: &Workload, live: &Value) -> Result<(), ApiError> {
+/// The live StatefulSet with the new claim templates.
+fn replacement(name: &str, workload: &Workload, live: &Value) -> Value {
     let old = &live["metadata"];
-    let metadata = json!({ "name": old["name"], "labels": old["labels"], "annotations": old["annotations"] });
+    let metadata = json!({ "name": name, "labels": old["labels"], "annotations": old["annotations"] });
     let mut set = json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": live["spec"] });
     set["spec"]["volumeClaimTemplates"] = json!(workload.volume_claim_templates);
-    api.apply(STATEFUL_SET, &workload.name, &set).await?;
+    set
+}
+
+async fn recreate(api: &Api, workload: &Workload, live: &Value) -> Result<(), ApiError> {
+    api.apply(STATEFUL_SET, &workload.name, &replacement(&workload.name, workload, live)).await?;
     // Return the fields to their owners, whose next apply would otherwise conflict.
-    let owners = json!({ "metadata": { "managedFields": old["managedFields"] } });
+    let owners = json!({ "metadata": { "managedFields": live["metadata"]["managedFields"] } });
     api.patch(STATEFUL_SET, &workload.name, &owners).await.map(drop)
 }
 
