@@ -9,12 +9,19 @@
 {{- /* Kerberos needs a writable directory for its replay cache. */ -}}
 {{- if .Values.authentication.kerberosSecret }}{{ $_ := set $pod "data" "emptyDir" }}{{ end -}}
 {{- $rule := dict "apiGroups" (list "") "resources" (list "pods") "verbs" (list "patch") -}}
+{{- $keptReplicas := include "vesta.keptReplicas" . -}}
 apiVersion: apps/v1
 kind: Deployment
-metadata: {name: {{ include "vesta.fullname" . }}-manager}
+metadata:
+  name: {{ include "vesta.fullname" . }}-manager
+  {{- if $keptReplicas }}
+  annotations: {vesta-keeps-replicas: "true"}
+  {{- end }}
 spec:
   {{- if not $managers.autoscaling.enabled }}
   replicas: {{ int $managers.replicas }}
+  {{- else if $keptReplicas }}
+  replicas: {{ $keptReplicas }}
   {{- end }}
   strategy: {type: RollingUpdate, rollingUpdate: {maxSurge: 25%, maxUnavailable: 0}}
   revisionHistoryLimit: {{ int .Values.pods.revisionHistoryLimit }}

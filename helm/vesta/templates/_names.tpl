@@ -64,3 +64,7 @@
 {{ include "vesta.fullname" $root }}-{{ last . }}-tls
 {{- end -}}
 {{- end -}}
+
+{{- define "vesta.isHelm3" -}}
+{{- if hasPrefix "v3." .Capabilities.HelmVersion.Version }}true{{ end -}}
+{{- end -}}
