@@ -19,6 +19,8 @@ image:
   # -- Image digest, which replaces the tag.
   # @schema {pattern: "^(sha256:[0-9a-f]{64})?$"}
   digest: ""
+  # -- Vesta's version in the image, if the tag does not show it. With 0.1.1, the chart leaves out what that version cannot run.
+  version: ""
   # -- Pull policy.
   # @schema {enum: [Always, IfNotPresent, Never]}
   pullPolicy: IfNotPresent
@@ -432,7 +434,7 @@ backup:
   withoutUploads: false
   # -- Accepts a backup although the file storage has lost uploads.
   allowMissingFiles: false
-  # -- `BUCKET` or `BUCKET/PREFIX` to use instead of a volume. It is a second bucket beside `s3.bucket`, with the same server and credentials.
+  # -- `BUCKET` or `BUCKET/PREFIX` to use instead of a volume. It has the server and credentials of `s3`, and must differ from `s3.bucket`, which may be empty.
   # @schema {pattern: "^([A-Za-z0-9._-]+(/[A-Za-z0-9._-]+)*/?)?$"}
   bucket: ""
   persistence:

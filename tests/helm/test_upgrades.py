@@ -95,7 +95,7 @@ def test_the_prepare_job_may_change_only_the_releases_own_objects():
     rules = render(CLUSTER | keda)["Role/vesta-prepare"]["rules"]
     assert {rule["resources"][0]: rule["resourceNames"] for rule in rules} == {
         "deployments": ["vesta-manager"],
-        "statefulsets": ["vesta-router"],
+        "statefulsets": ["vesta-router", "vesta-router-check"],
         "persistentvolumeclaims": [f"data-vesta-router-{ordinal}" for ordinal in range(3)],
         "horizontalpodautoscalers": ["vesta-manager"],
     }
@@ -108,3 +108,22 @@ def test_jobs_run_in_order_and_overrides_reach_the_migration_by_its_released_nam
     jobs = {it["metadata"]["labels"]["app.kubernetes.io/component"]: it for it in objects.values() if it["kind"] == "Job"}
     order = sorted(jobs, key=lambda name: int(jobs[name]["metadata"]["annotations"]["helm.sh/hook-weight"]))
     assert order == ["preflight", "secrets", "migration", "prepare"] and jobs["migration"]["spec"]["backoffLimit"] == 9
+
+
+def test_values_that_pin_the_previous_image_use_none_of_the_newer_commands_and_keys():
+    values = CLUSTER | {"image": {"tag": "0.1.1"}, "web": {"trustedProxies": ["192.0.2.0/24"]}, "telemetry": {"otlp": {"endpoint": "http://a"}}}
+    objects = render(values)
+    commands = {pod["spec"]["containers"][0]["args"][0] for pod in chart.pods(objects).values()}
+    assert not commands & {"config", "kubernetes", "probe"}
+    assert "Secret/vesta-connection-manager-tls" in objects and "CronJob/vesta-certificates" not in objects
+    manager = tomllib.loads(objects["ConfigMap/vesta-manager"]["data"]["vesta.toml"])
+    assert "rebalancing" not in manager and "trusted_proxies" not in manager["web"]
+    assert manager["clients"]["trusted_proxies"] == ["192.0.2.0/24"]
+    assert "backup.enabled needs Vesta 0.1.2" in refusal(values | {"backup": {"enabled": True}})
+
+
+def test_the_previous_image_gets_the_keys_from_overrides():
+    names = [f"Secret/vesta-{role}-tls" for role in ("session-router", "administrator")]
+    overrides = {name: {"merge": {"data": {"tls.key": "Yw=="}}} for name in names}
+    objects = render(TRIAL | {"image": {"version": "0.1.1"}, "overrides": overrides})
+    assert [objects[name]["data"]["tls.key"] for name in names] == ["Yw==", "Yw=="]

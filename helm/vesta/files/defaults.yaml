@@ -5,6 +5,7 @@ config: {"since": "0.1.1", "default": {}}
 image.repository: {"since": "0.1.1", "default": "vesta"}
 image.tag: {"since": "0.1.1", "default": ""}
 image.digest: {"since": "0.1.1", "default": ""}
+image.version: {"since": "0.1.2", "default": ""}
 image.pullPolicy: {"since": "0.1.1", "default": "IfNotPresent"}
 image.pullSecrets: {"since": "0.1.1", "default": []}
 web.host: {"since": "0.1.1", "default": ""}

@@ -60,7 +60,7 @@
 {{- if ne $component "router" -}}
   {{- $_ := merge $web (dict "http" (list ":7070") "origins" $v.web.origins) -}}
 {{- end -}}
-{{- if or (ne $component "router") $v.s3.routers -}}
+{{- if include "vesta.hasS3Access" . -}}
   {{- range $key, $value := dict "s3_endpoint" $v.s3.endpoint "s3_region" $v.s3.region "s3_access_key_id" $v.s3.accessKeyId -}}
     {{- if $value }}{{ $_ := set $files $key $value }}{{ end -}}
   {{- end -}}
@@ -95,6 +95,7 @@
 {{- $proxies := dict -}}
 {{- if ne $component "router" }}{{ $proxies = dict "web" $v.web.trustedProxies "components" list }}{{ end -}}
 {{- if ne $component "manager" }}{{ $_ := set $proxies "console" ($v.console.trustedProxies | default $v.web.trustedProxies) }}{{ end -}}
+{{- if include "vesta.isPreviousImage" $root }}{{ $proxies = dict }}{{ include "vesta.shareTrustedProxies" (list $root $config) }}{{ end -}}
 {{- range $table, $ranges := $proxies -}}
   {{- if or $ranges (dig "clients" "trusted_proxies" list $config) -}}
     {{- $_ := set $config $table (set (get $config $table | default dict) "trusted_proxies" $ranges) -}}
@@ -143,6 +144,18 @@
 {{ toToml $config }}
 {{- end -}}
 
+{{- /* Prints "true" if a component gets the server and the credentials of `s3`. Takes the root and the component. */ -}}
+{{- define "vesta.hasS3Access" -}}
+{{- $v := (first .).Values -}}
+{{- $isOnlyForBackups := and $v.backup.bucket (not (dig "files" "s3_bucket" $v.s3.bucket $v.config)) -}}
+{{- if get (dict "trial" true "router" $v.s3.routers "manager" (not $isOnlyForBackups)) (last .) }}true{{ end -}}
+{{- end -}}
+
+{{- /* A key in the ConfigMap. It tells a later preflight Job that this Secret has been used, and may be gone. */ -}}
+{{- define "vesta.firstAdminMarker" -}}
+first-admin-{{ list .Values.firstAdmin.existingSecret .Values.firstAdmin.passwordKey | toJson | sha256sum | trunc 8 }}
+{{- end -}}
+
 {{- define "vesta.configMap" -}}
 apiVersion: v1
 kind: ConfigMap
@@ -150,6 +163,9 @@ metadata:
   name: {{ include "vesta.fullname" (first .) }}-{{ last . }}
 data:
   vesta.toml: {{ include "vesta.config" . | toJson }}
+  {{- with and (ne (last .) "manager") (first .).Values.firstAdmin.existingSecret }}
+  {{ include "vesta.firstAdminMarker" (first $) }}: {{ quote . }}
+  {{- end }}
 {{- end -}}
 
 {{- /* The keys of [storage] that locate the database, as JSON. Takes the root and the database role. */ -}}

@@ -1,8 +1,12 @@
 {{- /* The lists in NOTES.txt. A key in `config` overrides the chart's value, so each `dig` has that value as its default. */ -}}
 {{- define "vesta.unfitForProduction" -}}
 {{- $v := .Values -}}
+{{- if include "vesta.isPreviousImage" . }}
+  - Vesta 0.1.1: no Job checks upgrades, and web.trustedProxies applies to all ports. Raise image.tag, and clear image.version.
+{{- end }}
 {{- if not $v.postgresql.existingSecret }}
   - One pod: every restart is an outage. Set postgresql.existingSecret, or postgresql.throwaway.enabled=true to try a cluster.
+    A cluster starts empty. docs/operators/kubernetes-backups.md shows how to move the trial's data.
   {{- if not $v.trial.persistence.enabled }}
   - No volume: a restart loses all data. Set trial.persistence.enabled=true.
   {{- end }}
@@ -43,9 +47,6 @@
 {{- $isCluster := $v.postgresql.existingSecret -}}
 {{- $isInternal := eq $v.service.type "ClusterIP" -}}
 {{- $hasUrl := dig "web" "public_url" (or $v.web.host (and $isInternal (not $isCluster))) $config -}}
-{{- if $v.maintenance }}
-  - The server itself: set maintenance=false.
-{{- end }}
 {{- if and $isInternal (not (or $v.gateway.starttlsParentRefs $v.gateway.directTlsParentRefs)) }}
   - Clients from outside the cluster: set service.type=LoadBalancer.
 {{- end }}

@@ -17,7 +17,8 @@ workload's variables and files. Takes a dict with `root`, and the `own` and `ext
       {{- $container := pick . "image" "imagePullPolicy" "command" "securityContext" -}}
       {{- $_ := merge $container (pick $task "resources" "terminationMessagePolicy") -}}
       {{- $_ := set $container "name" (trimPrefix (printf "%s-" (include "vesta.fullname" $.root)) $workload.metadata.name) -}}
-      {{- $_ := set $container "args" (list "config" "preflight" $role) -}}
+      {{- /* An older image prints this alias of the subcommand in its error. */ -}}
+      {{- $_ := set $container "args" (list "config" "preflight (needs Vesta 0.1.2: raise image.tag, or set image.version=0.1.1)" $role) -}}
       {{- $check := dict "root" $.root "extra" $.extra "pod" $pod "container" $container "workload" $workload "server" . "file" $file -}}
       {{- include "vesta.preflightConfig" $check -}}
       {{- include "vesta.preflightVolumes" $check -}}
@@ -52,6 +53,10 @@ workload's variables and files. Takes a dict with `root`, and the `own` and `ext
   {{- $input := dict "kind" (ternary "secret" "configMap" (hasKey $volume "secret")) "path" .mountPath "keys" list -}}
   {{- $_ := set (set $input "name" ($source.secretName | default $source.name)) "optional" $source.optional -}}
   {{- range $source.items }}{{ $_ := set $input "keys" (append $input.keys .key) }}{{ end -}}
+  {{- /* A backup that is restored during maintenance has its administrator already. */ -}}
+  {{- if and (eq .name "first-admin") (not $.root.Values.maintenance) -}}
+    {{- $_ := set $input "usedMarker" (print "/preflight/config/" (include "vesta.firstAdminMarker" $.root)) -}}
+  {{- end -}}
   {{- if include "vesta.preflightInput" (list $ $input) -}}
     {{- include "vesta.preflightMount" (list $ (dict $input.kind (set $source "optional" true)) $mount) -}}
   {{- end -}}
@@ -84,10 +89,10 @@ workload's variables and files. Takes a dict with `root`, and the `own` and `ext
 {{- define "vesta.preflightInput" -}}
 {{- $check := first . -}}
 {{- $input := last . -}}
-{{- $argument := pick $input "path" "setsKeys" -}}
+{{- $argument := pick $input "path" "setsKeys" "usedMarker" -}}
 {{- if not (and $input.name (include "vesta.existsBeforeRelease" (list $check $input.name))) -}}
   {{- $_ := set $argument "skipped" true -}}
-{{- else if not $input.optional -}}
+{{- else if or (not $input.optional) $input.usedMarker -}}
   {{- $source := dict (ternary "secretName" "name" (eq $input.kind "secret")) $input.name "optional" true -}}
   {{- range uniq $input.keys }}{{ $_ := set $source "items" (append ($source.items | default list) (dict "key" . "path" .)) }}{{ end -}}
   {{- $probe := printf "/preflight/%d" (len $check.pod.spec.volumes) -}}

@@ -6,6 +6,17 @@ The Secrets that `vesta kubernetes secrets` creates inside the cluster, so that 
 */ -}}
 {{- define "vesta.secrets" -}}
 {{- $all := include "vesta.secretsSpec" . | fromJson -}}
+{{- range $all.given }}
+apiVersion: v1
+kind: Secret
+type: kubernetes.io/tls
+metadata: {name: {{ . }}}
+data: {ca.crt: "", tls.crt: "", tls.key: ""}
+---
+{{- end }}
+{{- $all = omit $all "given" }}
+{{- /* _rendered-secrets.tpl replaces the Jobs for this image. */}}
+{{- if include "vesta.isPreviousImage" . }}{{ $all = dict }}{{ end }}
 {{- if $all.metadata }}
 {{- $job := include "vesta.secretsTask" $all | fromJson }}
 {{- $_ := merge $job (dict "component" "secrets" "events" "pre-install,pre-upgrade,pre-rollback" "weight" -10) }}
@@ -55,11 +66,18 @@ spec:
 {{ dict "args" (list "kubernetes" "secrets" (toJson .)) "rules" $rules | toJson }}
 {{- end -}}
 
-{{- /* The argument of `vesta kubernetes secrets`, as JSON. `metadata` has an entry for every Secret. */ -}}
+{{- /* The argument of `vesta kubernetes secrets`, as JSON. `metadata` has an entry for every generated Secret. `given` lists the others. */ -}}
 {{- define "vesta.secretsSpec" -}}
 {{- $spec := dict "passwords" (include "vesta.generatedPasswords" . | fromYamlArray | default list) "domains" dict "metadata" dict -}}
+{{- $given := list -}}
 {{- if eq .Values.tls.mode "selfSigned" -}}
-  {{- range include "vesta.domains" . | fromJsonArray }}{{ $_ := set $spec.domains .tlsSecret .domain }}{{ end -}}
+  {{- range include "vesta.domains" . | fromJsonArray -}}
+    {{- if include "vesta.isGivenSecret" (list $ .tlsSecret) -}}
+      {{- $given = append $given .tlsSecret -}}
+    {{- else -}}
+      {{- $_ := set $spec.domains .tlsSecret .domain -}}
+    {{- end -}}
+  {{- end -}}
 {{- end -}}
 {{- $names := concat $spec.passwords (keys $spec.domains) -}}
 {{- if eq .Values.internalTls.mode "helm" -}}
@@ -70,15 +88,45 @@ spec:
   {{- /* The preflight check mounts the certificates, but connects to no pod. */ -}}
   {{- $selector := "app.kubernetes.io/name=%s,app.kubernetes.io/instance=%s,app.kubernetes.io/component!=preflight" -}}
   {{- $_ := set $tls "podSelector" (printf $selector (include "vesta.name" .) .Release.Name) -}}
-  {{- $_ := set $spec "internalTls" $tls -}}
-  {{- $names = concat $names (list $tls.ca) (values $tls.roles) -}}
+  {{- with include "vesta.givenInternalSecrets" (list . $tls) | fromJsonArray -}}
+    {{- $given = concat $given . -}}
+  {{- else -}}
+    {{- $_ := set $spec "internalTls" $tls -}}
+    {{- $names = concat $names (list $tls.ca) (values $tls.roles) -}}
+  {{- end -}}
 {{- end -}}
-{{- range $names }}{{ $_ := set $spec.metadata . (include "vesta.secretMetadata" (list $ .) | fromJson) }}{{ end -}}
-{{ toJson $spec }}
+{{- range $names -}}
+  {{- $secret := include "vesta.overriddenSecret" (list $ .) | fromJson -}}
+  {{- $_ := set $spec.metadata . (pick $secret.metadata "labels" "annotations") -}}
+{{- end -}}
+{{ set $spec "given" $given | toJson }}
 {{- end -}}
 
-{{- /* A generated Secret's labels and annotations after `overrides`, as JSON. Takes the root and the Secret's name. */ -}}
-{{- define "vesta.secretMetadata" -}}
+{{- /* Not empty if `overrides` sets a TLS Secret's private key. The chart then renders that Secret. Takes the root and the name. */ -}}
+{{- define "vesta.isGivenSecret" -}}
+{{- $secret := include "vesta.overriddenSecret" . | fromJson -}}
+{{- if or (dig "data" "tls.key" "" $secret) (dig "stringData" "tls.key" "" $secret) }}true{{ end -}}
+{{- end -}}
+
+{{- /* The given Secrets among those of the CA and the roles, as JSON. Takes the root and the spec's `internalTls`. */ -}}
+{{- define "vesta.givenInternalSecrets" -}}
+{{- $root := first . -}}
+{{- $tls := last . -}}
+{{- $given := list -}}
+{{- range append (values $tls.roles) $tls.ca | sortAlpha -}}
+  {{- if include "vesta.isGivenSecret" (list $root .) }}{{ $given = append $given . }}{{ end -}}
+{{- end -}}
+{{- range $role, $name := $tls.roles -}}
+  {{- $isUsed := or $root.Values.postgresql.existingSecret (ne $role "connection-manager") -}}
+  {{- if and $given $isUsed (not (has $name $given)) -}}
+    {{- fail (printf "overrides: Secret/%s has a tls.key, so Secret/%s needs one too. Or remove that data: existing Secrets are kept" (first $given) $name) -}}
+  {{- end -}}
+{{- end -}}
+{{ toJson $given }}
+{{- end -}}
+
+{{- /* vesta.secretOutline after `overrides`, as JSON. Takes the root and the Secret's name. */ -}}
+{{- define "vesta.overriddenSecret" -}}
 {{- $root := first . -}}
 {{- $id := printf "Secret/%s" (last .) -}}
 {{- $override := get $root.Values.overrides $id | default dict -}}
@@ -86,7 +134,7 @@ spec:
 {{- range $override.patch -}}
   {{- include "vesta.patch" (dict "box" $box "path" (splitList "/" .path | rest) "operation" . "id" $id) -}}
 {{- end -}}
-{{ pick $box.node.metadata "labels" "annotations" | toJson }}
+{{ toJson $box.node }}
 {{- end -}}
 
 {{- define "vesta.secretOutline" -}}

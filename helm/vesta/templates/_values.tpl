@@ -19,6 +19,7 @@ set to null is missing too. `valuesVersion` tells the two apart, because it is r
     {{- $_ := set $table $key $value.default -}}
   {{- end -}}
 {{- end -}}
+{{- if include "vesta.isPreviousImage" . }}{{ include "vesta.adaptToPreviousImage" . }}{{ end -}}
 {{- end -}}
 
 {{- /* `--set` gives a fraction as a string, digits as an integer, and `{}` as a list of one empty string. */ -}}

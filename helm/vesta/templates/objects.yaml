@@ -6,7 +6,7 @@ the common labels, and applies `overrides`.
 {{- include "vesta.declareDatabase" . -}}
 {{- include "vesta.declareBridges" . -}}
 {{- include "vesta.validate" . -}}
-{{- $parts := list "secrets" "certificates" "postgresql" "services" "web" "console" "components" "bridges" "plugins" "networkPolicies" "backup" "monitoring" "probe" "test" -}}
+{{- $parts := list "secrets" "renderedSecrets" "certificates" "postgresql" "services" "web" "console" "components" "bridges" "plugins" "networkPolicies" "backup" "monitoring" "probe" "test" -}}
 {{- $parts = concat $parts (ternary (list "routers" "managers" "autoscaling" "migration") (list "trial") (not (empty .Values.postgresql.existingSecret))) -}}
 {{- $own := dict "root" . "objects" list -}}
 {{- range $parts }}{{ include "vesta.addPart" (list $own . $) }}{{ end -}}

@@ -32,7 +32,8 @@ pub enum ConfigAction {
         role: Option<Role>,
     },
     /// Check a pod's next configuration. The Helm chart runs this before an upgrade.
-    #[command(hide = true)]
+    // The chart uses the alias, because an older image quotes an unknown subcommand in its error.
+    #[command(hide = true, alias = "preflight (needs Vesta 0.1.2: raise image.tag, or set image.version=0.1.1)")]
     Preflight(PreflightArguments),
 }
 
@@ -84,6 +85,9 @@ fn check_for_any_role(settings: &Settings) -> Result<(), Failure> {
             .map_err(|error| ConfigError::Invalid { key: "storage.url", reason: error.to_string() })?;
     }
     secrets::s3_credentials(settings)?;
+    if settings.files.s3_endpoint.is_some() && settings.files.s3_bucket.is_none() {
+        output::print_error_line("vesta: warning: without files.s3_bucket, only backups use files.s3_endpoint");
+    }
     secrets::redis_credentials(settings)?;
     secrets::acme_external_account(settings)?;
     secrets::openfire_secret(settings)?;
