@@ -14,7 +14,7 @@ import openfire
 import pytest
 import test_backup
 from administration import PASSWORD, add_users, until
-from installation import ENVIRONMENT, Vesta, new_database
+from installation import BINARY, ENVIRONMENT, Vesta, new_database, run
 from test_backup import contents, only_file, users
 from test_own_data import upload
 
@@ -214,3 +214,29 @@ def test_a_series_in_a_bucket(s3, tmp_path):
     pipe(new, "restore", f"{newest}.x", fails_with="has no")
     assert b"uploaded files (1)" in pipe(new, "restore", newest)
     assert users(new) == users(old)
+
+
+@pytest.mark.slow
+def test_a_series_in_a_bucket_with_uploads_in_a_directory(s3, tmp_path):
+    old, new = (Vesta(tmp_path / name, settings=s3) for name in ("old", "new"))
+    with old:
+        add_users(old, "ann")
+        upload(old.log_in("ann", PASSWORD), b"an uploaded file")
+    pipe(old, "backup", "s3://moved", "--keep", "1")
+    pipe(new, "restore", *listed(new, "s3://moved"))
+    assert only_file(new.data / "files").read_bytes() == b"an uploaded file"
+
+
+def test_a_cluster_without_a_file_storage_discards_uploads_only_on_request(site, uploaded, tmp_path):
+    backup = pipe(site, "backup", "-")
+    cluster = Vesta(tmp_path / "cluster", new_database(), settings="cluster.join = ['127.0.0.1:1']")
+    for options in (["--dry-run"], ["--allow-missing-files"]):
+        pipe(cluster, "restore", "-", *options, data=backup, fails_with="--discard-uploads")
+    assert b"without the uploaded files (1)" in pipe(cluster, "restore", "-", "--discard-uploads", data=backup)
+    assert not (cluster.data / "files").exists()
+    assert users(cluster) == users(site)
+    assert b"Uploaded files: 0" in pipe(cluster, "backup", "-", "--check", data=pipe(cluster, "backup", "-"))
+
+
+def test_the_chat_pages_archive_is_read_from_standard_input(tmp_path):
+    assert "checksum differs" in run(BINARY, "chat-page", "install", "--archive", "-", input="other", cwd=tmp_path, succeeds=False)

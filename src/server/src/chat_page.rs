@@ -41,8 +41,12 @@ impl Release {
     }
 
     pub fn read_archive(path: &Path) -> io::Result<Vec<u8>> {
+        Self::read_archive_from(std::fs::File::open(path)?)
+    }
+
+    pub(crate) fn read_archive_from(source: impl Read) -> io::Result<Vec<u8>> {
         let mut archive = Vec::new();
-        std::fs::File::open(path)?.take(ARCHIVE_BYTES_MAX as u64).read_to_end(&mut archive)?;
+        source.take(ARCHIVE_BYTES_MAX as u64).read_to_end(&mut archive)?;
         Ok(archive)
     }
 

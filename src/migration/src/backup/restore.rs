@@ -16,6 +16,7 @@ use super::layout::{
     ADMIN_SOCKET, BACKUP_CONFIGURATION, CERTIFICATES, DATABASE, JOURNALS, PARTIAL_RESTORE, REPLACED_PREFIX, object_name,
 };
 use super::manifest::Checksum;
+use super::uploads::remove_upload_records;
 use super::{Access, Backup, BackupError, Installation, Result, read_error, write_error};
 
 /// The options of a restore.
@@ -26,6 +27,8 @@ pub struct RestoreOptions {
     pub overwrite: bool,
     /// Restores the intact files of a backup whose database is intact.
     pub allow_missing_files: bool,
+    /// Restores no uploads, and removes their records from the restored database.
+    pub discard_uploads: bool,
     /// The current time.
     pub now: Timestamp,
 }
@@ -41,11 +44,12 @@ pub fn restore(backup: &Backup, target: &mut Installation, options: &RestoreOpti
         notes: Vec::new(),
         backup,
         target,
+        options,
     };
     restore.refuse_overlap()?;
-    runtime.block_on(restore.refuse_damage(options.allow_missing_files))?;
+    runtime.block_on(restore.refuse_damage())?;
     runtime.block_on(restore.refuse_running_server())?;
-    runtime.block_on(restore.refuse_existing_data(options.overwrite))?;
+    runtime.block_on(restore.refuse_existing_data())?;
     let names = restore.select_data_files()?;
     if !options.dry_run {
         runtime.block_on(Box::pin(restore.run(&names)))?;
@@ -75,6 +79,7 @@ fn server_user(data: &Path, backup: &Path) -> Owner {
 struct Restore<'a> {
     backup: &'a Backup,
     target: &'a mut Installation,
+    options: &'a RestoreOptions,
     owner: Owner,
     /// Holds the new files of the data directory until all are written.
     partial: PathBuf,
@@ -101,12 +106,14 @@ impl Restore<'_> {
     }
 
     /// Backups without uploads, and those without a manifest, may rely on the uploads that the target's storage still has.
-    async fn refuse_damage(&mut self, allow_missing_files: bool) -> Result<()> {
+    async fn refuse_damage(&mut self) -> Result<()> {
+        let RestoreOptions { allow_missing_files, discard_uploads, .. } = *self.options;
         if !self.backup.files.contains_key(DATABASE) {
             return Err(BackupError::Read("the backup's database, so nothing was restored".into()));
         }
-        let mut lost = self.backup.problems().iter().filter(|it| !it.is_upload() || self.backup.has_manifest).count();
-        if lost == 0 {
+        let needs_own_uploads = self.backup.has_manifest && !discard_uploads;
+        let mut lost = self.backup.problems().iter().filter(|it| !it.is_upload() || needs_own_uploads).count();
+        if lost == 0 && !discard_uploads {
             for upload in &self.backup.absent_uploads {
                 lost += usize::from(!self.target.files.holds(upload).await?);
             }
@@ -119,7 +126,7 @@ impl Restore<'_> {
         }
         if lost > 0 {
             self.notes.push(format!("Files that are missing or damaged, and are not restored: {lost}."));
-        } else if !self.backup.absent_uploads.is_empty() {
+        } else if !self.backup.absent_uploads.is_empty() && !discard_uploads {
             self.notes.push(format!("The uploads that the backup lacks are in {} already.", self.target.files));
         }
         Ok(())
@@ -137,10 +144,10 @@ impl Restore<'_> {
         Ok(())
     }
 
-    async fn refuse_existing_data(&mut self, overwrite: bool) -> Result<()> {
+    async fn refuse_existing_data(&mut self) -> Result<()> {
         let Some(postgres) = &mut self.target.postgres else {
             let database = self.target.data.join(DATABASE);
-            if database.exists() && !overwrite {
+            if database.exists() && !self.options.overwrite {
                 return refuse(format!(
                     "{} exists already; use a new data directory, or --overwrite",
                     database.display()
@@ -154,7 +161,7 @@ impl Restore<'_> {
             }
             version => version?,
         };
-        if !overwrite && !postgres.is_empty().await? {
+        if !self.options.overwrite && !postgres.is_empty().await? {
             return refuse(
                 "the PostgreSQL database has data already; use an empty one, or --overwrite to delete all that is in it",
             );
@@ -221,7 +228,11 @@ impl Restore<'_> {
             let path = self.partial.join(name);
             self.owner.copy(&self.backup.directory.join(name), &path).map_err(write_error(&path))?;
         }
-        self.write_uploads().await?;
+        if self.options.discard_uploads {
+            remove_upload_records(&self.partial.join(DATABASE), self.options.now).await?;
+        } else {
+            self.write_uploads().await?;
+        }
         // The copies may have taken hours.
         self.refuse_running_server().await?;
         match &mut self.target.postgres {

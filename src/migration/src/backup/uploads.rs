@@ -46,6 +46,16 @@ pub(super) async fn listed_uploads(snapshot: &Path, now: Timestamp) -> Result<Ve
     Ok(uploads)
 }
 
+/// Removes the uploads from a copy of the database, so that later backups do not report them as missing.
+pub(super) async fn remove_upload_records(copy: &Path, now: Timestamp) -> Result<()> {
+    let uploads = listed_uploads(copy, now).await?;
+    let mut database = SqliteFile::open(copy).await?;
+    for upload in uploads {
+        database.remove_data(&upload.entity, &upload.key).await?;
+    }
+    Ok(database.close().await?)
+}
+
 /// A place that holds files by name.
 #[derive(Clone)]
 pub enum FileStorage {

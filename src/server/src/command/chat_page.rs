@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 
-use super::{Failure, build_runtime, output};
+use super::{Failure, build_runtime, output, stdio};
 use crate::chat_page::{DEFAULT_DIRECTORY, Release};
 
 #[derive(Debug, Subcommand)]
@@ -14,7 +14,7 @@ pub enum ChatPageAction {
         /// Where to put the files: `chat` in the data directory, or `web.chat_directory`.
         #[arg(long, default_value = DEFAULT_DIRECTORY, value_name = "DIR")]
         directory: PathBuf,
-        /// Use this copy of the release's archive instead of downloading it.
+        /// Use this copy of the release's archive instead of downloading it. `-` is standard input.
         #[arg(long, value_name = "FILE")]
         archive: Option<PathBuf>,
     },
@@ -26,6 +26,9 @@ impl ChatPageAction {
         let release = Release::pinned();
         let failed = |what: String| move |reason| Failure::Io { what, reason };
         let archive = match archive {
+            Some(path) if stdio::is_dash(&path) => {
+                Release::read_archive_from(stdio::raw_input()?).map_err(stdio::input_failure)?
+            }
             Some(path) => Release::read_archive(&path).map_err(failed(format!("cannot read {}", path.display())))?,
             None => build_runtime(1)?.block_on(release.download()).map_err(failed(format!(
                 "cannot download {}; fetch it another way and pass it with --archive",

@@ -21,7 +21,7 @@ pub struct RestoreArguments {
     #[arg(value_name = "DIR", required_unless_present = "delete_replaced")]
     backup: Option<PathBuf>,
     /// Restore nothing, but delete the databases and certificates that earlier restores have kept in the data directory.
-    #[arg(long, conflicts_with_all = ["backup", "dry_run", "overwrite", "allow_missing_files"])]
+    #[arg(long, conflicts_with_all = ["backup", "dry_run", "overwrite", "allow_missing_files", "discard_uploads"])]
     delete_replaced: bool,
     /// Check the backup and the target, but restore nothing.
     #[arg(long)]
@@ -32,6 +32,9 @@ pub struct RestoreArguments {
     /// Restore the rest of a backup in which files other than the database are missing or damaged.
     #[arg(long)]
     allow_missing_files: bool,
+    /// Restore no uploaded files, as for a cluster without a file storage. Their links stop working.
+    #[arg(long)]
+    discard_uploads: bool,
     #[command(flatten)]
     target: RunArguments,
 }
@@ -47,7 +50,7 @@ impl RestoreArguments {
     }
 
     fn restore_from(&self, location: &Path) -> Result<(), Failure> {
-        let Self { dry_run, overwrite, allow_missing_files, .. } = *self;
+        let Self { dry_run, overwrite, allow_missing_files, discard_uploads, .. } = *self;
         let RunArguments { data, config } = &self.target;
         let settings = load_settings(config.as_deref(), data, FileAccess::Write)?;
         let runtime = build_runtime(1)?;
@@ -55,7 +58,11 @@ impl RestoreArguments {
         let backup = Backup::check(runtime.handle(), &directory.path, crate::clock::now())?;
         backup::print_findings(&backup);
         let mut target = open_installation(&runtime, &settings, data)?;
-        let options = RestoreOptions { dry_run, overwrite, allow_missing_files, now: crate::clock::now() };
+        if target.postgres.is_some() && !discard_uploads {
+            check_file_storage(&backup, &settings)?;
+        }
+        let options =
+            RestoreOptions { dry_run, overwrite, allow_missing_files, discard_uploads, now: crate::clock::now() };
         restore(&backup, &mut target, &options)?.iter().for_each(output::print_error_line);
         if !dry_run && let Err(error) = self.record_configuration(&directory.path, settings) {
             output::print_error_line(format_args!(
@@ -67,11 +74,13 @@ impl RestoreArguments {
             Some(_) => "PostgreSQL".to_owned(),
             None => data.join(SQLITE_FILE_NAME).display().to_string(),
         };
-        output::print_line(format_args!(
-            "{verb} the database to {database}, and the uploaded files ({}) to {}.",
-            backup.upload_count(),
-            target.files
-        ));
+        let count = backup.upload_count();
+        let uploads = if discard_uploads {
+            format!("without the uploaded files ({count})")
+        } else {
+            format!("and the uploaded files ({count}) to {}", target.files)
+        };
+        output::print_line(format_args!("{verb} the database to {database}, {uploads}."));
         Ok(())
     }
 
@@ -88,4 +97,16 @@ impl RestoreArguments {
         }
         Record::new(&settings, data).and_then(|record| record.write()).map_err(io_failure(data))
     }
+}
+
+/// Only a single process serves uploads from its data directory. In a cluster, they would be lost there.
+fn check_file_storage(backup: &Backup, Settings { cluster, files, .. }: &Settings) -> Result<(), Failure> {
+    let count = backup.upload_count();
+    if count == 0 || cluster.join.is_empty() || files.s3_bucket.is_some() || files.directory.is_some() {
+        return Ok(());
+    }
+    Err(Failure::Usage(format!(
+        "the backup has uploaded files ({count}), but this cluster has no storage for them, so nothing was restored; set \
+         files.s3_bucket (the chart's s3.bucket) or files.directory, or restore the rest with --discard-uploads"
+    )))
 }

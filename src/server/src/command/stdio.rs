@@ -11,6 +11,7 @@ use vesta_migration::tarball::Stream;
 
 use super::{Failure, output, spool};
 
+const INPUT_REMEDY: &str = "redirect a file to it, and give `kubectl exec` or `docker exec` -i without -t";
 const BUFFER_BYTES: usize = 64 << 10;
 /// When `kubectl exec` disconnects, containerd stops reading but keeps the pipe open, and the image has no `kill`.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -27,14 +28,18 @@ pub(super) fn output_failure(reason: io::Error) -> Failure {
     Failure::Io { what: "cannot write to standard output".into(), reason }
 }
 
-/// Standard input, decompressed. A terminal is refused, because it alters and echoes the data.
-pub(super) fn open_input() -> Result<Stream, Failure> {
-    const REMEDY: &str = "redirect a file to it, and give `kubectl exec` or `docker exec` -i without -t";
+/// Standard input. A terminal is refused, because it alters and echoes the data.
+pub(super) fn raw_input() -> Result<io::Stdin, Failure> {
     if io::stdin().is_terminal() {
-        return Err(Failure::Usage(format!("standard input is a terminal; {REMEDY}")));
+        return Err(Failure::Usage(format!("standard input is a terminal; {INPUT_REMEDY}")));
     }
-    Stream::new(io::stdin()).map_err(|error| match error.kind() {
-        ErrorKind::UnexpectedEof => Failure::Usage(format!("standard input is empty; {REMEDY}")),
+    Ok(io::stdin())
+}
+
+/// Standard input, decompressed.
+pub(super) fn open_input() -> Result<Stream, Failure> {
+    Stream::new(raw_input()?).map_err(|error| match error.kind() {
+        ErrorKind::UnexpectedEof => Failure::Usage(format!("standard input is empty; {INPUT_REMEDY}")),
         _ => input_failure(error),
     })
 }

@@ -186,7 +186,6 @@ pub(super) fn validate(settings: &mut Settings) -> Result<(), ConfigError> {
             files.s3_bucket.is_some() && files.directory.is_some(),
             "set either this or files.directory",
         ),
-        ("files.s3_endpoint", files.s3_endpoint.is_some() && files.s3_bucket.is_none(), "requires files.s3_bucket"),
         (
             "files.s3_secret_file",
             files.s3_access_key_id.is_some() != files.s3_secret_file.is_some(),
