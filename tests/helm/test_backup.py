@@ -63,3 +63,14 @@ def test_the_alert_needs_a_schedule(enabled):
 def test_values_that_would_lose_data_are_refused():
     assert "trial.persistence" in refusal(TRIAL | {"maintenance": True, "trial": {"persistence": {"enabled": False}}})
     assert "another bucket" in refusal(TRIAL | S3 | {"backup": {"enabled": True, "bucket": "files/backups"}})
+
+
+@pytest.mark.parametrize(("values", "readers"), [(TRIAL, ["backup", "trial"]), (CLUSTER, ["backup"])])
+def test_a_backup_bucket_needs_no_bucket_for_uploads(values, readers):
+    objects = render(values | {"s3": S3["s3"] | {"bucket": ""}, "backup": {"enabled": True, "bucket": "backups"}})
+    assert "s3" in sources(job(objects), "secret", "secretName")
+    for name in readers:
+        files = tomllib.loads(objects[f"ConfigMap/vesta-{name}"]["data"]["vesta.toml"])["files"]
+        assert set(files) == {"s3_endpoint", "s3_access_key_id", "s3_secret_file"}
+        assert "9000" in str(objects[f"NetworkPolicy/vesta-{name}"]["spec"]["egress"])
+    assert "/etc/vesta/s3" not in str([it for name, it in objects.items() if name.endswith(("-manager", "-router"))])

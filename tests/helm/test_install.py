@@ -105,3 +105,9 @@ def test_notes_follow_config():
 
 def test_production_example_leaves_nothing_off():
     assert notes(EXAMPLES["production"]) == {}
+
+
+def test_notes_during_maintenance_name_no_stopped_pod():
+    result = helm("install", "vesta", "--dry-run=client", "--kubeconfig", "/dev/null", values=CLUSTER | {"maintenance": True})
+    text = result.stdout.split("\nNOTES:\n")[1]
+    assert "deployment/vesta-tools" in text and "vesta-router-0" not in text

@@ -25,11 +25,11 @@ FIRST_INSTALLS = EXAMPLES | {
 }
 
 
-def files_of(volume, pod, secrets, is_installed):
+def files_of(volume, pod, secrets, installed):
     if "projected" in volume:
         (item,) = volume["projected"]["sources"][0]["downwardAPI"]["items"]
         text = pod["metadata"]["annotations"][item["fieldRef"]["fieldPath"].split("'")[1]]
-        return {item["path"]: text} | ({"vesta.toml": ""} if is_installed else {})
+        return {item["path"]: text} | installed
     source = volume["secret"]
     assert source["optional"]
     data = secrets.get(source["secretName"], {})
@@ -56,9 +56,10 @@ def errors(tmp_path_factory):
         result = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
         return f"{container['name']}: {result.stderr}" if result.returncode else ""
 
-    def run(values, secrets=DATABASE, is_installed=True):
+    def run(values, secrets=DATABASE, is_installed=True, config_map=None):
+        installed = config_map or ({"vesta.toml": ""} if is_installed else {})
         (pod,) = [it["spec"]["template"] for name, it in render(values).items() if name.startswith("Job/vesta-preflight")]
-        volumes = {volume["name"]: files_of(volume, pod, secrets, is_installed) for volume in pod["spec"]["volumes"]}
+        volumes = {volume["name"]: files_of(volume, pod, secrets, installed) for volume in pod["spec"]["volumes"]}
         return "".join(run_container(container, volumes) for container in pod["spec"]["containers"])
 
     return run
@@ -66,7 +67,7 @@ def errors(tmp_path_factory):
 
 @pytest.mark.parametrize("name", FIRST_INSTALLS)
 def test_a_first_install_needs_no_secret_yet(errors, name):
-    assert errors(FIRST_INSTALLS[name], secrets={}, is_installed=False) == ""
+    assert errors(FIRST_INSTALLS[name] | {"firstAdmin": {}}, secrets={}, is_installed=False) == ""
 
 
 WRONG_VARIABLE = {"op": "add", "path": "/spec/template/spec/containers/0/env/-", "value": {"name": "VESTA_THREADS", "value": "x"}}
@@ -100,3 +101,14 @@ def test_an_upgrade_may_bring_its_own_secrets_and_injected_files(errors):
         "tls": {"mode": "certManager", "issuerRef": {"name": "acme"}},
     }
     assert errors(CLUSTER | values) == ""
+
+
+def test_the_first_administrators_secret_must_exist_until_the_release_has_it(errors):
+    values = TRIAL | {"firstAdmin": {"existingSecret": "admin"}}
+    assert "Secret admin is missing" in errors(values, is_installed=False)
+    assert 'no key "password"' in errors(values, {"admin": {"pasword": "a long password"}})
+    assert errors(values, {"admin": {"password": "a long password"}}) == ""
+    assert errors(values | {"maintenance": True}, is_installed=False) == ""
+    installed = render(values)["ConfigMap/vesta-trial"]["data"]
+    assert errors(values, config_map=installed) == ""
+    assert "Secret admni is missing" in errors(TRIAL | {"firstAdmin": {"existingSecret": "admni"}}, config_map=installed)

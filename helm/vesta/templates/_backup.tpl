@@ -33,8 +33,8 @@ data:
   {{- fail "backup.enabled and maintenance need trial.persistence.enabled=true" -}}
 {{- end -}}
 {{- with and $v.backup.enabled $v.backup.bucket -}}
-  {{- if has (dig "files" "s3_bucket" $v.s3.bucket $v.config) (list "" (splitList "/" . | first)) -}}
-    {{- fail "backup.bucket needs s3.bucket, whose server and credentials it uses, and must be another bucket" -}}
+  {{- if eq (dig "files" "s3_bucket" $v.s3.bucket $v.config | toString) (splitList "/" . | first) -}}
+    {{- fail "backup.bucket must be another bucket than s3.bucket" -}}
   {{- end -}}
   {{- if $v.backup.persistence.existingClaim }}{{ fail "set either backup.bucket or backup.persistence.existingClaim" }}{{ end -}}
 {{- end -}}
@@ -78,7 +78,7 @@ spec:
 {{- $backup := .Values.backup -}}
 {{- $isTrial := eq (include "vesta.backend" .) "trial" -}}
 {{- $args := list "backup" (ternary "/backups" (printf "s3://%s" $backup.bucket) (empty $backup.bucket)) (printf "--keep=%d" (int $backup.keep)) -}}
-{{- /* A cluster without a file storage may still list the uploads of the trial that it came from. */ -}}
+{{- /* A cluster without a file storage may still list uploads, as after `vesta import sqlite`. */ -}}
 {{- $hasUploads := or $isTrial .Values.s3.bucket (.Values.config.files).s3_bucket (.Values.config.files).directory -}}
 {{- $hasUploads = or $hasUploads .Values.pods.extraEnvFrom (contains "VESTA_FILES_" (toJson .Values.pods.extraEnv)) -}}
 {{- if $backup.withoutUploads }}{{ $args = append $args "--without-uploads" }}{{ end -}}
@@ -192,7 +192,7 @@ spec:
 {{- if $v.postgresql.existingSecret -}}
   {{- range append $v.networkPolicy.databasePorts $v.postgresql.port }}{{ $ports = append $ports (int .) }}{{ end -}}
 {{- end -}}
-{{- $usesBucket := dig "files" "s3_bucket" $v.s3.bucket $v.config -}}
+{{- $usesBucket := or (dig "files" "s3_bucket" $v.s3.bucket $v.config) $v.backup.bucket -}}
 {{- if $usesBucket -}}
   {{- $url := dig "files" "s3_endpoint" $v.s3.endpoint $v.config | default "https://s3" | urlParse -}}
   {{- $ports = append $ports (regexFind ":[0-9]+$" $url.host | trimPrefix ":" | default (ternary 443 80 (eq $url.scheme "https")) | int) -}}

@@ -17,6 +17,7 @@
 {{- if and (ne $component "manager") (dig "smtp" "host" $v.smtp.host $v.config) }}{{ $ports = append $ports (include "vesta.smtpPort" $) }}{{ end -}}
 {{- range ternary (list) $v.plugins (eq $component "manager") }}{{ $ports = append $ports .port }}{{ end -}}
 {{- $usesBucket := and (or (ne $component "router") $v.s3.routers) (dig "files" "s3_bucket" $v.s3.bucket $v.config) -}}
+{{- $usesBucket = or $usesBucket (and (eq $component "trial") $v.backup.bucket) -}}
 {{- $s3 := ternary "" (dig "files" "s3_endpoint" $v.s3.endpoint $v.config | default "https://s3") (empty $usesBucket) -}}
 {{- range compact (list (dig "telemetry" "otlp" $v.telemetry.otlp.endpoint $v.config) $s3) -}}
   {{- $port := regexFind ":[0-9]+$" (urlParse .).host | trimPrefix ":" -}}

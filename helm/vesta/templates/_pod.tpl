@@ -151,7 +151,7 @@ spec:
 - {name: s3, secretName: {{ quote . }}, items: [{key: secret, path: secret}]}
 {{- end }}
 {{- else }}
-{{- with $v.s3.existingSecret }}
+{{- with and (include "vesta.hasS3Access" .) $v.s3.existingSecret }}
 - {name: s3, secretName: {{ quote . }}, items: [{key: secret, path: secret}]}
 {{- end }}
 {{- with $v.redis.existingSecret }}

@@ -36,7 +36,7 @@
 {{- if and (or $v.console.ingress.enabled $v.console.parentRefs) (not $v.console.host) }}{{ fail "console.host is required for an Ingress or an HTTPRoute" }}{{ end -}}
 {{- if and ($v.console.https).existingSecret (not ($v.console.https).enabled) }}{{ fail "console.https.existingSecret needs console.https.enabled=true" }}{{ end -}}
 {{- if and (or $v.web.ingress.enabled $v.web.parentRefs) (not $v.web.host) }}{{ fail "web.host is required for an Ingress or an HTTPRoute" }}{{ end -}}
-{{- if and (or $v.s3.endpoint $v.s3.accessKeyId) (not $v.s3.bucket) }}{{ fail "s3.bucket is required" }}{{ end -}}
+{{- if and (or $v.s3.endpoint $v.s3.accessKeyId) (not (or $v.s3.bucket $v.backup.bucket)) }}{{ fail "s3.bucket or backup.bucket is required" }}{{ end -}}
 {{- if ne (empty $v.s3.accessKeyId) (empty $v.s3.existingSecret) }}{{ fail "s3.accessKeyId and s3.existingSecret must be set together" }}{{ end -}}
 {{- if hasKey $v.config "hosts" }}{{ fail "config.hosts cannot be set: use domain and extraDomains" }}{{ end -}}
 {{- if $v.preflight.checkKeys }}{{ include "vesta.checkConfigKeys" . }}{{ end -}}

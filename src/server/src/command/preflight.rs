@@ -66,9 +66,15 @@ struct Input {
     skipped: bool,
     /// It may set configuration keys through variables.
     sets_keys: bool,
+    /// For a Secret that is read once, and that no pod waits for: a file that exists if the installed release names it too.
+    used_marker: Option<PathBuf>,
 }
 
 impl Input {
+    fn is_used(&self) -> bool {
+        self.used_marker.as_deref().is_some_and(Path::exists)
+    }
+
     /// Describes what is missing. The kubelet mounts a missing object as a directory with only its own `..` entries.
     fn missing(&self) -> Option<String> {
         if let Some(key) = self.keys.iter().find(|key| !self.probe.join(key).exists()) {
@@ -108,8 +114,9 @@ pub struct PreflightArguments {
 impl PreflightArguments {
     pub(super) fn run(self) -> Result<(), Failure> {
         let mut errors = self.configuration_errors();
-        for missing in self.inputs.iter().filter(|input| !input.skipped).filter_map(Input::missing) {
-            if self.installed.exists() {
+        for input in self.inputs.iter().filter(|input| !input.skipped && !input.is_used()) {
+            let Some(missing) = input.missing() else { continue };
+            if self.installed.exists() || input.used_marker.is_some() {
                 errors.insert(format!("{missing}. Create it first, or add its name to preflight.skip"));
             } else {
                 output::print_error_line(format_args!("vesta: warning: {missing}. The pods will wait for it"));
