@@ -6,13 +6,15 @@
 //!            └──────── delay ─────────┘                     └────────────── timeout ─────────────────────────┘
 //! ```
 //!
-//! A resumable session is detached before its connection closes, so its contacts see no change. Over TCP, the connection is then cut like
-//! a broken one, because Smack discards its session after any stream error, and does not reconnect after a bare end tag. Smack and
-//! Conversations wait up to 15 seconds before they resume.
+//! Every stream ends with `<system-shutdown/>` and its end tag (RFC 6120 §4.9.3.20), whether or not its session is resumable. A resumable
+//! session is detached before any of this is written, so the client's answering end tag does not end it (XEP-0198 §5) and its contacts see
+//! no change.
 //!
-//! All other streams end with `<system-shutdown/>` and the end tag (RFC 6120 §4.9.3.20). Converse.js resumes after that, and a client's
-//! answering end tag does not end a detached session. `<see-other-host/>` would name one host, and only clients that support it would go
-//! there. `location` in `<enabled/>` names the host to all clients that resume (`Resumption::location`).
+//! Clients need the `<system-shutdown/>` error. After a bare end tag, Smack treats the session as ended and does not reconnect, and
+//! Conversations notices nothing until its next ping. After the error, Conversations resumes immediately, and Smack starts a new session.
+//! Both would resume within 15 seconds if the connection were only cut, as in rebalancing, but then no program could tell a shutdown from a
+//! failure. `<see-other-host/>` would name one host, and only clients that support it would go there. `location` in `<enabled/>` names the
+//! host to all clients that resume (`Resumption::location`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -84,7 +86,7 @@ pub(crate) async fn drain(shared: &Arc<ManagerState>, accepting: &CancellationTo
         if idlest.is_empty() {
             break;
         }
-        idlest.iter().for_each(|session| ask_to_reconnect(session));
+        idlest.iter().for_each(|session| end_stream(session));
         disconnected.extend(idlest);
         sleep_until(schedule.accept_until + schedule.wave_interval * (wave + 1)).await;
     }
@@ -94,7 +96,7 @@ pub(crate) async fn drain(shared: &Arc<ManagerState>, accepting: &CancellationTo
     let all_moved = async {
         loop {
             let late = live_sessions(shared);
-            late.iter().for_each(|session| ask_to_reconnect(session));
+            late.iter().for_each(|session| end_stream(session));
             disconnected.extend(late);
             if disconnected.iter().all(|session| session.is_finished()) {
                 return;
@@ -113,7 +115,7 @@ pub(crate) fn disconnect_idlest(shared: &ManagerState, shard: ShardId, waves: u3
     let mut sessions = live_sessions(shared);
     sessions.retain(|session| session.id.shard == shard);
     let idlest = select_idlest(sessions, waves, |session| session.idle_seconds(now_s));
-    idlest.iter().for_each(|session| ask_to_reconnect(session));
+    idlest.iter().for_each(|session| end_stream(session));
     idlest.len()
 }
 
@@ -162,13 +164,8 @@ fn live_sessions(shared: &ManagerState) -> Vec<Arc<Session>> {
     sessions
 }
 
-/// Ends a stream so that its client reconnects, and resumes if it can.
-pub(crate) fn ask_to_reconnect(session: &Session) {
-    session.expect_resumption();
-    end_stream(session);
-}
-
-fn end_stream(session: &Session) {
+/// Ends a stream so that its client reconnects. A resumable session stays detached.
+pub(crate) fn end_stream(session: &Session) {
     session.end_with(EndReason::Draining, StreamError::new(StreamCondition::SystemShutdown));
 }
 

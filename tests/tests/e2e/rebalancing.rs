@@ -143,7 +143,7 @@ fn moves_wait_for_a_missing_router_and_stop_when_clients_do_not_resume() {
 
 #[test]
 #[ignore = "needs Java: tests/run --full smack"]
-fn smack_resumes_after_a_move_and_after_a_drain() {
+fn smack_resumes_after_a_move_and_reconnects_after_a_drain() {
     run_async_test(async {
         let classpath = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/interop/classpath"), &[]).await;
         let mut scenario = Scenario::start().await;
@@ -160,6 +160,6 @@ fn smack_resumes_after_a_move_and_after_a_drain() {
         smack.wait_for_log("login 2: resumed").await;
         scenario.balancer.set_targets(&scenario.cluster.endpoints.starttls_addresses[..1]);
         scenario.cluster.managers[1].process.terminate().await;
-        smack.wait_for_log("login 3: resumed").await;
+        smack.wait_for_log("login 3: new session").await;
     });
 }

@@ -103,7 +103,7 @@ fn slixmpp_chats_across_a_cluster_and_sees_a_killed_connection_manager() {
     });
 }
 
-/// XEP-0198: resumes after a draining connection manager has cut the connection.
+/// XEP-0198: resumes after a draining connection manager sent a stream error and closed the stream.
 #[test]
 fn slixmpp_resumes_after_its_connection_manager_drains() {
     run_async_test(async {

@@ -116,7 +116,8 @@ impl Rebalancer {
             sleep_until(start + spacing * index).await;
             let now_s = self.shared.clock.now_seconds();
             if session.as_candidate(now_s).is_some() {
-                drain::ask_to_reconnect(&session);
+                session.expect_resumption();
+                drain::end_stream(&session);
                 self.reconnections.push(Reconnection { session, deadline_s: now_s + plan::RESUME_WAIT_SECONDS });
             }
         }

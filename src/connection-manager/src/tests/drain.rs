@@ -38,7 +38,7 @@ fn drain_closes_all_streams_with_system_shutdown_and_finishes_early() {
     });
 }
 
-/// XEP-0198 §5: the stream is not closed, because clients would then discard the session.
+/// XEP-0198 §5: the client's closing tag does not end the session when it only answers the manager's.
 #[test]
 fn drain_keeps_a_resumable_session_detached_until_it_resumes_elsewhere() {
     run(async {
@@ -47,7 +47,9 @@ fn drain_keeps_a_resumable_session_detached_until_it_resumes_elsewhere() {
         let (mut juliet, ..) = resumable_client(&world, &mut router).await;
         let drain = world.manager.drain(DrainTiming { timeout: MINUTE, accept_grace_period: Duration::ZERO });
         let resume_elsewhere = async {
-            assert!(!juliet.read_to_end().await.contains("stream:"));
+            juliet.expect("<system-shutdown ").await;
+            juliet.expect("</stream:stream>").await;
+            juliet.send("</stream:stream>").await;
             assert!(matches!(router.next_frame().await, ToRouter::Detached { session: id, .. } if id == session_id(7)));
             let error = StreamCondition::Conflict.into();
             router.send(ToManager::Close { session: session_id(7), epoch: Epoch(1), error }).await;
@@ -94,7 +96,9 @@ fn clients_are_disconnected_when_their_shard_leader_is_unreachable() {
         let (mut juliet, ..) = resumable_client(&world, &mut router).await;
         assert!(is_ready());
         drop(router);
-        assert!(!juliet.read_to_end().await.contains("stream:"));
+        juliet.expect("<system-shutdown ").await;
+        juliet.expect("</stream:stream>").await;
+        juliet.send("</stream:stream>").await;
         assert!(!is_ready());
         let mut reconnected = Client::connect_direct_tls(&world, HOSTS[0]).await;
         reconnected.open_stream(HOSTS[0]).await;
