@@ -50,6 +50,22 @@ def test_overrides_reach_a_secret_that_is_not_rendered():
     assert "there is no object" in refusal(TRIAL | {"overrides": {"Secret/vesta-other": override}})
 
 
+def given(*names):
+    data = {"ca.crt": "YQ==", "tls.crt": "Yg==", "tls.key": "Yw=="}
+    return {"overrides": {f"Secret/vesta-{name}": {"merge": {"data": data}} for name in names}}
+
+
+def test_secrets_with_data_from_overrides_are_rendered_and_not_generated():
+    objects = render(TRIAL | given("tls-a379a6f6"))
+    assert objects["Secret/vesta-tls-a379a6f6"]["data"]["tls.key"] == "Yw=="
+    assert "vesta-tls-a379a6f6" not in str(spec(objects))
+
+    objects = render(TRIAL | given("ca", "session-router-tls", "administrator-tls"))
+    assert objects["Secret/vesta-session-router-tls"]["data"]["ca.crt"] == "YQ=="
+    assert list(spec(objects)["metadata"]) == ["vesta-tls-a379a6f6"]
+    assert "vesta-connection-manager-tls" in refusal(CLUSTER | given("session-router-tls", "administrator-tls"))
+
+
 def test_first_hook_needs_no_sidecar_and_no_object_of_the_release():
     extras = {"extraEnvFrom": [{"configMapRef": {"name": "later"}}], "extraVolumes": [{"name": "v", "configMap": {"name": "later"}}]}
     pod = job(render(TRIAL | {"pods": extras}))["spec"]["template"]

@@ -11,10 +11,12 @@ use vesta_tests::ledger::clients::{Workload, WorkloadClients};
 use vesta_tests::run_async_test;
 
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../helm/vesta");
+const RELEASED_CHART: &str = "$VESTA_LAB/released/helm/vesta";
 const CA: &str = "vesta-ca";
 const ROUTER: &str = "vesta-session-router-tls";
 const MANAGER: &str = "vesta-connection-manager-tls";
 const ADMINISTRATOR: &str = "vesta-administrator-tls";
+const SMALL_TRIAL: &str = "image.repository=localhost/vesta,trial.resources.requests.cpu=10m";
 const SMALL_CLUSTER: &str = "postgresql.existingSecret=database,tls.mode=existingSecret,tls.existingSecret=clients,\
     routers.shards=4,config.threads=1,routers.resources.requests.cpu=10m,managers.resources.requests.cpu=10m,\
     managers.autoscaling.enabled=false,managers.drain.delaySeconds=3,image.repository=localhost/vesta,image.tag=first";
@@ -151,10 +153,8 @@ fn applying_twice_and_replacing_the_ca_lose_no_message() {
 fn release_of_the_previous_chart_keeps_its_secrets() {
     run_async_test(async {
         let release = HelmRelease::create_namespace("secrets-released").await;
-        let values = format!(
-            "domain={DOMAIN},image.repository=localhost/vesta,image.tag=9ea2409,trial.resources.requests.cpu=10m"
-        );
-        release.helm(&format!("install vesta $VESTA_LAB/released/helm/vesta --wait --set {values}")).await;
+        let values = format!("domain={DOMAIN},{SMALL_TRIAL},image.tag=9ea2409");
+        release.helm(&format!("install vesta {RELEASED_CHART} --wait --set {values}")).await;
         let original = secrets(&release).await;
         release.upgrade("image.tag=first").await;
         assert_kept(&release, &original, "the upgrade").await;
@@ -171,9 +171,51 @@ fn release_of_the_previous_chart_keeps_its_secrets() {
 
         let before = secrets(&release).await;
         release.upgrade("internalTls.caGeneration=1").await;
-        assert!(is_replaced(&before, &secrets(&release).await));
+        let replaced = secrets(&release).await;
+        assert!(is_replaced(&before, &replaced));
         release.helm("test vesta").await;
+
+        let refusal = release.helm("rollback vesta 1 2>&1 || true").await;
+        assert!(refusal.contains("vesta-ca-replacement"), "{refusal}");
+        release.helm(&format!("upgrade vesta {RELEASED_CHART} --wait --set {values}")).await;
+        assert_kept(&release, &replaced, "the return to the previous chart").await;
+
+        release.helm("rollback vesta 1 --force-conflicts --wait").await;
+        assert_kept(&release, &original, "the forced rollback").await;
+        release.upgrade("image.tag=first,internalTls.caGeneration=1").await;
+        assert!(is_replaced(&before, &secrets(&release).await));
         release.kubectl("delete namespace secrets-released --wait=false").await;
+    });
+}
+
+#[test]
+#[ignore = "needs a cluster: tests/run --full kubernetes"]
+fn kubectl_does_not_prune_adopted_secrets() {
+    run_async_test(async {
+        let modes = [("secrets-selector", "-l app.kubernetes.io/instance=vesta"), ("secrets-set", "--applyset set")];
+        for (namespace, scope) in modes {
+            let release = HelmRelease::create_namespace(namespace).await;
+            let apply = async |chart: &str, tag: &str, options: &str| {
+                let values = format!("domain={DOMAIN},{SMALL_TRIAL},image.tag={tag}");
+                let kubectl = format!("KUBECTL_APPLYSET=true kubectl -n {namespace} apply -f - {options}");
+                release.helm(&format!("template vesta {chart} --skip-tests --set {values} | {kubectl}")).await;
+            };
+            let prune = format!("--prune {scope}");
+            // In the second round, the previous chart has marked Secrets for pruning that were adopted before.
+            for _ in 0..2 {
+                apply(RELEASED_CHART, "9ea2409", &prune).await;
+                let mut original = secrets(&release).await;
+                // The previous chart's trial has no such Secret.
+                original.remove(MANAGER);
+                apply(CHART, "first", "-l app.kubernetes.io/component=secrets").await;
+                release
+                    .kubectl("wait job -l app.kubernetes.io/component=secrets --for condition=Complete --timeout 5m")
+                    .await;
+                apply(CHART, "first", &prune).await;
+                assert_kept(&release, &original, &prune).await;
+            }
+            release.kubectl(&format!("delete namespace {namespace} --wait=false")).await;
+        }
     });
 }
 

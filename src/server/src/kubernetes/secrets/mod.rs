@@ -101,8 +101,8 @@ impl Reconciler<'_> {
     /// Among other things, this protects the Secrets that an older chart has rendered from being pruned.
     async fn update_metadata(&self) -> Result<(), SecretsError> {
         for (name, metadata) in &self.spec.metadata {
-            let secret = Secret::read(self.api, name).await?;
-            if secret.exists() && !secret.has_metadata(metadata) {
+            let mut secret = Secret::read(self.api, name).await?;
+            if secret.exists() && secret.update_metadata(metadata) {
                 self.write(secret, "updated the labels and annotations").await?;
             }
         }
@@ -179,7 +179,7 @@ impl Reconciler<'_> {
 
     async fn write(&self, mut secret: Secret, description: &str) -> Result<(), SecretsError> {
         if let Some(metadata) = self.spec.metadata.get(&secret.name) {
-            secret.add_metadata(metadata);
+            secret.update_metadata(metadata);
         }
         secret.write(self.api).await?;
         (self.report)(&format!("{}: {description}.", secret.name));

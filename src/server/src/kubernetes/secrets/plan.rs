@@ -11,6 +11,8 @@ use super::spec::InternalTls;
 
 const CA_DAYS: u64 = 7300;
 const GENERATION: &str = "vesta-ca-generation";
+/// Identifies the CA that has that generation. A rollback restores an old CA, but keeps both annotations.
+const FINGERPRINT: &str = "vesta-ca-fingerprint";
 // Older charts read and write these two annotations too.
 const SETTINGS: &str = "vesta-settings";
 const RENEW_AFTER: &str = "vesta-renew-after";
@@ -85,8 +87,11 @@ impl Planner<'_> {
         }))
     }
 
-    /// The value of `internalTls.caGeneration` when the CA was created.
+    /// The value of `internalTls.caGeneration` when the CA was created, or 0 for a CA from elsewhere.
     pub fn generation(&self) -> u64 {
+        if self.ca.annotation(FINGERPRINT) != fingerprint(&self.ca.certificates(CERTIFICATE)) {
+            return 0;
+        }
         self.ca.annotation(GENERATION).parse().unwrap_or(0)
     }
 
@@ -94,6 +99,8 @@ impl Planner<'_> {
         let mut secret = self.ca.clone();
         secret.set_pair(&create_ca(validity(self.now, CA_DAYS)).map_err(|error| self.ca.cannot_generate(error))?);
         secret.annotate(GENERATION, self.tls.ca_generation);
+        secret.annotate(FINGERPRINT, fingerprint(&secret.certificates(CERTIFICATE)));
+        secret.protect_from_rollback();
         Ok(Step { writes: vec![secret], description: "created a new CA", needs_confirmation: false })
     }
 
@@ -129,6 +136,8 @@ impl Planner<'_> {
             secret.set_pair(&self.issue(role.role).map_err(|error| role.secret.cannot_generate(error))?);
             secret.annotate(SETTINGS, self.settings());
             secret.annotate(RENEW_AFTER, self.now + u64::from(self.tls.days.get()) * DAY / 2);
+        } else {
+            secret.protect_from_rollback();
         }
         Ok(secret)
     }

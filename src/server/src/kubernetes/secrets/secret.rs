@@ -1,7 +1,5 @@
 //! A local copy of a Secret, which is written back only if the original is unchanged.
 
-use std::collections::BTreeMap;
-
 use base64::prelude::{BASE64_STANDARD, Engine};
 use reqwest::Method;
 use reqwest::header::USER_AGENT;
@@ -19,6 +17,10 @@ const KEY: &str = "tls.key";
 
 /// Older charts render these Secrets. Helm 4 refuses to roll back to them if another field manager has changed a field.
 const FIELD_MANAGER: &str = "helm";
+/// The field manager that changes a CA. Helm 4 then refuses to restore the old CA, which the pods distrust and whose key may be stolen.
+const CA_FIELD_MANAGER: &str = "vesta-ca-replacement";
+/// The label that makes an object subject to `kubectl apply --prune --applyset`.
+const APPLY_SET: &str = "applyset.kubernetes.io/part-of";
 /// Makes an object subject to `kubectl apply --prune`, and holds a copy of its keys.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
@@ -26,6 +28,7 @@ const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 pub(super) struct Secret {
     pub name: String,
     pub object: Value,
+    field_manager: &'static str,
 }
 
 impl Secret {
@@ -34,12 +37,13 @@ impl Secret {
         Self {
             name: name.to_owned(),
             object: json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": name } }),
+            field_manager: FIELD_MANAGER,
         }
     }
 
     pub async fn read(api: &Api, name: &str) -> Result<Self, ApiError> {
         let found = api.get(Kind::SECRET, name).await?;
-        Ok(found.map_or_else(|| Self::missing(name), |object| Self { name: name.to_owned(), object }))
+        Ok(found.map_or_else(|| Self::missing(name), |object| Self { object, ..Self::missing(name) }))
     }
 
     /// Fails with a conflict if the Secret has been created or changed since it was read.
@@ -50,10 +54,17 @@ impl Secret {
             api.object_request(Method::POST, Kind::SECRET, None)?
         };
         // The API server takes the field manager from the user agent.
-        let written = api.send(request.header(USER_AGENT, FIELD_MANAGER).json(&self.object)).await?;
+        let written = api.send(request.header(USER_AGENT, self.field_manager).json(&self.object)).await?;
         written
             .map(drop)
             .ok_or_else(|| ApiError(format!("the Secret {} has just been deleted; run this again", self.name)))
+    }
+
+    /// Keeps `helm rollback` from undoing the changes of the next write.
+    pub fn protect_from_rollback(&mut self) {
+        if self.exists() {
+            self.field_manager = CA_FIELD_MANAGER;
+        }
     }
 
     pub fn exists(&self) -> bool {
@@ -95,23 +106,21 @@ impl Secret {
         self.object["metadata"]["annotations"][name] = value.to_string().into();
     }
 
-    pub fn has_metadata(&self, metadata: &Metadata) -> bool {
-        let has_all = |field: &str, entries: &BTreeMap<String, String>| {
-            entries.iter().all(|(name, value)| self.object["metadata"][field][name] == *value)
-        };
-        has_all("labels", &metadata.labels) && has_all("annotations", &metadata.annotations)
-    }
-
-    pub fn add_metadata(&mut self, metadata: &Metadata) {
+    /// Adds the chart's labels and annotations, and removes those by which kubectl prunes. Returns whether that changed any.
+    pub fn update_metadata(&mut self, metadata: &Metadata) -> bool {
+        let before = self.object["metadata"].clone();
         for (name, value) in &metadata.labels {
             self.object["metadata"]["labels"][name] = value.as_str().into();
         }
         for (name, value) in &metadata.annotations {
             self.annotate(name, value);
         }
-        if let Some(annotations) = self.object["metadata"]["annotations"].as_object_mut() {
-            annotations.remove(LAST_APPLIED);
+        for (field, name) in [("annotations", LAST_APPLIED), ("labels", APPLY_SET)] {
+            if let Some(Value::Object(entries)) = self.object["metadata"].get_mut(field) {
+                entries.remove(name);
+            }
         }
+        self.object["metadata"] != before
     }
 
     pub fn cannot_generate(&self, reason: impl ToString) -> SecretsError {
