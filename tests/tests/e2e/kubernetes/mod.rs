@@ -3,8 +3,8 @@
 mod alerts;
 mod backups;
 mod cluster;
-mod install;
 mod image;
+mod install;
 mod metrics;
 mod rebalance;
 mod secrets;

@@ -20,7 +20,9 @@ use parking_lot::Mutex;
 use tokio::time::timeout;
 use vesta_engine::SessionKey;
 use vesta_engine::hooks::Activity;
-use vesta_wire::attach::{BoundSession, RESUMED_ELSEWHERE_TEXT, RequestId, ResumedSession, ResumptionDigest, ToManager};
+use vesta_wire::attach::{
+    BoundSession, RESUMED_ELSEWHERE_TEXT, RequestId, ResumedSession, ResumptionDigest, ToManager,
+};
 use vesta_wire::{Epoch, Sequence, SessionId, StreamId};
 use vesta_xmpp::management::{Counters, HandledCountTooHigh, Refusal};
 use vesta_xmpp::stanza_error::Condition;
