@@ -20,6 +20,13 @@ pub(crate) async fn answer(context: &mut Context<'_>, probe: &Envelope, sessions
     };
     // A retransmitted probe may be stale, and a denial would cancel a subscription request that its sender has made since.
     if !visible && probe.flags.has(Flags::MAYBE_APPLIED) {
+        // A router also probes in place of presence that it could not deliver, such as the unavailable presence that ends a subscription.
+        let has_directed_presence =
+            sessions.iter().any(|session| session.directed.iter().any(|to| to.bare_str() == from.bare_str()));
+        if !has_directed_presence && !probe.flags.has(Flags::BULK) {
+            let unavailable = Envelope::new(StanzaType::Presence(PresenceType::Unavailable));
+            send_filtered(context, unavailable.with_from(account).with_to(from.clone()));
+        }
         return;
     }
     if !visible {

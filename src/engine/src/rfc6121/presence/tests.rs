@@ -188,6 +188,22 @@ fn unauthorized_remote_probe_is_answered_with_unsubscribed() {
     world.nobody_receives_anything();
 }
 
+#[test]
+fn repeated_probe_without_a_subscription_clears_stale_presence_and_reveals_nothing() {
+    let world = World::new(Vec::new());
+    let juliet = world.connect_available("juliet@example.com/balcony");
+    let romeo = world.connect_available("romeo@example.net/orchard");
+    for account in [JULIET, "unknown@example.com"] {
+        romeo.sends_again(&format!("<presence type='probe' to='{account}'/>"));
+        romeo.receives(&format!("<presence type='unavailable' from='{account}'/>"));
+    }
+
+    juliet.sends(&format!("<presence to='{ROMEO}'/>"));
+    world.forget_received();
+    romeo.sends_again(&format!("<presence type='probe' to='{JULIET}'/>"));
+    world.nobody_receives_anything();
+}
+
 /// RFC 6121 §4.7.2.3: a priority must be an integer from -128 to 127.
 #[test]
 fn invalid_priority_gets_bad_request_and_changes_nothing() {
