@@ -1,7 +1,6 @@
 """The values under `managers.rebalancing`."""
 
 import tomllib
-
 from chart import render
 
 

@@ -26,7 +26,8 @@ const LIMITS_PAGE: &str = include_str!("../../../../docs/operators/limits.md");
 const MEMORY_BYTES_MAX: u64 = 160 << 20;
 
 /// Limits that other tests cover, each with that test's name. They affect the whole process, take long to reach or cause no refusal.
-const LIMITS_TESTED_ELSEWHERE: [(&str, &str); 52] = [
+const LIMITS_TESTED_ELSEWHERE: [(&str, &str); 53] = [
+    ("`rebalancing.sessions_per_second`", "hundred_thousand_sessions_spread_at_the_configured_rate"),
     ("forms of the [pages for users](account-pages.md#protection)", "account_pages_refuse_requests_past_their_limits"),
     ("a search for conversations", "search_past_the_scan_limit_can_be_continued"),
     ("a search of the audit log's sentences", "conversations_are_found_and_audited_in_a_cluster"),

@@ -98,7 +98,8 @@ fn extension_adds_configuration_commands_jobs_routes_export_and_metrics() {
         };
         assert!(has_draft("before.zip").await);
         let job = "vesta_module_events_total{module=\"brevity\",event=\"job_done\"}";
-        poll_until("the job", async || http::fetch_metric(single.http_address, job).await).await;
+        poll_until("the job", async || http::fetch_metric(single.http_address, job).await.filter(|runs| *runs > 0))
+            .await;
         assert!(!has_draft("after.zip").await);
     });
 }

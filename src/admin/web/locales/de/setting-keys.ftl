@@ -635,6 +635,7 @@ key-administration-grpc = Port für Fernbefehle
 key-administration-first_admin = Erster Administrator
     .help = Dieses Konto wird einmal angelegt.
 key-administration-first_admin_password_file = Datei mit dem Passwort des ersten Administrators
+    .help = Die Datei kann gelöscht werden, sobald das Konto existiert.
 key-administration-admins = Feste Administratoren
     .help = Sie verwalten alle Domains.
     .words = admin.authorizedJIDs

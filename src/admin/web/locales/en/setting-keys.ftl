@@ -633,6 +633,7 @@ key-administration-grpc = Port for remote commands
 key-administration-first_admin = First administrator
     .help = This account is created once.
 key-administration-first_admin_password_file = File with the first administrator’s password
+    .help = The file may be deleted once the account exists.
 key-administration-admins = Permanent administrators
     .help = They administer all domains.
     .words = admin.authorizedJIDs

@@ -635,6 +635,7 @@ key-administration-grpc = Puerto para órdenes remotas
 key-administration-first_admin = Primer administrador
     .help = Esta cuenta se crea una sola vez.
 key-administration-first_admin_password_file = Archivo con la contraseña del primer administrador
+    .help = El archivo se puede borrar cuando la cuenta ya exista.
 key-administration-admins = Administradores permanentes
     .help = Administran todos los dominios.
     .words = admin.authorizedJIDs
