@@ -24,11 +24,13 @@ def test_rendering_twice_gives_the_same_bytes(example):
 def test_jobs_may_read_only_their_own_secrets():
     objects = render(CLUSTER | {"extraDomains": [{"domain": "example.org"}]})
     assert sorted(spec(objects)["domains"].values()) == ["example.com", "example.org"]
-    for role in ("Role/vesta-secrets", "Role/vesta-certificates"):
+    marker = (["configmaps"], ["get"], ["vesta-secrets-marker"])
+    for role, further_rules in (("Role/vesta-secrets", [marker]), ("Role/vesta-certificates", [])):
         assert [(rule["resources"], rule["verbs"], rule.get("resourceNames")) for rule in objects[role]["rules"]] == [
             (["secrets"], ["create"], None),
-            (["secrets"], ["get", "update"], sorted(spec(objects)["metadata"])),
+            (["secrets"], ["get", "list", "update"], sorted(spec(objects)["metadata"])),
             (["pods"], ["list"], None),
+            *further_rules,
         ]
 
 

@@ -18,9 +18,7 @@ data: {ca.crt: "", tls.crt: "", tls.key: ""}
 {{- /* _rendered-secrets.tpl replaces the Jobs for this image. */}}
 {{- if include "vesta.isPreviousImage" . }}{{ $all = dict }}{{ end }}
 {{- if $all.metadata }}
-{{- $job := include "vesta.secretsTask" $all | fromJson }}
-{{- $_ := merge $job (dict "component" "secrets" "events" "pre-install,pre-upgrade,pre-rollback" "weight" -10) }}
-{{ include "vesta.hookJob" (set $job "root" .) }}
+{{ include "vesta.secretsJob" (list . $all) }}
 {{- end }}
 {{- if or $all.domains $all.internalTls }}
 {{- $certificates := omit (deepCopy $all) "passwords" }}
@@ -28,6 +26,22 @@ data: {ca.crt: "", tls.crt: "", tls.key: ""}
 ---
 {{ include "vesta.certificateJobs" (list . $certificates) }}
 {{- end }}
+{{- end -}}
+
+{{- /* Takes the root and a spec. The Job restores the Secrets that are pruned after its marker, an empty ConfigMap, is applied. */ -}}
+{{- define "vesta.secretsJob" -}}
+{{- $events := "pre-install,pre-upgrade,pre-rollback" -}}
+{{- $marker := printf "%s-secrets-marker" (include "vesta.fullname" (first .)) -}}
+{{- $job := include "vesta.secretsTask" (set (deepCopy (last .)) "marker" $marker) | fromJson -}}
+{{- $_ := merge $job (dict "component" "secrets" "events" $events "weight" -10) -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $marker }}
+  labels: {app.kubernetes.io/component: secrets}
+  annotations: {{ include "vesta.hookAnnotations" (list $events -11) }}
+---
+{{ include "vesta.hookJob" (set $job "root" (first .)) }}
 {{- end -}}
 
 {{- /* Takes the root and a spec. */ -}}
@@ -61,8 +75,9 @@ spec:
 {{- /* The `args` and `rules` for a spec, as JSON. RBAC cannot limit `create` to names. */ -}}
 {{- define "vesta.secretsTask" -}}
 {{- $rules := list (dict "apiGroups" (list "") "resources" (list "secrets") "verbs" (list "create")) -}}
-{{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "secrets") "verbs" (list "get" "update") "resourceNames" (keys .metadata | sortAlpha)) -}}
+{{- $rules = append $rules (dict "apiGroups" (list "") "resources" (list "secrets") "verbs" (list "get" "list" "update") "resourceNames" (keys .metadata | sortAlpha)) -}}
 {{- if .internalTls }}{{ $rules = append $rules (dict "apiGroups" (list "") "resources" (list "pods") "verbs" (list "list")) }}{{ end -}}
+{{- with .marker }}{{ $rules = append $rules (dict "apiGroups" (list "") "resources" (list "configmaps") "verbs" (list "get") "resourceNames" (list .)) }}{{ end -}}
 {{ dict "args" (list "kubernetes" "secrets" (toJson .)) "rules" $rules | toJson }}
 {{- end -}}
 

@@ -21,6 +21,8 @@ pub struct Kind {
 }
 
 impl Kind {
+    /// ConfigMaps.
+    pub const CONFIG_MAP: Self = Self { group: "api/v1", plural: "configmaps" };
     /// Pods.
     pub const POD: Self = Self { group: "api/v1", plural: "pods" };
     /// Secrets.
@@ -35,8 +37,19 @@ impl Api {
 
     /// Lists the objects that match a label selector.
     pub async fn list(&self, kind: Kind, selector: &str) -> Result<Vec<Value>, ApiError> {
+        self.list_with_query(kind, &[("labelSelector", selector)]).await
+    }
+
+    /// Reads an object as it was at an earlier resource version. By default, Kubernetes keeps five minutes of history.
+    pub async fn get_at(&self, kind: Kind, name: &str, version: &str) -> Result<Option<Value>, ApiError> {
+        let selector = format!("metadata.name={name}");
+        let query = [("fieldSelector", &*selector), ("resourceVersion", version), ("resourceVersionMatch", "Exact")];
+        Ok(self.list_with_query(kind, &query).await?.pop())
+    }
+
+    async fn list_with_query(&self, kind: Kind, query: &[(&str, &str)]) -> Result<Vec<Value>, ApiError> {
         let mut request = self.object_request(Method::GET, kind, None)?.build().map_err(super::error_with_causes)?;
-        request.url_mut().query_pairs_mut().append_pair("labelSelector", selector);
+        request.url_mut().query_pairs_mut().extend_pairs(query);
         let list = self.send(RequestBuilder::from_parts(self.client.clone(), request)).await?;
         let items = list.and_then(|list| list["items"].as_array().cloned());
         items.ok_or_else(|| ApiError(format!("cannot list {}", kind.plural)))

@@ -190,7 +190,7 @@ fn release_of_the_previous_chart_keeps_its_secrets() {
 
 #[test]
 #[ignore = "needs a cluster: tests/run --full kubernetes"]
-fn kubectl_does_not_prune_adopted_secrets() {
+fn secrets_of_the_previous_chart_survive_pruning() {
     run_async_test(async {
         let modes = [("secrets-selector", "-l app.kubernetes.io/instance=vesta"), ("secrets-set", "--applyset set")];
         for (namespace, scope) in modes {
@@ -201,13 +201,13 @@ fn kubectl_does_not_prune_adopted_secrets() {
                 release.helm(&format!("template vesta {chart} --skip-tests --set {values} | {kubectl}")).await;
             };
             let prune = format!("--prune {scope}");
-            // In the second round, the previous chart has marked Secrets for pruning that were adopted before.
-            for _ in 0..2 {
+            // In later rounds, the previous chart has marked Secrets for pruning that were adopted before.
+            for first_apply in [&prune, &prune, "-l app.kubernetes.io/component=secrets"] {
                 apply(RELEASED_CHART, "9ea2409", &prune).await;
                 let mut original = secrets(&release).await;
                 // The previous chart's trial has no such Secret.
                 original.remove(MANAGER);
-                apply(CHART, "first", "-l app.kubernetes.io/component=secrets").await;
+                apply(CHART, "first", first_apply).await;
                 release
                     .kubectl("wait job -l app.kubernetes.io/component=secrets --for condition=Complete --timeout 5m")
                     .await;

@@ -27,7 +27,7 @@ pub use self::pods::LOADED_METRIC;
 use self::secret::{CERTIFICATE, Secret};
 use self::spec::InternalTls;
 pub use self::spec::Spec;
-use super::{Api, ApiError};
+use super::{Api, ApiError, Kind};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// A domain's certificate is renewed this late, because users may have told their clients to trust exactly that one.
@@ -90,6 +90,7 @@ impl Reconciler<'_> {
 
     async fn try_run(&self) -> Result<(), SecretsError> {
         self.update_metadata().await?;
+        self.restore_pruned().await?;
         self.create_passwords().await?;
         self.issue_domain_certificates().await?;
         match &self.spec.internal_tls {
@@ -104,6 +105,25 @@ impl Reconciler<'_> {
             let mut secret = Secret::read(self.api, name).await?;
             if secret.exists() && secret.update_metadata(metadata) {
                 self.write(secret, "updated the labels and annotations").await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// `kubectl apply --prune` and Flux Kustomizations do not wait for the Job, and delete the Secrets that an older chart has rendered.
+    async fn restore_pruned(&self) -> Result<(), SecretsError> {
+        let Some(marker) = &self.spec.marker else { return Ok(()) };
+        let marker = self.api.get(Kind::CONFIG_MAP, marker).await?.unwrap_or_default();
+        let Some(version) = marker["metadata"]["resourceVersion"].as_str() else { return Ok(()) };
+        for name in self.spec.metadata.keys() {
+            if Secret::read(self.api, name).await?.exists() {
+                continue;
+            }
+            match Secret::recover(self.api, name, version).await {
+                Ok(Some(secret)) => self.write(secret, "restored it after pruning").await?,
+                Ok(None) => {}
+                // No pod starts without the Secret, so a new one is better than none.
+                Err(error) => (self.report)(&format!("{name}: found no earlier version to restore. {error}")),
             }
         }
         Ok(())

@@ -46,6 +46,17 @@ impl Secret {
         Ok(found.map_or_else(|| Self::missing(name), |object| Self { object, ..Self::missing(name) }))
     }
 
+    /// A new Secret with the content that this one had at an earlier resource version, if it existed then.
+    pub async fn recover(api: &Api, name: &str, version: &str) -> Result<Option<Self>, ApiError> {
+        let Some(mut earlier) = api.get_at(Kind::SECRET, name, version).await? else { return Ok(None) };
+        let mut secret = Self::missing(name);
+        for field in ["type", "data"] {
+            secret.object[field] = earlier[field].take();
+        }
+        secret.object["metadata"]["annotations"] = earlier["metadata"]["annotations"].take();
+        Ok(Some(secret))
+    }
+
     /// Fails with a conflict if the Secret has been created or changed since it was read.
     pub async fn write(&self, api: &Api) -> Result<(), ApiError> {
         let request = if self.exists() {

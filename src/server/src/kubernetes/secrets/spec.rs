@@ -17,6 +17,8 @@ pub struct Spec {
     /// The domain of a self-signed certificate, by Secret.
     pub(super) domains: BTreeMap<String, String>,
     pub(super) internal_tls: Option<InternalTls>,
+    /// A ConfigMap that is applied together with the Job, so its resource version precedes any pruning.
+    pub(super) marker: Option<String>,
 }
 
 impl std::str::FromStr for Spec {
