@@ -74,7 +74,9 @@ impl Connection {
     pub(super) async fn export_metrics(&self, request: ExportMetricsServiceRequest) -> Result<(), HttpError> {
         let Destination { url, gzip, .. } = &self.destination;
         if let Transport::Grpc(channel) = &self.transport {
-            let client = MetricsServiceClient::with_interceptor(channel.clone(), self.clone());
+            // The Collector compresses its response like the request.
+            let client = MetricsServiceClient::with_interceptor(channel.clone(), self.clone())
+                .accept_compressed(CompressionEncoding::Gzip);
             let mut client = if *gzip { client.send_compressed(CompressionEncoding::Gzip) } else { client };
             client.export(request).await?;
             return Ok(());
