@@ -6,8 +6,14 @@
 //!
 //! Frequent statements write `LIMIT $n + 0`. With a plain parameter there, SQLite parses and plans the statement again for each execution.
 
+mod activity;
 mod bulk;
+pub(crate) mod catch_up;
+pub(crate) mod migrations;
+pub(crate) mod pool;
 pub(crate) mod postgres;
+mod requirements;
+pub(crate) mod session;
 
 use std::fs::File;
 use std::future::Future;
@@ -26,6 +32,8 @@ use tokio::time::timeout;
 use vesta_xmpp::Jid;
 
 pub(crate) use bulk::{BulkStatement, ColumnType};
+use session::DedicatedConnection;
+pub(crate) use session::Profile;
 
 use crate::fault::{DatabaseFault, OpenError};
 use crate::metrics::METRICS;
@@ -168,19 +176,34 @@ impl Database {
     pub(crate) async fn connect(&self) -> Result<Connection, DatabaseFault> {
         match self {
             Database::Sqlite { options, .. } => Ok(Connection::Sqlite(Box::new(options.connect().await?))),
-            Database::Postgres(server) => Ok(Connection::Postgres(Box::new(server.connect().await?))),
+            Database::Postgres(server) => {
+                Ok(Connection::Postgres(Box::new(server.connect().await?)))
+            }
         }
     }
 
     /// Runs a statement in its own transaction and returns all rows.
     pub(crate) async fn fetch_rows(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, DatabaseFault> {
+        self.fetch_rows_with(&Profile::DEFAULT, sql, values).await
+    }
+
+    /// Like [`Database::fetch_rows`], with other settings on PostgreSQL. In session mode, they cost two more round trips.
+    pub(crate) async fn fetch_rows_with(
+        &self,
+        profile: &Profile,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> Result<Vec<Row>, DatabaseFault> {
         Ok(match self {
             Database::Sqlite { pool, .. } => {
-                let rows = fetch_on_pooled_connection(pool.acquire().await?, bind::<Sqlite>(sql, values)?).await?;
+                let rows =
+                    fetch_on_pooled_connection(pool.acquire().await?, bind::<Sqlite>(sql, values)?, profile.timeout)
+                        .await?;
                 rows.into_iter().map(Row::Sqlite).collect()
             }
             Database::Postgres(server) => {
-                let rows = fetch_on_pooled_connection(server.acquire().await?, bind::<Postgres>(sql, values)?).await?;
+                let rows =
+                    server.session.fetch(server.acquire().await?, profile, bind::<Postgres>(sql, values)?).await?;
                 rows.into_iter().map(Row::Postgres).collect()
             }
         })
@@ -231,33 +254,47 @@ impl SyncHandle {
 /// A writer's connection. Dropping it rolls back the open transaction.
 pub(crate) enum Connection {
     Sqlite(Box<sqlx::SqliteConnection>),
-    Postgres(Box<sqlx::PgConnection>),
+    Postgres(Box<DedicatedConnection>),
 }
 
 impl Connection {
+    /// Whether the connection may lead to a former primary, and must be dropped.
+    pub(crate) fn is_retired(&self) -> bool {
+        matches!(self, Connection::Postgres(connection) if connection.retired.is_cancelled())
+    }
+
     /// Begins a transaction. On SQLite it takes the write lock immediately, because its reads could otherwise become stale.
     pub(crate) async fn begin(&mut self) -> Result<(), DatabaseFault> {
+        self.begin_with(&Profile::DEFAULT).await
+    }
+
+    /// Like [`Connection::begin`], with other settings on PostgreSQL. The caller applies the client-side timeout.
+    pub(crate) async fn begin_with(&mut self, profile: &Profile) -> Result<(), DatabaseFault> {
         METRICS.statements.inc();
         match self {
             Connection::Sqlite(connection) => connection.execute("BEGIN IMMEDIATE").await.map(drop)?,
-            Connection::Postgres(connection) => connection.execute("BEGIN").await.map(drop)?,
+            Connection::Postgres(connection) => connection.begin(profile).await?,
         }
         Ok(())
     }
 
     /// Commits. After an error, it is unknown whether the commit took effect.
     pub(crate) async fn commit(&mut self) -> Result<(), DatabaseFault> {
-        METRICS.statements.inc();
-        match self {
-            Connection::Sqlite(connection) => connection.execute("COMMIT").await.map(drop)?,
-            Connection::Postgres(connection) => connection.execute("COMMIT").await.map(drop)?,
-        }
-        Ok(())
+        self.end("COMMIT").await
     }
 
     /// Rolls back after a refused statement, so that the connection can be used again.
     pub(crate) async fn rollback(&mut self) -> Result<(), DatabaseFault> {
-        self.execute("ROLLBACK", &[]).await.map(drop)
+        self.end("ROLLBACK").await
+    }
+
+    async fn end(&mut self, sql: &'static str) -> Result<(), DatabaseFault> {
+        METRICS.statements.inc();
+        match self {
+            Connection::Sqlite(connection) => connection.execute(sql).await.map(drop)?,
+            Connection::Postgres(connection) => connection.end(sql).await?,
+        }
+        Ok(())
     }
 
     /// Runs a statement and returns the number of changed rows.
@@ -266,9 +303,7 @@ impl Connection {
             Connection::Sqlite(connection) => {
                 bind::<Sqlite>(sql, values)?.execute(&mut **connection).await?.rows_affected()
             }
-            Connection::Postgres(connection) => {
-                bind::<Postgres>(sql, values)?.execute(&mut **connection).await?.rows_affected()
-            }
+            Connection::Postgres(connection) => connection.execute(bind::<Postgres>(sql, values)?).await?,
         })
     }
 
@@ -284,7 +319,7 @@ impl Connection {
                 rows.into_iter().map(Row::Sqlite).collect()
             }
             Connection::Postgres(connection) => {
-                let rows = bind::<Postgres>(sql, values)?.fetch_all(&mut **connection).await?;
+                let rows = connection.fetch(bind::<Postgres>(sql, values)?).await?;
                 rows.into_iter().map(Row::Postgres).collect()
             }
         })
@@ -295,7 +330,7 @@ impl Connection {
         use sqlx::Connection as _;
         let _ = match self {
             Connection::Sqlite(connection) => connection.close().await,
-            Connection::Postgres(connection) => connection.close().await,
+            Connection::Postgres(dedicated) => dedicated.connection.close().await,
         };
     }
 }
@@ -305,13 +340,14 @@ impl Connection {
 async fn fetch_on_pooled_connection<DB>(
     mut connection: PoolConnection<DB>,
     query: Query<'_, DB, DB::Arguments>,
+    limit: Duration,
 ) -> Result<Vec<DB::Row>, DatabaseFault>
 where
     DB: sqlx::Database,
     DB::Arguments: sqlx::IntoArguments<DB>,
     for<'c> &'c mut DB::Connection: Executor<'c, Database = DB>,
 {
-    let outcome = timeout(OPERATION_TIMEOUT, query.fetch_all(&mut *connection)).await;
+    let outcome = timeout(limit, query.fetch_all(&mut *connection)).await;
     match outcome {
         Ok(rows) => Ok(rows?),
         Err(_) => {

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use sqlx::postgres::PgDatabaseError;
 use vesta_engine::StoreError;
 
 /// The tunnel's own SQLSTATE code for a server with which TLS fails.
@@ -20,6 +21,12 @@ const LOGIN_REFUSALS: &[&str] = &[
     "unsupported startup parameter",
     "wrong password type",
 ];
+
+/// Why a pooler in transaction mode needs an option, and the remedy.
+pub(crate) const TRANSACTION_POOLER: &str = "the connection pooler is in transaction mode, which loses session settings and prepared \
+    statements. Set storage.pool_mode = \"transaction\" (Helm: postgresql.poolMode), or pool_mode = session in PgBouncer";
+const STATEMENT_POOLER: &str = "the connection pooler is in statement mode, which forbids transactions. Set pool_mode to session or \
+    transaction in PgBouncer, and storage.pool_mode to the same";
 
 /// Why a store cannot be opened. The operator must fix the cause. A temporary database outage alone does not prevent opening.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -61,10 +68,10 @@ pub(crate) enum DatabaseFault {
     /// The database is reachable but denies access. This may clear once the operator fixes the cause.
     #[error("{0}")]
     Refused(String),
-    /// The database's encoding, schema or connection pooler is unusable. This is detected only at start-up.
+    /// The database's version, encoding, schema or connection pooler is unusable.
     #[error("{0}")]
     Unsuitable(String),
-    /// This transaction lost a conflict with another or timed out on a lock. Other transactions may succeed.
+    /// This transaction lost a conflict with another, timed out on a lock, or needs a failed Citus worker. Other transactions may succeed.
     #[error("{0}")]
     Contended(String),
     /// The statement does not match the schema or the stored data.
@@ -131,12 +138,32 @@ impl From<sqlx::Error> for DatabaseFault {
                 Some(code) if code == TLS_HANDSHAKE_FAILED || code == TLS_SETTINGS_UNUSABLE => {
                     DatabaseFault::Refused(format!("TLS error: {}", database.message()))
                 }
+                Some(_) if database.try_downcast_ref().is_some_and(is_worker_failure) => {
+                    DatabaseFault::Contended(format!("a Citus worker has failed: {}", database.message()))
+                }
                 Some(code) => fault_from_code(&code, reason),
                 None => DatabaseFault::Broken(reason),
             },
             _ => DatabaseFault::Broken(reason),
         }
     }
+}
+
+/// The source files in which Citus reports its workers' errors. Their codes are the same as for the coordinator's own.
+const CITUS_WORKER_ERROR_FILES: &[&str] = &[
+    "adaptive_executor.c",
+    "connection_management.c",
+    "placement_connection.c",
+    "remote_commands.c",
+    "remote_transaction.c",
+];
+
+/// Whether a Citus worker is unavailable or has lost a shard to a move. The coordinator and the other workers still work.
+fn is_worker_failure(error: &PgDatabaseError) -> bool {
+    // A failed commit is an internal error, and a moved shard is an undefined table.
+    let is_temporary = matches!(error.code(), "XX000" | "42P01")
+        || matches!(fault_from_code(error.code(), String::new()), DatabaseFault::Unavailable(_));
+    is_temporary && error.file().is_some_and(|file| CITUS_WORKER_ERROR_FILES.contains(&file))
 }
 
 /// Classifies an error code. PostgreSQL's codes have five characters (appendix A of its manual). SQLite's are numbers whose low byte is
@@ -146,6 +173,9 @@ fn fault_from_code(code: &str, reason: String) -> DatabaseFault {
         return fault_from_sqlite_code(code.parse().unwrap_or(0), reason);
     }
     match (code.get(..2).unwrap_or_default(), code) {
+        (_, "08P01") if reason.contains("statement pooling mode") => DatabaseFault::Unsuitable(STATEMENT_POOLER.into()),
+        // A prepared statement is missing or exists already: the pooler's mode has changed since start-up.
+        (_, "26000" | "42P05") => DatabaseFault::Unsuitable(format!("{reason}: {TRANSACTION_POOLER}")),
         // Serialization failure, deadlock; lock timeout; statement timeout.
         ("40", _) | (_, "55P03" | "57014") => DatabaseFault::Contended(reason),
         // Connection lost; out of disk, memory or connections; shutting down or starting; I/O error; idle-in-transaction timeout; read-only

@@ -89,7 +89,10 @@ impl LiveDatabase {
                 Some("postgres" | "postgresql") => {
                     let connector = PostgresConnector::new(url, None).map_err(postgres_error)?;
                     let mut connection = connector.connect().await.map_err(postgres_error)?;
-                    connection.execute("SET idle_in_transaction_session_timeout = 0; SET statement_timeout = 0; BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY").await.map_err(read_error)?;
+                    // Local settings do not reach the other clients of a connection pooler.
+                    let begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; \
+                        SET LOCAL idle_in_transaction_session_timeout = 0; SET LOCAL statement_timeout = 0";
+                    connection.execute(begin).await.map_err(read_error)?;
                     connection.execute("SAVEPOINT reading").await.map_err(read_error)?;
                     let sql = "SELECT relname AS name, oid::regclass::text AS quoted FROM pg_class \
                         WHERE relkind IN ('r', 'p', 'v') AND pg_table_is_visible(oid) \

@@ -9,7 +9,7 @@ use sqlx::postgres::{PgArguments, Postgres};
 use sqlx::query::Query;
 use sqlx::sqlite::{Sqlite, SqliteArguments};
 
-use super::{Connection, Database, Row, Value, bind, fetch_on_pooled_connection};
+use super::{Connection, Database, OPERATION_TIMEOUT, Profile, Row, Value, bind, fetch_on_pooled_connection};
 use crate::fault::DatabaseFault;
 
 /// The row counts of the SQLite statements. Rows fill the largest size first, and the remainder uses the smallest size that fits.
@@ -88,12 +88,14 @@ impl Database {
         match self {
             Database::Sqlite { pool, .. } => {
                 for chunk in bulk.split_into_chunks(values) {
-                    let found = fetch_on_pooled_connection(pool.acquire().await?, chunk.bind()?).await?;
+                    let found =
+                        fetch_on_pooled_connection(pool.acquire().await?, chunk.bind()?, OPERATION_TIMEOUT).await?;
                     rows.extend(found.into_iter().map(Row::Sqlite));
                 }
             }
             Database::Postgres(server) => {
-                let found = fetch_on_pooled_connection(server.pool.acquire().await?, bulk.bind_arrays(values)?).await?;
+                let found =
+                    server.session.fetch(server.acquire().await?, &Profile::DEFAULT, bulk.bind_arrays(values)?).await?;
                 rows.extend(found.into_iter().map(Row::Postgres));
             }
         }
@@ -117,7 +119,7 @@ impl Connection {
                 }
             }
             Connection::Postgres(connection) => {
-                let found = bulk.bind_arrays(values)?.fetch_all(&mut **connection).await?;
+                let found = connection.fetch(bulk.bind_arrays(values)?).await?;
                 rows.extend(found.into_iter().map(Row::Postgres));
             }
         }
@@ -137,7 +139,7 @@ impl Connection {
                 }
             }
             Connection::Postgres(connection) => {
-                bulk.bind_arrays(values)?.execute(&mut **connection).await?;
+                connection.execute(bulk.bind_arrays(values)?).await?;
             }
         }
         Ok(())
