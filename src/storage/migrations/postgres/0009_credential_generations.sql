@@ -1,3 +1,8 @@
+-- The migrator skips this index in migration 6, where it would block writes.
+-- step: concurrently
+CREATE INDEX IF NOT EXISTS accounts_by_creation ON accounts (domain, created_at);
+
+-- step
 -- The credential generation. A console session or API token is valid only in the generation that it has recorded.
 ALTER TABLE accounts ADD COLUMN generation BIGINT NOT NULL DEFAULT 0;
 

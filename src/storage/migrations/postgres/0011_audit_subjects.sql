@@ -1,8 +1,10 @@
+-- step: concurrently
+CREATE INDEX IF NOT EXISTS audit_log_by_time ON audit_log (at);
+
+-- step
 -- The accounts that an audit entry names and where, as a JSON array. NULL if the writer has not recorded them: an erasure then
 -- derives them from the other columns.
 ALTER TABLE audit_log ADD COLUMN subjects TEXT;
-
-CREATE INDEX audit_log_by_time ON audit_log (at);
 
 -- The random pseudonym of each account whose erasure from the audit log is incomplete. The row is deleted when it is complete.
 CREATE TABLE pending_erasures (

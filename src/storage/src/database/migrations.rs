@@ -1,0 +1,186 @@
+//! Migrates PostgreSQL's schema while other nodes use it. `docs/developers/migrations.md` describes how to write a migration.
+//!
+//! - [`steps`] splits a migration into transactions, index builds and backfills.
+//! - [`lock`] admits one migrator at a time, and finds the sessions that block it.
+//! - [`editor`] runs a transaction with a short lock timeout until it succeeds.
+//! - [`index`] builds an index concurrently.
+//!
+//! Applied migrations are recorded in sqlx's table, which earlier releases read. All statements use the simple query protocol, so they
+//! pass any connection pooler.
+
+mod editor;
+mod index;
+mod lock;
+#[cfg(test)]
+mod rules;
+mod steps;
+
+use std::time::Instant;
+
+use sqlx::migrate::{Migration, Migrator};
+use sqlx::{Executor, PgConnection, Row};
+use tracing::{debug, info};
+
+pub(crate) use editor::SchemaEditor;
+use lock::{MigrationLock, fetch};
+use steps::Step;
+
+use super::postgres::Server;
+use crate::fault::DatabaseFault;
+
+static MIGRATIONS: Migrator = sqlx::migrate!("migrations/postgres");
+
+/// Earlier releases apply the migrations up to this one with sqlx's migrator. Each must therefore stay one transaction.
+const LAST_SQLX_VERSION: i64 = 8;
+/// The key of sqlx's advisory lock is this factor times the CRC-32 of the database's name.
+const SQLX_LOCK_FACTOR: i64 = 0x3d32_ad9e;
+
+const CREATE_HISTORY: &str = "CREATE TABLE _sqlx_migrations (version BIGINT PRIMARY KEY, \
+    description TEXT NOT NULL, installed_on TIMESTAMPTZ NOT NULL DEFAULT now(), success BOOLEAN NOT NULL, \
+    checksum BYTEA NOT NULL, execution_time BIGINT NOT NULL)";
+
+async fn has_history(connection: &mut PgConnection) -> Result<bool, DatabaseFault> {
+    // Unlike `to_regclass`, a scan of the catalog sees a table that was created during this transaction.
+    let sql =
+        "SELECT FROM pg_tables WHERE tablename = '_sqlx_migrations' AND schemaname = ANY (current_schemas(false))";
+    Ok(!fetch(connection, sql).await?.is_empty())
+}
+
+/// The migrations that the database lacks. Those of newer releases are ignored.
+pub(crate) async fn missing(connection: &mut PgConnection) -> Result<Vec<&'static Migration>, DatabaseFault> {
+    let mut missing: Vec<_> = MIGRATIONS.iter().collect();
+    if !has_history(connection).await? {
+        return Ok(missing);
+    }
+    for row in fetch(connection, "SELECT version, success, checksum FROM _sqlx_migrations").await? {
+        let version: i64 = row.try_get("version")?;
+        let Some(position) = missing.iter().position(|it| it.version == version) else { continue };
+        let checksum: Vec<u8> = row.try_get("checksum")?;
+        if !row.try_get::<bool, _>("success")? || checksum != *missing.remove(position).checksum {
+            return Err(DatabaseFault::Broken(format!(
+                "migration {version} is recorded in _sqlx_migrations as failed or with another checksum. Check that \
+                 storage.url names the database of a Vesta release, or restore a backup"
+            )));
+        }
+    }
+    Ok(missing)
+}
+
+/// Applies the missing migrations, however long they take. Several nodes may call this at once, and any of them may be killed.
+pub(super) async fn run(server: &Server) -> Result<(), DatabaseFault> {
+    match create_or_upgrade(server).await {
+        Err(DatabaseFault::Refused(reason)) => Err(DatabaseFault::Unsuitable(format!(
+            "its schema is missing or out of date, and this role may not change it ({reason}). Run `vesta migrate` as the \
+             role that owns the schema"
+        ))),
+        outcome => outcome,
+    }
+}
+
+async fn create_or_upgrade(server: &Server) -> Result<(), DatabaseFault> {
+    loop {
+        let mut lock = MigrationLock::acquire(server.connect_unconfigured().await?).await?;
+        let sqlx_lock = sqlx_lock_statement(&mut lock.connection).await?;
+        if missing(&mut lock.connection).await?.is_empty() {
+            lock.release().await;
+            return Ok(());
+        }
+        if has_history(&mut lock.connection).await? {
+            let mut editor = SchemaEditor::with_lock(server, lock).await?;
+            let outcome = upgrade(&mut editor, &sqlx_lock).await;
+            editor.unlock().await;
+            return outcome;
+        }
+        fetch(&mut lock.connection, &sqlx_lock).await?;
+        // An earlier release may have created its schema meanwhile.
+        if !has_history(&mut lock.connection).await? {
+            return create(&mut SchemaEditor::in_transaction_of(lock)).await;
+        }
+        lock.release().await;
+    }
+}
+
+async fn create(editor: &mut SchemaEditor) -> Result<(), DatabaseFault> {
+    fetch(&mut editor.connection, CREATE_HISTORY).await?;
+    for migration in MIGRATIONS.iter() {
+        apply(editor, migration, "").await?;
+    }
+    fetch(&mut editor.connection, "COMMIT").await.map(drop)
+}
+
+async fn upgrade(editor: &mut SchemaEditor, sqlx_lock: &str) -> Result<(), DatabaseFault> {
+    for migration in missing(&mut editor.connection).await? {
+        let version = migration.version;
+        info!(version, name = %migration.description, "applying a migration");
+        match apply(editor, migration, if version <= LAST_SQLX_VERSION { sqlx_lock } else { "" }).await {
+            Err(DatabaseFault::Broken(reason)) => {
+                if missing(&mut editor.connection).await?.iter().any(|it| it.version == version) {
+                    return Err(DatabaseFault::Broken(format!(
+                        "migration {version} failed: {reason}. Remove the cause, and run `vesta migrate` to continue"
+                    )));
+                }
+                debug!(version, reason, "another node has applied the migration");
+            }
+            outcome => outcome?,
+        }
+    }
+    Ok(())
+}
+
+/// Excludes the migrators of earlier releases for one transaction. They hold a snapshot while they wait for this lock, and a concurrent
+/// index build waits for older snapshots, so holding the lock during a build would deadlock.
+async fn sqlx_lock_statement(connection: &mut PgConnection) -> Result<String, DatabaseFault> {
+    let database: String = connection.fetch_one("SELECT current_database()::text").await?.try_get(0)?;
+    let key = SQLX_LOCK_FACTOR * i64::from(crc32fast::hash(database.as_bytes()));
+    Ok(format!("SELECT pg_advisory_xact_lock({key});"))
+}
+
+/// Runs a migration's steps. If the last one is a transaction, it also records the migration, and so runs only once.
+async fn apply(editor: &mut SchemaEditor, migration: &Migration, sqlx_lock: &str) -> Result<(), DatabaseFault> {
+    let started = Instant::now();
+    let purpose = format!("migration {}", migration.version);
+    let mut steps = steps::parse(migration.sql.as_str()).map_err(DatabaseFault::Broken)?;
+    let last = match steps.pop_if(|step| matches!(step, Step::Transaction(_))) {
+        Some(Step::Transaction(sql)) => sql,
+        _ => String::new(),
+    };
+    for step in &steps {
+        match step {
+            Step::Transaction(sql) => drop(editor.transaction(&purpose, sql).await?),
+            Step::Index(index) => index::build(editor, index).await?,
+            Step::Batches(sql) => backfill(editor, &purpose, sql).await?,
+        }
+    }
+    let record = record_statement(migration, started);
+    editor.transaction(&purpose, &format!("{sqlx_lock} {record}\n{last}")).await.map(drop)
+}
+
+/// Repeats a statement that reads the setting `vesta.cursor` and returns its next value, until that is NULL.
+async fn backfill(editor: &mut SchemaEditor, purpose: &str, sql: &str) -> Result<(), DatabaseFault> {
+    let mut next = Some(String::new());
+    while let Some(cursor) = next {
+        let rows =
+            editor.transaction(purpose, &format!("SET LOCAL vesta.cursor = {};\n{sql}", literal(&cursor))).await?;
+        next = match rows.last() {
+            Some(row) => row.try_get(0)?,
+            None => None,
+        };
+    }
+    Ok(())
+}
+
+fn record_statement(migration: &Migration, started: Instant) -> String {
+    let checksum: String = migration.checksum.iter().map(|byte| format!("{byte:02x}")).collect();
+    format!(
+        "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
+         VALUES ({}, {}, TRUE, decode('{checksum}', 'hex'), {});",
+        migration.version,
+        literal(&migration.description),
+        started.elapsed().as_nanos()
+    )
+}
+
+/// Quotes text for SQL, whatever `standard_conforming_strings` is.
+fn literal(text: &str) -> String {
+    format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
+}
