@@ -5,74 +5,54 @@
 //!
 //! | module | subject |
 //! |---|---|
+//! | `role` | `target_session_attrs` |
+//! | `transport` | connects to one host, with or without TLS |
 //! | `tunnel` | forwards sqlx's connections over TLS |
 //! | `channel_binding` | the login for `channel_binding=require` |
 //! | `message` | the protocol messages that the tunnel uses |
-//! | `target` | parses the URL |
+//! | `target`, `address` | parse the URL and its list of hosts |
 //! | `tls` | the TLS configuration, and the remedies for its errors |
 //! | `verifier` | checks the server's certificate |
 
+mod address;
 mod channel_binding;
 mod message;
+mod role;
 mod target;
 mod tls;
+mod transport;
 mod tunnel;
 mod verifier;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesOrdered;
 use parking_lot::Mutex;
-use sqlx::postgres::{PgConnectOptions, PgSslMode};
-use sqlx::{ConnectOptions, PgConnection};
+use sqlx::{Connection, Executor, PgConnection};
+use tokio::time::{sleep, timeout};
 
+pub(crate) use self::role::Role;
+pub(crate) use self::target::HostList;
 use self::target::Target;
-use self::tunnel::Tunnel;
-use crate::fault::{DatabaseFault, OpenError, TLS_HANDSHAKE_FAILED};
+use self::transport::Dialer;
+pub(crate) use self::transport::Endpoint;
+use crate::fault::{DatabaseFault, OpenError};
 
-/// One way to reach the server.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Transport {
-    Plaintext,
-    /// sqlx's own TLS. With `sslmode=prefer`, it is plaintext if the server offers no TLS.
-    Direct,
-    Tunnel,
-}
+/// The timeout for each host, if neither the URL nor the store sets one.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(15);
+/// The delay between the attempts on two hosts. Attempts overlap, so that the timeouts of silent hosts do not add up.
+const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
-impl Transport {
-    fn first(target: &Target) -> Self {
-        match target.options.get_ssl_mode() {
-            PgSslMode::Disable | PgSslMode::Allow => Self::Plaintext,
-            _ if target.needs_tunnel() => Self::Tunnel,
-            _ => Self::Direct,
-        }
-    }
-
-    /// The transport to try after this one has failed. A wrong password or an outage never leads to plaintext.
-    fn fallback(self, mode: PgSslMode, error: &sqlx::Error) -> Option<Self> {
-        let has_code = |code| error.as_database_error().and_then(|it| it.code()).as_deref() == Some(code);
-        let is_tls_error = match error {
-            sqlx::Error::Io(io) => io.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()),
-            sqlx::Error::Tls(_) => true,
-            _ => has_code(TLS_HANDSHAKE_FAILED),
-        };
-        // 28000 is a refusal by pg_hba.conf, whose rules can depend on encryption.
-        let is_unauthorized = has_code("28000");
-        match (self, mode) {
-            (Self::Direct, _) if is_tls_error => Some(Self::Tunnel),
-            (Self::Direct | Self::Tunnel, PgSslMode::Prefer) if is_tls_error || is_unauthorized => {
-                Some(Self::Plaintext)
-            }
-            (Self::Plaintext, PgSslMode::Allow) if error.as_database_error().is_some() => Some(Self::Tunnel),
-            _ => None,
-        }
-    }
-}
-
-/// Connects to the PostgreSQL server that a URL names. It must outlive its connections.
+/// Connects to one of the PostgreSQL servers that a URL names. It must outlive its connections.
 pub struct PostgresConnector {
-    target: Arc<Mutex<Arc<Target>>>,
-    /// Started at its first use.
-    tunnel: Mutex<Option<Tunnel>>,
+    /// The host that last succeeded comes first.
+    hosts: Mutex<HostList>,
+    default_timeout: Duration,
+    has_connected: AtomicBool,
+    dialer: Dialer,
 }
 
 impl PostgresConnector {
@@ -81,87 +61,104 @@ impl PostgresConnector {
     /// # Errors
     /// The URL is invalid, or its CA file is unreadable.
     pub fn new(url: &str, password: Option<&str>) -> Result<Self, OpenError> {
-        Ok(Self { target: Arc::new(Mutex::new(Arc::new(Target::parse(url, password)?))), tunnel: Mutex::default() })
+        Ok(Self::for_hosts(HostList::parse(url, password)?, DEFAULT_TIMEOUT))
     }
 
-    /// Opens a connection. The caller sets the timeout.
+    pub(crate) fn for_hosts(hosts: HostList, default_timeout: Duration) -> Self {
+        Self { hosts: Mutex::new(hosts), default_timeout, has_connected: false.into(), dialer: Dialer::default() }
+    }
+
+    /// Opens a connection to the first host that matches the URL's `target_session_attrs`.
     ///
     /// # Errors
-    /// The server is unavailable, or refuses the connection.
+    /// Each host is unavailable, refuses the connection, or does not match.
     pub async fn connect(&self) -> Result<PgConnection, OpenError> {
-        Ok(self.negotiate(drop).await?)
+        self.connect_with_default(Role::Any).await
     }
 
-    /// Uses another URL and password for new connections.
-    pub(crate) fn set_url(&self, url: &str, password: Option<&str>) -> Result<(), OpenError> {
-        *self.target.lock() = Arc::new(Target::parse(url, password)?);
-        Ok(())
+    /// Like [`Self::connect`], but looks for `default` if the URL accepts any server.
+    pub(crate) async fn connect_with_default(&self, default: Role) -> Result<PgConnection, OpenError> {
+        let role = Some(self.hosts.lock().role).filter(|role| *role != Role::Any).unwrap_or(default);
+        let found = match self.find(role).await {
+            Err(_) if role.is_preference() => self.find(Role::Any).await,
+            found => found,
+        };
+        Ok(found?.0)
     }
 
-    /// The options of the transport that is tried first.
-    pub(crate) fn initial_options(&self) -> Result<PgConnectOptions, DatabaseFault> {
-        let target = self.target.lock().clone();
-        self.options(&target, Transport::first(&target))
+    /// Uses other hosts and credentials for new connections. The host in use stays first if it is still listed.
+    pub(crate) fn set_hosts(&self, mut new: HostList) {
+        let mut hosts = self.hosts.lock();
+        new.targets.sort_by_key(|target| target.name != hosts.targets[0].name);
+        *hosts = new;
     }
 
-    /// Tries the transports that `sslmode` allows. `on_success` gets the options that worked, unless the URL has changed meanwhile.
-    pub(crate) async fn negotiate(
-        &self,
-        on_success: impl FnOnce(PgConnectOptions),
-    ) -> Result<PgConnection, DatabaseFault> {
-        let target = self.target.lock().clone();
-        let (mut transport, mut earlier) = (Transport::first(&target), None::<DatabaseFault>);
-        loop {
-            let options = self.options(&target, transport)?;
-            let error = match Box::pin(options.connect()).await {
-                Ok(connection) => {
-                    if let (Transport::Plaintext, Some(reason)) = (transport, earlier) {
-                        tracing::warn!(%reason, "connected to the database without TLS, as sslmode=prefer allows");
-                    }
-                    let current = self.target.lock();
-                    if Arc::ptr_eq(&current, &target) {
-                        on_success(options);
-                    }
-                    return Ok(connection);
+    /// The name of the host that is tried first.
+    pub(crate) fn first_host(&self) -> String {
+        self.hosts.lock().targets[0].name.clone()
+    }
+
+    /// The endpoint that is tried first.
+    pub(crate) fn initial_endpoint(&self) -> Result<Endpoint, DatabaseFault> {
+        self.dialer.initial_endpoint(&self.hosts.lock().targets[0])
+    }
+
+    /// The longest time that silent hosts can delay a connection to another host.
+    pub(crate) fn search_delay_max(&self) -> Duration {
+        let hosts = self.hosts.lock();
+        match hosts.targets.len() as u32 {
+            1 => Duration::ZERO,
+            count => hosts.connect_timeout.unwrap_or(self.default_timeout) + ATTEMPT_DELAY * count,
+        }
+    }
+
+    /// Connects to the first host that has `role`. A later host wins only once the earlier ones have failed, however fast it is.
+    pub(crate) async fn find(&self, role: Role) -> Result<(PgConnection, Endpoint), DatabaseFault> {
+        let hosts = self.hosts.lock().clone();
+        if role == Role::ReadWrite {
+            hosts.check_allows_writes().map_err(|error| DatabaseFault::Unsuitable(error.to_string()))?;
+        }
+        let limit = hosts.connect_timeout.unwrap_or(self.default_timeout);
+        let mut attempts = FuturesOrdered::new();
+        for (position, target) in (0..).zip(&hosts.targets) {
+            attempts.push_back(async move {
+                sleep(ATTEMPT_DELAY * position).await;
+                (&target.name, timeout(limit, self.try_host(target, role)).await)
+            });
+        }
+        let mut failures = Vec::new();
+        while let Some((name, outcome)) = attempts.next().await {
+            match outcome.unwrap_or_else(|_| Err(DatabaseFault::timed_out("connecting"))) {
+                Ok(found) => {
+                    self.hosts.lock().targets.sort_by_key(|target| target.name != *name);
+                    self.has_connected.store(true, Ordering::Relaxed);
+                    return Ok(found);
                 }
-                Err(error) => error,
-            };
-            let next = transport.fallback(target.options.get_ssl_mode(), &error);
-            let fault = DatabaseFault::from_connect_error(error);
-            match next {
-                // The tunnel repeats sqlx's TLS error, with a remedy.
-                Some(Transport::Tunnel) if transport == Transport::Direct => transport = Transport::Tunnel,
-                Some(next) => (transport, earlier) = (next, Some(fault)),
-                None => return Err(combine_faults(earlier, fault)),
+                Err(fault) => failures.push((name.as_str(), fault)),
             }
         }
+        Err(self.summarize(&failures))
     }
 
-    fn options(&self, target: &Target, transport: Transport) -> Result<PgConnectOptions, DatabaseFault> {
-        let options = target.options.clone();
-        Ok(match transport {
-            Transport::Plaintext => options.ssl_mode(PgSslMode::Disable),
-            Transport::Direct => options,
-            Transport::Tunnel => match &mut *self.tunnel.lock() {
-                Some(tunnel) => tunnel.redirect(options),
-                unset @ None => {
-                    let tunnel = Tunnel::start(self.target.clone()).map_err(|error| {
-                        DatabaseFault::Unavailable(format!("cannot create a Unix socket for TLS: {error}"))
-                    })?;
-                    unset.insert(tunnel).redirect(options)
-                }
-            },
-        })
-    }
-}
-
-/// The outcome of two attempts, one with TLS and one without. It is an outage if either met one.
-fn combine_faults(earlier: Option<DatabaseFault>, last: DatabaseFault) -> DatabaseFault {
-    match (earlier, last) {
-        (Some(DatabaseFault::Refused(first)), DatabaseFault::Refused(second)) if first != second => {
-            DatabaseFault::Refused(format!("{first}; at the second attempt: {second}"))
+    async fn try_host(&self, target: &Arc<Target>, role: Role) -> Result<(PgConnection, Endpoint), DatabaseFault> {
+        let (mut connection, endpoint) = self.dialer.dial(target).await?;
+        let state = connection.fetch_one(Role::SELECT_STATE).await.map_err(DatabaseFault::from_connect_error)?;
+        let Some(mismatch) = role.mismatch(&state)? else { return Ok((connection, endpoint)) };
+        if let Err(error) = connection.close().await {
+            tracing::debug!(%error, host = target.name, "cannot close a database connection");
         }
-        (Some(outage @ DatabaseFault::Unavailable(_)), _) => outage,
-        (_, last) => last,
+        Err(DatabaseFault::Unavailable(mismatch.into()))
+    }
+
+    /// Names each host's failure. At start-up, one refusal suggests wrong credentials. Later, a misconfigured standby must not turn a
+    /// failover into an error that is not retried.
+    fn summarize(&self, failures: &[(&str, DatabaseFault)]) -> DatabaseFault {
+        let reason = Vec::from_iter(failures.iter().map(|(name, fault)| format!("{name}: {fault}"))).join("; ");
+        let refusals = failures.iter().filter(|(_, fault)| matches!(fault, DatabaseFault::Refused(_))).count();
+        if refusals == failures.len() || (refusals > 0 && !self.has_connected.load(Ordering::Relaxed)) {
+            DatabaseFault::Refused(reason)
+        } else {
+            DatabaseFault::Unavailable(reason)
+        }
     }
 }

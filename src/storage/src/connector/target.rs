@@ -2,32 +2,90 @@
 
 use std::collections::HashMap;
 use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
 
 use sqlx::ConnectOptions;
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
-use url::{Host, Url};
+use url::{Position, Url};
 
+use super::address::{Address, AddressLists};
+use super::role::Role;
 use super::tls::{TlsSettings, Trust, system_roots_pem};
 use crate::fault::OpenError;
 
 /// The parameters that are passed to sqlx. It logs unknown ones with their values, and a value may be a secret.
 const DRIVER_PARAMETERS: &[&str] =
-    &["application_name", "dbname", "host", "options", "password", "port", "statement-cache-capacity", "user"];
+    &["application_name", "dbname", "options", "password", "statement-cache-capacity", "user"];
 /// The parameters that this module applies.
 const OWN_PARAMETERS: &[&str] = &[
     "channel_binding",
+    "connect_timeout",
+    "host",
     "hostaddr",
+    "load_balance_hosts",
+    "port",
     "ssl_min_protocol_version",
     "sslcert",
     "sslcrl",
     "sslkey",
     "sslmode",
     "sslrootcert",
+    "target_session_attrs",
 ];
-const SEVERAL_HOSTS: &str = "it names several hosts, but one address must lead to the primary, also after a failover";
+
+/// The servers that a URL names, and how to choose among them.
+#[derive(Clone)]
+pub(crate) struct HostList {
+    /// Never empty.
+    pub(super) targets: Vec<Arc<Target>>,
+    pub(super) role: Role,
+    /// `load_balance_hosts=random`.
+    pub is_balanced: bool,
+    /// The time that each host has to accept a connection.
+    pub(super) connect_timeout: Option<Duration>,
+}
+
+impl HostList {
+    /// `password` takes precedence over a password in the URL.
+    pub fn parse(text: &str, password: Option<&str>) -> Result<Self, OpenError> {
+        let (mut url, authority) = parse_url(text.strip_prefix("jdbc:").unwrap_or(text))?;
+        if authority.contains(',') && url.path().contains('@') {
+            return Err(invalid("it has an @ after its hosts (in a password, write / as %2F)"));
+        }
+        let parameters = Parameters::take_from(&mut url, text.starts_with("jdbc:"));
+        let mut targets = Vec::new();
+        for address in parameters.addresses(&authority).map_err(invalid)? {
+            targets.push(Arc::new(Target::new(url.clone(), address, &parameters, password)?));
+        }
+        let is_balanced = parameters.is_balanced()?;
+        if is_balanced {
+            fastrand::shuffle(&mut targets);
+        }
+        let role = Role::parse(parameters.get("target_session_attrs").as_deref().unwrap_or("any")).map_err(invalid)?;
+        Ok(Self { targets, role, is_balanced, connect_timeout: parameters.connect_timeout()? })
+    }
+
+    /// Fails if the URL excludes every server that accepts writes.
+    pub fn check_allows_writes(&self) -> Result<(), OpenError> {
+        match self.role {
+            Role::ReadOnly | Role::Standby => Err(invalid(
+                "target_session_attrs excludes the primary. Set it to read-write, and name standbys in storage.replica_url",
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// One list for each host.
+    pub fn split(&self) -> impl Iterator<Item = Self> {
+        self.targets.iter().map(|target| Self { targets: vec![target.clone()], ..*self })
+    }
+}
 
 /// A server, and how to connect to it.
 pub(super) struct Target {
+    /// The host and port, for messages. It holds no secret.
+    pub name: String,
     pub options: PgConnectOptions,
     pub tls: TlsSettings,
     pub requires_channel_binding: bool,
@@ -38,23 +96,16 @@ fn invalid(reason: impl ToString) -> OpenError {
 }
 
 impl Target {
-    pub fn parse(text: &str, password: Option<&str>) -> Result<Self, OpenError> {
-        let mut url = parse_url(text.strip_prefix("jdbc:").unwrap_or(text))?;
-        let parameters = Parameters::take_from(&mut url, text.starts_with("jdbc:"));
-        let mut options = PgConnectOptions::from_url(&url).map_err(invalid)?;
-        let mut server_name = options.get_host().to_owned();
-        if let Some(address) = parameters.0.get("hostaddr") {
-            address.parse::<std::net::IpAddr>().map_err(|_| invalid("hostaddr must be one IP address"))?;
-            if !url.has_host() && !url.query_pairs().any(|(name, _)| name == "host") {
-                server_name.clone_from(address);
-            }
-            // sqlx searches `.pgpass` for the address while it parses the URL.
-            url.query_pairs_mut().append_pair("hostaddr", address);
-            options = PgConnectOptions::from_url(&url).map_err(invalid)?;
+    fn new(mut url: Url, address: Address, parameters: &Parameters, password: Option<&str>) -> Result<Self, OpenError> {
+        // sqlx searches `.pgpass` for the host and port while it parses the URL.
+        if let Some(host) = address.ip.map(|ip| ip.to_string()).or(address.host.clone()) {
+            url.query_pairs_mut().append_pair("host", &host);
         }
-        if server_name.contains(',') {
-            return Err(invalid(SEVERAL_HOSTS));
+        if let Some(port) = address.port {
+            url.query_pairs_mut().append_pair("port", &port.to_string());
         }
+        let options = PgConnectOptions::from_url(&url).map_err(invalid)?;
+        let server_name = address.host.unwrap_or_else(|| options.get_host().to_owned());
         // PgBouncer refuses the start-up parameter `extra_float_digits`, and no column is a float.
         let options = options.application_name("vesta").extra_float_digits(None);
         let mut options = password.into_iter().fold(options, PgConnectOptions::password);
@@ -82,7 +133,12 @@ impl Target {
             key: parameters.get("sslkey"),
             requires_tls13: minimum_version.is_some_and(|it| it.eq_ignore_ascii_case("TLSv1.3")),
         };
-        Ok(Self { options: options.ssl_mode(mode), tls, requires_channel_binding })
+        Ok(Self {
+            name: display_name(&options, &tls.server_name),
+            options: options.ssl_mode(mode),
+            tls,
+            requires_channel_binding,
+        })
     }
 
     /// Whether sqlx's own TLS would differ from libpq's for these settings, whatever the server's certificate is.
@@ -97,24 +153,37 @@ impl Target {
     }
 }
 
-/// Also accepts what only libpq takes for a URL: a user or a port without a host, and `#` or `?` in the password.
-fn parse_url(text: &str) -> Result<Url, OpenError> {
+fn display_name(options: &PgConnectOptions, server_name: &str) -> String {
+    let port = options.get_port();
+    match (options.get_socket(), options.get_host()) {
+        (Some(directory), _) => format!("{}:{port}", directory.display()),
+        (None, host) if host != server_name => format!("{server_name}:{port} ({host})"),
+        (None, host) if host.contains(':') => format!("[{host}]:{port}"),
+        (None, host) => format!("{host}:{port}"),
+    }
+}
+
+/// Returns the URL without its hosts and ports, and those as text. Also accepts what only libpq takes for a URL: several hosts, a user
+/// or a port without a host, and `#` or `?` in the password.
+fn parse_url(text: &str) -> Result<(Url, String), OpenError> {
     let rest = text.strip_prefix("postgres://").or_else(|| text.strip_prefix("postgresql://"));
     let rest = rest.ok_or_else(|| invalid("it does not begin with postgres://"))?;
     if let Some(url) = Url::parse(text).ok().filter(|url| !url.fragment().is_some_and(|it| it.contains('@'))) {
-        return Ok(url);
+        let login = url[Position::BeforeUsername..Position::BeforeHost].trim_end_matches('@');
+        let authority = &url[Position::BeforeHost..Position::AfterPort];
+        return Ok((url_without_hosts(login, &url[Position::BeforePath..])?, authority.into()));
     }
     let login_end = rest.split('/').next().and_then(|authority| authority.rfind('@'));
     let (login, rest) = login_end.map_or(("", rest), |end| (&rest[..end], &rest[end + 1..]));
-    let (address, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
-    if address.contains(',') {
-        return Err(invalid(SEVERAL_HOSTS));
-    }
-    let (address, port) = address.strip_prefix(':').map_or((address, ""), |port| ("", port));
-    let mut url = Url::parse(&format!("postgres://{address}{path}"))
-        .map_err(|error| invalid(format!("{error} (in a password, write / as %2F)")))?;
+    let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+    Ok((url_without_hosts(login, path)?, authority.into()))
+}
+
+/// Moves the login to the query, because a URL without a host cannot have one.
+fn url_without_hosts(login: &str, path: &str) -> Result<Url, OpenError> {
+    let mut url = Url::parse(&format!("postgres://{path}")).map_err(invalid)?;
     let (user, password) = login.split_once(':').unwrap_or((login, ""));
-    let moved = [("user", user), ("password", password), ("port", port)].into_iter().filter(|it| !it.1.is_empty());
+    let moved = [("user", user), ("password", password)].into_iter().filter(|it| !it.1.is_empty());
     let moved = moved.map(|(name, value)| format!("{name}={}&", value.replace('&', "%26").replace('+', "%2B")));
     let query = String::from_iter(moved) + url.query().unwrap_or_default();
     url.set_query(Some(&query));
@@ -128,15 +197,14 @@ impl Parameters {
     /// Leaves only sqlx's parameters in `url`.
     fn take_from(url: &mut Url, is_jdbc: bool) -> Self {
         let (mut own, mut driver) = (HashMap::new(), Vec::new());
-        // sqlx would look up the address with its brackets.
-        if let Some(Host::Ipv6(address)) = url.host() {
-            driver.push(("host".to_owned(), address.to_string()));
-        }
         for (name, value) in url.query_pairs().into_owned() {
             let name = match name.as_str() {
                 "ssl-mode" | "ssl-cert" | "ssl-key" | "ssl-root-cert" => name.replace('-', ""),
                 "ssl-ca" => "sslrootcert".into(),
                 "channelBinding" => "channel_binding".into(),
+                "connectTimeout" => "connect_timeout".into(),
+                "loadBalanceHosts" => "load_balance_hosts".into(),
+                "targetServerType" => "target_session_attrs".into(),
                 "currentSchema" if is_jdbc => "options[search_path]".into(),
                 _ => name,
             };
@@ -145,7 +213,7 @@ impl Parameters {
                     own.entry("sslmode".into()).or_insert(if is_jdbc { "verify-full" } else { "require" }.into());
                 }
                 // Vesta always behaves like this.
-                ("target_session_attrs", "read-write" | "primary") | ("gssencmode", "disable") => {}
+                ("gssencmode", "disable") => {}
                 (known, _) if OWN_PARAMETERS.contains(&known) => drop(own.insert(name, value)),
                 (known, _) if DRIVER_PARAMETERS.contains(&known) || known.starts_with("options[") => {
                     driver.push((name, value));
@@ -161,6 +229,38 @@ impl Parameters {
     fn get(&self, name: &str) -> Option<String> {
         let variable = || std::env::var(format!("PG{}", name.replace('_', "").to_uppercase())).ok();
         self.0.get(name).cloned().or_else(variable).filter(|value| !value.is_empty())
+    }
+
+    /// A parameter takes precedence over the URL's authority, and that over a variable.
+    fn addresses(&self, authority: &str) -> Result<Vec<Address>, String> {
+        let mut lists = AddressLists::from_authority(authority)?;
+        lists.ips = self.0.get("hostaddr").cloned().unwrap_or_default();
+        if let Some(hosts) = self.0.get("host") {
+            lists.hosts.clone_from(hosts);
+        } else if lists.hosts.is_empty() && lists.ips.is_empty() {
+            lists.hosts = self.get("host").unwrap_or_default();
+            lists.ips = self.get("hostaddr").unwrap_or_default();
+        }
+        if self.0.contains_key("port") || lists.ports.is_empty() {
+            lists.ports = self.get("port").unwrap_or_default();
+        }
+        lists.pair()
+    }
+
+    fn is_balanced(&self) -> Result<bool, OpenError> {
+        match self.get("load_balance_hosts").as_deref() {
+            Some("random" | "true") => Ok(true),
+            None | Some("disable" | "false") => Ok(false),
+            Some(_) => Err(invalid("load_balance_hosts must be disable or random")),
+        }
+    }
+
+    /// With zero or less, libpq waits forever. Here, the default then applies.
+    fn connect_timeout(&self) -> Result<Option<Duration>, OpenError> {
+        let text = self.0.get("connect_timeout").cloned().or_else(|| std::env::var("PGCONNECT_TIMEOUT").ok());
+        let Some(text) = text.filter(|text| !text.is_empty()) else { return Ok(None) };
+        let seconds: i32 = text.trim().parse().map_err(|_| invalid("connect_timeout must be a number of seconds"))?;
+        Ok((seconds > 0).then(|| Duration::from_secs(seconds.unsigned_abs().into())))
     }
 
     fn requires_channel_binding(&self) -> Result<bool, OpenError> {

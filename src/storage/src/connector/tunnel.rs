@@ -30,12 +30,14 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Dropping the tunnel closes its connections.
 pub(super) struct Tunnel {
     directory: PathBuf,
+    target: Arc<Mutex<Arc<Target>>>,
     _temporary: Option<TempDir>,
     _task: JoinSet<()>,
 }
 
 impl Tunnel {
-    pub fn start(target: Arc<Mutex<Arc<Target>>>) -> io::Result<Self> {
+    pub fn start(target: Arc<Target>) -> io::Result<Self> {
+        let target = Arc::new(Mutex::new(target));
         // Linux has abstract sockets, which also work on a read-only file system.
         let temporary = if cfg!(target_os = "linux") { None } else { Some(tempfile::tempdir()?) };
         let directory: PathBuf = match &temporary {
@@ -43,13 +45,14 @@ impl Tunnel {
             None => format!("\0vesta-{:x}", RandomState::new().hash_one(std::process::id())).into(),
         };
         let mut task = JoinSet::new();
-        task.spawn(accept(UnixListener::bind(directory.join(format!(".s.PGSQL.{PORT}")))?, target));
-        Ok(Self { directory, _temporary: temporary, _task: task })
+        task.spawn(accept(UnixListener::bind(directory.join(format!(".s.PGSQL.{PORT}")))?, target.clone()));
+        Ok(Self { directory, target, _temporary: temporary, _task: task })
     }
 
-    /// Makes `options` connect through this tunnel.
-    pub fn redirect(&self, options: PgConnectOptions) -> PgConnectOptions {
-        options.socket(&self.directory).port(PORT).ssl_mode(PgSslMode::Disable)
+    /// Uses the settings of `target` for new connections, and returns options that connect through this tunnel.
+    pub fn lead_to(&self, target: &Arc<Target>) -> PgConnectOptions {
+        *self.target.lock() = target.clone();
+        target.options.clone().socket(&self.directory).port(PORT).ssl_mode(PgSslMode::Disable)
     }
 }
 

@@ -198,8 +198,6 @@ async fn invalid_url_gives_a_readable_error() {
         "mysql://host/db",
         "postgres://[::1/db",
         "postgres://u@127.0.0.1:99999/db",
-        "postgres://one,two/db",
-        "postgres://one:5432,two:5432/db",
     ] {
         let error = SqlStore::open_postgres(url, short_timeout_options()).await.err().expect("an error");
         assert!(matches!(error, OpenError::Url(_)), "{url}: {error}");
