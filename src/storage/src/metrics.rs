@@ -25,6 +25,8 @@ pub static QUEUES: [&Queue; 3] = [&WRITE_QUEUE, &LOGIN_READ_QUEUE, &ACCOUNT_READ
 label_set! {
     struct OperationLabel { operation: &'static str = ["read", "write"] }
     struct MessageLabel { kind: &'static str = ["archive", "offline"] }
+    struct ServerLabel { server: &'static str = ["replica", "primary"] }
+    struct ReplicaLabel { state: &'static str = ["usable", "lagging", "unavailable", "primary"] }
     struct ConnectionLabel { state: &'static str = ["used", "idle"] }
 }
 
@@ -35,10 +37,15 @@ pub(crate) struct Metrics {
     errors: Family<OperationLabel, Counter>,
     pub(crate) writes: Counter,
     pub(crate) statements: Counter,
+    pub(crate) worker_transactions: Counter,
+    pub(crate) worker_rollbacks: Counter,
     pub(crate) batched_reads: Counter,
     messages: Family<MessageLabel, Counter>,
     connections: Family<ConnectionLabel, Gauge>,
     connections_limit: Gauge,
+    pub(crate) primary_changes: Counter,
+    replicas: Family<ReplicaLabel, Gauge>,
+    replica_reads: Family<ServerLabel, Counter>,
 }
 
 pub(crate) static METRICS: LazyLock<Metrics> = LazyLock::new(Metrics::default);
@@ -57,6 +64,18 @@ impl Metrics {
         self.messages.get_or_create(&MessageLabel { kind: "offline" }).inc_by(offline as u64);
     }
 
+    pub(crate) fn record_replica_read(&self, server: &'static str) {
+        self.replica_reads.get_or_create(&ServerLabel { server }).inc();
+    }
+
+    /// `states` has an entry for each replica.
+    pub(crate) fn record_replicas(&self, states: &[&str]) {
+        for state in ["usable", "lagging", "unavailable", "primary"] {
+            let count = states.iter().filter(|it| **it == state).count();
+            self.replicas.get_or_create(&ReplicaLabel { state }).set(count as i64);
+        }
+    }
+
     pub(crate) fn record_pool<D: sqlx::Database>(&self, pool: &sqlx::Pool<D>) {
         let idle = pool.num_idle() as i64;
         self.record_connections(i64::from(pool.size()).saturating_sub(idle).max(0), idle);
@@ -73,6 +92,7 @@ impl Metrics {
 pub fn register(registry: &mut Registry) {
     let metrics = &*METRICS;
     let registry = registry.sub_registry_with_prefix("vesta_database");
+    crate::partitions::register_metrics(registry);
     registry.register("up", "1 if the database answered the last health check, 0 if not", metrics.database_up.clone());
     let help = "Duration of a read statement, including the wait for a connection, or of a write transaction";
     registry.register("operation_duration_seconds", help, metrics.operation_durations.clone());
@@ -80,8 +100,16 @@ pub fn register(registry: &mut Registry) {
     registry.register("writes", "Writes committed. One transaction holds many", metrics.writes.clone());
     registry.register("statements", "SQL statements sent, including BEGIN and COMMIT", metrics.statements.clone());
     registry.register("batched_reads", "Reads of the kinds that can share a statement", metrics.batched_reads.clone());
+    let help = "Transactions committed on Citus workers. Each uses exactly one worker";
+    registry.register("worker_transactions", help, metrics.worker_transactions.clone());
+    let help = "Times that a Citus worker was found to have lost committed messages";
+    registry.register("worker_rollbacks", help, metrics.worker_rollbacks.clone());
     let help = "Messages written for the archive or for offline delivery. A message can count as both";
     registry.register("stored_messages", help, metrics.messages.clone());
+    registry.register("primary_changes", "Moves to another host of `storage.url`", metrics.primary_changes.clone());
+    registry.register("replicas", "Hosts of `storage.replica_url`, by state", metrics.replicas.clone());
+    let help = "Reads that were meant for a replica, by the server that they went to";
+    registry.register("replica_reads", help, metrics.replica_reads.clone());
     registry.register("connections", "Connections in the read pool, by state", metrics.connections.clone());
     registry.register("connections_limit", "Maximum size of the read pool", metrics.connections_limit.clone());
 }

@@ -7,9 +7,12 @@ use tokio::time::Instant;
 use vesta_engine::StoreError;
 
 use crate::Readiness;
+use crate::database::catch_up::Unusable;
+use crate::database::session::Profile;
 use crate::database::{BulkStatement, Database, Row, Value};
 use crate::fault::DatabaseFault;
 use crate::metrics::METRICS;
+use crate::replicas::{Replica, Replicas};
 use crate::retry::RetryPolicy;
 
 /// A handle for database reads. Clones share the database.
@@ -18,6 +21,9 @@ pub(crate) struct Reader {
     database: Arc<Database>,
     retry_policy: RetryPolicy,
     readiness: watch::Receiver<Readiness>,
+    pub(crate) replicas: Arc<Replicas>,
+    /// The replica that reads try first.
+    replica: Option<Arc<Replica>>,
 }
 
 impl Reader {
@@ -26,7 +32,33 @@ impl Reader {
         retry_policy: RetryPolicy,
         readiness: watch::Receiver<Readiness>,
     ) -> Self {
-        Self { database, retry_policy, readiness }
+        Self { database, retry_policy, readiness, replicas: Arc::default(), replica: None }
+    }
+
+    /// A reader for expensive `SELECT`s, which tries a replica before the primary. It sees every earlier commit, at the cost of two more
+    /// round trips and a short wait, so logins and deliveries must not use it.
+    pub(crate) fn prefer_replica(&self) -> Self {
+        Self { replica: self.replicas.choose(), ..self.clone() }
+    }
+
+    /// Makes one attempt on the replica, if there is a usable one. `None` leaves the read to the primary.
+    pub(crate) async fn try_replica<'a, F>(&'a self, attempt: impl FnOnce(&'a Database) -> F) -> Option<Vec<Row>>
+    where
+        F: Future<Output = Result<Vec<Row>, DatabaseFault>>,
+    {
+        let replica = self.replica.as_ref().filter(|_| self.ready_database().is_ok())?;
+        if replica.is_usable() {
+            let attempt = Box::pin(attempt(&replica.database));
+            match attempt.await {
+                Ok(rows) => {
+                    METRICS.record_replica_read("replica");
+                    return Some(rows);
+                }
+                Err(fault) => replica.exclude(&Unusable::Fault(fault)),
+            }
+        }
+        METRICS.record_replica_read("primary");
+        None
     }
 
     /// The database, or an error if the schema is not migrated yet.
@@ -34,6 +66,7 @@ impl Reader {
         match &*self.readiness.borrow() {
             Readiness::Ready => Ok(&self.database),
             Readiness::Failed(fault) => Err(StoreError::Unavailable(fault.to_string())),
+            Readiness::Migrating => Err(StoreError::Unavailable("its schema is being migrated".into())),
             Readiness::Starting => Err(StoreError::Unavailable("the database has not answered yet".into())),
         }
     }
@@ -41,6 +74,16 @@ impl Reader {
     /// Runs a statement and returns all rows. A retry may run the statement twice.
     pub(crate) async fn fetch_rows(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Vec<Row>, StoreError> {
         self.with_retries(|database| database.fetch_rows(sql, values)).await
+    }
+
+    /// Like [`Reader::fetch_rows`], with other settings.
+    pub(crate) async fn fetch_rows_with(
+        &self,
+        profile: &Profile,
+        sql: &'static str,
+        values: &[Value<'_>],
+    ) -> Result<Vec<Row>, StoreError> {
+        self.with_retries(|database| database.fetch_rows_with(profile, sql, values)).await
     }
 
     /// Like [`Reader::fetch_rows`], for a bulk statement.
@@ -52,10 +95,16 @@ impl Reader {
         self.with_retries(|database| database.fetch_bulk_rows(bulk, values)).await
     }
 
-    async fn with_retries<'a, F>(&'a self, attempt: impl Fn(&'a Database) -> F) -> Result<Vec<Row>, StoreError>
+    pub(crate) async fn with_retries<'a, F>(
+        &'a self,
+        attempt: impl Fn(&'a Database) -> F,
+    ) -> Result<Vec<Row>, StoreError>
     where
         F: Future<Output = Result<Vec<Row>, DatabaseFault>>,
     {
+        if let Some(rows) = self.try_replica(&attempt).await {
+            return Ok(rows);
+        }
         let mut retry_state = self.retry_policy.begin_operation();
         loop {
             let started = Instant::now();

@@ -65,8 +65,27 @@ impl SqlStore {
         Ok(self.reader.ready_database()?.fetch_rows(sql, &values).await?.into_iter().map(Record).collect())
     }
 
+    /// Like [`SqlStore::query`], for an expensive `SELECT`. See [`Reader::prefer_replica`](crate::reader::Reader::prefer_replica).
+    pub(crate) async fn query_replica(
+        &self,
+        sql: &'static str,
+        params: &[Param<'_>],
+    ) -> Result<Vec<Record>, StoreError> {
+        let values: Vec<_> = params.iter().map(|param| param.0).collect();
+        match self.reader.prefer_replica().try_replica(|database| database.fetch_rows(sql, &values)).await {
+            Some(rows) => Ok(rows.into_iter().map(Record).collect()),
+            None => self.query(sql, params).await,
+        }
+    }
+
     /// Returns the variant of a statement for this store's database.
     pub(crate) fn for_dialect(&self, postgres: &'static str, sqlite: &'static str) -> &'static str {
         if matches!(*self.database, Database::Postgres(_)) { postgres } else { sqlite }
     }
+}
+
+/// Encodes numbers as one parameter, such as `[1,2]`. SQLite reads it with `json_each`, and PostgreSQL translates it into an array. A
+/// statement on the archive names its owners in this way, because on Citus it cannot join `logs`.
+pub(crate) fn number_list(numbers: impl IntoIterator<Item = u64>) -> String {
+    serde_json::Value::from_iter(numbers).to_string()
 }

@@ -250,7 +250,7 @@ impl Exporter<'_> {
     fn write_messages(&self, out: &mut dyn Write, owner: &BareJid, view: View, parent_namespace: &str) -> Result<()> {
         let mut query =
             StoredQuery { view, peer: None, after: None, before: None, ids: None, limit: PAGE_SIZE, backwards: false };
-        let mut page = self.runtime.block_on(self.store.log_page(owner, &query))?;
+        let mut page = self.runtime.block_on(self.store.scan_messages(owner, &query))?;
         if page.is_empty() {
             return Ok(());
         }
@@ -276,7 +276,7 @@ impl Exporter<'_> {
                 page = if page.len() < PAGE_SIZE as usize {
                     Vec::new()
                 } else {
-                    self.runtime.block_on(self.store.log_page(owner, &query))?
+                    self.runtime.block_on(self.store.scan_messages(owner, &query))?
                 };
             }
             Ok(())

@@ -84,6 +84,7 @@ fn check_for_any_role(settings: &Settings) -> Result<(), Failure> {
         vesta_storage::SqlStore::validate_postgres_url(&url)
             .map_err(|error| ConfigError::Invalid { key: "storage.url", reason: error.to_string() })?;
     }
+    crate::compose::replicas::check(settings)?;
     secrets::s3_credentials(settings)?;
     if settings.files.s3_endpoint.is_some() && settings.files.s3_bucket.is_none() {
         output::print_error_line("vesta: warning: without files.s3_bucket, only backups use files.s3_endpoint");

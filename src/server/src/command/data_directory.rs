@@ -50,6 +50,7 @@ pub(super) fn check_recorded_paths(record: &Record, access: FileAccess) -> Resul
     let check =
         |table, key, access| record.path(table, key).map_or(Ok(()), |path| check_reference(&record.file, path, access));
     check("storage", "url_file", Access::Read)?;
+    check("storage", "replica_url_file", Access::Read)?;
     check("storage", "password_file", Access::Read)?;
     if access != FileAccess::None {
         check("files", "s3_secret_file", Access::Read)?;

@@ -61,6 +61,7 @@ fn check_engine(settings: &Settings, roles: Roles) -> Result<(), ComposeError> {
 }
 
 fn check_database(settings: &Settings, roles: Roles) -> Result<(), ComposeError> {
+    super::replicas::check(settings)?;
     match router::postgres_options(settings)? {
         Some((url, _)) => {
             vesta_storage::SqlStore::validate_postgres_url(&url).map_err(|error| invalid("storage.url", error))

@@ -101,7 +101,9 @@ impl LiveSettings {
 
 /// The keys that differ between two configurations and take effect only after a restart.
 pub fn keys_that_need_a_restart(running: &Settings, reloaded: &Settings) -> Vec<String> {
-    const RELOADABLE_KEYS: [&str; 7] = [
+    const RELOADABLE_KEYS: [&str; 9] = [
+        "storage.replica_url",
+        "storage.replica_url_file",
         "storage.url_file",
         "storage.password_file",
         "redis.url_file",

@@ -30,7 +30,11 @@ struct Location {
 }
 
 const LOCATIONS: [Location; 3] = [
-    Location { table: "storage", selectors: ["url", "url_file"], details: &["password_file"] },
+    Location {
+        table: "storage",
+        selectors: ["url", "url_file"],
+        details: &["password_file", "replica_url", "replica_url_file"],
+    },
     Location { table: "redis", selectors: ["url", "url_file"], details: &["password_file"] },
     Location {
         table: "files",

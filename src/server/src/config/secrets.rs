@@ -29,6 +29,26 @@ pub fn storage_credentials(settings: &Settings) -> Result<Credentials, ConfigErr
     })
 }
 
+/// The URL and password of the database's read replicas, if any are configured.
+///
+/// # Errors
+/// A file cannot be read or is empty, both keys are set, or the database is SQLite.
+pub fn replica_credentials(settings: &Settings) -> Result<Option<Credentials>, ConfigError> {
+    let invalid = |reason: String| ConfigError::Invalid { key: "storage.replica_url", reason };
+    let from_file = read_secret_file("storage.replica_url_file", settings.storage.replica_url_file.as_deref())?;
+    let from_key = settings.storage.replica_url.clone().filter(|url| !url.trim().is_empty());
+    let url = match (from_file, from_key) {
+        (None, None) => return Ok(None),
+        (Some(url), None) | (None, Some(url)) => url.trim().to_owned(),
+        _ => return Err(invalid("set either storage.replica_url or storage.replica_url_file".into())),
+    };
+    let primary = storage_credentials(settings)?;
+    if primary.url == "sqlite" {
+        return Err(invalid("replicas need a PostgreSQL URL in storage.url".into()));
+    }
+    Ok(Some(Credentials { url, password: primary.password }))
+}
+
 /// The URL and password of Redis, if one is configured.
 ///
 /// # Errors

@@ -13,7 +13,7 @@ use crate::registry::Call;
 
 const BATCH_SIZE: u32 = 100;
 const BATCHES_MAX: u64 = 1_000;
-/// Each query of a domain's full-text index sorts all its matches, so there are fewer and larger ones.
+/// Each search of a domain's full-text index takes several statements, so there are fewer and larger ones.
 const INDEX_BATCH_SIZE: u32 = 500;
 const INDEX_BATCHES_MAX: u64 = 20;
 
@@ -60,7 +60,7 @@ impl<F: FnMut(Message)> Scan<'_, F> {
             if self.uses_index() {
                 self.query.ids = self.call.store.log_search(&owner, self.text, &self.query).await?;
             }
-            let batch = self.call.store.log_page(&owner, &self.query).await?;
+            let batch = self.call.store.scan_messages(&owner, &self.query).await?;
             for stored in &batch {
                 let message = message_row(&archive, stored.id, &stored.stanza);
                 let body = fold(&message.body);

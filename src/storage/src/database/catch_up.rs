@@ -1,0 +1,98 @@
+//! Waits until a replica has replayed all that the primary has committed.
+//!
+//! The check compares positions in the write-ahead log (WAL), so neither clocks nor an idle primary affect it. It runs on the connection
+//! that the read will use, because one address may lead to several replicas.
+
+use std::time::Duration;
+
+use sqlx::pool::PoolConnection;
+use sqlx::{Postgres, Row};
+use tokio::time::{Instant, sleep};
+
+use super::pool::Pool;
+use crate::fault::DatabaseFault;
+
+/// How long a read waits for a replica before it goes to the primary.
+const WAIT_MAX: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// With `synchronous_commit = off`, a commit is visible before it is flushed. A table's OID tells schemas apart.
+const SELECT_POSITION: &str = "SELECT pg_is_in_recovery() AS is_standby, \
+    (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
+          WHEN current_setting('synchronous_commit') = 'off' THEN pg_current_wal_insert_lsn() \
+          ELSE pg_current_wal_flush_lsn() END - '0/0')::bigint AS wal_bytes, \
+    concat_ws(' ', system_identifier, current_database(), to_regclass('accounts')::oid) AS identity, \
+    current_setting('citus.use_secondary_nodes', true) IS NOT DISTINCT FROM 'always' AS reads_other_standbys \
+    FROM pg_control_system()";
+
+/// Why a replica cannot serve a read.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Unusable {
+    #[error("it is a primary")]
+    Primary,
+    #[error("it lags {0} bytes behind the primary")]
+    Lagging(i64),
+    #[error("it is not a physical standby of the database in storage.url")]
+    Foreign,
+    #[error("it reads from the standbys of Citus workers, whose lag is unknown. Set citus.use_secondary_nodes = never")]
+    UnknownLag,
+    #[error(transparent)]
+    Fault(#[from] DatabaseFault),
+}
+
+struct WalPosition {
+    is_standby: bool,
+    wal_bytes: i64,
+    /// The cluster, database and schema.
+    identity: String,
+    reads_other_standbys: bool,
+}
+
+impl WalPosition {
+    async fn read(pool: &Pool, connection: &mut PoolConnection<Postgres>) -> Result<Self, DatabaseFault> {
+        let row = pool.probe(connection, SELECT_POSITION).await?;
+        Ok(Self {
+            is_standby: row.try_get("is_standby")?,
+            wal_bytes: row.try_get("wal_bytes")?,
+            identity: row.try_get("identity")?,
+            reads_other_standbys: row.try_get("reads_other_standbys")?,
+        })
+    }
+
+    async fn of_primary(primary: &Pool) -> Result<Self, DatabaseFault> {
+        let position = Self::read(primary, &mut primary.acquire().await?).await?;
+        if position.is_standby {
+            return Err(DatabaseFault::Unavailable("the primary has become a standby".into()));
+        }
+        Ok(position)
+    }
+
+    /// How many bytes this server has to replay to reach `primary`. Negative if it is ahead.
+    fn lag_behind(&self, primary: &Self) -> Result<i64, Unusable> {
+        match self {
+            _ if self.identity != primary.identity => Err(Unusable::Foreign),
+            Self { is_standby: false, .. } => Err(Unusable::Primary),
+            Self { reads_other_standbys: true, .. } => Err(Unusable::UnknownLag),
+            _ => Ok(primary.wal_bytes - self.wal_bytes),
+        }
+    }
+}
+
+/// A connection to `replica` that sees every commit from before this call.
+pub(crate) async fn acquire(replica: &Pool, primary: &Pool) -> Result<PoolConnection<Postgres>, Unusable> {
+    let required = WalPosition::of_primary(primary).await?;
+    let mut connection = replica.acquire().await?;
+    let deadline = Instant::now() + WAIT_MAX;
+    loop {
+        let replayed = WalPosition::read(replica, &mut connection).await?;
+        match replayed.lag_behind(&required)? {
+            lag @ 1.. if Instant::now() >= deadline => return Err(Unusable::Lagging(lag)),
+            1.. => sleep(POLL_INTERVAL).await,
+            // A standby that is ahead of the primary follows a former primary or a restored copy.
+            ..=-1 if replayed.wal_bytes > WalPosition::of_primary(primary).await?.wal_bytes => {
+                return Err(Unusable::Foreign);
+            }
+            _ => return Ok(connection),
+        }
+    }
+}
