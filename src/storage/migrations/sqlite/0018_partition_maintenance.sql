@@ -1,0 +1,2 @@
+-- Only PostgreSQL has partitions. Backups need the same version numbers in both databases.
+SELECT 1;
