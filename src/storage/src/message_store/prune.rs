@@ -1,9 +1,9 @@
 //! Deletes expired entries and the message stores of removed accounts, in small steps.
 //!
 //! A host's entries are found account by account, because an index by time would slow every write for the sake of an occasional job. The
-//! position of the pass over a host's accounts is kept between calls.
+//! position of the pass over a host's accounts is kept between calls. On PostgreSQL, [`crate::partitions`] drops most entries instead.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use parking_lot::Mutex;
 use vesta_engine::StoreError;
@@ -33,6 +33,9 @@ impl Pruner {
     ) -> Result<u64, StoreError> {
         let limit = u64::from(limit);
         let deleted = prune_removed_accounts(reader, limit).await?;
+        if before == StoredId(0) {
+            return Ok(deleted);
+        }
         Ok(deleted + self.prune_expired(reader, host, before, limit - deleted).await?)
     }
 
@@ -45,60 +48,125 @@ impl Pruner {
     ) -> Result<u64, StoreError> {
         let mut cursor = self.cursors.lock().get(host).cloned().unwrap_or_default();
         let mut deleted = 0;
+        let is_distributed = reader.is_archive_distributed().await?;
         while deleted < limit {
-            let accounts = next_accounts(reader, host, &cursor, before).await?;
-            let last_page = accounts.len() < ACCOUNTS_PER_STATEMENT as usize;
-            for row in accounts {
-                if row.get("aged")? {
-                    deleted += delete_expired(reader, row.get_u64("number")?, before, limit - deleted).await?;
-                    if deleted == limit {
-                        break;
-                    }
-                }
-                cursor = row.get("account")?;
-            }
-            if last_page && deleted < limit {
+            let page = AccountPage { reader, host, after: &cursor, before };
+            let progress = match is_distributed {
+                true => page.prune_distributed(limit - deleted).await?,
+                false => page.prune_local(limit - deleted).await?,
+            };
+            deleted += progress.deleted;
+            if progress.is_last_page && deleted < limit {
                 self.cursors.lock().remove(host);
                 return Ok(deleted);
             }
+            cursor = progress.finished_account.unwrap_or(cursor);
         }
         self.cursors.lock().insert(host.to_owned(), cursor);
         Ok(deleted)
     }
 }
 
-/// The next accounts of a host, each with whether it has expired entries.
-async fn next_accounts(reader: &Reader, host: &str, after: &str, before: StoredId) -> Result<Vec<Row>, StoreError> {
-    let sql = "SELECT a.account, CAST(COALESCE(l.number, 0) AS BIGINT) AS number, \
-               EXISTS (SELECT 1 FROM log_entries e WHERE e.owner = l.number AND e.id < $3 AND NOT e.waiting) AS aged \
-               FROM (SELECT account FROM accounts WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $4) a \
-               LEFT JOIN logs l ON l.account = a.account ORDER BY a.account";
-    let values =
-        [Value::Text(host), Value::Text(after), Value::from_u64(before.0), Value::Integer(ACCOUNTS_PER_STATEMENT)];
-    reader.fetch_rows(sql, &values).await
+/// The next accounts of a host.
+struct AccountPage<'a> {
+    reader: &'a Reader,
+    host: &'a str,
+    after: &'a str,
+    before: StoredId,
+}
+
+struct Progress {
+    deleted: u64,
+    /// No account up to this one has expired entries left.
+    finished_account: Option<String>,
+    is_last_page: bool,
+}
+
+impl Progress {
+    fn new(accounts: usize) -> Self {
+        Self { deleted: 0, finished_account: None, is_last_page: accounts < ACCOUNTS_PER_STATEMENT as usize }
+    }
+}
+
+impl AccountPage<'_> {
+    async fn prune_local(&self, limit: u64) -> Result<Progress, StoreError> {
+        let sql = "SELECT a.account, CAST(COALESCE(l.number, 0) AS BIGINT) AS number, \
+                   EXISTS (SELECT 1 FROM log_entries e WHERE e.owner = l.number AND e.id < $3 AND NOT e.waiting) AS aged \
+                   FROM (SELECT account FROM accounts WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $4) a \
+                   LEFT JOIN logs l ON l.account = a.account ORDER BY a.account";
+        let before = Value::from_u64(self.before.0);
+        let values = [Value::Text(self.host), Value::Text(self.after), before, Value::Integer(ACCOUNTS_PER_STATEMENT)];
+        let accounts = self.reader.fetch_rows(sql, &values).await?;
+        let mut progress = Progress::new(accounts.len());
+        for row in accounts {
+            if row.get("aged")? {
+                let remaining = limit - progress.deleted;
+                progress.deleted += delete_expired(self.reader, row.get_u64("number")?, self.before, remaining).await?;
+                if progress.deleted == limit {
+                    break;
+                }
+            }
+            progress.finished_account = Some(row.get("account")?);
+        }
+        Ok(progress)
+    }
+
+    /// Citus cannot join accounts with their entries, so the workers are asked for some expired entries of all these owners.
+    async fn prune_distributed(&self, limit: u64) -> Result<Progress, StoreError> {
+        let sql = "SELECT a.account, CAST(COALESCE((SELECT number FROM logs l WHERE l.account = a.account), 0) AS TEXT) AS number \
+                   FROM accounts a WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $3";
+        let values = [Value::Text(self.host), Value::Text(self.after), Value::Integer(ACCOUNTS_PER_STATEMENT)];
+        let accounts = self.reader.fetch_rows(sql, &values).await?;
+        let owners = accounts.iter().map(|row| row.get("number")).collect::<Result<Vec<String>, _>>()?.join(",");
+        let sql = "SELECT CAST(owner AS BIGINT) AS number FROM log_entries \
+                   WHERE owner = ANY (string_to_array($1, ',')::integer[]) AND id < $2 AND NOT waiting LIMIT $3";
+        let values = [Value::Text(&owners), Value::from_u64(self.before.0), Value::from_u64(limit)];
+        let entries = self.reader.fetch_archive_rows(sql, &values).await?;
+        let mut progress = Progress::new(accounts.len());
+        for number in entries.iter().map(|row| row.get_u64("number")).collect::<Result<BTreeSet<_>, _>>()? {
+            progress.deleted += delete_expired(self.reader, number, self.before, limit - progress.deleted).await?;
+            if progress.deleted == limit {
+                return Ok(progress);
+            }
+        }
+        progress.finished_account = accounts.last().map(|row| row.get("account")).transpose()?;
+        Ok(progress)
+    }
 }
 
 /// Deletes up to `limit` of an account's oldest expired entries.
 async fn delete_expired(reader: &Reader, number: u64, before: StoredId, limit: u64) -> Result<u64, StoreError> {
     let number = Value::from_u64(number);
-    // The newest entry may be deleted, so record its id to prevent reuse. The update is harmless if the deletion does not follow.
-    let sql = "UPDATE logs SET last_id = (SELECT MAX(id) FROM log_entries WHERE owner = $1) WHERE number = $1 \
-               AND (SELECT MAX(id) FROM log_entries WHERE owner = $1) BETWEEN last_id + 1 AND $2";
-    reader.fetch_rows(sql, &[number, Value::from_u64(before.0)]).await?;
+    record_last_id(reader, number, before).await?;
     // Delete a range, so that the primary key finds it however large the store is. An entry that becomes an offline message meanwhile is
     // kept.
     let sql = "DELETE FROM log_entries WHERE owner = $1 AND NOT waiting AND id <= (SELECT MAX(id) FROM (SELECT id \
                FROM log_entries WHERE owner = $1 AND id < $2 AND NOT waiting ORDER BY id LIMIT $3) AS oldest) RETURNING id";
-    let deleted = reader.fetch_rows(sql, &[number, Value::from_u64(before.0), Value::from_u64(limit)]).await?;
+    let deleted = reader.fetch_archive_rows(sql, &[number, Value::from_u64(before.0), Value::from_u64(limit)]).await?;
     remove_from_search_index(reader, number, &deleted).await?;
     Ok(deleted.len() as u64)
+}
+
+/// Records the id of the newest entry if that has expired, to prevent its reuse. This is harmless if the deletion does not follow.
+async fn record_last_id(reader: &Reader, number: Value<'_>, before: StoredId) -> Result<(), StoreError> {
+    let sql = "SELECT id FROM log_entries WHERE owner = $1 ORDER BY id DESC LIMIT 1";
+    let Some(newest) = reader.fetch_archive_rows(sql, &[number]).await?.pop() else { return Ok(()) };
+    let newest = newest.get_u64("id")?;
+    if newest < before.0 {
+        let sql = "UPDATE logs SET last_id = $2 WHERE number = $1 AND last_id < $2";
+        reader.fetch_rows(sql, &[number, Value::from_u64(newest)]).await?;
+    }
+    Ok(())
 }
 
 /// Removes deleted entries, and any older ones, from the search index.
 async fn remove_from_search_index(reader: &Reader, number: Value<'_>, deleted: &[Row]) -> Result<(), StoreError> {
     if let Some(last) = deleted.iter().filter_map(|row| row.get_u64("id").ok()).max() {
         reader
-            .fetch_rows("DELETE FROM search_entries WHERE owner = $1 AND id <= $2", &[number, Value::from_u64(last)])
+            .fetch_archive_rows(
+                "DELETE FROM search_entries WHERE owner = $1 AND id <= $2",
+                &[number, Value::from_u64(last)],
+            )
             .await?;
     }
     Ok(())
@@ -108,7 +176,7 @@ async fn remove_from_search_index(reader: &Reader, number: Value<'_>, deleted: &
 async fn clear_search_index(reader: &Reader, number: Value<'_>, batch_size: u64) -> Result<(), StoreError> {
     let sql = "DELETE FROM search_entries WHERE owner = $1 AND id IN \
                (SELECT id FROM search_entries WHERE owner = $1 ORDER BY id LIMIT $2) RETURNING id";
-    while reader.fetch_rows(sql, &[number, Value::from_u64(batch_size)]).await?.len() as u64 == batch_size {}
+    while reader.fetch_archive_rows(sql, &[number, Value::from_u64(batch_size)]).await?.len() as u64 == batch_size {}
     Ok(())
 }
 
@@ -122,7 +190,7 @@ async fn prune_removed_accounts(reader: &Reader, limit: u64) -> Result<u64, Stor
         let sql = "DELETE FROM log_entries WHERE owner = $1 AND id <= (SELECT MAX(id) FROM (SELECT id \
                    FROM log_entries WHERE owner = $1 ORDER BY id LIMIT $2) AS oldest) RETURNING id";
         let remaining = limit - deleted;
-        let found = reader.fetch_rows(sql, &[number, Value::from_u64(remaining)]).await?;
+        let found = reader.fetch_archive_rows(sql, &[number, Value::from_u64(remaining)]).await?;
         remove_from_search_index(reader, number, &found).await?;
         let found = found.len() as u64;
         deleted += found;
