@@ -176,6 +176,8 @@ fn fault_from_code(code: &str, reason: String) -> DatabaseFault {
         (_, "08P01") if reason.contains("statement pooling mode") => DatabaseFault::Unsuitable(STATEMENT_POOLER.into()),
         // A prepared statement is missing or exists already: the pooler's mode has changed since start-up.
         (_, "26000" | "42P05") => DatabaseFault::Unsuitable(format!("{reason}: {TRANSACTION_POOLER}")),
+        // An operator has dropped a partition, which the routers replace within seconds.
+        (_, "23514") if reason.contains("no partition of relation") => DatabaseFault::Unavailable(reason),
         // Serialization failure, deadlock; lock timeout; statement timeout.
         ("40", _) | (_, "55P03" | "57014") => DatabaseFault::Contended(reason),
         // Connection lost; out of disk, memory or connections; shutting down or starting; I/O error; idle-in-transaction timeout; read-only

@@ -116,7 +116,7 @@ impl Session {
 
     /// Begins a transaction, in one round trip.
     async fn begin(self, connection: &mut PgConnection, profile: &Profile) -> sqlx::Result<()> {
-        let overrides = settings_sql("LOCAL", profile.settings);
+        let overrides = overrides_sql(profile);
         match self.pool_mode {
             PoolMode::Session => connection.execute(AssertSqlSafe(format!("BEGIN;{overrides}"))).await.map(drop),
             PoolMode::Transaction => {
@@ -140,6 +140,13 @@ impl Session {
     fn adapt(self, query: Query<'_>) -> Query<'_> {
         query.persistent(self.pool_mode == PoolMode::Session)
     }
+}
+
+/// For each `SET LOCAL`, Citus forwards the whole message to the workers, with its `BEGIN`. From a block it forwards only the statement.
+fn overrides_sql(profile: &Profile) -> String {
+    let sql = settings_sql("LOCAL", profile.settings);
+    let is_forwarded = profile.settings.iter().any(|(name, _)| *name == "citus.propagate_set_commands");
+    if is_forwarded { format!("DO $$BEGIN {sql} END$$;") } else { sql }
 }
 
 fn usual_settings_sql(scope: &str) -> String {
@@ -231,6 +238,17 @@ impl DedicatedConnection {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn each_transaction_refuses_a_read_only_backend() {
+        let url = std::env::var("VESTA_TEST_POSTGRES").expect("VESTA_TEST_POSTGRES is set: use tests/run");
+        let mut connection: PgConnection = sqlx::Connection::connect(&url).await.unwrap();
+        let session = Session { pool_mode: PoolMode::Transaction, accepts_standby: false };
+        session.begin(&mut connection, &Profile::DEFAULT).await.unwrap();
+        connection.execute("SET default_transaction_read_only = on; COMMIT").await.unwrap();
+        let error = session.begin(&mut connection, &Profile::DEFAULT).await.unwrap_err();
+        assert!(matches!(error.into(), DatabaseFault::Unavailable(_)));
+    }
 
     #[test]
     fn hung_transaction_ends_before_its_lock_waiters_give_up() {

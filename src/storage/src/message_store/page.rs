@@ -192,7 +192,7 @@ impl<'a> MessageQuery<'a> {
             let ids = ids.iter().map(|StoredId(id)| Value::from_u64(*id));
             values.extend(ids.chain(std::iter::repeat(NO_ID)).take(ID_BATCH_SIZES[size]));
         }
-        self.reader.fetch_rows(shape.cached_statement()?, &values).await
+        self.reader.fetch_owner_rows(shape.cached_statement()?, &values).await
     }
 }
 
@@ -201,30 +201,5 @@ fn read_message(row: &Row) -> Result<StoredMessage, DatabaseFault> {
         id: StoredId(row.get_u64("id")?),
         archived: row.get("archived")?,
         stanza: row.get::<Vec<u8>>("stanza")?.into(),
-    })
-}
-
-/// The index that a query is expected to use.
-#[cfg(test)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum PlannedIndex {
-    Key,
-    KeyById,
-    Peer,
-    Offline,
-    OfflineBulkLookup,
-}
-
-/// All statements, each with the index that it is expected to use.
-#[cfg(test)]
-pub(super) fn planned_statements() -> impl Iterator<Item = (PlannedIndex, &'static str)> {
-    STATEMENTS.iter().map(|(shape, sql)| {
-        let index = match (shape.view, shape.id_batch_size_index, shape.peer) {
-            (_, Some(_), _) => PlannedIndex::KeyById,
-            (View::Waiting, None, _) => PlannedIndex::Offline,
-            (View::Archived, None, Some(_)) => PlannedIndex::Peer,
-            (View::Archived, None, None) => PlannedIndex::Key,
-        };
-        (index, sql.as_str())
     })
 }
