@@ -13,6 +13,7 @@ use vesta_xmpp::{BareJid, Jid};
 use crate::database::{Connection, Value};
 use crate::fault::DatabaseFault;
 use crate::message_store::append::{self, PendingEntries};
+use crate::message_store::state;
 use crate::verifiers::encode_keys;
 
 /// A write request to the store.
@@ -74,6 +75,32 @@ impl Operation {
         matches!(self, Operation::Change(changes) if changes.iter().any(inserts))
     }
 
+    /// Whether the operation reads or changes the account's stored messages.
+    pub(crate) fn uses_archive(&self) -> bool {
+        let uses_archive = |change: &Change| {
+            matches!(change, Change::Log(_) | Change::LogReplace { .. } | Change::LogWait(_) | Change::LogSettle { .. })
+        };
+        match self {
+            Operation::Change(changes) => changes.iter().any(uses_archive),
+            Operation::ReadMessageStoreState(_) => true,
+            _ => false,
+        }
+    }
+
+    /// Whether the operation adds a message to the account's archive.
+    pub(crate) fn archives_message(&self) -> bool {
+        let archives = |change: &Change| matches!(change, Change::Log(entry) if entry.archived);
+        matches!(self, Operation::Change(changes) if changes.iter().any(archives))
+    }
+
+    /// Whether the operation gives a name an owner number, or takes it away.
+    pub(crate) fn changes_owner(&self) -> bool {
+        matches!(
+            self,
+            Operation::Create { .. } | Operation::Remove | Operation::BeginRemoval | Operation::BeginRename { .. }
+        )
+    }
+
     /// The operation's approximate size in bytes while it is queued.
     pub(crate) fn size_bytes(&self) -> usize {
         let payload_size = |change: &Change| match change {
@@ -104,7 +131,11 @@ impl Operation {
     ) -> Result<OperationOutput, DatabaseFault> {
         match self {
             Operation::Create { credentials, now } => {
-                create_account(connection, account, credentials, *now).await.map(OperationOutput::Done)
+                let is_created = create_account(connection, account, credentials, *now).await?;
+                if is_created {
+                    state::create_store(connection, account, pending.owner(account)).await?;
+                }
+                Ok(OperationOutput::Done(is_created))
             }
             Operation::SetCredentials(credentials) => {
                 set_credentials(connection, account, credentials).await.map(OperationOutput::Done)
@@ -153,7 +184,9 @@ impl Operation {
             }
             Operation::ReadMessageStoreState(recent) => {
                 pending.flush_if_contains(account, connection).await?;
-                append::load_state(connection, account, *recent).await.map(OperationOutput::MessageStoreState)
+                state::load(connection, account, pending.owner(account), *recent)
+                    .await
+                    .map(OperationOutput::MessageStoreState)
             }
         }
     }
@@ -177,7 +210,6 @@ async fn create_account(
         return Ok(false);
     }
     put_credentials(connection, account, credentials).await?;
-    append::create_store(connection, account).await?;
     Ok(true)
 }
 
@@ -240,15 +272,15 @@ async fn apply_change<'a>(
         }
         Change::LogReplace { id, stanza } => {
             pending.flush_if_contains(account, connection).await?;
-            append::replace_stanza(connection, account, *id, stanza).await
+            append::replace_stanza(connection, pending.owner(account), *id, stanza).await
         }
         Change::LogWait(id) => {
             pending.flush_if_contains(account, connection).await?;
-            append::mark_offline(connection, account, *id).await
+            append::mark_offline(connection, pending.owner(account), *id).await
         }
         Change::LogSettle { from, up_to } => {
             pending.flush_if_contains(account, connection).await?;
-            append::mark_delivered(connection, account, *from, *up_to).await
+            append::mark_delivered(connection, pending.owner(account), *from, *up_to).await
         }
         Change::DataPut { key, value } => {
             let sql = "INSERT INTO account_data (account, key, value) VALUES ($1, $2, $3) \

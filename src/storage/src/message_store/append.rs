@@ -1,13 +1,15 @@
-//! Writes to an account's message store, and loads the state that the account needs before writing. All writes are idempotent: an existing
-//! entry stays unchanged.
+//! Writes to an account's message store. All writes are idempotent: an existing entry stays unchanged.
 
 use std::sync::LazyLock;
 
-use vesta_engine::message_store::{DedupHash, MessageEntry, MessageStoreState, StoredId};
+use vesta_engine::message_store::{DedupHash, MessageEntry, StoredId};
 use vesta_xmpp::BareJid;
 
+use super::owners::{NO_OWNER, Owner};
 use super::peer;
-use crate::database::{BulkStatement, ColumnType, Connection, Row, Value};
+use crate::database::{BulkStatement, ColumnType, Connection, Value};
+use crate::distributed::insert::ShardInsert;
+use crate::distributed::location::Locations;
 use crate::fault::DatabaseFault;
 
 /// Inserts entries known to be new. Fails if one already exists.
@@ -15,6 +17,12 @@ static APPEND_STATEMENT: LazyLock<BulkStatement> = LazyLock::new(|| insert_state
 /// Inserts message entries that may already exist. This costs more than a plain insert: PostgreSQL looks up each entry first, takes an
 /// insertion lock, and writes an extra WAL record.
 static APPEND_IF_MISSING: LazyLock<BulkStatement> = LazyLock::new(|| insert_statement("ON CONFLICT DO NOTHING"));
+
+/// Inserts entries into a distributed archive.
+static APPEND_TO_SHARD: LazyLock<ShardInsert> = LazyLock::new(|| {
+    let target = "log_entries (owner, id, peer_hash, peer, ingress, origin, archived, waiting, stanza)";
+    ShardInsert::new(target, "(?, ?, ?, ?, ?, ?, ?, ?, ?)")
+});
 
 /// The input columns of an insert. [`entry_values`] gives their values.
 pub(super) const ENTRY_COLUMNS: [(&str, ColumnType); 9] = [
@@ -48,12 +56,27 @@ pub(crate) struct PendingEntries<'a> {
     entries: Vec<(&'a BareJid, &'a MessageEntry)>,
     /// Whether any of the entries may already be stored.
     is_retry: bool,
+    /// The locations of the transaction's accounts, if the archive is distributed.
+    locations: Option<&'a Locations>,
 }
 
 impl<'a> PendingEntries<'a> {
     /// Creates an empty batch. Set `is_retry` if the entries may have been written before.
     pub(crate) fn new(is_retry: bool) -> Self {
-        Self { entries: Vec::new(), is_retry }
+        Self { entries: Vec::new(), is_retry, locations: None }
+    }
+
+    /// Creates an empty batch for a distributed archive.
+    pub(crate) fn distributed(locations: &'a Locations) -> Self {
+        Self { entries: Vec::new(), is_retry: true, locations: Some(locations) }
+    }
+
+    /// How the transaction's statements name an account's entries.
+    pub(crate) fn owner(&self, account: &'a BareJid) -> Owner<'a> {
+        match self.locations {
+            Some(locations) => Owner::Number(locations.get(account).map_or(NO_OWNER, |it| it.owner)),
+            None => Owner::Account(account),
+        }
     }
 
     pub(crate) fn push(&mut self, account: &'a BareJid, entry: &'a MessageEntry) {
@@ -78,7 +101,10 @@ impl<'a> PendingEntries<'a> {
         let is_new = |(_, entry): &(&BareJid, &MessageEntry)| entry.archived && !self.is_retry;
         let (new, others): (Vec<_>, Vec<_>) = std::mem::take(&mut self.entries).into_iter().partition(is_new);
         insert_entries(connection, &APPEND_STATEMENT, &new).await?;
-        insert_entries(connection, &APPEND_IF_MISSING, &others).await?;
+        match self.locations {
+            Some(locations) => insert_into_shards(connection, locations, &others).await?,
+            None => insert_entries(connection, &APPEND_IF_MISSING, &others).await?,
+        }
         let count = |predicate: fn(&MessageEntry) -> bool| {
             new.iter().chain(&others).filter(|(_, entry)| predicate(entry)).count()
         };
@@ -101,6 +127,22 @@ async fn insert_entries(
         values.extend(entry_values(account, entry, keys));
     }
     connection.execute_bulk(statement, &values).await
+}
+
+async fn insert_into_shards(
+    connection: &mut Connection,
+    locations: &Locations,
+    entries: &[(&BareJid, &MessageEntry)],
+) -> Result<(), DatabaseFault> {
+    let dedup_keys: Vec<_> = entries.iter().map(|(_, entry)| encode_dedup_keys(entry)).collect();
+    let mut rows = Vec::with_capacity(entries.len());
+    for ((account, entry), keys) in entries.iter().zip(&dedup_keys) {
+        let location = locations.require(account)?;
+        let mut values = entry_values(account, entry, keys);
+        values[0] = Value::Integer(location.owner);
+        rows.push((location, values));
+    }
+    APPEND_TO_SHARD.execute(connection, rows).await
 }
 
 /// A message's two deduplication keys, encoded for the columns `ingress` and `origin`.
@@ -131,101 +173,45 @@ pub(super) fn entry_values<'a>(
 /// Replaces an entry's stanza.
 pub(crate) async fn replace_stanza(
     connection: &mut Connection,
-    account: &BareJid,
+    owner: Owner<'_>,
     id: StoredId,
     stanza: &[u8],
 ) -> Result<(), DatabaseFault> {
     let sql = "UPDATE log_entries SET stanza = $3 \
                WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2";
-    let values = [Value::Text(account.as_str()), Value::from_u64(id.0), Value::Bytes(stanza)];
-    connection.execute(sql, &values).await.map(drop)
+    owner.run(connection, sql, &[Value::from_u64(id.0), Value::Bytes(stanza)]).await.map(drop)
 }
 
 /// Marks an entry as an offline message.
 pub(crate) async fn mark_offline(
     connection: &mut Connection,
-    account: &BareJid,
+    owner: Owner<'_>,
     id: StoredId,
 ) -> Result<(), DatabaseFault> {
     let sql = "UPDATE log_entries SET waiting = TRUE \
                WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id = $2";
-    connection.execute(sql, &[Value::Text(account.as_str()), Value::from_u64(id.0)]).await.map(drop)
+    owner.run(connection, sql, &[Value::from_u64(id.0)]).await.map(drop)
 }
 
 /// Marks the offline messages from `from` to `up_to` inclusive as delivered: deletes the unarchived ones and clears the flag on the rest.
 pub(crate) async fn mark_delivered(
     connection: &mut Connection,
-    account: &BareJid,
+    owner: Owner<'_>,
     from: StoredId,
     up_to: StoredId,
 ) -> Result<(), DatabaseFault> {
-    let values = [Value::Text(account.as_str()), Value::from_u64(from.0), Value::from_u64(up_to.0)];
-    // The newest entry may be deleted, so record its id to prevent reuse.
-    let sql = "UPDATE logs SET last_id = (SELECT MAX(id) FROM log_entries WHERE owner = logs.number) \
-               WHERE account = $1 AND last_id < (SELECT COALESCE(MAX(id), 0) FROM log_entries \
-               WHERE owner = logs.number AND waiting AND NOT archived AND id BETWEEN $2 AND $3)";
-    connection.execute(sql, &values).await?;
+    let range = [Value::from_u64(from.0), Value::from_u64(up_to.0)];
     let sql = "DELETE FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) \
-               AND waiting AND NOT archived AND id BETWEEN $2 AND $3";
-    connection.execute(sql, &values).await?;
+               AND waiting AND NOT archived AND id BETWEEN $2 AND $3 RETURNING id";
+    let deleted = owner.run(connection, sql, &range).await?;
+    let deleted_ids = deleted.iter().map(|row| row.get("id")).collect::<Result<Vec<i64>, _>>()?;
+    // The newest entry may have been deleted, so record its id to prevent reuse.
+    if let Some(newest) = deleted_ids.into_iter().max() {
+        let sql =
+            "UPDATE logs SET last_id = $2 WHERE number = (SELECT number FROM logs WHERE account = $1) AND last_id < $2";
+        owner.run(connection, sql, &[Value::Integer(newest)]).await?;
+    }
     let sql = "UPDATE log_entries SET waiting = FALSE WHERE owner = (SELECT number FROM logs WHERE account = $1) \
                AND waiting AND id BETWEEN $2 AND $3";
-    connection.execute(sql, &values).await.map(drop)
-}
-
-/// Creates an account's message store. Accounts created by a node of an older version have none yet.
-pub(crate) async fn create_store(connection: &mut Connection, account: &BareJid) -> Result<(), DatabaseFault> {
-    let sql = "INSERT INTO logs (account) SELECT account FROM accounts WHERE account = $1 ON CONFLICT DO NOTHING";
-    connection.execute(sql, &[Value::Text(account.as_str())]).await.map(drop)
-}
-
-/// Loads the state of an account's message store. The state is empty if the account does not exist.
-pub(crate) async fn load_state(
-    connection: &mut Connection,
-    account: &BareJid,
-    recent: u32,
-) -> Result<MessageStoreState, DatabaseFault> {
-    let sql = "SELECT l.last_id, e.id, e.ingress, e.origin, (SELECT COUNT(*) FROM log_entries \
-               WHERE owner = (SELECT number FROM logs WHERE account = $1) AND waiting) AS waiting \
-               FROM logs l LEFT JOIN (SELECT id, ingress, origin FROM log_entries \
-               WHERE owner = (SELECT number FROM logs WHERE account = $1) ORDER BY id DESC LIMIT $2 + 0) e ON TRUE \
-               WHERE l.account = $1";
-    // Always read the newest entry, because its id may be greater than `last_id`.
-    let values = [Value::Text(account.as_str()), Value::Integer(recent.max(1).into())];
-    let rows = connection.fetch_rows(sql, &values).await?;
-    let Some(first) = rows.first() else {
-        create_store(connection, account).await?;
-        return Ok(MessageStoreState::default());
-    };
-    let mut state = MessageStoreState {
-        last: StoredId(first.get_u64("last_id")?),
-        waiting: first.get_u64("waiting")?,
-        recent: Vec::new(),
-    };
-    for row in &rows {
-        state.recent.extend(read_dedup_keys(row)?);
-    }
-    state.recent.sort_unstable_by_key(|(id, ..)| std::cmp::Reverse(*id));
-    state.last = state.recent.first().map_or(state.last, |(newest, ..)| state.last.max(*newest));
-    state.recent.truncate(recent as usize);
-    Ok(state)
-}
-
-/// An entry's id and deduplication keys, as in [`MessageStoreState::recent`].
-type EntryDedupKeys = (StoredId, Option<DedupHash>, Option<DedupHash>);
-
-/// Reads an entry's id and deduplication keys. Returns `None` for the single all-NULL row that an empty message store yields.
-fn read_dedup_keys(row: &Row) -> Result<Option<EntryDedupKeys>, DatabaseFault> {
-    if row.get::<Option<i64>>("id")?.is_none() {
-        return Ok(None);
-    }
-    Ok(Some((StoredId(row.get_u64("id")?), read_dedup_key(row, "ingress")?, read_dedup_key(row, "origin")?)))
-}
-
-fn read_dedup_key(row: &Row, column: &'static str) -> Result<Option<DedupHash>, DatabaseFault> {
-    let Some(bytes) = row.get::<Option<Vec<u8>>>(column)? else { return Ok(None) };
-    let length = bytes.len();
-    let key =
-        bytes.try_into().map_err(|_| DatabaseFault::Broken(format!("the column {column} holds {length} bytes")))?;
-    Ok(Some(DedupHash(u128::from_be_bytes(key))))
+    owner.run(connection, sql, &range).await.map(drop)
 }
