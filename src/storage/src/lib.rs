@@ -9,6 +9,7 @@
 //! | `reader` | reads that retry while the database is unavailable |
 //! | `operation` | the SQL of all writes except those to the message store |
 //! | `message_store` | the SQL of the message store: append, page, find accounts with offline messages, prune |
+//! | `partitions` | creates and drops the archive's partitions on PostgreSQL |
 //! | `collections` | the SQL of ordered collections |
 //! | `access`, `grants` | credential generations, locks and links to providers; the grants to an account |
 //! | [`roles`], [`tokens`] | administrators' roles; API tokens and console sessions |
@@ -16,14 +17,17 @@
 //! | [`administration`], `sql` | the statements of administration, imports and exports; how they are run |
 //! | [`import`], `copy`, `erasure` | bulk writes of imports; snapshots and the copy into PostgreSQL; deleting an account's traces |
 //! | [`backup`] | snapshots of either database as an SQLite file, their check, and their restore |
+//! | [`citus`], [`status`] | distributes the archive over Citus workers; describes the database to operators |
 //! | `rename` | moves an account to a new name, and rewrites its address in stored messages |
 //! | [`audit`] | the audit log |
 //! | [`traces`], `purge` | scans for an erased account's name; removes deleted text from SQLite's files |
 //! | `fence` | only the newest leader of a shard writes |
 //! | `queue` | the queue of pending writes |
-//! | `writer` | group commit: many writes, one transaction, one fsync |
+//! | `batches`, `writer` | group commit: many writes, one transaction, one fsync |
+//! | `distributed` | the message path on Citus: one queue and one transaction per worker |
 //! | `checkpoint` | background checkpoints of SQLite's write-ahead log |
-//! | `retry` | the timeout for database outages |
+//! | `replicas` | optional read replicas |
+//! | `retry`, `log_throttle` | the timeout for database outages; how often they are logged |
 //! | `database` | a common interface to SQLite and PostgreSQL |
 //! | `connector` | PostgreSQL's URLs and TLS |
 //! | `fault` | errors, classified by how to handle them |
@@ -46,13 +50,16 @@ pub mod administration;
 pub mod audit;
 pub mod backup;
 mod batched;
+mod batches;
 mod cache_epoch;
 mod checkpoint;
+pub mod citus;
 mod collections;
 mod connector;
 mod copy;
 mod database;
 mod deprecated;
+mod distributed;
 mod durability;
 mod erasure;
 mod fault;
@@ -60,19 +67,23 @@ mod fence;
 mod grants;
 mod hosts;
 pub mod import;
+mod log_throttle;
 mod message_store;
 pub mod metrics;
 mod operation;
+mod partitions;
 mod purge;
 mod queue;
 mod random_step;
 mod reader;
 mod rename;
+mod replicas;
 mod retry;
 pub mod roles;
 pub mod rollback;
 pub mod search;
 mod sql;
+pub mod status;
 mod store;
 pub mod tokens;
 pub mod traces;
@@ -96,10 +107,14 @@ use batched::BatchedRead;
 pub use connector::PostgresConnector;
 pub use copy::{CopyError, SqliteCopy, snapshot};
 use database::Database;
+pub use database::session::PoolMode;
+use distributed::dispatcher::{self, LaneContext};
+use distributed::layout;
 pub use durability::Durability;
 use fault::DatabaseFault;
 pub use fault::OpenError;
 use message_store::prune::Pruner;
+pub use partitions::MaintenanceReport;
 use queue::{ByteBudget, WriteQueue};
 use reader::Reader;
 use retry::RetryPolicy;
@@ -116,6 +131,8 @@ pub struct PostgresOptions {
     pub password: Option<String>,
     /// Connections for reads, at least one. Two more are kept for writes. Default: 12.
     pub pool_size: u32,
+    /// The mode of the connection pooler, if there is one. Default: [`PoolMode::Session`].
+    pub pool_mode: PoolMode,
     /// The timeout for acquiring a connection in one read attempt, and for opening a connection. Default: 3 s.
     pub connect_timeout: Duration,
     /// How long the database may be unavailable before reads and writes fail. Default: 30 s.
@@ -129,6 +146,7 @@ impl Default for PostgresOptions {
         Self {
             password: None,
             pool_size: 12,
+            pool_mode: PoolMode::Session,
             connect_timeout: Duration::from_secs(3),
             patience: Duration::from_secs(30),
             expects_schema: false,
@@ -155,6 +173,7 @@ pub struct SqlStore {
     verifiers: VerifierReader,
     account_reads: AccountReads,
     pruner: Pruner,
+    cutoffs: partitions::Cutoffs,
     /// Whether new archive entries are added to the full-text search index. The writer tasks share this flag.
     has_search_index: Arc<AtomicBool>,
     writers: Vec<WriteQueue>,
@@ -169,8 +188,10 @@ pub struct SqlStore {
 /// Whether the schema is known to be migrated to this version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Readiness {
-    /// The first migration attempt is running.
+    /// The database has not responded yet.
     Starting,
+    /// This node or another one is applying migrations.
+    Migrating,
     /// The last attempt failed with this error.
     Failed(DatabaseFault),
     /// The schema is migrated. This state is final.
@@ -192,7 +213,7 @@ impl SqlStore {
             Readiness::Failed(fault) => {
                 Err(store.close_with_error(OpenError::File { path: path.into(), reason: fault.to_string() }).await)
             }
-            Readiness::Starting => {
+            Readiness::Starting | Readiness::Migrating => {
                 let reason = "another process holds it, or the disk does not answer".into();
                 Err(store.close_with_error(OpenError::File { path: path.into(), reason }).await)
             }
@@ -200,12 +221,14 @@ impl SqlStore {
     }
 
     /// Opens a PostgreSQL database by its URL (`postgres://user:password@host:5432/database?sslmode=verify-full`). If the database is
-    /// unavailable, the store returns [`StoreError::Unavailable`] until it becomes available.
+    /// unavailable, the store returns [`StoreError::Unavailable`] until it becomes available. Waits for migrations, however long they
+    /// take, so that a router does not lead shards that it cannot serve.
     ///
     /// # Errors
     /// Failures that waiting cannot fix: a bad URL, wrong credentials or a failed migration.
     pub async fn open_postgres(url: &str, options: PostgresOptions) -> Result<Self, OpenError> {
         let store = Self::start(Database::postgres(url, &options)?, POSTGRES_WRITER_COUNT, options.patience);
+        store.watch_servers();
         match store.wait_for_first_migration().await {
             Readiness::Ready => Ok(store),
             Readiness::Failed(DatabaseFault::Unavailable(reason) | DatabaseFault::Contended(reason)) => {
@@ -213,7 +236,7 @@ impl SqlStore {
                 Ok(store)
             }
             Readiness::Failed(fault) => Err(store.close_with_error(fault.into()).await),
-            Readiness::Starting => {
+            Readiness::Starting | Readiness::Migrating => {
                 warn!("the database has not responded yet; waiting for it");
                 Ok(store)
             }
@@ -233,10 +256,11 @@ impl SqlStore {
     /// # Errors
     /// The URL is invalid.
     pub fn validate_postgres_url(url: &str) -> Result<(), OpenError> {
-        PostgresConnector::new(url, None).map(drop)
+        connector::HostList::parse(url, None)?.check_allows_writes()
     }
 
-    /// Uses another URL and password for new connections to PostgreSQL. Open connections stay. Does nothing on SQLite.
+    /// Uses another URL and password for new connections to PostgreSQL. Open connections stay while their host is listed.
+    /// Does nothing on SQLite.
     ///
     /// # Errors
     /// The URL is invalid. The old credentials stay in use.
@@ -256,14 +280,23 @@ impl SqlStore {
         let checkpoint_due = Arc::new(Notify::new());
         if let Database::Sqlite { .. } = *database {
             tasks.spawn(checkpoint::run(database.clone(), checkpoint_due.clone(), stop.clone()));
+        } else {
+            tasks.spawn(stop.clone().run_until_cancelled_owned(layout::watch(database.clone(), readiness.clone())));
         }
         let (budget, has_search_index) = (ByteBudget::new(), Arc::<AtomicBool>::default());
         let changed = Arc::new(Notify::new());
+        let lane_context = LaneContext {
+            database: database.clone(),
+            retry_policy: retry.clone(),
+            has_search_index: has_search_index.clone(),
+            changed: changed.clone(),
+        };
+        let dispatcher = dispatcher::start(lane_context, &tasks);
         let writers = (0..writers)
             .map(|_| {
                 let (queue, writer) =
                     Writer::new(database.clone(), retry.clone(), stop.clone(), budget.clone(), checkpoint_due.clone());
-                tasks.spawn(writer.with_indexing_flag(has_search_index.clone()).run(changed.clone()));
+                tasks.spawn(writer.with_indexing_flag(has_search_index.clone()).run(changed.clone(), dispatcher.clone()));
                 queue
             })
             .collect();
@@ -277,6 +310,7 @@ impl SqlStore {
             verifiers,
             account_reads,
             pruner: Pruner::default(),
+            cutoffs: partitions::Cutoffs::default(),
             has_search_index,
             writers,
             changed,
@@ -287,13 +321,17 @@ impl SqlStore {
         }
     }
 
-    /// The result of the first migration attempt, or `Starting` if the wait times out.
+    /// The result of the first migration attempt, or `Starting` if the database does not respond in time.
     async fn wait_for_first_migration(&self) -> Readiness {
         let mut readiness = self.readiness.clone();
-        match timeout(FIRST_CONNECTION_TIMEOUT, readiness.wait_for(|it| *it != Readiness::Starting)).await {
-            Ok(Ok(readiness)) => readiness.clone(),
-            _ => Readiness::Starting,
+        let limit = match &*self.database {
+            Database::Postgres(server) => FIRST_CONNECTION_TIMEOUT + server.pool.connector.search_delay_max(),
+            Database::Sqlite { .. } => FIRST_CONNECTION_TIMEOUT,
+        };
+        if timeout(limit, readiness.wait_for(|it| *it != Readiness::Starting)).await.is_err() {
+            return Readiness::Starting;
         }
+        readiness.wait_for(|it| *it != Readiness::Migrating).await.map_or(Readiness::Starting, |it| it.clone())
     }
 
     async fn close_with_error(self, error: OpenError) -> OpenError {
@@ -317,7 +355,7 @@ impl SqlStore {
         metrics::LOGIN_READ_QUEUE.report_level(self.verifiers.0.queue_level());
         metrics::ACCOUNT_READ_QUEUE.report_level(self.account_reads.queue_level());
         match &*self.database {
-            Database::Postgres(server) => metrics::METRICS.record_pool(&server.pool),
+            Database::Postgres(server) => server.pool.report_load(),
             Database::Sqlite { pool, .. } => metrics::METRICS.record_pool(pool),
         }
     }
@@ -335,6 +373,7 @@ impl SqlStore {
         self.stop.cancel();
         self.tasks.close();
         self.tasks.wait().await;
+        self.reader.replicas.close().await;
         self.database.close().await;
     }
 }
@@ -342,6 +381,17 @@ impl SqlStore {
 impl Drop for SqlStore {
     fn drop(&mut self) {
         self.stop.cancel();
+    }
+}
+
+async fn migrate_once(database: &Database, readiness_sender: &watch::Sender<Readiness>) -> Result<(), DatabaseFault> {
+    let announce = || drop(readiness_sender.send_replace(Readiness::Migrating));
+    match database {
+        Database::Postgres(server) => server.migrate_announced(announce).await,
+        Database::Sqlite { .. } => {
+            announce();
+            database.migrate().await
+        }
     }
 }
 
@@ -354,7 +404,7 @@ async fn migrate_until_ready(
     let (mut backoff, max_backoff) = STARTUP_BACKOFF;
     loop {
         let outcome = tokio::select! {
-            outcome = database.migrate().instrument(info_span!("migrate the database")) => outcome,
+            outcome = migrate_once(&database, &readiness_sender).instrument(info_span!("migrate the database")) => outcome,
             () = stop.cancelled() => return,
         };
         match outcome {
@@ -365,7 +415,11 @@ async fn migrate_until_ready(
             }
             Err(fault) => {
                 warn!(reason = %fault, "the database is not ready; retrying");
-                readiness_sender.send_replace(Readiness::Failed(fault));
+                let resumes_migration = *readiness_sender.borrow() == Readiness::Migrating
+                    && matches!((&*database, &fault), (Database::Postgres(_), DatabaseFault::Unavailable(_)));
+                if !resumes_migration {
+                    readiness_sender.send_replace(Readiness::Failed(fault));
+                }
             }
         }
         tokio::select! {

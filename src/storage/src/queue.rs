@@ -15,7 +15,7 @@ use crate::operation::{Operation, OperationOutput};
 /// during a database outage of a few seconds.
 const QUEUED_WRITES_MAX: usize = 65_536;
 /// The maximum number of bytes queued across all writers of a store. Further writes fail as `Unavailable` (P7).
-const QUEUED_BYTES_MAX: usize = 128 * 1024 * 1024;
+pub(crate) const QUEUED_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 /// The result of a write.
 pub(crate) type WriteOutcome = Result<OperationOutput, StoreError>;
@@ -30,6 +30,13 @@ pub(crate) struct QueuedWrite {
     pub(crate) is_deferrable: bool,
     /// The write's share of the byte budget, released on drop.
     _reservation: Option<Reservation>,
+}
+
+impl QueuedWrite {
+    /// The write's share of the byte budget.
+    pub(crate) fn size_bytes(&self) -> usize {
+        size_of::<Self>() + self.operation.size_bytes()
+    }
 }
 
 /// Delivers a write's result to its caller. If dropped unanswered, it reports that the store was closed.

@@ -40,6 +40,11 @@ impl RetryPolicy {
         Self { timeout, availability: Arc::default(), stop }
     }
 
+    /// A policy with the same timeout that tracks its own outages.
+    pub(crate) fn independent(&self) -> Self {
+        Self::new(self.timeout, self.stop.clone())
+    }
+
     /// Whether an attempt has found the database unavailable, and none has succeeded since that attempt began.
     pub(crate) fn is_unavailable(&self) -> bool {
         self.availability.lock().unavailable_since.is_some()

@@ -8,16 +8,16 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use tokio::sync::{Notify, mpsc};
-use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 use vesta_engine::store::Change;
 use vesta_engine::{Fence, StoreError};
 use vesta_xmpp::BareJid;
 
+use crate::batches::Batches;
 use crate::checkpoint;
 use crate::database::{Connection, Database, OPERATION_TIMEOUT, Value};
 use crate::fault::DatabaseFault;
@@ -29,34 +29,16 @@ use crate::operation::{Operation, OperationOutput};
 use crate::queue::{ByteBudget, QueuedWrite, WriteOutcome, WriteQueue};
 use crate::retry::RetryPolicy;
 
-/// The maximum number of writes per transaction.
-const WRITES_PER_BATCH_MAX: usize = 1024;
-/// A batch with this many urgent (not deferrable) writes suggests that more writes are coming, so the next batch waits briefly to fill.
-const BUSY_BATCH_WRITES_MIN: usize = 2;
-/// The minimum interval between transaction starts under load, which amortizes a transaction's fixed cost over more writes. Timers have
-/// millisecond resolution, so the actual wait is 1 ms longer.
-const BUSY_COMMIT_INTERVAL: Duration = Duration::from_millis(2);
-/// How long deferrable writes (receipts, read markers and senders' copies of messages) wait to share the commit of an urgent write. They
-/// make up five sixths of a conversation's rows.
-const DEFERRAL_MAX: Duration = Duration::from_millis(25);
-/// If no urgent write has arrived for this long, deferrable writes are committed without waiting to share a commit with one.
-const URGENT_WRITE_INTERVAL_MAX: Duration = Duration::from_millis(100);
-/// Once this many deferrable writes are waiting, they are committed without waiting for an urgent write.
-const DEFERRED_WRITES_MAX: usize = 16;
-
 /// Owns one connection and runs the writes from its queue, in order within each shard.
 pub(crate) struct Writer {
     database: Arc<Database>,
     has_search_index: Arc<AtomicBool>,
     retry_policy: RetryPolicy,
-    queue: mpsc::Receiver<QueuedWrite>,
-    stop: CancellationToken,
+    batches: Batches,
     /// The idle connection between transactions. `None` if the last transaction left it in an unknown state.
     connection: Option<Connection>,
     /// The fencing token that the database holds for each shard, as far as this writer knows.
     stored_fences: vesta_xmpp::hash::HashMap<u32, Fence>,
-    /// When the next transaction may begin.
-    next_transaction_at: Instant,
     /// Whether the database has already rejected the current batch once. The retry tolerates message store entries that already exist,
     /// as they may after a commit with an unknown outcome.
     is_retry: bool,
@@ -67,10 +49,10 @@ pub(crate) struct Writer {
 }
 
 /// Why a transaction failed.
-struct BatchFailure {
-    fault: DatabaseFault,
+pub(crate) struct BatchFailure {
+    pub(crate) fault: DatabaseFault,
     /// Whether the commit itself failed, in which case it may have taken effect.
-    is_commit_outcome_unknown: bool,
+    pub(crate) is_commit_outcome_unknown: bool,
 }
 
 impl Writer {
@@ -83,7 +65,6 @@ impl Writer {
         checkpoint_due: Arc<Notify>,
     ) -> (WriteQueue, Self) {
         let (sender, queue) = WriteQueue::new(budget);
-        let next_transaction_at = Instant::now();
         let is_retry = false;
         (
             sender,
@@ -91,11 +72,9 @@ impl Writer {
                 database,
                 has_search_index: Arc::default(),
                 retry_policy,
-                queue,
-                stop,
+                batches: Batches::new(queue, stop),
                 connection: None,
                 stored_fences: Default::default(),
-                next_transaction_at,
                 is_retry,
                 writes_since_checkpoint: 0,
                 checkpoint_due,
@@ -103,56 +82,35 @@ impl Writer {
         )
     }
 
-    /// Commits batches of queued writes until the writer is stopped. Notifies `changed` after each batch.
-    pub(crate) async fn run(mut self, changed: Arc<Notify>) {
-        let (mut batch, mut defers_until) = (Vec::new(), Instant::now());
-        loop {
-            batch.reserve(self.queue.len().min(WRITES_PER_BATCH_MAX));
-            tokio::select! {
-                biased;
-                received_count = self.queue.recv_many(&mut batch, WRITES_PER_BATCH_MAX) => if received_count == 0 { break },
-                () = self.stop.cancelled(), if !self.queue.is_closed() => {
-                    self.queue.close();
-                    continue;
-                }
-            }
-            if Instant::now() < defers_until {
-                wait_while_deferrable(&mut self.queue, &mut batch).await;
-            }
-            self.fill_batch(&mut batch).await;
-            if batch.iter().any(|write| !write.is_deferrable) {
-                defers_until = Instant::now() + URGENT_WRITE_INTERVAL_MAX;
-            }
-            // The sort is stable, so each shard's writes keep their order. All writers lock shards in the same order, so they cannot
-            // deadlock. Sorting cached keys avoids most moves of the writes.
-            batch.sort_by_cached_key(|write| write.fence.shard);
-            self.write_batch(std::mem::take(&mut batch)).await;
+    /// Commits batches of queued writes until the writer is stopped. Notifies `changed` after each batch. Once the archive is
+    /// distributed, forwards all writes to `dispatcher` instead.
+    pub(crate) async fn run(mut self, changed: Arc<Notify>, dispatcher: mpsc::Sender<QueuedWrite>) {
+        let mut unwritten = None;
+        while unwritten.is_none()
+            && let Some(batch) = self.batches.next().await
+        {
+            unwritten = self.write_batch(batch).await;
             changed.notify_one();
         }
         if let Some(connection) = self.connection.take() {
             connection.close().await;
         }
-    }
-
-    /// Waits for more writes to join the batch, if the last transaction was recent and large.
-    async fn fill_batch(&mut self, batch: &mut Vec<QueuedWrite>) {
-        if Instant::now() < self.next_transaction_at && batch.len() < WRITES_PER_BATCH_MAX {
-            let _ = self.stop.run_until_cancelled(sleep_until(self.next_transaction_at)).await;
-            while batch.len() < WRITES_PER_BATCH_MAX
-                && let Ok(write) = self.queue.try_recv()
-            {
-                batch.push(write);
+        while let Some(writes) = unwritten {
+            for write in writes {
+                if dispatcher.send(write).await.is_err() {
+                    return;
+                }
             }
+            unwritten = self.batches.next_without_delay().await;
         }
-        let urgent = batch.iter().filter(|write| !write.is_deferrable).count();
-        self.next_transaction_at =
-            Instant::now() + if urgent < BUSY_BATCH_WRITES_MIN { Duration::ZERO } else { BUSY_COMMIT_INTERVAL };
     }
 
-    async fn write_batch(&mut self, batch: Vec<QueuedWrite>) {
+    /// Answers a batch's writes. If the archive turns out to be distributed, returns the remaining ones in order.
+    async fn write_batch(&mut self, batch: Vec<QueuedWrite>) -> Option<Vec<QueuedWrite>> {
         self.is_retry = false;
         let mut parts = vec![batch];
-        while let Some(sub_batch) = parts.pop() {
+        while self.database.distributed_layout().is_none() {
+            let sub_batch = parts.pop()?;
             match self.attempt_with_retries(&sub_batch).await {
                 Ok(outcomes) => {
                     for (write, outcome) in sub_batch.into_iter().zip(outcomes) {
@@ -163,12 +121,18 @@ impl Writer {
                     self.is_retry = true;
                     parts.push(sub_batch);
                 }
+                Err(BatchFailure { fault: DatabaseFault::Broken(_) | DatabaseFault::Contended(_), .. })
+                    if self.database.poll_distribution().await =>
+                {
+                    parts.push(sub_batch)
+                }
                 Err(failure) => match split_failed_batch(sub_batch, &failure.fault) {
                     Ok(smaller) => parts.extend(smaller.into_iter().rev()),
                     Err(sub_batch) => fail_writes(sub_batch, failure.fault),
                 },
             }
         }
+        Some(parts.into_iter().rev().flatten().collect())
     }
 
     /// Runs the transaction, retrying while the database is unavailable if a retry is safe.
@@ -193,7 +157,7 @@ impl Writer {
     }
 
     async fn try_write_batch(&mut self, sub_batch: &[QueuedWrite]) -> Result<Vec<WriteOutcome>, BatchFailure> {
-        let connection = match self.connection.take() {
+        let connection = match self.connection.take().filter(|connection| !connection.is_retired()) {
             Some(connection) => connection,
             None => self.database.connect().await.map_err(BatchFailure::before_commit)?,
         };
@@ -288,26 +252,13 @@ impl Writer {
 }
 
 impl BatchFailure {
-    fn before_commit(fault: DatabaseFault) -> Self {
+    pub(crate) fn before_commit(fault: DatabaseFault) -> Self {
         Self { fault, is_commit_outcome_unknown: false }
     }
 
-    fn is_retryable(&self, sub_batch: &[QueuedWrite]) -> bool {
+    pub(crate) fn is_retryable(&self, sub_batch: &[QueuedWrite]) -> bool {
         matches!(self.fault, DatabaseFault::Unavailable(_))
             && (!self.is_commit_outcome_unknown || sub_batch.iter().all(|write| write.operation.is_idempotent()))
-    }
-}
-
-/// Adds queued writes to a batch of deferrable writes, until an urgent write arrives or [`DEFERRAL_MAX`] has passed.
-async fn wait_while_deferrable(queue: &mut mpsc::Receiver<QueuedWrite>, batch: &mut Vec<QueuedWrite>) {
-    let deadline = Instant::now() + DEFERRAL_MAX;
-    while batch.len() < DEFERRED_WRITES_MAX && batch.iter().all(|write| write.is_deferrable) {
-        if matches!(
-            timeout_at(deadline, queue.recv_many(batch, WRITES_PER_BATCH_MAX - DEFERRED_WRITES_MAX)).await,
-            Ok(0) | Err(_)
-        ) {
-            return;
-        }
     }
 }
 
@@ -368,7 +319,7 @@ impl<'a> AccountExistenceCache<'a> {
 
 /// Splits a failed batch if smaller batches may succeed: by shard, because shards' locks are independent, and within a shard in halves, if
 /// the database refuses one of the writes. Returns the batch as the error if splitting cannot help.
-fn split_failed_batch(
+pub(crate) fn split_failed_batch(
     mut sub_batch: Vec<QueuedWrite>,
     fault: &DatabaseFault,
 ) -> Result<Vec<Vec<QueuedWrite>>, Vec<QueuedWrite>> {
@@ -392,7 +343,7 @@ fn split_failed_batch(
     }
 }
 
-fn fail_writes(sub_batch: Vec<QueuedWrite>, fault: DatabaseFault) {
+pub(crate) fn fail_writes(sub_batch: Vec<QueuedWrite>, fault: DatabaseFault) {
     warn!(writes = sub_batch.len(), reason = %fault, "database write failed and the senders get errors; check the database");
     let error = StoreError::from(fault);
     for write in sub_batch {
@@ -412,18 +363,6 @@ mod tests {
 
     fn shards_per_batch(parts: &[Vec<QueuedWrite>]) -> Vec<Vec<u32>> {
         parts.iter().map(|sub_batch| sub_batch.iter().map(|write| write.fence.shard).collect()).collect()
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn deferrable_write_waits_only_until_an_urgent_one_or_the_deadline() {
-        let ((sender, mut queue), started) = (mpsc::channel(1), Instant::now());
-        let mut batch = vec![write_for_shard(1)];
-        batch[0].is_deferrable = true;
-        wait_while_deferrable(&mut queue, &mut batch).await;
-        assert_eq!(started.elapsed(), DEFERRAL_MAX, "measured on the paused clock");
-        assert!(sender.try_send(write_for_shard(2)).is_ok());
-        wait_while_deferrable(&mut queue, &mut batch).await;
-        assert_eq!((started.elapsed(), batch.len()), (DEFERRAL_MAX, 2));
     }
 
     #[test]
