@@ -4,11 +4,21 @@
 //! there. Without the variable, the PostgreSQL tests fail.
 
 mod access;
+mod archive_scans;
+mod citus_writes;
 mod collections;
+mod hosts;
 mod kill;
 mod message_store;
+mod migrations;
 mod outage;
+mod own_server;
+mod partitions;
 mod persistence;
+mod plans;
+mod pooler;
+mod replicas;
+mod search;
 mod support;
 mod writes;
 
@@ -53,6 +63,10 @@ contract_tests! {
     persistence::durability_is_reported,
     access::verifier_is_read_with_its_generation_unless_another_provider_owns_the_account,
     access::grants_are_found_by_their_grantee_page_by_page,
+    archive_scans::scan_finds_each_mention_once_across_batches,
+    archive_scans::erasure_deletes_only_the_conversations_with_the_account,
+    archive_scans::rename_readdresses_every_peer_only_while_it_is_pending,
+    archive_scans::statistics_count_only_their_accounts,
     collections::items_are_ordered_replaced_by_key_and_removed_by_position,
     collections::concurrent_reads_each_get_their_own_rows,
     collections::values_are_found_by_prefix_and_counted_by_host,
@@ -72,6 +86,10 @@ contract_tests! {
     message_store::expired_messages_are_pruned_in_batches_unless_undelivered,
     message_store::migration_moves_legacy_offline_messages_into_the_message_store,
     message_store::legacy_account_gets_a_message_store_when_its_state_is_read,
+    search::search_finds_rare_and_common_words_in_order,
+    search::search_finds_entries_of_earlier_releases_only_in_their_domain,
+    search::search_skips_retracted_messages_and_removed_accounts,
+    search::recent_archives_are_listed_newest_first,
     writes::changes_in_one_write_are_atomic,
     writes::repeating_a_write_is_idempotent,
     writes::an_older_leader_is_fenced_off,

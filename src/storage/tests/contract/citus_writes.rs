@@ -1,0 +1,286 @@
+//! The message path on Citus. `VESTA_TEST_POSTGRES` must name a coordinator with at least two workers. Run one test at a time.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use sqlx::{AssertSqlSafe, Connection, Executor, PgConnection, Row};
+use tokio::sync::oneshot;
+use vesta_engine::store::Change;
+use vesta_engine::{Fence, Store, StoreError};
+use vesta_storage::SqlStore;
+use vesta_storage::citus::{DistributeOptions, distribute};
+use vesta_xmpp::BareJid;
+
+use crate::message_store::{ARCHIVE_QUERY, append, archived_offline_entry, id};
+use crate::support::{LEADER_FENCE, TestDatabase, create_account, leader_fence};
+
+/// A store with 16 accounts.
+struct Cluster {
+    database: TestDatabase,
+    store: SqlStore,
+    accounts: Vec<BareJid>,
+}
+
+impl Cluster {
+    async fn undistributed() -> Self {
+        let database = TestDatabase::postgres().await;
+        let store = SqlStore::open_postgres(&database.store_url(), database.options()).await.expect("the store opens");
+        store.enable_search_index();
+        let mut accounts = Vec::new();
+        for number in 0..16 {
+            accounts.push(create_account(&store, &format!("user{number}@montague.example")).await);
+        }
+        Self { database, store, accounts }
+    }
+
+    async fn distributed() -> Self {
+        let cluster = Self::undistributed().await;
+        cluster.distribute().await;
+        cluster.append_to_all(1).await;
+        cluster
+    }
+
+    async fn distribute(&self) {
+        let options = DistributeOptions { shards: Some(4), blocks_writes: true };
+        let outcome = Box::pin(distribute(&self.database.url(), &Default::default(), options, &|_| {})).await;
+        outcome.expect("the archive is distributed");
+    }
+
+    /// Runs statements on a new connection. Their transaction stays open if they begin one.
+    async fn run(&self, sql: &str) -> PgConnection {
+        let mut connection = PgConnection::connect(&self.database.url()).await.expect("the coordinator answers");
+        connection.execute(AssertSqlSafe(sql.to_owned())).await.expect(sql);
+        connection
+    }
+
+    async fn number(&self, sql: &str) -> i64 {
+        let query = AssertSqlSafe(format!("SELECT ({sql})::bigint"));
+        self.run("").await.fetch_one(query).await.expect(sql).get(0)
+    }
+
+    async fn shard_of(&self, account: &BareJid) -> i64 {
+        self.number(&format!(
+            "SELECT get_shard_id_for_distribution_column('log_entries', number) FROM logs WHERE account = '{account}'"
+        ))
+        .await
+    }
+
+    async fn node_of(&self, account: &BareJid) -> i64 {
+        let shard = self.shard_of(account).await;
+        self.number(&format!(
+            "SELECT nodeid FROM pg_dist_placement JOIN pg_dist_node USING (groupid) WHERE shardid = {shard}"
+        ))
+        .await
+    }
+
+    /// Two accounts on different workers. The first has the owner number 1.
+    async fn accounts_apart(&self) -> (&BareJid, &BareJid) {
+        let first = &self.accounts[0];
+        for other in &self.accounts {
+            if self.node_of(other).await != self.node_of(first).await {
+                return (first, other);
+            }
+        }
+        panic!("the cluster needs two workers");
+    }
+
+    /// Blocks writes to an account's Citus shard as a move does, until the connection is dropped.
+    async fn block_shard_of(&self, account: &BareJid) -> PgConnection {
+        self.run(&format!("BEGIN; SELECT lock_shard_metadata(7, ARRAY[{}])", self.shard_of(account).await)).await
+    }
+
+    async fn wait_for_blocked_statements(&self, count: i64) {
+        let sql = "SELECT SUM(result::bigint) FROM run_command_on_all_nodes('SELECT COUNT(*) FROM pg_locks WHERE NOT granted')";
+        while self.number(sql).await < count {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+
+    fn submit(&self, fence: Fence, account: &BareJid, change: Change) -> oneshot::Receiver<Result<(), StoreError>> {
+        let (sender, outcome) = oneshot::channel();
+        self.store.submit(fence, account, vec![change], Box::new(|it| drop(sender.send(it))));
+        outcome
+    }
+
+    async fn append_to_all(&self, number: u64) {
+        for outcome in join_all(self.accounts.iter().map(|it| self.submit(LEADER_FENCE, it, message(number)))).await {
+            assert_eq!(outcome, Ok(Ok(())));
+        }
+    }
+
+    /// Writes messages throughout `event` and after it. Each must be readable as soon as it is acknowledged.
+    async fn write_during(&self, event: impl Future<Output = ()>) {
+        let has_ended = std::cell::Cell::new(false);
+        let writing = async {
+            for number in 1.. {
+                let is_last = has_ended.get();
+                self.append_to_all(number).await;
+                for count in join_all(self.accounts.iter().map(|it| self.store.log_count(it, &ARCHIVE_QUERY))).await {
+                    assert_eq!(count, Ok(number));
+                }
+                if is_last {
+                    break;
+                }
+            }
+        };
+        tokio::join!(writing, async {
+            event.await;
+            has_ended.set(true);
+        });
+    }
+
+    /// The coordinator's transaction id of the last two-phase commit that it still records, or 0.
+    async fn last_two_phase_commit(&self) -> i64 {
+        self.number("SELECT COALESCE(MAX(xmin::text::bigint), 0) FROM pg_dist_transaction").await
+    }
+
+    async fn move_shard(&self, account: &BareJid, to: &BareJid) {
+        let (shard, from, to) = (self.shard_of(account).await, self.node_of(account).await, self.node_of(to).await);
+        self.run(&format!("SELECT citus_move_shard_placement({shard}, {from}, {to}, 'block_writes')")).await;
+    }
+
+    async fn remove(self) {
+        self.store.close().await;
+        self.database.remove().await;
+    }
+}
+
+fn message(number: u64) -> Change {
+    Change::Log(archived_offline_entry(number))
+}
+
+fn value() -> Change {
+    Change::DataPut { key: "key".into(), value: "value".into() }
+}
+
+/// Citus uses a two-phase commit for every transaction that changes two workers.
+#[tokio::test]
+#[ignore = "needs Citus"]
+async fn each_transaction_changes_one_worker_also_after_a_shard_move() {
+    let cluster = Cluster::distributed().await;
+    let (moved, other) = cluster.accounts_apart().await;
+    cluster.move_shard(moved, other).await;
+    let before = cluster.last_two_phase_commit().await;
+    join_all((2..=50).map(|number| cluster.append_to_all(number))).await;
+    assert!(cluster.last_two_phase_commit().await <= before);
+    assert_eq!(cluster.number("SELECT COUNT(*) FROM log_entries JOIN search_entries USING (owner, id)").await, 800);
+    let transactions = cluster.number("SELECT COUNT(DISTINCT xmin::text) FROM log_entries").await;
+    assert!(transactions < 80, "800 messages took {transactions} transactions");
+    cluster.remove().await;
+}
+
+#[tokio::test]
+#[ignore = "needs Citus"]
+async fn running_store_follows_distribution_and_a_shard_move() {
+    let cluster = Cluster::undistributed().await;
+    let changes = async {
+        cluster.distribute().await;
+        let (moved, other) = cluster.accounts_apart().await;
+        cluster.move_shard(moved, other).await;
+    };
+    cluster.write_during(changes).await;
+    cluster.remove().await;
+}
+
+#[tokio::test]
+#[ignore = "needs Citus"]
+async fn blocked_worker_delays_only_its_own_accounts_and_keeps_their_order() {
+    let cluster = Cluster::distributed().await;
+    let (blocked, other) = cluster.accounts_apart().await;
+    let lock = cluster.block_shard_of(blocked).await;
+    assert_eq!(cluster.submit(LEADER_FENCE, blocked, value()).await, Ok(Ok(())), "a value needs no worker");
+    let mut delayed = [message(2), value()].map(|change| cluster.submit(LEADER_FENCE, blocked, change));
+    cluster.wait_for_blocked_statements(1).await;
+    for change in [message(2), value()] {
+        assert_eq!(cluster.submit(LEADER_FENCE, other, change).await, Ok(Ok(())));
+    }
+    assert!(delayed.iter_mut().all(|it| it.try_recv().is_err()));
+    drop(lock);
+    assert_eq!(join_all(delayed).await, [Ok(Ok(())), Ok(Ok(()))]);
+    cluster.remove().await;
+}
+
+#[tokio::test]
+#[ignore = "needs Citus"]
+async fn new_leader_waits_for_the_old_one_and_fences_it_on_every_worker() {
+    let cluster = Cluster::distributed().await;
+    let successor = cluster.database.open().await;
+    let (blocked, other) = cluster.accounts_apart().await;
+    let lock = cluster.block_shard_of(blocked).await;
+    let in_flight = cluster.submit(LEADER_FENCE, blocked, message(2));
+    cluster.wait_for_blocked_statements(1).await;
+    let (state, ()) = tokio::join!(successor.log_state(leader_fence(1, 2), other, 0), async {
+        cluster.wait_for_blocked_statements(2).await;
+        drop(lock);
+    });
+    state.expect("the new leader is accepted");
+    let count = successor.log_count(blocked, &ARCHIVE_QUERY).await;
+    assert_eq!(count, Ok(if in_flight.await == Ok(Ok(())) { 2 } else { 1 }));
+    for account in [blocked, other] {
+        assert_eq!(cluster.submit(LEADER_FENCE, account, message(3)).await, Ok(Err(StoreError::Fenced)));
+    }
+    successor.close().await;
+    cluster.remove().await;
+}
+
+#[tokio::test]
+#[ignore = "needs Citus"]
+async fn new_leader_waits_for_a_worker_transaction_that_has_outlived_its_fence_lock() {
+    let cluster = Cluster::distributed().await;
+    let sql = format!(
+        "BEGIN; INSERT INTO log_entries (owner, id, peer_hash, peer, archived, waiting, stanza) \
+         VALUES (1, {}, 0, '', TRUE, TRUE, ''); \
+         SELECT COUNT(*), pg_advisory_xact_lock(x'76657374'::integer, 1) FROM log_entries WHERE owner = 1",
+        id(2).0
+    );
+    let mut late = cluster.run(&sql).await;
+    let (state, ()) = tokio::join!(cluster.store.log_state(leader_fence(1, 2), &cluster.accounts[0], 0), async {
+        cluster.wait_for_blocked_statements(1).await;
+        late.execute("COMMIT").await.expect("commits");
+    });
+    assert_eq!(state.map(|it| (it.last, it.waiting)), Ok((id(2), 2)));
+    cluster.remove().await;
+}
+
+#[tokio::test]
+#[ignore = "needs Citus"]
+async fn killed_worker_processes_fail_no_write_or_read() {
+    let cluster = Cluster::distributed().await;
+    let kill = "SELECT run_command_on_workers($$SELECT COUNT(pg_terminate_backend(pid)) FROM pg_stat_activity \
+                WHERE datname = current_database() AND application_name LIKE 'citus_internal%' AND pid <> pg_backend_pid()$$)";
+    let kills = async {
+        for _ in 0..20 {
+            cluster.run(kill).await;
+            tokio::time::sleep(Duration::from_millis(150)).await;
+            assert!(!cluster.store.is_away(), "the coordinator is still available");
+        }
+    };
+    cluster.write_during(kills).await;
+    cluster.remove().await;
+}
+
+#[tokio::test]
+#[ignore = "needs Citus"]
+async fn account_recreated_by_another_router_has_none_of_the_old_messages() {
+    let cluster = Cluster::distributed().await;
+    let (other_router, account) = (cluster.database.open().await, &cluster.accounts[0]);
+    assert_eq!(other_router.remove_account(LEADER_FENCE, account).await, Ok(true));
+    assert!(matches!(cluster.submit(LEADER_FENCE, account, message(2)).await, Ok(Err(StoreError::Broken(_)))));
+    create_account(&other_router, account.as_str()).await;
+    assert_eq!(cluster.store.log_count(account, &ARCHIVE_QUERY).await, Ok(0));
+    append(&cluster.store, account, [archived_offline_entry(3)]).await;
+    assert_eq!(other_router.log_count(account, &ARCHIVE_QUERY).await, Ok(1));
+    other_router.close().await;
+    cluster.remove().await;
+}
+
+#[tokio::test]
+#[ignore = "needs Citus"]
+async fn coordinator_that_lost_accounts_does_not_give_their_messages_to_new_ones() {
+    let cluster = Cluster::distributed().await;
+    cluster.run("DELETE FROM logs; DELETE FROM accounts; ALTER TABLE logs ALTER number RESTART").await;
+    let account = create_account(&cluster.store, "newcomer@montague.example").await;
+    append(&cluster.store, &account, [archived_offline_entry(2)]).await;
+    assert_eq!(cluster.store.log_count(&account, &ARCHIVE_QUERY).await, Ok(1));
+    cluster.remove().await;
+}
