@@ -79,6 +79,11 @@ pub enum ClusterCommand {
         /// The limit, at least 1. `None` for no limit.
         size: Option<u32>,
     },
+    /// Change the number of shards, which ends all sessions.
+    Reshard {
+        /// The new number of shards.
+        shards: u32,
+    },
 }
 
 /// The result of a successful command.
@@ -157,12 +162,25 @@ pub struct ClusterStatus {
     pub max_routers: Option<u32>,
     /// The feature level: the protocol version that all routers support.
     pub feature_level: u32,
+    /// The change of the number of shards, if one is in progress.
+    pub resharding: Option<ReshardingStatus>,
+}
+
+/// A change of the number of shards in [`ClusterStatus`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReshardingStatus {
+    /// The new number of shards.
+    pub shards: u32,
+    /// `draining`, `fencing` or `starting`.
+    pub phase: String,
 }
 
 impl ClusterStatus {
     /// Whether every router is ready and not leaving, and every shard has its final replicas and leader.
     pub fn is_stable(&self) -> bool {
-        self.rebalancing_shards == 0 && self.routers.iter().all(|router| router.problem.is_none() && !router.is_leaving)
+        self.resharding.is_none()
+            && self.rebalancing_shards == 0
+            && self.routers.iter().all(|router| router.problem.is_none() && !router.is_leaving)
     }
 }
 

@@ -46,9 +46,13 @@ use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, 
 /// | 5 | release 0.1.0 |
 /// | 6 | new archive ids are opaque; frames carry trace contexts; sessions have slots; managers relay requests, call services and hold peers' streams; logins with any credential |
 /// | 7 | a broadcast can be a request to accounts without sessions, or go to a whole domain; routers are told of changes to groups |
-pub const PROTOCOL_VERSION: u32 = 7;
+/// | 8 | the number of shards can change |
+pub const PROTOCOL_VERSION: u32 = 8;
 /// The oldest supported version, which is that of the previous release. Nodes with an older version are refused.
 pub const OLDEST_SUPPORTED_VERSION: u32 = 5;
+
+/// The first version in which the number of shards can change, and with [`ToManager::RequestAcks`].
+pub const FIRST_VERSION_WITH_RESHARDING: u32 = 8;
 
 /// The first version with [`ToRouter::Relay`].
 pub const FIRST_VERSION_WITH_RELAY: u32 = 6;
@@ -379,8 +383,10 @@ pub enum ToManager {
         version: u32,
         /// The sender's Raft node id.
         node: NodeId,
-        /// The number of shards, fixed for the cluster's life.
+        /// The number of shards.
         shard_count: u32,
+        /// Rises whenever the number of shards changes, so that the newer of two numbers is known.
+        generation: u64,
         /// All routers.
         routers: Vec<RouterInfo>,
         /// The shard leaders, as far as the sender knows.
@@ -487,6 +493,8 @@ pub enum ToManager {
     },
     /// Asks the manager to connect to the remote server that this [outbound queue](crate::peers) is for.
     Dial(BareJid),
+    /// Asks the manager to request acks from this shard's clients, whose sessions are about to end.
+    RequestAcks(ShardId),
     /// The answer to [`ToRouter::Ping`].
     Pong,
     /// Samples all traces that involve an account. Only managers of version 6 or later can read this frame.

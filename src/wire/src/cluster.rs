@@ -24,6 +24,8 @@ pub struct RouterIdentity {
     pub is_stopping: bool,
     /// Why the router is not ready, if it is not.
     pub problem: Option<String>,
+    /// The number of shards that the router's configuration asks for, if the cluster is to follow it.
+    pub desired_shard_count: Option<u32>,
 }
 
 /// A request from a router with an empty disk to join the cluster, or from an existing member to report its address.
@@ -101,6 +103,26 @@ pub struct HandedOverSession {
     pub unsent_count: u32,
 }
 
+/// Asks a shard's leader to end its sessions, for resharding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DrainRequest {
+    /// The shard.
+    pub shard: ShardId,
+    /// The shard's generation. A leader of another generation ignores the request.
+    pub generation: u64,
+    /// How many chunks of records the caller already has.
+    pub offset: u64,
+}
+
+/// The answer to a [`DrainRequest`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DrainReply {
+    /// Whether the receiver leads the shard, and the shard has neither sessions nor work left.
+    pub is_drained: bool,
+    /// The next chunks of the drained shard's records, such as room occupants from other servers. Empty after the last.
+    pub records: Vec<bytes::Bytes>,
+}
+
 /// The client side of the cluster protocol: makes calls to other routers.
 #[async_trait]
 pub trait ClusterDialer: Send + Sync + 'static {
@@ -150,6 +172,14 @@ pub trait ClusterDialer: Send + Sync + 'static {
         })
     }
 
+    /// Asks a shard's leader to end its sessions. Repeat it until the shard is drained.
+    async fn drain_shard(&self, address: &str, _request: DrainRequest) -> Result<DrainReply, LinkError> {
+        Err(LinkError::Refused {
+            address: address.to_owned(),
+            reason: "this transport does not support resharding".into(),
+        })
+    }
+
     /// Asks another router to run its local part of a cluster-wide admin command. Request and response are JSON.
     async fn call_peer(&self, address: &str, _request: bytes::Bytes) -> Result<bytes::Bytes, LinkError> {
         Err(LinkError::Refused {
@@ -180,6 +210,11 @@ pub trait ClusterAcceptor: Send + Sync + 'static {
     /// Accepts resumable sessions from a shard's previous leader, if this node now leads the shard.
     async fn hand_over_sessions(&self, _sessions: SessionHandOver) -> Result<CommandOutcome, AdministrationError> {
         Err(AdministrationError::NoLeader)
+    }
+
+    /// Answers [`ClusterDialer::drain_shard`].
+    async fn drain_shard(&self, _request: DrainRequest) -> DrainReply {
+        DrainReply::default()
     }
 
     /// Answers [`ClusterDialer::call_peer`].

@@ -36,6 +36,8 @@ pub enum ToOwner {
         node: NodeId,
         /// [`crate::attach::PROTOCOL_VERSION`] of the sender.
         version: u32,
+        /// The generation of the sender's last resharding, or 0. The receiver closes the link if its own differs.
+        layout: u64,
     },
     /// A stanza for an account or a service entity, such as a room, in the shard.
     Stanza {

@@ -135,6 +135,7 @@ fn auth_request_to_a_former_leader_is_retried_at_the_new_leader() {
             version: vesta_wire::attach::PROTOCOL_VERSION,
             node: NodeId(1),
             shard_count: super::router::SHARD_COUNT,
+            generation: 0,
             routers,
             leaders: vec![],
         })

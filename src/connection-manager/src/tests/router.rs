@@ -90,6 +90,7 @@ impl Router {
             version: PROTOCOL_VERSION,
             node: NodeId(node),
             shard_count: SHARD_COUNT,
+            generation: 0,
             routers: addresses.iter().enumerate().map(info).collect(),
             leaders: vec![leader(1, 1)],
         })

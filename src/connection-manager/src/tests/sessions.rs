@@ -29,6 +29,7 @@ async fn connect_second_router(world: &Fixture, verona: &Router) -> Router {
             version: vesta_wire::attach::PROTOCOL_VERSION,
             node: NodeId(1),
             shard_count: super::router::SHARD_COUNT,
+            generation: 0,
             routers: vec![info],
             leaders: vec![],
         })
@@ -68,6 +69,7 @@ fn link_to_a_router_with_an_unsupported_old_version_is_closed() {
             version: OLDEST_SUPPORTED_VERSION - 1,
             node,
             shard_count,
+            generation: 0,
             routers: vec![],
             leaders: vec![],
         })

@@ -18,9 +18,11 @@ impl Uplink {
     /// Handles one frame from a router.
     pub(super) fn receive(self: &Arc<Self>, link: &Arc<RouterLink>, frame: ToManager) {
         match frame {
-            ToManager::Welcome { routers, leaders, .. } => {
-                self.set_routers(routers);
-                self.update_leaders(leaders);
+            ToManager::Welcome { shard_count, generation, routers, leaders, .. } => {
+                if self.update_shard_count(shard_count, generation) {
+                    self.set_routers(routers);
+                    self.update_leaders(leaders);
+                }
             }
             ToManager::Leaders(leaders) => {
                 self.update_leaders(leaders.iter().copied());
@@ -86,6 +88,9 @@ impl Uplink {
                 if self.dial_request_sender.get().is_none_or(|dials| dials.try_send(queue).is_err()) {
                     tracing::debug!("dropped a request to connect to another server; the router repeats it");
                 }
+            }
+            ToManager::RequestAcks(shard) => {
+                self.sessions.sessions_of_shard(shard).iter().for_each(Session::sweep_acks)
             }
             ToManager::Pong => {}
         }

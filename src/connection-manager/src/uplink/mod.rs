@@ -47,6 +47,8 @@ use tokio_util::task::TaskTracker;
 use vesta_wire::attach::{BoundSession, EndReason, Leader, ResumedSession, RouterInfo};
 use vesta_wire::link::AttachDialer;
 use vesta_wire::{ManagerName, ShardId, StreamId, Term};
+use vesta_xmpp::StreamError;
+use vesta_xmpp::stream_error::StreamCondition;
 
 use crate::clock::Clock;
 use crate::config::Config;
@@ -54,7 +56,7 @@ use crate::metrics::Metrics;
 use link::RouterLink;
 use outgoing::OutgoingLimits;
 use registry::Registry;
-use routes::Routes;
+use routes::{Routes, ShardCountUpdate};
 use session::Session;
 
 /// The manager's links to the routers, and its sessions.
@@ -196,6 +198,20 @@ impl Uplink {
         self.tasks.wait().await;
     }
 
+    /// Takes a router's number of shards. Returns `false` if that number is out of date.
+    fn update_shard_count(&self, shards: u32, generation: u64) -> bool {
+        let update = self.routes.write().set_shard_count(shards, generation);
+        if update == ShardCountUpdate::Changed {
+            tracing::info!(shards, "the number of shards has changed");
+            // The routers have ended every session. Some remain here if this manager was cut off.
+            self.sessions.for_each(|session| {
+                session.handle_close(StreamError::new(StreamCondition::Reset).with_text("The session was lost."));
+                self.sessions.remove(session);
+            });
+        }
+        update != ShardCountUpdate::Refused
+    }
+
     /// Applies leader updates, and announces sessions to their shard's new leader.
     fn update_leaders(&self, updates: impl IntoIterator<Item = Leader>) {
         let changed: Vec<ShardId> = {
@@ -239,7 +255,7 @@ impl Uplink {
     /// Registers a session. `term` is the term of the leader that bound or resumed it.
     fn register_session(self: &Arc<Self>, session: Arc<Session>, term: Term) -> BoundSessionHandle {
         if let Some(older) = self.sessions.insert(&session) {
-            let error = vesta_xmpp::StreamError::new(vesta_xmpp::stream_error::StreamCondition::Conflict);
+            let error = StreamError::new(StreamCondition::Conflict);
             older.handle_close(error);
         }
         self.metrics.sessions.inc();

@@ -68,21 +68,20 @@ impl Uplink {
         let hello = ToRouter::Hello { manager: self.manager_name.clone(), version: PROTOCOL_VERSION };
         channel.sender.send(hello).await.map_err(|_| refused("it closed the link immediately"))?;
         let welcome = tokio::time::timeout(WELCOME_TIMEOUT, channel.receiver.recv()).await;
-        let Ok(Some(ToManager::Welcome { version, node, shard_count, routers, leaders })) = welcome else {
+        let Ok(Some(ToManager::Welcome { version, node, shard_count, generation, routers, leaders })) = welcome else {
             return Err(refused("it sent no welcome frame"));
         };
         if version < OLDEST_SUPPORTED_VERSION {
             return Err(refused("it is too old for this connection manager: upgrade it"));
         }
         let link = RouterLink::new(node, version, channel.sender.clone());
-        {
-            let mut routes = self.routes.write();
-            if !routes.set_shard_count(shard_count) {
-                return Err(refused("it belongs to a cluster with a different number of shards"));
-            }
-            if !routes.add_link(&link) {
-                return Err(refused("it is already connected at another address"));
-            }
+        if !self.update_shard_count(shard_count, generation) {
+            return Err(refused(
+                "it has a different number of shards: it is catching up, or belongs to another cluster",
+            ));
+        }
+        if !self.routes.write().add_link(&link) {
+            return Err(refused("it is already connected at another address"));
         }
         let guard = LinkGuard { uplink: self.clone(), link };
         tracing::info!(router = %info.address, %node, "linked to a router");

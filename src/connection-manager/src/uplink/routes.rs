@@ -13,14 +13,36 @@ use super::link::RouterLink;
 #[derive(Debug, Default)]
 pub(super) struct Routes {
     shard_count: Option<u32>,
+    /// The newest generation with which a router has reported `shard_count`.
+    generation: u64,
     leaders: HashMap<ShardId, (Term, Option<NodeId>)>,
     links: HashMap<NodeId, Arc<RouterLink>>,
 }
 
+/// How a router's number of shards relates to the manager's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ShardCountUpdate {
+    Unchanged,
+    /// The cluster has been resharded.
+    Changed,
+    /// The router has missed a resharding, or belongs to another cluster.
+    Refused,
+}
+
 impl Routes {
-    /// Sets the number of shards, which is fixed for the cluster's lifetime. Returns `false` if another router reported a different number.
-    pub(super) fn set_shard_count(&mut self, shards: u32) -> bool {
-        shards > 0 && *self.shard_count.get_or_insert(shards) == shards
+    /// Takes a router's number of shards, unless a different one has been reported with the same or a newer generation.
+    pub(super) fn set_shard_count(&mut self, shards: u32, generation: u64) -> ShardCountUpdate {
+        let differs = self.shard_count.is_some_and(|known| known != shards);
+        if shards == 0 || (differs && generation <= self.generation) {
+            return ShardCountUpdate::Refused;
+        }
+        self.shard_count = Some(shards);
+        self.generation = self.generation.max(generation);
+        if !differs {
+            return ShardCountUpdate::Unchanged;
+        }
+        self.leaders.retain(|shard, _| shard.0 < shards);
+        ShardCountUpdate::Changed
     }
 
     /// The links that are up.
@@ -138,10 +160,12 @@ mod tests {
     }
 
     #[test]
-    fn the_number_of_shards_never_changes() {
+    fn shard_count_changes_only_with_a_newer_generation() {
         let mut routes = Routes::default();
-        assert!(routes.set_shard_count(8));
-        assert!(routes.set_shard_count(8));
-        assert!(!routes.set_shard_count(64));
+        assert_eq!(routes.set_shard_count(8, 1), ShardCountUpdate::Unchanged);
+        assert_eq!(routes.set_shard_count(8, 0), ShardCountUpdate::Unchanged);
+        assert_eq!(routes.set_shard_count(64, 1), ShardCountUpdate::Refused);
+        assert_eq!(routes.set_shard_count(64, 2), ShardCountUpdate::Changed);
+        assert_eq!(routes.set_shard_count(8, 1), ShardCountUpdate::Refused);
     }
 }

@@ -6,7 +6,7 @@ use vesta_xmpp::{Element, Secret};
 use super::{MalformedMessage, parse_bare_jid, parse_full_jid, required_field};
 use crate::administration::{
     AccountAction, AccountCommand, ClusterCommand, ClusterStatus, CommandOutcome, DatabaseStatus, GroupStatus,
-    ManagerStatus, RouterStatus, SessionRecord, UserRecord,
+    ManagerStatus, ReshardingStatus, RouterStatus, SessionRecord, UserRecord,
 };
 use crate::attach::RouterInfo;
 use crate::proto::account_command::{self, Action};
@@ -55,10 +55,11 @@ impl TryFrom<proto::AccountCommand> for AccountCommand {
 
 impl From<ClusterCommand> for proto::ClusterCommand {
     fn from(command: ClusterCommand) -> Self {
-        use cluster_command::{Action, Decommission, Resize};
+        use cluster_command::{Action, Decommission, Reshard, Resize};
         let action = match command {
             ClusterCommand::Decommission { router } => Action::Decommission(Decommission { router }),
             ClusterCommand::Resize { size } => Action::Resize(Resize { size }),
+            ClusterCommand::Reshard { shards } => Action::Reshard(Reshard { shards }),
         };
         Self { action: Some(action) }
     }
@@ -72,6 +73,7 @@ impl TryFrom<proto::ClusterCommand> for ClusterCommand {
         Ok(match command.action.ok_or(MalformedMessage("cluster_command.action"))? {
             Action::Decommission(decommission) => ClusterCommand::Decommission { router: decommission.router },
             Action::Resize(resize) => ClusterCommand::Resize { size: resize.size },
+            Action::Reshard(reshard) => ClusterCommand::Reshard { shards: reshard.shards },
         })
     }
 }
@@ -156,6 +158,7 @@ impl From<ClusterStatus> for proto::ClusterStatus {
             unsettled: status.rebalancing_shards,
             size: status.max_routers,
             level: status.feature_level,
+            resharding: status.resharding.map(|it| proto::Resharding { shards: it.shards, phase: it.phase }),
         }
     }
 }
@@ -175,6 +178,7 @@ impl TryFrom<proto::ClusterStatus> for ClusterStatus {
             rebalancing_shards: status.unsettled,
             max_routers: status.size,
             feature_level: status.level,
+            resharding: status.resharding.map(|it| ReshardingStatus { shards: it.shards, phase: it.phase }),
         })
     }
 }

@@ -372,11 +372,12 @@ impl From<ToManager> for proto::ToManager {
     fn from(frame: ToManager) -> Self {
         use to_manager::Frame;
         let frame = match frame {
-            ToManager::Welcome { version, node, shard_count: shards, routers, leaders } => {
+            ToManager::Welcome { version, node, shard_count: shards, generation, routers, leaders } => {
                 Frame::Welcome(to_manager::Welcome {
                     version,
                     node: node.0,
                     shards,
+                    generation,
                     routers: routers.into_iter().map(Into::into).collect(),
                     leaders: leaders.into_iter().map(Into::into).collect(),
                 })
@@ -440,6 +441,7 @@ impl From<ToManager> for proto::ToManager {
             }
             ToManager::PeerReply { request, reply } => Frame::PeerReply(super::peers::reply_to_proto(request, *reply)),
             ToManager::Dial(queue) => Frame::Dial(queue.to_string()),
+            ToManager::RequestAcks(shard) => Frame::RequestAcks(shard.0),
             ToManager::Relay(relay) => Frame::Relay(relay.into()),
             ToManager::Pong => Frame::Pong(to_manager::Pong {}),
         };
@@ -459,6 +461,7 @@ impl TryFrom<proto::ToManager> for ToManager {
                 shard_count: Some(welcome.shards)
                     .filter(|shards| *shards > 0)
                     .ok_or(MalformedMessage("welcome.shards"))?,
+                generation: welcome.generation,
                 routers: welcome.routers.into_iter().map(Into::into).collect(),
                 leaders: welcome.leaders.into_iter().map(Into::into).collect(),
             },
@@ -517,6 +520,7 @@ impl TryFrom<proto::ToManager> for ToManager {
             },
             Frame::PeerReply(reply) => super::peers::reply_from_proto(reply)?,
             Frame::Dial(queue) => ToManager::Dial(parse_bare_jid(&queue, "dial")?),
+            Frame::RequestAcks(shard) => ToManager::RequestAcks(ShardId(shard)),
             Frame::Relay(relay) => ToManager::Relay(relay.try_into()?),
             Frame::Pong(_) => ToManager::Pong,
         })

@@ -25,6 +25,7 @@ impl From<RouterIdentity> for proto::Identity {
             name: identity.name,
             member: identity.membership.map(member_to_proto),
             stops: identity.is_stopping,
+            desired_shards: identity.desired_shard_count,
             problem: identity.problem,
         }
     }
@@ -36,6 +37,7 @@ impl From<proto::Identity> for RouterIdentity {
             name: identity.name,
             membership: identity.member.map(member_from_proto),
             is_stopping: identity.stops,
+            desired_shard_count: identity.desired_shards,
             problem: identity.problem,
         }
     }

@@ -196,6 +196,7 @@ fn router_to_manager_wire_format_stays_compatible() {
             version: PROTOCOL_VERSION,
             node: NodeId(2),
             shard_count: 64,
+            generation: 0,
             routers: vec![router()],
             leaders: vec![leader()],
         },
@@ -251,7 +252,7 @@ fn router_to_router_wire_format_stays_compatible() {
         term: Term(3),
         trace: Trace::NONE,
     };
-    let hello = ToOwner::Hello { node: NodeId(2), version: PROTOCOL_VERSION };
+    let hello = ToOwner::Hello { node: NodeId(2), version: PROTOCOL_VERSION, layout: 0 };
     check_format::<_, proto::ToOwner>(
         "to-owner",
         vec![hello, stanza(Some(ingress), false), stanza(None, true), fan_out],

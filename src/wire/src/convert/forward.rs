@@ -38,7 +38,7 @@ impl From<ToOwner> for proto::ToOwner {
     fn from(frame: ToOwner) -> Self {
         use to_owner::Frame;
         let frame = match frame {
-            ToOwner::Hello { node, version } => Frame::Hello(to_owner::Hello { node: node.0, version }),
+            ToOwner::Hello { node, version, layout } => Frame::Hello(to_owner::Hello { node: node.0, version, layout }),
             ToOwner::Stanza {
                 request_number: number,
                 shard,
@@ -69,7 +69,9 @@ impl TryFrom<proto::ToOwner> for ToOwner {
     fn try_from(frame: proto::ToOwner) -> Result<Self, MalformedMessage> {
         use to_owner::Frame;
         Ok(match frame.frame.ok_or(MalformedMessage("to_owner.frame"))? {
-            Frame::Hello(hello) => ToOwner::Hello { node: NodeId(hello.node), version: hello.version },
+            Frame::Hello(hello) => {
+                ToOwner::Hello { node: NodeId(hello.node), version: hello.version, layout: hello.layout }
+            }
             Frame::Stanza(stanza) => ToOwner::Stanza {
                 request_number: stanza.number,
                 shard: ShardId(stanza.shard),

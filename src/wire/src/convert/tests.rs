@@ -326,6 +326,7 @@ fn to_manager_frame() -> impl Strategy<Value = ToManager> {
                 version,
                 node: NodeId(node),
                 shard_count: shards,
+                generation: !node,
                 routers,
                 leaders,
             }
@@ -390,7 +391,11 @@ fn to_owner_frame() -> impl Strategy<Value = ToOwner> {
         stanza_index,
     });
     prop_oneof![
-        any::<(u64, u32)>().prop_map(|(node, version)| ToOwner::Hello { node: NodeId(node), version }),
+        any::<(u64, u32, u64)>().prop_map(|(node, version, layout)| ToOwner::Hello {
+            node: NodeId(node),
+            version,
+            layout
+        }),
         (any::<(u64, u32, bool, u64)>(), option::of(ingress), envelope(), vec(jid(), 0..3)).prop_map(
             |((number, shard, is_restart, term), ingress, stanza, recipients)| {
                 let (shard, stanza, term) = (ShardId(shard), Arc::new(stanza), Term(term));

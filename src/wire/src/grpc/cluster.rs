@@ -14,13 +14,14 @@ use super::{ADMINISTRATION_TIMEOUT, CALL_TIMEOUT, MESSAGE_BYTES_MAX, SHARD_CHANG
 use crate::administration::{AccountCommand, AdministrationError, ClusterCommand, CommandOutcome, SessionRecord};
 use crate::attach::Leader;
 use crate::cluster::{
-    Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, RouterIdentity, SessionHandOver, ShardChange,
+    Admission, AdmitRequest, ClusterAcceptor, ClusterDialer, DrainReply, DrainRequest, RouterIdentity, SessionHandOver,
+    ShardChange,
 };
 use crate::convert::session_records_from_proto;
 use crate::link::LinkError;
-use crate::proto;
 use crate::proto::cluster_client::ClusterClient;
 use crate::proto::cluster_server::Cluster;
+use crate::{ShardId, proto};
 
 /// Passes incoming cluster calls to the router.
 pub(super) struct ClusterService {
@@ -56,6 +57,12 @@ impl Cluster for ClusterService {
 
     async fn hand_over(&self, request: Request<proto::SessionHandOver>) -> Result<Response<proto::Outcome>, Status> {
         Ok(Response::new(self.acceptor.hand_over_sessions(request.into_inner().into()).await?.into()))
+    }
+
+    async fn drain(&self, request: Request<proto::DrainRequest>) -> Result<Response<proto::DrainReply>, Status> {
+        let proto::DrainRequest { shard, generation, offset } = request.into_inner();
+        let reply = self.acceptor.drain_shard(DrainRequest { shard: ShardId(shard), generation, offset }).await;
+        Ok(Response::new(proto::DrainReply { drained: reply.is_drained, records: reply.records }))
     }
 
     async fn call(&self, request: Request<proto::Json>) -> Result<Response<proto::Json>, Status> {
@@ -152,6 +159,13 @@ impl ClusterDialer for GrpcDialer {
             address,
             with_timeout(CALL_TIMEOUT, client.hand_over(proto::SessionHandOver::from(sessions))).await,
         )
+    }
+
+    async fn drain_shard(&self, address: &str, request: DrainRequest) -> Result<DrainReply, LinkError> {
+        let mut client = cluster_client(self, address)?;
+        let DrainRequest { shard: ShardId(shard), generation, offset } = request;
+        let reply = self.call(address, client.drain(proto::DrainRequest { shard, generation, offset })).await?;
+        Ok(DrainReply { is_drained: reply.drained, records: reply.records })
     }
 
     async fn call_peer(&self, address: &str, text: bytes::Bytes) -> Result<bytes::Bytes, LinkError> {

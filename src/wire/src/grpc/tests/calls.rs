@@ -116,6 +116,7 @@ impl ClusterAcceptor for EchoService {
             name: "sr-1".to_owned(),
             membership: Some((ClusterId(u64::MAX), NodeId(7))),
             is_stopping: true,
+            desired_shard_count: Some(8),
             problem: Some("starting".into()),
         }
     }
@@ -195,7 +196,7 @@ impl Administration for EchoService {
         match command {
             ClusterCommand::Decommission { router } => Err(AdministrationError::NotFound(router)),
             ClusterCommand::Resize { size: None } => Err(AdministrationError::Invalid("no size".to_owned())),
-            ClusterCommand::Resize { .. } => Ok(CommandOutcome::Done),
+            ClusterCommand::Resize { .. } | ClusterCommand::Reshard { .. } => Ok(CommandOutcome::Done),
         }
     }
 }
@@ -250,6 +251,7 @@ fn status() -> ClusterStatus {
         rebalancing_shards: 2,
         max_routers: Some(3),
         feature_level: 1,
+        resharding: Some(crate::administration::ReshardingStatus { shards: 8, phase: "draining".into() }),
     }
 }
 

@@ -69,8 +69,8 @@ async fn routers_forward_over_mutual_tls() {
     let mut link = routers.forward(&router.info).await.expect("a link");
     let (mut owner, peer) = router.forward_links.recv().await.expect("a link");
     assert_eq!(peer.as_deref(), Some("sr-2"));
-    link.sender.send(ToOwner::Hello { node: NodeId(2), version: 1 }).await.expect("the link is up");
-    assert!(matches!(owner.receiver.recv().await, Some(ToOwner::Hello { node: NodeId(2), version: 1 })));
+    link.sender.send(ToOwner::Hello { node: NodeId(2), version: 1, layout: 0 }).await.expect("the link is up");
+    assert!(matches!(owner.receiver.recv().await, Some(ToOwner::Hello { node: NodeId(2), version: 1, layout: 0 })));
     owner.sender.send(FromOwner::Done { request_numbers: 5..=6 }).await.expect("the link is up");
     assert!(
         matches!(link.receiver.recv().await, Some(FromOwner::Done { request_numbers: numbers }) if numbers == (5..=6))
