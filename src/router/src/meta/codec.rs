@@ -9,6 +9,8 @@ use vesta_wire::cluster::ClusterId;
 use vesta_wire::raft::GroupId;
 use vesta_wire::{NodeId, ShardId};
 
+use super::layout::Layout;
+use super::layout_codec::{LayoutCommandMessage, LayoutMessage};
 use super::state::{MemberStatus, MetaCommand, MetaOutcome, MetaState, Placement, RouterEntry};
 
 /// The bytes are not a valid command, outcome or snapshot.
@@ -84,6 +86,10 @@ struct MetaMessage {
     last_group_id: u32,
     #[prost(uint32, tag = "12")]
     feature_level: u32,
+    #[prost(message, optional, tag = "13")]
+    layout: Option<LayoutMessage>,
+    #[prost(oneof = "LayoutCommandMessage", tags = "14, 15, 16, 17, 18, 19, 20")]
+    layout_command: Option<LayoutCommandMessage>,
 }
 
 const KIND_BOOTSTRAP: u32 = 1;
@@ -97,6 +103,7 @@ const KIND_MOVED: u32 = 8;
 const KIND_RECOVER: u32 = 9;
 const KIND_REMOVE: u32 = 10;
 const KIND_RESET_SHARDS: u32 = 11;
+const KIND_LAYOUT: u32 = 12;
 
 impl MetaCommand {
     /// Encodes the command as a Raft log entry.
@@ -134,6 +141,9 @@ impl MetaCommand {
                 MetaMessage { generation: *generation, ..of_shard(KIND_RESET_SHARDS, &ShardId(0), nodes) }
             }
             MetaCommand::Remove(node) => MetaMessage { node: Some(node.0), ..of_kind(KIND_REMOVE) },
+            MetaCommand::Layout(command) => {
+                MetaMessage { layout_command: Some(command.clone().into()), ..of_kind(KIND_LAYOUT) }
+            }
         };
         message.encode_to_vec().into()
     }
@@ -168,6 +178,7 @@ impl MetaCommand {
             },
             KIND_RESET_SHARDS => MetaCommand::ResetShards { generation: message.generation, nodes: voters },
             KIND_REMOVE => MetaCommand::Remove(node.ok_or_else(|| missing("node"))?),
+            KIND_LAYOUT => MetaCommand::Layout(message.layout_command.ok_or_else(|| missing("layout command"))?.into()),
             other => return Err(MetaCodecError(format!("command {other}"))),
         })
     }
@@ -221,6 +232,7 @@ impl MetaState {
             desired_router_count: self.desired_router_count,
             feature_level: self.feature_level,
             generation: self.bootstrap_generation,
+            layout: (self.layout != Layout::default()).then(|| self.layout.clone().into()),
             ..MetaMessage::default()
         }
         .encode_to_vec()
@@ -246,6 +258,7 @@ impl MetaState {
             last_group_id: message.last_group_id,
             desired_router_count: message.desired_router_count,
             feature_level: message.feature_level,
+            layout: message.layout.unwrap_or_default().into(),
         })
     }
 }

@@ -3,11 +3,14 @@
 //! | file | subject |
 //! |---|---|
 //! | [`state`], [`codec`] | the replicated state and its encoding |
+//! | [`layout`], `layout_codec` | the phases of a change of the shard count, and their encoding |
 //! | [`plan`] | the target placement of each shard, and the next steps toward it |
 //! | [`addresses`] | routers' new addresses that are not committed yet |
 
 pub mod addresses;
 pub mod codec;
+pub mod layout;
+mod layout_codec;
 pub mod plan;
 pub mod state;
 

@@ -97,6 +97,18 @@ pub fn count_unconverged_shards(view: &ClusterView) -> u32 {
     (moving_or_leaderless + plan(view).len()) as u32
 }
 
+/// Chooses the voters of `count` new shards.
+pub fn initial_voters(members: Vec<Member>, count: u32) -> Vec<Vec<NodeId>> {
+    let view = ClusterView { members, shards: Vec::new() };
+    let mut planner = Planner::new(&view);
+    let place = |shard| {
+        let voters = planner.repaired_voters(shard, &[]);
+        planner.add_move(shard, &ShardReplicas::default(), voters.clone());
+        voters
+    };
+    (0..count).map(ShardId).map(place).collect()
+}
+
 /// Chooses the voters of `meta`: five routers, three if there are four, or all if there are fewer. Reachable current voters are preferred.
 pub fn meta_voters(members: &[Member], voters: &[NodeId]) -> Vec<NodeId> {
     const VOTERS_MAX: usize = 5;

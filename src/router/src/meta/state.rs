@@ -8,6 +8,8 @@ use vesta_wire::cluster::ClusterId;
 use vesta_wire::raft::GroupId;
 use vesta_wire::{NodeId, ShardId};
 
+use super::layout::{Layout, LayoutCommand};
+
 /// A router that was admitted to the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RouterEntry {
@@ -62,7 +64,7 @@ pub enum MetaCommand {
         cluster: ClusterId,
         /// The first generation, greater than that of any earlier cluster on the same database.
         generation: u64,
-        /// The number of shards, which never changes.
+        /// The initial number of shards.
         shard_count: u32,
         /// The router that bootstraps the cluster.
         bootstrap_node: RouterEntry,
@@ -110,6 +112,8 @@ pub enum MetaCommand {
     },
     /// Removes a router that holds no more replicas. Its id is never reused.
     Remove(NodeId),
+    /// A step in a change of the number of shards. Needs feature level 8.
+    Layout(LayoutCommand),
 }
 
 /// The result of a [`MetaCommand`].
@@ -144,6 +148,7 @@ pub struct MetaState {
     pub(super) last_group_id: u32,
     pub(super) desired_router_count: Option<u32>,
     pub(super) feature_level: u32,
+    pub(super) layout: Layout,
 }
 
 /// Maximum number of earlier groups that are searched for a shard's surviving state (P7).
@@ -198,6 +203,7 @@ impl MetaState {
             }
             MetaCommand::ResetShards { generation, nodes } => self.reset_shards(generation, &nodes),
             MetaCommand::Remove(node) => self.remove_router(node),
+            MetaCommand::Layout(command) => self.change_layout(command),
         }
     }
 
@@ -229,6 +235,7 @@ impl MetaState {
                 Placement { earlier_groups, ..Placement::with_single_voter(group, generation, recovering_node) };
         });
         self.last_group_id += u32::from(outcome == MetaOutcome::Done);
+        self.restart_draining();
         outcome
     }
 
@@ -318,7 +325,7 @@ impl MetaState {
     }
 
     /// The generation in which the cluster was bootstrapped, or its shards were last reset. A shard stays in that generation until a quorum
-    /// recovery gives it a new Raft group.
+    /// recovery or a resharding gives it a new Raft group.
     pub fn bootstrap_generation(&self) -> u64 {
         match self.bootstrap_generation {
             0 => self.placement.iter().map(|placement| placement.generation).min().unwrap_or(0),
@@ -406,10 +413,15 @@ impl MetaState {
 impl Placement {
     /// The placement of a new group with a single voter.
     fn with_single_voter(group: GroupId, generation: u64, on: NodeId) -> Self {
+        Self::new(group, generation, vec![on])
+    }
+
+    /// The placement of a new group.
+    pub(super) fn new(group: GroupId, generation: u64, voters: Vec<NodeId>) -> Self {
         Self {
             group,
             generation,
-            voters: vec![on],
+            voters,
             target_voters: Vec::new(),
             superseded_targets: Vec::new(),
             earlier_groups: Vec::new(),
