@@ -164,6 +164,18 @@ impl Failover {
         is_dropped && self.replay_checkpoint(key, resumption.checkpoint)
     }
 
+    /// Prepares a session's end. Returns `false` while its manager may still supply unacked stanzas that this leader lacks.
+    pub fn gather_unacked(&self, key: SessionKey) -> bool {
+        if self.delivery.has_complete_state(key) {
+            return true;
+        }
+        let is_without_manager = self.is_without_manager(key);
+        if is_without_manager {
+            self.restore_checkpoint(key);
+        }
+        is_without_manager
+    }
+
     fn replay_checkpoint(&self, key: SessionKey, frames: impl IntoIterator<Item = Bytes>) -> bool {
         let mut is_restored = false;
         for frame in frames {

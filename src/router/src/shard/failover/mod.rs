@@ -30,16 +30,16 @@ use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use futures_util::future::BoxFuture;
-use vesta_engine::SessionKey;
 use vesta_engine::dedup::DedupTable;
 use vesta_engine::hooks::Activity;
+use vesta_engine::{Session, SessionKey};
 use vesta_wire::Sequence;
 use vesta_wire::attach::InboundEvent;
 use vesta_xmpp::{BareJid, Envelope, StanzaError, StreamError};
 
 use crate::clock;
 use crate::routing::RouterCore;
-use crate::shard::delivery::ShardDelivery;
+use crate::shard::delivery::{ShardDelivery, UnconfirmedStanza};
 use crate::shard::state::{ReplicatedState, ShardState};
 
 pub use detached::ExpiryAction;
@@ -62,6 +62,8 @@ pub enum FailoverEvent {
     RefreshPresence(SessionKey),
     /// A session's activity has changed, and modules must be notified.
     Activity(SessionKey, Activity),
+    /// The shard is draining, and these unacked stanzas of a session become offline messages.
+    StoreUnacked(Arc<Session>, Vec<UnconfirmedStanza>),
 }
 
 /// The operations that failover needs from the shard's leader.

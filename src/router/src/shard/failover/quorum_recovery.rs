@@ -75,7 +75,10 @@ pub async fn restore_state(shard: ShardId, group: &Group<ShardMachine>, survivin
             return false;
         }
     }
-    tracing::warn!(%shard, sessions, entities, "recovered the shard from this router's replica; its most recent sessions may have to log in again");
+    // The state that a resharding passes on has only records.
+    if is_initialised(surviving) {
+        tracing::warn!(%shard, sessions, entities, "recovered the shard from this router's replica; its most recent sessions may have to log in again");
+    }
     true
 }
 
@@ -96,10 +99,7 @@ fn recovery_commands(surviving: &ShardState) -> Vec<Command> {
             .chunks(SESSIONS_PER_PROPOSAL)
             .map(|departed_sessions| inherit(Vec::new(), departed_sessions.to_vec())),
     );
-    for (entity, changes) in surviving.entities().all_as_changes() {
-        let change = |changes| Command::ChangeRecords { entity: entity.clone(), changes };
-        commands.extend(split_into_chunks(changes).into_iter().map(change));
-    }
+    commands.extend(record_commands(surviving));
     let (last_session_number, window_start) = (surviving.last_session_number(), surviving.dedup_window_start());
     commands.push(Command::Inherit {
         last_session_number,
@@ -108,6 +108,15 @@ fn recovery_commands(surviving: &ShardState) -> Vec<Command> {
         departed_sessions: Vec::new(),
     });
     commands
+}
+
+/// The commands that recreate a state's records, such as room occupants.
+pub fn record_commands(state: &ShardState) -> impl Iterator<Item = Command> {
+    state.entities().all_as_changes().flat_map(|(entity, changes)| {
+        split_into_chunks(changes)
+            .into_iter()
+            .map(move |changes| Command::ChangeRecords { entity: entity.clone(), changes })
+    })
 }
 
 impl Failover {

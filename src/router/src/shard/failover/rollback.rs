@@ -30,11 +30,7 @@ impl Failover {
         let keys: Vec<_> = self.state.read(|state| {
             state.all_records().map(|record| record.session.key).take_while(|key| self.is_invalidated(*key)).collect()
         });
-        let can_end = |key: &SessionKey| self.delivery.has_complete_state(*key) || self.is_without_manager(*key);
-        for key in keys.into_iter().filter(can_end).take(SESSIONS_PER_SWEEP) {
-            if !self.delivery.has_complete_state(key) {
-                self.restore_checkpoint(key);
-            }
+        for key in keys.into_iter().filter(|key| self.gather_unacked(*key)).take(SESSIONS_PER_SWEEP) {
             let error = StreamError::new(StreamCondition::Reset).with_text("The server's data was restored.");
             if let Some(account) = self.state.account_of(key) {
                 self.end_session(&account, key, Some(error));

@@ -32,7 +32,7 @@ impl ShardLeader {
         let guard = || AckGuard::for_session(self, ingress, Trace::NONE);
         let work = match frame {
             // The stanza stays unacknowledged, so its client can send it again in a new session.
-            InboundEvent::Stanza(..) if self.failover.is_invalidated(key) => return,
+            InboundEvent::Stanza(..) if self.failover.is_invalidated(key) || self.is_paused(key) => return,
             InboundEvent::Stanza(mut stanza, trace) => {
                 if is_repeated {
                     Arc::make_mut(&mut stanza).flags.set(Flags::MAYBE_APPLIED);

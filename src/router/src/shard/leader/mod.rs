@@ -15,9 +15,11 @@
 //! | `peer_calls` | stanzas from other servers and components |
 //! | `inspections` | stanzas that wait for a plug-in |
 //! | `forwarding` | forwarding events to the next leader |
+//! | `drain` | ending all sessions for resharding |
 
 mod arrivals;
 mod departures;
+mod drain;
 mod events;
 mod fan_out;
 mod forwarding;
@@ -77,6 +79,7 @@ pub struct ShardLeader {
     lifecycle: Lifecycle,
     queues: AccountQueues,
     departures: departures::DepartedSessionTracker,
+    drain: drain::Drain,
     inspections: inspections::PendingInspections,
     deferred_flushes: offline::DeferredFlushes,
     store_writes: writes::StoreWrites,
@@ -135,6 +138,7 @@ impl ShardLeader {
             },
             queues: AccountQueues::default(),
             departures: Default::default(),
+            drain: Default::default(),
             inspections: Default::default(),
             deferred_flushes: Default::default(),
             store_writes: Default::default(),
@@ -146,7 +150,9 @@ impl ShardLeader {
         leader.resize_cache(leader.router.config.cache_bytes / leader.router.shard_count().max(1) as usize);
         leader.failover.inherit_hibernating_sessions();
         leader.failover.redeliver_all();
-        leader.flush_all_offline_messages();
+        if !leader.is_draining() {
+            leader.flush_all_offline_messages();
+        }
         leader.as_federation_leadership().recover_stored_queues();
         leader
     }

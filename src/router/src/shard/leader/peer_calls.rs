@@ -60,6 +60,9 @@ impl ShardLeader {
 
     /// Routes a batch of stanzas from another server or a component, and replies when all of them are processed.
     fn receive_from_peer(self: &Arc<Self>, caller: PendingManagerCall, stanzas: Batch) {
+        if self.is_draining() {
+            return caller.redirect(&self.peers);
+        }
         let (done, completion) = oneshot::channel();
         let (guard, engine) = (AckGuard::for_peer(self, done), self.router.engine().clone());
         self.router.metrics.peers.count_stanzas("received", stanzas.len());

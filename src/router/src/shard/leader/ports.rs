@@ -191,6 +191,9 @@ impl ClockPorts for ShardPorts<'_> {
 #[async_trait]
 impl SessionPorts for ShardPorts<'_> {
     fn sessions(&self, account: &BareJid) -> Sessions {
+        if self.leader.drain.hides_sessions() {
+            return Sessions::default();
+        }
         self.leader.state.read(|state| state.records_of_account(account).map(|record| record.session.clone()).collect())
     }
 

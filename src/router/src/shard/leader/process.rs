@@ -146,6 +146,7 @@ async fn process_failover(leader: &Arc<ShardLeader>, account: &mut Account, even
         FailoverEvent::Detach(key) => failover.detach(&account.jid, key).await,
         FailoverEvent::Attach(key) => failover.attach(&account.jid, key).await,
         FailoverEvent::Hibernate(key) => failover.hibernate(&account.jid, key).await,
+        FailoverEvent::StoreUnacked(session, stanzas) => reroute_undelivered(leader, account, &session, stanzas).await,
         FailoverEvent::RefreshPresence(key) => {
             if let Some(session) = leader.state.session(key) {
                 engine.resend_presence(account, &session, &ShardPorts::new(leader)).await;
@@ -320,6 +321,7 @@ async fn process_bind(
             let jid = leader.state.session(key).map_or(jid, |session| session.jid.clone());
             Ok(Some(BoundSession { session, epoch: Epoch(key.epoch), jid, term: leader.state.term() }))
         }
+        Ok(Outcome::Unknown) => Ok(None),
         Ok(_) => Err(refused(Condition::ResourceConstraint, vesta_common::logins::SESSION_LIMIT_TEXT)),
         Err(OutcomeUnknown) => Ok(None),
     }

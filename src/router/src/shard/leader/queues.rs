@@ -205,6 +205,11 @@ impl AccountQueues {
         slot.is_none_or(AccountQueue::is_idle) && admits(slot.and_then(|slot| slot.account.as_deref()))
     }
 
+    /// Whether no account has an event or a write in progress.
+    pub fn are_idle(&self) -> bool {
+        self.inner.lock().queues_by_account.values().all(AccountQueue::is_idle)
+    }
+
     /// Sets the limit of the offline cache, and returns the bytes in use.
     pub fn resize_cache(&self, bytes_max: usize) -> usize {
         self.inner.lock().offline_cache.resize(bytes_max)

@@ -88,6 +88,8 @@ pub enum Command {
     AdvanceWindow {
         at: Timestamp,
     },
+    /// Refuses all further binds, because resharding replaces the shard. Needs feature level 8.
+    Drain,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -104,7 +106,7 @@ pub enum Outcome {
     TooManySessions,
     Ended,
     Changed,
-    /// The session does not exist in this epoch.
+    /// The session does not exist in this epoch, or was not bound because the shard is draining.
     Unknown,
 }
 

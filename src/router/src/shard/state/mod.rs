@@ -102,6 +102,7 @@ pub struct ShardState {
     session_counts_by_manager: HashMap<ManagerName, u64>,
     entities: EntityRecords,
     dedup_window_start: DedupWindowStart,
+    is_draining: bool,
 }
 
 /// Saves the login details in the session. They are copied, so that they do not keep a Raft entry's buffer alive.
@@ -114,6 +115,11 @@ fn set_login_slot(session: &mut Session, login: &[u8]) {
 impl ShardState {
     pub fn apply(&mut self, command: Command) -> Outcome {
         match command {
+            Command::Drain => {
+                self.is_draining = true;
+                Outcome::Changed
+            }
+            Command::Bind { .. } if self.is_draining => Outcome::Unknown,
             Command::Bind { jid, manager, stream, bound_at: at, session_number_floor, login_data } => {
                 self.last_session_number = self.last_session_number.max(session_number_floor);
                 self.bind(jid, (manager, stream), at, &login_data)
@@ -411,6 +417,11 @@ impl ShardState {
     /// The managers, and how many sessions each holds.
     pub fn session_counts_by_manager(&self) -> impl Iterator<Item = (&ManagerName, u64)> {
         self.session_counts_by_manager.iter().map(|(name, count)| (name, *count))
+    }
+
+    /// Whether the shard has applied [`Command::Drain`].
+    pub fn is_draining(&self) -> bool {
+        self.is_draining
     }
 
     pub fn dedup_window_start(&self) -> DedupWindowStart {

@@ -55,7 +55,10 @@ pub(super) struct AvailablePresenceMessage {
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct CommandMessage {
-    #[prost(oneof = "CommandKind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21")]
+    #[prost(
+        oneof = "CommandKind",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22"
+    )]
     pub(super) kind: Option<CommandKind>,
 }
 
@@ -104,6 +107,8 @@ pub(super) enum CommandKind {
     DropUnacked(SessionKeysMessage),
     #[prost(message, tag = "21")]
     Slot(SessionSlotMessage),
+    #[prost(bool, tag = "22")]
+    Drain(bool),
 }
 
 /// A service entity, such as a room, and some or all of its replicated records, such as occupants.
@@ -351,6 +356,8 @@ pub(super) struct SnapshotMessage {
     pub(super) dedup_window_previous_ms: u64,
     #[prost(uint64, tag = "6")]
     pub(super) dedup_window_latest_ms: u64,
+    #[prost(bool, tag = "7")]
+    pub(super) is_draining: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -103,6 +103,7 @@ impl Command {
                 CommandKind::Checkpoints(CheckpointsMessage { checkpoints: checkpoints.iter().map(message).collect() })
             }
             Command::AdvanceWindow { at } => CommandKind::AdvanceWindow(at.0),
+            Command::Drain => CommandKind::Drain(true),
             Command::Inherit { last_session_number, window_start, records, departed_sessions } => {
                 CommandKind::Inherit(SnapshotMessage {
                     last_session_number: *last_session_number,
@@ -111,6 +112,7 @@ impl Command {
                     records: records.iter().map(SessionRecordMessage::from).collect(),
                     departed_sessions: departed_sessions.iter().map(DepartedSessionMessage::from).collect(),
                     entities: Vec::new(),
+                    is_draining: false,
                 })
             }
         };
@@ -187,6 +189,7 @@ impl Command {
                 Ok(Command::SaveCheckpoints { checkpoints })
             }
             CommandKind::AdvanceWindow(at) => Ok(Command::AdvanceWindow { at: Timestamp(at) }),
+            CommandKind::Drain(_) => Ok(Command::Drain),
             CommandKind::Inherit(snapshot) => Ok(Command::Inherit {
                 last_session_number: snapshot.last_session_number,
                 window_start: snapshot.dedup_window_start(),
@@ -297,6 +300,7 @@ impl ShardState {
             entities,
             dedup_window_previous_ms: previous_advance_at.0,
             dedup_window_latest_ms: latest_advance_at.0,
+            is_draining: self.is_draining,
         }
         .encode_to_vec()
         .into()
@@ -316,7 +320,8 @@ impl ShardState {
             let (entity, records) = message.decode()?;
             entities.apply(entity, records);
         }
-        Ok(Self::from_parts((snapshot.last_session_number, window_start), records, departed, entities))
+        let state = Self::from_parts((snapshot.last_session_number, window_start), records, departed, entities);
+        Ok(Self { is_draining: snapshot.is_draining, ..state })
     }
 }
 

@@ -1,0 +1,186 @@
+//! Ends all sessions of a shard that resharding replaces.
+//!
+//! Unlike at an ordinary end, a session's unacked messages are stored *before* it ends. If the leader dies meanwhile, the session's
+//! manager still has them, and the next leader starts again (P1).
+
+use std::collections::{BTreeSet, HashSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::{StreamExt, stream};
+use tokio::time::sleep;
+use vesta_engine::{Session, SessionKey};
+use vesta_wire::attach::{FIRST_VERSION_WITH_RESHARDING, ToManager};
+use vesta_wire::cluster::DrainReply;
+use vesta_xmpp::stream_error::StreamCondition;
+use vesta_xmpp::{BareJid, StreamError};
+
+use super::events::RETRY_DELAY;
+use super::{AccountEvent, ShardLeader};
+use crate::shard::delivery::UnconfirmedStanza;
+use crate::shard::failover::{FailoverEvent, quorum_recovery};
+use crate::shard::state::{Command, ShardState};
+
+/// The time for stanzas in flight to arrive, and then again for clients to ack them. A client gets a message that it has not acked once
+/// more in its next session.
+const SETTLE_TIME: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// How many of a shard's accounts are drained at a time.
+const CONCURRENT_ACCOUNTS: usize = 256;
+/// The most stanzas, and roughly the most bytes, that an account stores at a time. The engine limits an account's pending writes.
+const BATCH_STANZAS: usize = 128;
+const BATCH_BYTES: usize = 128 * 1024;
+/// Roughly how many bytes of records one reply carries.
+const REPLY_BYTES: usize = 256 * 1024;
+
+/// One leadership's progress in draining its shard.
+#[derive(Debug, Default)]
+pub(super) struct Drain {
+    has_started: AtomicBool,
+    hides_sessions: AtomicBool,
+}
+
+impl Drain {
+    /// Whether the engine is to treat all accounts as offline, and so store their messages.
+    pub(super) fn hides_sessions(&self) -> bool {
+        self.hides_sessions.load(Ordering::Relaxed)
+    }
+}
+
+impl ShardLeader {
+    /// Whether the shard refuses logins, and stanzas from other servers and components.
+    pub fn is_draining(&self) -> bool {
+        self.state.read(ShardState::is_draining)
+    }
+
+    /// Whether a session's stanzas are left unacked. A client that cannot resume may not send them again, so it is paused last.
+    pub(super) fn is_paused(&self, key: SessionKey) -> bool {
+        self.drain.hides_sessions()
+            || self
+                .state
+                .read(|state| state.is_draining() && state.record(key).is_some_and(|it| it.resumption.is_some()))
+    }
+
+    /// Starts draining, once. When the shard is drained, the reply has its chunks of records from `offset` on.
+    pub fn drain(self: &Arc<Self>, offset: usize) -> DrainReply {
+        if !self.drain.has_started.swap(true, Ordering::Relaxed) {
+            let leader = self.clone();
+            self.spawn(async move {
+                leader.state.leadership_ended.run_until_cancelled(leader.end_all_sessions()).await;
+            });
+        }
+        match self.is_drained() {
+            true => DrainReply { is_drained: true, records: self.state.read(|state| record_chunks(state, offset)) },
+            false => DrainReply::default(),
+        }
+    }
+
+    fn is_drained(&self) -> bool {
+        self.state
+            .read(|state| state.is_draining() && state.is_empty() && state.all_departed_sessions().next().is_none())
+            && self.queues.are_idle()
+            && self.router.lanes.pending_count() == 0
+    }
+
+    async fn end_all_sessions(self: &Arc<Self>) {
+        while self.state.propose(Command::Drain).await.is_err() {
+            sleep(RETRY_DELAY).await;
+        }
+        sleep(SETTLE_TIME).await;
+        for link in
+            self.router.managers.links().iter().filter(|it| it.protocol_version >= FIRST_VERSION_WITH_RESHARDING)
+        {
+            link.send(ToManager::RequestAcks(self.shard));
+        }
+        sleep(SETTLE_TIME).await;
+        // The store logs its own outages.
+        while self.router.store.ping().await.is_err() {
+            sleep(RETRY_DELAY).await;
+        }
+        self.drain.hides_sessions.store(true, Ordering::Relaxed);
+        let accounts: BTreeSet<_> = self.state.read(|state| state.connected_accounts().cloned().collect());
+        stream::iter(accounts).for_each_concurrent(CONCURRENT_ACCOUNTS, |account| self.drain_account(account)).await;
+    }
+
+    async fn drain_account(self: &Arc<Self>, account: BareJid) {
+        wait_until(|| self.bound_sessions(&account).iter().all(|it| self.failover.gather_unacked(it.key))).await;
+        // A new leader's redeliveries reach the outboxes through the account's queue.
+        wait_until(|| self.is_account_idle(&account)).await;
+        for (session, stanzas) in self.take_unacked_stanzas(&account) {
+            for batch in split_into_batches(stanzas) {
+                // The semaphore is never closed.
+                let _permit = self.router.drain_permits.acquire().await;
+                wait_until(|| !self.router.store.is_away()).await;
+                self.submit_or_refuse(
+                    &account,
+                    AccountEvent::Failover(FailoverEvent::StoreUnacked(session.clone(), batch)),
+                );
+                wait_until(|| self.is_account_idle(&account)).await;
+            }
+        }
+        let error =
+            StreamError::new(StreamCondition::Reset).with_text("The server is being reconfigured. Log in again.");
+        while let Some(session) = self.bound_sessions(&account).pop() {
+            match self.state.propose(Command::End { key: session.key }).await {
+                Ok(_) => self.handle_departed_session(session.key, Some(error.clone())),
+                Err(_) => sleep(RETRY_DELAY).await,
+            }
+        }
+    }
+
+    /// Empties the mailboxes of an account's sessions. A stanza that several of them hold is returned once.
+    fn take_unacked_stanzas(&self, account: &BareJid) -> Vec<(Arc<Session>, Vec<UnconfirmedStanza>)> {
+        let mut seen = HashSet::new();
+        let mut unacked = Vec::new();
+        for session in self.bound_sessions(account) {
+            let stanzas = self.take_mailbox_contents(account, session.key).undelivered.into_iter();
+            let (first, repeated): (Vec<_>, Vec<_>) = stanzas.partition(|it| seen.insert(Arc::as_ptr(&it.stanza)));
+            repeated.into_iter().for_each(|it| it.guard.mark_done());
+            unacked.push((session, first));
+        }
+        unacked
+    }
+
+    fn is_account_idle(&self, account: &BareJid) -> bool {
+        self.queues.may_bypass_queue(account.as_str(), |_| true)
+    }
+
+    fn bound_sessions(&self, account: &BareJid) -> Vec<Arc<Session>> {
+        self.state.read(|state| state.records_of_account(account).map(|record| record.session.clone()).collect())
+    }
+}
+
+async fn wait_until(condition: impl Fn() -> bool) {
+    while !condition() {
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn split_into_batches(stanzas: Vec<UnconfirmedStanza>) -> Vec<Vec<UnconfirmedStanza>> {
+    let (mut batches, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);
+    for unacked in stanzas {
+        bytes += unacked.stanza.estimated_size();
+        batch.push(unacked);
+        if batch.len() >= BATCH_STANZAS || bytes >= BATCH_BYTES {
+            batches.push(std::mem::take(&mut batch));
+            bytes = 0;
+        }
+    }
+    if !batch.is_empty() {
+        batches.push(batch);
+    }
+    batches
+}
+
+/// The encoded chunks of records from `offset` on that fit into one reply.
+fn record_chunks(state: &ShardState, offset: usize) -> Vec<Bytes> {
+    let mut bytes = 0;
+    let has_capacity = |chunk: &Bytes| {
+        let has_capacity = bytes < REPLY_BYTES;
+        bytes += chunk.len();
+        has_capacity
+    };
+    quorum_recovery::record_commands(state).skip(offset).map(|it| it.encode()).take_while(has_capacity).collect()
+}
