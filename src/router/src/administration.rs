@@ -7,10 +7,12 @@ use futures_util::future::join_all;
 use tracing::instrument;
 use vesta_wire::administration::{
     AccountCommand, Administration, AdministrationError, ClusterCommand, ClusterStatus, CommandOutcome, DatabaseStatus,
-    GroupStatus, ManagerStatus, RouterStatus, SessionRecord, UserRecord,
+    GroupStatus, ManagerStatus, ReshardingStatus, RouterStatus, SessionRecord, UserRecord,
 };
 use vesta_wire::attach::{Leader, RouterInfo};
-use vesta_wire::cluster::{Admission, AdmitRequest, ClusterAcceptor, RouterIdentity, SessionHandOver, ShardChange};
+use vesta_wire::cluster::{
+    Admission, AdmitRequest, ClusterAcceptor, DrainReply, DrainRequest, RouterIdentity, SessionHandOver, ShardChange,
+};
 use vesta_wire::{ShardId, Term};
 use vesta_xmpp::BareJid;
 
@@ -53,7 +55,10 @@ impl Router {
     }
 
     /// Executes a cluster command if this node leads `meta`.
-    async fn run_local_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome, AdministrationError> {
+    async fn run_local_cluster_command(
+        self: &Arc<Self>,
+        command: ClusterCommand,
+    ) -> Result<CommandOutcome, AdministrationError> {
         let meta = self.meta_group().ok_or(AdministrationError::NoLeader)?;
         let command = match command {
             ClusterCommand::Decommission { router } => {
@@ -67,6 +72,7 @@ impl Router {
                 return Err(AdministrationError::Invalid("a cluster has at least one router".into()));
             }
             ClusterCommand::Resize { size } => MetaCommand::Resize(size),
+            ClusterCommand::Reshard { shards } => return cluster::resharding::begin(self, meta, shards).await,
         };
         match meta::propose(meta, &command).await {
             Ok(MetaOutcome::Done) => Ok(CommandOutcome::Done),
@@ -215,12 +221,21 @@ impl Administration for RouterAdministration {
             rebalancing_shards: meta::plan::count_unconverged_shards(&view),
             max_routers: state.desired_router_count(),
             feature_level: state.feature_level(),
+            resharding: state
+                .layout()
+                .resharding
+                .as_ref()
+                .map(|it| ReshardingStatus { shards: it.shard_count, phase: it.phase.name().into() }),
         })
     }
 
     #[instrument(name = "administration", skip_all, fields(rpc.method = "order"))]
     async fn run_cluster_command(&self, command: ClusterCommand) -> Result<CommandOutcome, AdministrationError> {
         let (router, deadline) = (&self.router, clock::monotonic_now() + LEADER_TIMEOUT);
+        // A leader of an earlier release would only call the command malformed.
+        if let (ClusterCommand::Reshard { .. }, Some(meta)) = (&command, router.meta_group()) {
+            cluster::resharding::check_versions(router, &meta.read(|machine| machine.0.clone()))?;
+        }
         loop {
             let leader =
                 router.meta_group().and_then(|meta| meta.status().leader).filter(|node| *node != router.node_id());
@@ -261,6 +276,10 @@ impl ClusterAcceptor for LinkAcceptor {
 
     async fn change_shard(&self, change: ShardChange) -> Result<CommandOutcome, AdministrationError> {
         cluster::shards::change_shard(&self.0, change).await
+    }
+
+    async fn drain_shard(&self, request: DrainRequest) -> DrainReply {
+        cluster::resharding::drain_local_shard(&self.0, request)
     }
 
     async fn hand_over_sessions(&self, sessions: SessionHandOver) -> Result<CommandOutcome, AdministrationError> {

@@ -15,8 +15,10 @@ pub struct RouterConfig {
     pub join_addresses: Vec<String>,
     /// The router's zone, or empty for none. A shard's voters are distributed across zones.
     pub zone: String,
-    /// The number of shards of a new cluster. Ignored after bootstrap.
+    /// The number of shards of a new cluster.
     pub shard_count: u32,
+    /// Whether the cluster is resharded when `shard_count` has changed on all routers.
+    pub auto_reshard: bool,
     /// Where Raft keeps its log.
     pub raft_log_location: LogLocation,
     /// How long a connection manager may be disconnected before its sessions end.

@@ -22,7 +22,7 @@ use vesta_wire::raft::GroupId;
 use vesta_xmpp::Secret;
 
 use super::current_address::CurrentAddressDialer;
-use super::{leaders, placer, readiness, shards};
+use super::{leaders, placer, readiness, resharding, shards};
 use crate::clock;
 use crate::meta::state::{BOOTSTRAP_NODE, MemberStatus, MetaCommand, MetaOutcome, RouterEntry};
 use crate::meta::{MetaMachine, propose};
@@ -108,6 +108,9 @@ pub async fn join(router: Arc<Router>, host: RaftHost) -> Result<(), JoinError> 
     if !router.config.is_single_node() {
         router.spawn(maintain_membership(router.clone(), host.clone(), disk, is_recorded));
         router.spawn(readiness::probe_leader(router.clone()));
+    }
+    if router.config.auto_reshard {
+        router.spawn(resharding::follow_configuration(router.clone()));
     }
     router.spawn(placer::run(router.clone(), cluster, disk));
     router.spawn(shards::run(router.clone(), host));

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use vesta_wire::ShardId;
 use vesta_wire::attach::{Leader, RouterInfo};
+use vesta_wire::{ShardId, Term};
 
 use crate::router::Router;
 
@@ -68,11 +68,18 @@ pub fn local_leaderships(router: &Router) -> Vec<Leader> {
         .collect()
 }
 
-/// The shards that have a leader now, as reported by the leaders themselves.
-pub async fn shards_with_leader(router: &Arc<Router>, routers: &[RouterInfo]) -> HashSet<ShardId> {
+/// The shards that have a leader now, as reported by the leaders themselves. Leaders before `first_term` do not count.
+pub async fn shards_with_leader(router: &Arc<Router>, routers: &[RouterInfo], first_term: Term) -> HashSet<ShardId> {
     let own = local_leaderships(router);
     let replies =
         join_all(routers.iter().map(|other| router.dialers.cluster.exchange_leaders(&other.address, own.clone())))
             .await;
-    replies.into_iter().flatten().flatten().chain(own).map(|leader| leader.shard).collect()
+    replies
+        .into_iter()
+        .flatten()
+        .flatten()
+        .chain(own)
+        .filter(|leader| leader.term >= first_term)
+        .map(|leader| leader.shard)
+        .collect()
 }

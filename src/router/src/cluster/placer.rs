@@ -12,13 +12,15 @@ use vesta_wire::attach::{PROTOCOL_VERSION, RouterInfo};
 use vesta_wire::cluster::{ClusterId, ShardChange};
 use vesta_wire::{NodeId, ShardId};
 
-use super::{leaders, rollback, shards};
+use super::{leaders, resharding, rollback, shards};
 use crate::clock;
+use crate::meta::layout::Phase;
 use crate::meta::plan::{self, ClusterView, Member, ShardReplicas, Step};
 use crate::meta::state::{BOOTSTRAP_NODE, MemberStatus, MetaCommand, MetaOutcome, MetaState, RouterEntry};
 use crate::meta::{MetaMachine, propose};
 use crate::raft::Group;
 use crate::router::Router;
+use crate::shard::state::term_in_generation;
 use vesta_wire::administration::AdministrationError;
 
 /// A router that has not answered for this long gets no new shards, and another router with the same name may replace it.
@@ -113,10 +115,11 @@ struct Placer {
     removed_at: HashMap<NodeId, Instant>,
 }
 
-/// Identifies what a task changes: the members of `meta`, or one shard. At most one task runs per key.
+/// Identifies what a task changes: the members of `meta`, the number of shards, or one shard. At most one task runs per key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum TaskKey {
     Members,
+    Layout,
     Shard(ShardId),
 }
 
@@ -220,6 +223,9 @@ impl Placer {
         let view = planner_input(&self.router, state, |node| !self.is_responsive(node));
         let moving = view.shards.iter().filter(|replicas| !replicas.target_voters.is_empty()).count();
         self.router.metrics.moving_shards.set(moving as i64);
+        if let Some(phase) = state.resharding_phase() {
+            return self.continue_resharding(phase, state, &view).await;
+        }
         for (shard, placement) in state.placements().filter(|(_, placement)| !placement.target_voters.is_empty()) {
             self.continue_move(state, shard, &placement.target_voters);
         }
@@ -243,6 +249,23 @@ impl Placer {
             }
         }
         self.recover_leaderless_shards(state, &view).await
+    }
+
+    /// Runs the next step of a resharding. No shard moves meanwhile.
+    async fn continue_resharding(&mut self, phase: Phase, state: &MetaState, view: &ClusterView) -> Result<(), String> {
+        // Earlier moves must end first, or they would record an old shard's voters for a new one.
+        if self.running_tasks.iter().all(|key| *key == TaskKey::Members) {
+            let (router, meta) = (self.router.clone(), self.meta_group.clone());
+            let members = view.members.clone();
+            self.spawn_task(TaskKey::Layout, async move {
+                resharding::advance(&router, &meta, members).await.map_err(|error| error.to_string())
+            });
+        }
+        if let Phase::Fencing(_) = phase {
+            self.leaderless_since.clear();
+            return Ok(());
+        }
+        self.recover_leaderless_shards(state, view).await
     }
 
     fn record_leaders(&mut self, view: &ClusterView) {
@@ -326,6 +349,7 @@ impl Placer {
         let led_shards = leaders::shards_with_leader(
             &self.router,
             &router_infos(state, &view.members.iter().map(|it| it.node).collect::<Vec<_>>()),
+            term_in_generation(state.layout().generation, 0),
         )
         .await;
         for (shard, generation) in overdue.into_iter().zip(generations).filter(|(shard, _)| !led_shards.contains(shard))

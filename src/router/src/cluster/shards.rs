@@ -16,8 +16,10 @@ use vesta_wire::cluster::ShardChange;
 use vesta_wire::{NodeId, ShardId, Term};
 
 use super::current_address::CurrentAddressDialer;
+use super::layout;
 use crate::links::attach;
 use crate::meta::MetaMachine;
+use crate::meta::layout::Phase;
 use crate::meta::state::{MetaState, Placement};
 use crate::raft::{Group, Leadership, MembershipChangeError, RaftHost};
 use crate::router::Router;
@@ -42,18 +44,10 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
     let mut routers = Vec::new();
     loop {
         applied.borrow_and_update();
-        if router.shard_count() > 0 {
-            router.set_bootstrapped();
-        }
         let own_node = router.node_id();
-        let (wanted, present, is_removed) = meta.read(|machine| {
-            (
-                placements_on(&machine.0, own_node),
-                machine.0.routers().cloned().collect::<Vec<_>>(),
-                machine.0.was_removed(own_node),
-            )
-        });
-        if is_removed {
+        let state = meta.read(|machine| machine.0.clone());
+        let wanted = placements_on(&state, own_node);
+        if state.was_removed(own_node) {
             return exit_after_removal(&router, &host).await;
         }
         let closing = open.extract_if(.., |shard, open| wanted.get(shard).is_none_or(|it| it.group != open.group));
@@ -64,22 +58,29 @@ pub async fn run(router: Arc<Router>, host: RaftHost) {
             router.unregister_replica(shard);
             // The replica's data stays on disk, so it still has its votes if it is opened again (D1).
             host.close_group(placement.group).await;
-            let recovers_here = wanted.get(&shard).is_some_and(|it| it.voters == [own_node]);
+            let is_retired = placement.group.0 <= state.layout().last_retired_group;
+            let recovers_here = !is_retired && wanted.get(&shard).is_some_and(|it| it.voters == [own_node]);
             if let Some(replica) = replica.filter(|_| recovers_here) {
                 surviving.extend(quorum_recovery::state_from_replica(&replica).map(|surviving| (shard, surviving)));
             }
         }
+        layout::adopt(&router, &host, &state).await;
+        let mut inherited = layout::inherited_states(&state);
         for (shard, placement) in wanted {
             let Entry::Vacant(vacant) = open.entry(shard) else { continue };
-            let mut surviving = surviving.remove(&shard).or_else(|| load_surviving_state(&host, own_node, &placement));
-            if meta.read(|machine| machine.0.starts_without_entities(&placement)) {
+            let mut surviving = surviving
+                .remove(&shard)
+                .or_else(|| load_surviving_state(&host, own_node, &placement))
+                .or_else(|| inherited.remove(&shard));
+            if state.starts_without_entities(&placement) {
                 surviving = surviving.map(ShardState::without_entities);
             }
-            if !open_shard(&router, &host, shard, &placement, surviving).await {
+            if !open_shard(&router, &host, &state, shard, &placement, surviving).await {
                 return;
             }
             vacant.insert(placement);
         }
+        let present: Vec<_> = state.routers().cloned().collect();
         router.announcements.forget_committed(&present);
         if std::mem::replace(&mut routers, present) != routers {
             attach::send_router_list(&router);
@@ -113,10 +114,11 @@ fn load_surviving_state(host: &RaftHost, own_node: NodeId, placement: &Placement
 }
 
 /// Opens one replica. Returns `false` if that fails, in which case the router exits. `surviving` is this node's state from the shard's
-/// previous Raft group, if the node is to start a new group in a quorum recovery.
+/// previous Raft group, if the node is to start a new group in a quorum recovery, or the records that a resharding passes on.
 async fn open_shard(
     router: &Arc<Router>,
     host: &RaftHost,
+    state: &MetaState,
     shard: ShardId,
     placement: &Placement,
     surviving: Option<ShardState>,
@@ -134,11 +136,10 @@ async fn open_shard(
     };
     router.register_replica(shard, group.clone());
     router.spawn(track_leadership(router.clone(), shard, placement.generation, group.clone(), surviving));
-    // A group starts with one voter. This has no effect on an initialized group.
-    if let ([only], Some(own_node)) = (&placement.voters[..], router.router_info(router.node_id()))
-        && *only == own_node.node
-        && let Err(error) = group.initialize(&[own_node]).await
-    {
+    // A group starts with one voter, or with all of them in a resharding. This has no effect on an initialized group.
+    let may_be_new = placement.voters == [router.node_id()] || state.resharding_phase() == Some(Phase::Starting);
+    let voters: Vec<_> = placement.voters.iter().filter_map(|node| state.router(*node).cloned()).collect();
+    if may_be_new && let Err(error) = group.initialize(&voters).await {
         tracing::error!(%shard, %error, "cannot bootstrap a shard's Raft group; check the data directory");
     }
     true

@@ -72,8 +72,12 @@ struct AttachedLink<'a> {
 
 impl<'a> AttachedLink<'a> {
     fn new(router: &'a Arc<Router>, handle: Arc<ManagerHandle>) -> Self {
+        let layout = router.layout_generation();
         handle.send(welcome_frame(router));
         router.managers.attach(handle.clone(), clock::monotonic_now());
+        if layout != router.layout_generation() {
+            handle.send(welcome_frame(router));
+        }
         Self { router, handle }
     }
 
@@ -267,8 +271,12 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
         ToRouter::Relay(relay @ Relay { peer_incarnation: Relay::PAGES_PEER, .. }) => serve_page(router, handle, relay),
         ToRouter::Relay(relay) => router.managers.relay(handle, relay),
         ToRouter::PeerCall { request, queue_jid, call } => {
-            if let Some(leader) = leader_or_redirect(router, handle, request, &queue_jid) {
-                leader.handle_peer_call(&queue_jid, PendingManagerCall { manager: handle.clone(), request }, *call);
+            let shard = shard_of(queue_jid.as_str(), router.shard_count());
+            match router.active_shard_leader(shard) {
+                Some(leader) => {
+                    leader.handle_peer_call(&queue_jid, PendingManagerCall { manager: handle.clone(), request }, *call)
+                }
+                None => router.redirect_to_leader(shard, handle, request),
             }
         }
         ToRouter::Ping => handle.send(ToManager::Pong),
@@ -294,7 +302,8 @@ fn serve_page(router: &Router, handle: &Arc<ManagerHandle>, request: Relay) {
     });
 }
 
-/// Returns the leader of the account's shard if it is on this router. Otherwise, redirects the manager.
+/// Returns the leader of the account's shard if it is on this router. Otherwise, redirects the manager. So does a draining shard,
+/// and the manager repeats the request until the new shards have started.
 fn leader_or_redirect(
     router: &Arc<Router>,
     handle: &ManagerHandle,
@@ -302,7 +311,7 @@ fn leader_or_redirect(
     account: &BareJid,
 ) -> Option<Arc<ShardLeader>> {
     let shard = shard_of(account.as_str(), router.shard_count());
-    let leader = router.active_shard_leader(shard);
+    let leader = router.active_shard_leader(shard).filter(|leader| !leader.is_draining());
     if leader.is_none() {
         router.redirect_to_leader(shard, handle, request);
     }
@@ -397,10 +406,16 @@ fn handle_announce(
 }
 
 fn welcome_frame(router: &Router) -> ToManager {
+    // Read before the number of shards, so that an old number never has the new generation.
+    let generation = match router.layout_generation() {
+        0 => router.meta_group().map_or(0, |meta| meta.read(|machine| machine.0.bootstrap_generation())),
+        resharded => resharded,
+    };
     ToManager::Welcome {
         version: PROTOCOL_VERSION,
         node: router.node_id(),
         shard_count: router.shard_count(),
+        generation,
         routers: router.routers(),
         leaders: router.leaders(),
     }

@@ -267,15 +267,15 @@ impl Forwarder {
             match router.dialers.forward.forward(&info).await {
                 Ok(mut link) => {
                     wait_for_known_leadership(&router).await;
-                    let hello = ToOwner::Hello { node: router.node_id(), version: PROTOCOL_VERSION };
+                    let layout = router.layout_generation();
+                    let hello = ToOwner::Hello { node: router.node_id(), version: PROTOCOL_VERSION, layout };
                     if link.sender.send(hello).await.is_ok()
                         && events.send(Event::LinkUp(node, link.sender)).await.is_ok()
                     {
-                        let mut answers = Vec::new();
-                        while link.receiver.recv_many(&mut answers, BATCH_SIZE).await > 0 {
-                            if events.send(Event::Replies(node, std::mem::take(&mut answers))).await.is_err() {
-                                return;
-                            }
+                        tokio::select! {
+                            biased;
+                            () = router.wait_for_other_layout(layout) => {}
+                            () = read_replies(node, &mut link.receiver, &events) => {}
                         }
                     }
                 }
@@ -292,6 +292,16 @@ impl Forwarder {
             // Sending fails only when the router stops, because the forwarding task runs until then.
             let _ = events.send(Event::LinkDown(node)).await;
         });
+    }
+}
+
+/// Passes a link's replies to the forwarding task, until the link ends.
+async fn read_replies(node: NodeId, receiver: &mut mpsc::Receiver<FromOwner>, events: &mpsc::Sender<Event>) {
+    let mut answers = Vec::new();
+    while receiver.recv_many(&mut answers, BATCH_SIZE).await > 0 {
+        if events.send(Event::Replies(node, std::mem::take(&mut answers))).await.is_err() {
+            return;
+        }
     }
 }
 

@@ -19,13 +19,16 @@ use crate::shard::leader::{AccountEvent, SubmitError};
 const FRAMES_PER_READ: usize = 256;
 
 pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String>) {
-    let Some(ToOwner::Hello { node, version }) = link.receiver.recv().await else {
+    let Some(ToOwner::Hello { node, version, layout }) = link.receiver.recv().await else {
         tracing::warn!(?peer, "closing a router's link that did not begin with a hello frame");
         return;
     };
     if version < OLDEST_SUPPORTED_VERSION {
         tracing::error!(%node, ?peer, version, "refused a router whose version is too old; upgrade it");
         return;
+    }
+    if layout != router.layout_generation() {
+        return tracing::debug!(%node, "refused a router's link, because only one side has applied a resharding");
     }
     tracing::info!(%node, ?peer, version, "router linked");
     let replies = ForwardReplies::new(router.core.clone());
@@ -41,7 +44,7 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
     let receiver = &mut link.receiver;
     let reader = async {
         let mut frames = Vec::with_capacity(FRAMES_PER_READ);
-        while receiver.recv_many(&mut frames, FRAMES_PER_READ).await > 0 {
+        while receiver.recv_many(&mut frames, FRAMES_PER_READ).await > 0 && layout == router.layout_generation() {
             frames.drain(..).for_each(|frame| handle_frame(&router, &replies, node, frame));
         }
     };

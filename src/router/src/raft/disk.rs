@@ -146,6 +146,18 @@ impl Change {
         Ok(Change { record: RecordId::Snapshot, value: Some(codec::encode_snapshot(snapshot)?) })
     }
 
+    /// The changes that delete all of a group's data.
+    pub(crate) fn remove_group(stored: &StoredGroup) -> Vec<Self> {
+        let single_records = [
+            stored.vote.is_some().then_some(RecordId::Vote),
+            stored.last_committed.is_some().then_some(RecordId::Committed),
+            stored.last_purged.is_some().then_some(RecordId::Purged),
+            stored.snapshot.is_some().then_some(RecordId::Snapshot),
+        ];
+        let entries = stored.entries.keys().copied().map(RecordId::Entry);
+        single_records.into_iter().flatten().chain(entries).map(|record| Change { record, value: None }).collect()
+    }
+
     fn size(&self) -> usize {
         size_of::<Self>() + self.value.as_ref().map_or(0, Vec::len)
     }

@@ -17,7 +17,7 @@ use vesta_wire::raft::{
 };
 
 use super::database::StoredGroup;
-use super::disk::{Disk, GroupDisk};
+use super::disk::{Change, Disk, GroupDisk};
 use super::failure::{FailureHandler, OpenError};
 use super::group::{AnyReplica, Group, StartError, StartParams};
 use super::log::{LogStore, commands_of};
@@ -210,6 +210,19 @@ impl RaftHost {
             error!(group = group.0, %error, "cannot flush the last writes of a closed Raft group; check the disk");
         }
         self.inner.replicas.write().remove(&group);
+    }
+
+    /// Deletes the data of a closed group that is never opened again. Returns whether it had any.
+    pub async fn delete_group(&self, group: GroupId) -> std::io::Result<bool> {
+        let Some((disk, stored)) = self.inner.storage.open(group).map_err(std::io::Error::other)? else {
+            return Ok(false);
+        };
+        let changes = Change::remove_group(&stored);
+        if changes.is_empty() {
+            return Ok(false);
+        }
+        disk.write_durably(changes).await?;
+        Ok(true)
     }
 
     /// Reads the data of a group whose replica is not open. Returns `None` if the storage is in memory. Blocks while it reads.

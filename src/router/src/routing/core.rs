@@ -1,10 +1,11 @@
 //! The state that all parts of a router share.
 
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::{ArcSwap, Guard};
 use bytes::Bytes;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use vesta_common::pool::{Budget, Pool};
@@ -31,6 +32,8 @@ use crate::raft::Group;
 /// The limit on concurrent connection attempts to other servers. A connection manager sets up 512 connections at a time, and attempts to
 /// reach a dead server are slow.
 const DIAL_BUDGET: Budget = Budget { capacity: 512, per_party_max: 64 };
+/// How many batches all draining shards store at a time. They must fit into the store's queue, which refuses further writes.
+const DRAIN_BATCHES_MAX: usize = 128;
 pub(crate) const TEMPORARY_AUTH_FAILURE: Verdict = Verdict::Denied(SaslCondition::TemporaryAuthFailure);
 
 /// The dialers with which a router connects to other routers.
@@ -86,11 +89,17 @@ pub struct RouterCore {
     /// This node's cluster membership as stored on disk. `None` until the disk has been read.
     membership: watch::Sender<Option<Membership>>,
     meta_group: OnceLock<Group<MetaMachine>>,
+    /// The number of shards by which this router routes. After a resharding it follows `meta` once the old leaders have stopped.
+    shard_count: AtomicU32,
+    /// The [generation](crate::meta::layout::Layout::generation) that belongs to `shard_count`.
+    layout_generation: watch::Sender<u64>,
     pub(super) leaders: LeaderTable,
     /// The forwarding queues to the leaders of all shards.
     pub lanes: Arc<Lanes>,
     /// Limits the concurrent attempts to connect to other servers, with a share for each sender.
     pub(crate) peer_dial_permits: Pool<String>,
+    /// One permit per batch of unacked stanzas that a draining shard is storing.
+    pub(crate) drain_permits: Semaphore,
 }
 
 impl RouterCore {
@@ -108,9 +117,12 @@ impl RouterCore {
             tasks: TaskTracker::new(),
             membership: watch::Sender::new(None),
             meta_group: OnceLock::new(),
+            shard_count: AtomicU32::new(0),
+            layout_generation: watch::Sender::new(0),
             leaders: LeaderTable::default(),
             lanes: Arc::default(),
             peer_dial_permits: Pool::new(DIAL_BUDGET),
+            drain_permits: Semaphore::new(DRAIN_BATCHES_MAX),
         })
     }
 
@@ -165,7 +177,24 @@ impl RouterCore {
 
     /// The number of shards, or 0 before the cluster is bootstrapped.
     pub fn shard_count(&self) -> u32 {
-        self.meta_group.get().map_or(0, |meta| meta.read(|machine| machine.0.shard_count()))
+        self.shard_count.load(Ordering::Acquire)
+    }
+
+    /// The generation of the last resharding that this router has applied, or 0.
+    pub(crate) fn layout_generation(&self) -> u64 {
+        *self.layout_generation.borrow()
+    }
+
+    /// Routes by this number of shards from now on.
+    pub(crate) fn set_layout(&self, generation: u64, shard_count: u32) {
+        self.shard_count.store(shard_count, Ordering::Release);
+        self.layout_generation.send_replace(generation);
+    }
+
+    /// Waits until [`RouterCore::layout_generation`] differs from `generation`.
+    pub(crate) async fn wait_for_other_layout(&self, generation: u64) {
+        // The sender lives as long as the router.
+        let _ = self.layout_generation.subscribe().wait_for(|current| *current != generation).await;
     }
 
     /// All routers of the cluster.

@@ -191,6 +191,13 @@ impl Lanes {
         while self.shards().flat_map(|shard| self.with_lane(shard, |lane| lane.take_if(predicate))).count() > 0 {}
     }
 
+    /// Drops all stanzas without marking their ack guards done, because their shards no longer exist.
+    pub fn clear(&self) {
+        // Empty all queues first, because dropping a guard can requeue the stanza that caused the dropped one.
+        let lanes: Vec<_> = self.shards().map(|shard| self.with_lane(shard, std::mem::take)).collect();
+        drop(lanes);
+    }
+
     pub async fn wait_until_drained(&self) {
         loop {
             let mut emptied = std::pin::pin!(self.drained_signal.notified());

@@ -94,9 +94,10 @@ impl RouterCore {
     ) {
         let stanza = Arc::new(Envelope { flags: stanza.flags | Flags::TO_DOMAIN, ..stanza.clone() });
         self.metrics.count_broadcast(&stanza);
-        let mut by_shard = vec![vec![domain]; self.shard_count() as usize];
+        let shard_count = self.shard_count();
+        let mut by_shard = vec![vec![domain]; shard_count as usize];
         for account in except {
-            by_shard[shard_of(account.bare_str(), self.shard_count()).0 as usize].push(account.clone());
+            by_shard[shard_of(account.bare_str(), shard_count).0 as usize].push(account.clone());
         }
         for (recipients, shard) in by_shard.into_iter().zip(0..) {
             self.metrics.count_routed_stanza();

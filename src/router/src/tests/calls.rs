@@ -125,6 +125,6 @@ async fn peer_with_too_old_protocol_version_is_refused() {
     manager.sender.send(ToRouter::Hello { manager: name, version }).await.expect("a new link has capacity");
     assert!(await_with_timeout("the manager's link ends", manager.receiver.recv()).await.is_none());
     let mut router = cluster.network.open_forward_link("sr-old", ROUTER_NAMES[0]).expect("the router is reachable");
-    router.sender.send(ToOwner::Hello { node: NodeId(9), version }).await.expect("a new link has capacity");
+    router.sender.send(ToOwner::Hello { node: NodeId(9), version, layout: 0 }).await.expect("a new link has capacity");
     assert!(await_with_timeout("the router's link ends", router.receiver.recv()).await.is_none());
 }

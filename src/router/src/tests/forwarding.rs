@@ -29,7 +29,10 @@ struct FakeRouter {
 impl FakeRouter {
     async fn connect(cluster: &TestCluster, recipient: &BareJid) -> Self {
         let link = cluster.network.open_forward_link("elsewhere", ROUTER_NAMES[0]).expect("Verona is there");
-        link.sender.send(ToOwner::Hello { node: NodeId(99), version: PROTOCOL_VERSION }).await.expect("the link is up");
+        link.sender
+            .send(ToOwner::Hello { node: NodeId(99), version: PROTOCOL_VERSION, layout: 0 })
+            .await
+            .expect("the link is up");
         Self { link, recipient: recipient.clone(), buffered_answers: VecDeque::new() }
     }
 

@@ -45,7 +45,10 @@ impl RoomFixture {
         join_room(&mut manager, owner, &room).await;
         configure_room(&mut manager, owner, &room, "").await;
         let link = cluster.network.open_forward_link("elsewhere", ROUTER_NAMES[0]).expect("the router is up");
-        link.sender.send(ToOwner::Hello { node: NodeId(99), version: PROTOCOL_VERSION }).await.expect("the link is up");
+        link.sender
+            .send(ToOwner::Hello { node: NodeId(99), version: PROTOCOL_VERSION, layout: 0 })
+            .await
+            .expect("the link is up");
         Self { cluster, manager, room, owner, guest, link, frames_sent: 0 }
     }
 

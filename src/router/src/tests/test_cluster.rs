@@ -491,6 +491,7 @@ impl TestCluster {
                 join_addresses: self.join_addresses.clone(),
                 zone: String::new(),
                 shard_count: SHARD_COUNT,
+                auto_reshard: false,
                 raft_log_location: LogLocation::Memory,
                 manager_grace: MANAGER_GRACE_PERIOD,
                 hibernation_timeout: Duration::from_secs(100),

@@ -81,6 +81,7 @@ impl FakeManager {
                 | ToManager::Verdict { .. }
                 | ToManager::PeerReply { .. }
                 | ToManager::Dial(_)
+                | ToManager::RequestAcks(_)
                 | ToManager::TraceAccount { .. },
             ) => {}
         }
