@@ -16,6 +16,7 @@ mod confirmation;
 mod ctl;
 mod data_directory;
 mod database;
+mod database_admin;
 mod export;
 mod group;
 mod idle;
@@ -90,6 +91,9 @@ enum Action {
     ChatPage(chat_page::ChatPageAction),
     /// Create or update the database schema, and exit. Servers also do this at start-up if their database role may change the schema.
     Migrate(RunArguments),
+    /// Inspect the database, or distribute it with Citus.
+    #[command(subcommand)]
+    Database(database_admin::DatabaseAction),
     /// Import users and their data from another server, from a file, or from a single process into a cluster.
     #[command(subcommand)]
     Import(import::ImportAction),
@@ -229,7 +233,7 @@ impl Command {
     }
 
     fn run(self) -> Result<(), Failure> {
-        if matches!(self.action, Action::Config(_) | Action::Migrate(_) | Action::Import(_) | Action::Export(_)) {
+        if matches!(self.action, Action::Config(_) | Action::Migrate(_) | Action::Database(_) | Action::Import(_) | Action::Export(_)) {
             crate::telemetry::print_database_warnings();
         }
         match self.action {
@@ -245,6 +249,7 @@ impl Command {
             Action::Certificates(action) => action.run(),
             Action::ChatPage(action) => action.run(),
             Action::Migrate(arguments) => migrate(&arguments),
+            Action::Database(action) => action.run(),
             Action::Import(action) => action.run(),
             Action::Export(arguments) => arguments.run(),
             Action::Backup(arguments) => arguments.run(),

@@ -150,7 +150,7 @@ impl Node {
             .bridges
             .build_bridges(None)
             .map_err(|reason| ComposeError::Setting { key: "bridges", reason })?;
-        let store = router::open_store(&self.settings, &self.data_directory, true).await?;
+        let store = self.report_opening(router::open_store(&self.settings, &self.data_directory, true)).await?;
         let dialers = Dialers {
             raft: Arc::new(NoPeersDialer),
             forward: Arc::new(NoPeersDialer),
@@ -194,7 +194,7 @@ impl Node {
         let listener = bind("cluster.listen", self.settings.cluster.listen).await?;
         let engine = self.engine_builder.build_initial(&self.settings)?;
         let raft = router::open_raft(&config)?;
-        let store = router::open_postgres(&self.settings, has_used_a_database(&raft)?).await?;
+        let store = self.report_opening(router::open_postgres(&self.settings, has_used_a_database(&raft)?)).await?;
         let dialer = Arc::new(GrpcDialer::new(security.clone(), self.tasks.clone(), self.stop_token.clone()));
         let dialers = Dialers { raft: dialer.clone(), forward: dialer.clone(), cluster: dialer };
         let running_router = router::build(&self.settings, config, dialers, raft, store, engine, metrics).await?;
@@ -211,6 +211,14 @@ impl Node {
         self.serve_admin_socket(administration)?;
         self.join_cluster(&running_router).await?;
         self.create_first_administrator().await
+    }
+
+    /// Makes `/readyz` say why the start waits, which a migration can make it do for hours.
+    async fn report_opening<T>(&self, opening: impl Future<Output = T>) -> T {
+        self.health.set("started", || Some("opening and migrating the database; the log shows the progress".into()));
+        let store = opening.await;
+        self.health.set("started", || Some("starting".into()));
+        store
     }
 
     /// Delays readiness until the configured administrator can log in, but for at most [`FIRST_ADMIN_WAIT`].
@@ -255,6 +263,7 @@ impl Node {
     async fn attach_router(&mut self, running_router: &RunningRouter) -> Result<Arc<dyn Administration>, ComposeError> {
         self.router = Some(running_router.clone());
         RollbackWatch::start(running_router, self.settings.cluster.auto_recover).await?;
+        running_router.router.spawn(super::distribution::record_support(running_router.clone()));
         readiness::add_router_checks(&self.health, running_router);
         let record = super::uses_sqlite(&self.settings)?.then(|| self.data_directory.join(super::BACKUP_RECORD_FILE));
         running_router.router.spawn(super::last_backup::watch(running_router.store.clone(), record));
@@ -265,6 +274,13 @@ impl Node {
             current,
             secrets::storage_credentials,
             move |new| store.set_postgres_url(&new.url, new.password.as_deref()),
+        ));
+        let store = running_router.store.clone();
+        self.spawn(self.live_settings.clone().watch_changes(
+            "database replicas",
+            secrets::replica_credentials(&self.settings)?,
+            secrets::replica_credentials,
+            move |new| super::replicas::apply(&store, new.as_ref()),
         ));
         let console = Listeners::bind(
             &self.live_settings,
