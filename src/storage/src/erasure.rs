@@ -7,21 +7,37 @@ use vesta_xmpp::BareJid;
 use crate::SqlStore;
 use crate::database::Value;
 use crate::message_store::peer;
+use crate::sql::number_list;
 
 /// The maximum number of accounts or messages that one statement scans.
 const BATCH_SIZE: u64 = 2_000;
+/// The maximum number of owners that one statement on the archive names. Each costs an index lookup in every partition.
+pub(crate) const STORES_PER_STATEMENT: u64 = 500;
+
+/// A row of `logs`.
+pub(crate) struct MessageStore {
+    pub(crate) number: u64,
+    /// `None` after the account's removal.
+    account: Option<String>,
+}
+
+impl MessageStore {
+    /// The store's account, if its domain is one of `hosts`.
+    pub(crate) fn account_at(&self, hosts: &[String]) -> Option<&str> {
+        let account = self.account.as_deref()?;
+        let domain = account.split_once('@').map_or(account, |(_, domain)| domain);
+        hosts.iter().any(|host| host == domain).then_some(account)
+    }
+}
 
 impl SqlStore {
-    /// Splits the message store ids (the column `logs.number`, one per account) into inclusive ranges of [`BATCH_SIZE`].
-    pub(crate) async fn message_store_id_ranges(
-        &self,
-    ) -> Result<impl Iterator<Item = [Value<'static>; 2]> + use<>, StoreError> {
-        let row = self
-            .reader
-            .fetch_optional_row("SELECT CAST(COALESCE(MAX(number), 0) AS BIGINT) AS last FROM logs", &[])
-            .await?;
-        let last = row.map_or(Ok(0), |row| row.get_u64("last"))?;
-        Ok((0..=last / BATCH_SIZE).map(|step| [step * BATCH_SIZE, (step + 1) * BATCH_SIZE - 1].map(Value::from_u64)))
+    /// The first `limit` message stores whose number is at least `first`, in order.
+    pub(crate) async fn message_stores_from(&self, first: u64, limit: u64) -> Result<Vec<MessageStore>, StoreError> {
+        let sql = "SELECT CAST(l.number AS BIGINT) AS owner, l.account FROM logs l WHERE l.number >= $1 ORDER BY l.number LIMIT $2";
+        let rows = self.reader.fetch_rows(sql, &[first, limit].map(Value::from_u64)).await?;
+        rows.iter()
+            .map(|row| Ok(MessageStore { number: row.get_u64("owner")?, account: row.get("account")? }))
+            .collect()
     }
 
     /// The accounts that have `contact` in their rosters.
@@ -32,37 +48,47 @@ impl SqlStore {
 
     /// The roster entries for `contact` or one of its full JIDs, as the roster's owner and the entry's JID.
     pub async fn roster_entries_for(&self, contact: &BareJid) -> Result<Vec<(String, String)>, StoreError> {
-        let sql = "SELECT r.account, r.contact FROM logs l CROSS JOIN roster_items r WHERE l.number BETWEEN $1 AND $2 \
-                   AND r.account = l.account AND r.contact >= $3 AND r.contact < $3 || '0' \
-                   AND (r.contact = $3 OR r.contact >= $3 || '/') AND r.listed";
-        let mut entries = Vec::new();
-        for [first, last] in self.message_store_id_ranges().await? {
-            for row in self.reader.fetch_rows(sql, &[first, last, Value::Jid(contact)]).await? {
-                entries.push((row.get("account")?, row.get("contact")?));
-            }
-        }
-        Ok(entries)
+        let sql = "SELECT account, contact FROM roster_items WHERE contact >= $1 AND contact < $1 || '0' \
+                   AND (contact = $1 OR contact >= $1 || '/') AND listed";
+        let rows = self.reader.fetch_rows(sql, &[Value::Jid(contact)]).await?;
+        rows.iter().map(|row| Ok((row.get("account")?, row.get("contact")?))).collect()
     }
 
     /// Deletes other accounts' copies of their conversations with an account. Returns how many there were.
     pub async fn erase_conversations(&self, account: &BareJid) -> Result<u64, StoreError> {
-        let sql = "SELECT CAST(l.number AS BIGINT) AS owner, e.id FROM logs l CROSS JOIN log_entries e WHERE l.number BETWEEN $1 AND $2 \
-                   AND e.owner = l.number AND e.peer_hash = $3 AND (e.peer = $4 OR (e.peer >= $4 || '/' AND e.peer < $4 || '0')) LIMIT $5";
+        let (mut first, mut count) = (0, 0);
+        loop {
+            let stores = self.message_stores_from(first, STORES_PER_STATEMENT).await?;
+            let Some(last) = stores.last() else { return Ok(count) };
+            first = last.number + 1;
+            count += self.erase_conversations_in(&stores, account).await?;
+        }
+    }
+
+    async fn erase_conversations_in(&self, stores: &[MessageStore], account: &BareJid) -> Result<u64, StoreError> {
+        let sql = self.for_dialect(
+            "SELECT CAST(owner AS BIGINT) AS number, id FROM log_entries WHERE owner = ANY (translate($1, '[]', '{}')::int[]) \
+             AND peer_hash = $2 AND (peer = $3 OR (peer >= $3 || '/' AND peer < $3 || '0')) LIMIT $4",
+            "SELECT owner AS number, id FROM log_entries WHERE owner IN (SELECT value FROM json_each($1)) \
+             AND peer_hash = $2 AND (peer = $3 OR (peer >= $3 || '/' AND peer < $3 || '0')) LIMIT $4",
+        );
+        let owners = number_list(stores.iter().map(|store| store.number));
+        let values = [
+            Value::Text(&owners),
+            Value::Integer(peer::hash(account)),
+            Value::Jid(account),
+            Value::from_u64(BATCH_SIZE),
+        ];
         let mut count = 0;
-        for [first, last] in self.message_store_id_ranges().await? {
-            let values =
-                [first, last, Value::Integer(peer::hash(account)), Value::Jid(account), Value::from_u64(BATCH_SIZE)];
-            loop {
-                let rows = self.reader.fetch_rows(sql, &values).await?;
-                let entries: Result<Vec<_>, StoreError> =
-                    rows.iter().map(|row| Ok((row.get_u64("owner")?, row.get_u64("id")?))).collect();
-                count += self.delete_entries(&entries?).await?;
-                if (rows.len() as u64) < BATCH_SIZE {
-                    break;
-                }
+        loop {
+            let rows = self.reader.fetch_archive_rows(sql, &values).await?;
+            let entries: Result<Vec<_>, StoreError> =
+                rows.iter().map(|row| Ok((row.get_u64("number")?, row.get_u64("id")?))).collect();
+            count += self.delete_entries(&entries?).await?;
+            if (rows.len() as u64) < BATCH_SIZE {
+                return Ok(count);
             }
         }
-        Ok(count)
     }
 
     /// Scans one batch of a message store. Returns the entries after `after` that contain `text`, and the cursor for the next batch.
@@ -75,9 +101,9 @@ impl SqlStore {
         let sql = "SELECT id FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND id > $2 ORDER BY id LIMIT 1 OFFSET $3";
         let end = self
             .reader
-            .fetch_optional_row(sql, &[Value::Jid(owner), Value::from_u64(after.0), Value::from_u64(BATCH_SIZE)])
+            .fetch_owner_rows(sql, &[Value::Jid(owner), Value::from_u64(after.0), Value::from_u64(BATCH_SIZE)])
             .await?;
-        let end = end.map(|row| row.get_u64("id")).transpose()?;
+        let end = end.first().map(|row| row.get_u64("id")).transpose()?;
         macro_rules! select_containing {
             ($position:literal) => {
                 concat!("SELECT id, archived, stanza FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) ",
@@ -93,7 +119,7 @@ impl SqlStore {
             Value::Bytes(text.as_bytes()),
         ];
         let mut found = Vec::new();
-        for row in self.reader.fetch_rows(sql, &values).await? {
+        for row in self.reader.fetch_owner_rows(sql, &values).await? {
             let (id, stanza) = (StoredId(row.get_u64("id")?), row.get::<Vec<u8>>("stanza")?.into());
             found.push(StoredMessage { id, archived: row.get("archived")?, stanza });
         }
@@ -121,7 +147,7 @@ impl SqlStore {
             let list = serde_json::json!(entries).to_string();
             // Delete from the index first. Otherwise an interruption would leave index entries that a retry can no longer find.
             for sql in [delete_from!("search_entries"), delete_from!("log_entries")] {
-                self.reader.fetch_rows(sql, &[Value::Text(&list)]).await?;
+                self.reader.fetch_archive_rows(sql, &[Value::Text(&list)]).await?;
             }
         }
         Ok(entries.len() as u64)

@@ -3,14 +3,18 @@
 //! An imported account has a value under [`UNFINISHED_IMPORT_KEY`] until its import ends. All rows except [`Row::Account`] are idempotent,
 //! so an interrupted import resumes by writing all rows of those accounts again.
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
+use vesta_engine::message_store::MessageEntry;
 use vesta_engine::store::{Change, Credentials};
 use vesta_engine::{StoreError, Timestamp};
 use vesta_xmpp::BareJid;
 
 use crate::SqlStore;
-use crate::database::{BulkStatement, ColumnType, Connection, Value};
+use crate::database::session::Profile;
+use crate::database::{BulkStatement, ColumnType, Connection, Database, Value};
+use crate::distributed::location::Locations;
+use crate::distributed::settings;
 use crate::fault::DatabaseFault;
 use crate::message_store::append::PendingEntries;
 use crate::operation::{hash_name, subscription_name};
@@ -141,6 +145,7 @@ fn statements(on_duplicate: &str) -> [BulkStatement; 12] {
 
 /// Writes an import's rows over a dedicated database connection.
 pub struct Writer {
+    database: Arc<Database>,
     connection: Connection,
     source: String,
     /// The roster version of imported accounts. It differs from any version that a client may have cached from the old server.
@@ -152,17 +157,18 @@ impl SqlStore {
     /// Opens a connection for an import. `source` names the import, and must stay the same when the import is run again.
     pub async fn import_writer(&self, source: String, now: Timestamp) -> Result<Writer, StoreError> {
         let connection = self.reader.ready_database()?.connect().await?;
-        Ok(Writer { connection, source, ignores_duplicates: true, roster_version: now.0 })
+        Ok(Writer {
+            database: self.database.clone(),
+            connection,
+            source,
+            ignores_duplicates: true,
+            roster_version: now.0,
+        })
     }
 
     /// Whether another Vesta process uses this PostgreSQL database. Always `false` on SQLite.
     pub async fn is_used_by_other_processes(&self) -> Result<bool, StoreError> {
-        // This process has just started, so any connection older than it belongs to a running server.
-        let postgres = "SELECT CAST(COUNT(*) AS BIGINT) AS count FROM pg_stat_activity WHERE datname = current_database() \
-                        AND application_name = 'vesta' AND backend_start < now() - $1 * interval '1 millisecond'";
-        let age = self.opened_at.elapsed().as_millis() as u64 + 100;
-        let rows = self.query(self.for_dialect(postgres, "SELECT 0 * $1 AS count"), &[age.into()]).await?;
-        rows.first().map_or(Ok(false), |row| Ok(row.number("count")? > 0))
+        Ok(self.reader.ready_database()?.is_used_by_other_processes(self.opened_at).await?)
     }
 }
 
@@ -174,8 +180,10 @@ impl Writer {
 
     /// Writes all rows or none.
     pub async fn write(&mut self, rows: &[(BareJid, Row)]) -> Result<(), WriteError> {
-        self.connection.begin().await?;
-        match self.insert(rows).await {
+        let is_distributed = self.database.check_distribution().await?;
+        let profile = if is_distributed { settings::for_workers(&Profile::DEFAULT) } else { Profile::DEFAULT };
+        self.connection.begin_with(&profile).await?;
+        match self.insert(rows, is_distributed).await {
             Ok(()) => Ok(self.connection.commit().await?),
             Err(fault @ DatabaseFault::Broken(_)) => {
                 Err(self.connection.rollback().await.err().unwrap_or(fault).into())
@@ -184,7 +192,7 @@ impl Writer {
         }
     }
 
-    async fn insert(&mut self, rows: &[(BareJid, Row)]) -> Result<(), DatabaseFault> {
+    async fn insert(&mut self, rows: &[(BareJid, Row)], is_distributed: bool) -> Result<(), DatabaseFault> {
         // Encode the roster groups and keys first, because the values below borrow them.
         let encode = |(_, row): &(BareJid, Row)| match row {
             Row::Change(Change::RosterPut { item, .. }) => (serde_json::json!(item.groups).to_string(), Vec::new()),
@@ -195,7 +203,7 @@ impl Writer {
         };
         let encoded: Vec<(String, Vec<Option<Vec<u8>>>)> = rows.iter().map(encode).collect();
         let mut values: [Vec<Value<'_>>; 12] = Default::default();
-        let mut messages = PendingEntries::new(self.ignores_duplicates);
+        let mut messages: Vec<(&BareJid, &MessageEntry)> = Vec::new();
         for ((account, row), (groups, alternatives)) in rows.iter().zip(&encoded) {
             let domain = Value::Text(account.domain());
             macro_rules! add_row {
@@ -261,7 +269,7 @@ impl Writer {
                         Value::Bytes(value)
                     );
                 }
-                Row::Change(Change::Log(entry)) => messages.push(account, entry),
+                Row::Change(Change::Log(entry)) => messages.push((account, entry)),
                 Row::Change(_) => return Err(DatabaseFault::Broken("an import can only add data".into())),
             }
         }
@@ -269,7 +277,26 @@ impl Writer {
         for (statement, values) in statements.iter().zip(&values).filter(|(_, values)| !values.is_empty()) {
             self.connection.execute_bulk(statement, values).await?;
         }
-        messages.flush(&mut self.connection).await
+        self.insert_messages(&messages, is_distributed).await
+    }
+
+    async fn insert_messages(
+        &mut self,
+        messages: &[(&BareJid, &MessageEntry)],
+        is_distributed: bool,
+    ) -> Result<(), DatabaseFault> {
+        let locations;
+        let mut entries = if is_distributed {
+            let accounts = Vec::from_iter(messages.iter().map(|(account, _)| *account));
+            locations = Locations::find(&mut self.connection, &accounts).await?;
+            PendingEntries::distributed(&locations)
+        } else {
+            PendingEntries::new(self.ignores_duplicates)
+        };
+        for (account, entry) in messages {
+            entries.push(account, entry);
+        }
+        entries.flush(&mut self.connection).await
     }
 
     /// Marks this import's accounts as complete, and makes running routers drop their caches.

@@ -1,6 +1,8 @@
 //! Scans for mentions of an erased account in tables that have no index for them. Each statement reads a bounded number of rows, and the
 //! caller decides which of them are about the erased account.
 
+use std::collections::BTreeMap;
+
 use vesta_engine::StoreError;
 use vesta_engine::message_store::StoredId;
 pub use vesta_management::database::Item;
@@ -8,6 +10,7 @@ use vesta_xmpp::{BareJid, ns};
 
 use crate::SqlStore;
 use crate::database::{Row, Value};
+use crate::erasure::STORES_PER_STATEMENT;
 use crate::fault::DatabaseFault;
 
 /// The number of rows that one statement scans.
@@ -17,7 +20,20 @@ const MESSAGE_BATCH_SIZE: u64 = 5_000;
 
 /// The position of a scan of the message store. The default is the start.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct MessageCursor([u64; 2]);
+pub struct MessageCursor {
+    owner: u64,
+    /// The last scanned message of `owner`.
+    id: u64,
+    /// How many message stores the last batch has completed.
+    stores: u64,
+}
+
+impl MessageCursor {
+    /// How many message stores the next batch may span. Without this bound, each shard on Citus would read a whole batch.
+    fn store_limit(self) -> u64 {
+        (self.stores * 2 + 1).min(STORES_PER_STATEMENT)
+    }
+}
 
 /// A stored message.
 pub struct Message {
@@ -58,39 +74,52 @@ impl SqlStore {
         account: &BareJid,
         after: MessageCursor,
     ) -> Result<(Vec<Message>, Option<MessageCursor>), StoreError> {
-        let [owner, id] = after.0.map(Value::from_u64);
-        // The statement also returns one row without an account. It holds the position of the last scanned message.
+        let stores = self.message_stores_from(after.owner, after.store_limit()).await?;
+        let Some(last) = stores.last() else { return Ok((Vec::new(), None)) };
+        let accounts = BTreeMap::from_iter(stores.iter().filter_map(|it| Some((it.number, it.account_at(hosts)?))));
+        // Pass the wanted owners as one space-separated string, which both dialects can search.
+        let owners = format!(" {} ", Vec::from_iter(accounts.keys().map(u64::to_string)).join(" "));
+        let values = [
+            Value::from_u64(after.owner),
+            Value::from_u64(after.id),
+            Value::from_u64(MESSAGE_BATCH_SIZE),
+            Value::Text(&owners),
+            Value::Bytes(account.as_str().as_bytes()),
+            Value::Bytes(ns::OCCUPANT_ID.as_bytes()),
+            Value::from_u64(last.number),
+        ];
+        let mut messages = Vec::new();
+        let mut next = MessageCursor { owner: last.number + 1, id: 0, stores: stores.len() as u64 };
+        for row in self.reader.fetch_archive_rows(self.select_mentions(), &values).await? {
+            let (owner, id) = (row.get_u64("number")?, row.get_u64("id")?);
+            match (row.get("stanza")?, accounts.get(&owner)) {
+                (Some(stanza), Some(&owner)) => {
+                    messages.push(Message { owner: owner.into(), id: StoredId(id), stanza })
+                }
+                _ => next = MessageCursor { owner, id, stores: stores.partition_point(|it| it.number < owner) as u64 },
+            }
+        }
+        Ok((messages, Some(next)))
+    }
+
+    /// After a full batch, this statement also returns one row without a stanza, which is the last scanned message.
+    fn select_mentions(&self) -> &'static str {
         macro_rules! select_containing {
             ($condition:literal) => {
                 concat!(
-                    "WITH step AS MATERIALIZED (SELECT owner, id, ",
+                    "WITH step AS MATERIALIZED (SELECT owner, id, CASE WHEN ",
                     $condition,
-                    " AS is_hit FROM log_entries WHERE (owner, id) > ($1, $2) ORDER BY owner, id LIMIT $3) \
-                     SELECT CAST(s.owner AS BIGINT) AS number, s.id, a.account, \
-                     (SELECT stanza FROM log_entries e WHERE e.owner = s.owner AND e.id = s.id) AS stanza \
-                     FROM step s CROSS JOIN logs l CROSS JOIN accounts a WHERE s.is_hit AND l.number = s.owner \
-                     AND a.account = l.account AND replace($4, ' ' || a.domain || ' ', '') <> $4 \
-                     UNION ALL SELECT owner, id, NULL, NULL FROM (SELECT * FROM step ORDER BY owner DESC, id DESC LIMIT 1) AS tail"
+                    " AND replace($4, ' ' || owner || ' ', '') <> $4 THEN stanza END AS stanza \
+                     FROM log_entries WHERE (owner, id) > ($1, $2) AND owner <= $7 ORDER BY owner, id LIMIT $3) \
+                     SELECT CAST(owner AS BIGINT) AS number, id, stanza FROM step WHERE stanza IS NOT NULL UNION ALL \
+                     SELECT owner, id, NULL FROM (SELECT owner, id FROM step ORDER BY owner, id LIMIT 1 OFFSET $3 - 1) AS tail"
                 )
             };
         }
-        let sql = self.for_dialect(
+        self.for_dialect(
             select_containing!("(position($5 IN stanza) > 0 OR position($6 IN stanza) > 0)"),
             select_containing!("(instr(stanza, $5) > 0 OR instr(stanza, $6) > 0)"),
-        );
-        // Pass the hosts as one space-separated string, which both dialects can search. No domain contains a space.
-        let hosts = format!(" {} ", hosts.join(" "));
-        let [address, occupant_id] = [account.as_str(), ns::OCCUPANT_ID].map(|text| Value::Bytes(text.as_bytes()));
-        let values = [owner, id, Value::from_u64(MESSAGE_BATCH_SIZE), Value::Text(&hosts), address, occupant_id];
-        let (mut messages, mut next) = (Vec::new(), None);
-        for row in self.reader.fetch_rows(sql, &values).await? {
-            let id = row.get_u64("id")?;
-            match row.get("account")? {
-                Some(owner) => messages.push(Message { owner, id: StoredId(id), stanza: row.get("stanza")? }),
-                None => next = Some(MessageCursor([row.get_u64("number")?, id])),
-            }
-        }
-        Ok((messages, next))
+        )
     }
 
     /// The next batch of items of all collections, each with the first `head_bytes` of its value. Empty if `after` was the last item.

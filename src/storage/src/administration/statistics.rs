@@ -6,6 +6,8 @@ use serde_json::json;
 use vesta_engine::StoreError;
 
 use crate::SqlStore;
+use crate::database::Value;
+use crate::sql::number_list;
 
 const DAY_MS: u64 = 86_400_000;
 /// The maximum number of rows that one statement writes.
@@ -71,14 +73,25 @@ impl SqlStore {
     /// Sums the sizes of the messages, key-value data and collection items of a domain's next 100 accounts after `after`. Returns the last
     /// account's JID and the total bytes, or `None` if no account follows.
     pub async fn stored_bytes_after(&self, domain: &str, after: &str) -> Result<Option<(String, u64)>, StoreError> {
-        let sql = "SELECT a.account, CAST( \
-        COALESCE((SELECT SUM(length(e.stanza)) FROM log_entries e WHERE e.owner = (SELECT number FROM logs WHERE account = a.account)), 0) \
-        + COALESCE((SELECT SUM(length(value)) FROM account_data WHERE account = a.account), 0) \
+        let sql = "SELECT a.account, CAST(COALESCE((SELECT number FROM logs WHERE account = a.account), 0) AS BIGINT) AS owner, CAST( \
+        COALESCE((SELECT SUM(length(value)) FROM account_data WHERE account = a.account), 0) \
         + COALESCE((SELECT SUM(length(value)) FROM collection_items WHERE account = a.account), 0) AS BIGINT) AS bytes \
         FROM accounts a WHERE a.domain = $1 AND a.account > $2 ORDER BY a.account LIMIT 100";
-        let rows = self.query(sql, &[domain.into(), after.into()]).await?;
+        let rows = self.query_replica(sql, &[domain.into(), after.into()]).await?;
         let bytes = rows.iter().map(|row| row.number("bytes")).sum::<Result<u64, _>>()?;
-        rows.last().map(|last| Ok((last.text("account")?, bytes))).transpose()
+        let Some(last) = rows.last() else { return Ok(None) };
+        let owners = rows.iter().map(|row| row.number("owner")).collect::<Result<_, _>>()?;
+        Ok(Some((last.text("account")?, bytes + self.message_bytes(owners).await?)))
+    }
+
+    async fn message_bytes(&self, owners: Vec<u64>) -> Result<u64, StoreError> {
+        let sql = self.for_dialect(
+            "SELECT CAST(COALESCE(SUM(length(stanza)), 0) AS BIGINT) AS bytes FROM log_entries \
+             WHERE owner = ANY (translate($1, '[]', '{}')::int[])",
+            "SELECT COALESCE(SUM(length(stanza)), 0) AS bytes FROM log_entries WHERE owner IN (SELECT value FROM json_each($1))",
+        );
+        let rows = self.reader.prefer_replica().fetch_archive_rows(sql, &[Value::Text(&number_list(owners))]).await?;
+        Ok(rows.first().map_or(Ok(0), |row| row.get_u64("bytes"))?)
     }
 
     /// Records the size in bytes of a host's stored data for one day.
@@ -92,7 +105,7 @@ impl SqlStore {
     pub async fn daily_totals(&self, host: &str, since: u64) -> Result<BTreeMap<(u64, String), u64>, StoreError> {
         let sql = "SELECT day, metric, value FROM statistics WHERE domain = $1 AND day >= $2 AND metric IN \
                ('daily_active', 'monthly_active', 'messages', 'logins', 'new_accounts', 'accounts', 'storage')";
-        let rows = self.query(sql, &[host.into(), since.into()]).await?;
+        let rows = self.query_replica(sql, &[host.into(), since.into()]).await?;
         rows.iter().map(|row| Ok(((row.number("day")?, row.text("metric")?), row.number("value")?))).collect()
     }
 
@@ -100,7 +113,7 @@ impl SqlStore {
     pub async fn busiest_rooms(&self, host: &str, since: u64) -> Result<Vec<(String, u64)>, StoreError> {
         let sql = "SELECT subject, CAST(SUM(value) AS BIGINT) AS total FROM statistics WHERE domain = $1 AND metric = 'room' AND day >= $2 \
                GROUP BY subject ORDER BY total DESC, subject LIMIT 20";
-        let rows = self.query(sql, &[host.into(), since.into()]).await?;
+        let rows = self.query_replica(sql, &[host.into(), since.into()]).await?;
         rows.iter().map(|row| Ok((row.text("subject")?, row.number("total")?))).collect()
     }
 
@@ -108,7 +121,7 @@ impl SqlStore {
     pub async fn client_counts(&self, host: &str) -> Result<Vec<(String, u64)>, StoreError> {
         let sql = "SELECT subject, value FROM statistics WHERE domain = $1 AND metric = 'client' \
                AND day = (SELECT MAX(day) FROM statistics WHERE domain = $1 AND metric = 'client') ORDER BY value DESC, subject";
-        let rows = self.query(sql, &[host.into()]).await?;
+        let rows = self.query_replica(sql, &[host.into()]).await?;
         rows.iter().map(|row| Ok((row.text("subject")?, row.number("value")?))).collect()
     }
 }

@@ -4,6 +4,7 @@ use vesta_engine::StoreError;
 use vesta_xmpp::BareJid;
 
 use crate::SqlStore;
+use crate::database::Value;
 use crate::sql::Record;
 
 /// An account as it is listed for administrators. Times are milliseconds since 1970.
@@ -51,7 +52,8 @@ impl SqlStore {
     /// How many offline messages an account has.
     pub async fn count_offline_messages(&self, account: &BareJid) -> Result<u64, StoreError> {
         let sql = "SELECT COUNT(*) AS count FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) AND waiting";
-        self.query(sql, &[account.as_str().into()]).await?.first().map_or(Ok(0), |row| row.number("count"))
+        let rows = self.reader.fetch_owner_rows(sql, &[Value::Jid(account)]).await?;
+        Ok(rows.first().map_or(Ok(0), |row| row.get_u64("count"))?)
     }
 
     /// The properties that administrators have given an account or a group, as JSON.

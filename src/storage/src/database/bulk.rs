@@ -58,12 +58,6 @@ impl BulkStatement {
                 .map(|size| with(format!("VALUES {}", vec![row.as_str(); size].join(", ")), sqlite)),
         }
     }
-
-    /// The SQL for PostgreSQL, and the SQL for each supported row count on SQLite.
-    #[cfg(test)]
-    pub(crate) fn sql_texts(&self) -> (&str, &[String]) {
-        (&self.postgres_sql, &self.sqlite_sql)
-    }
 }
 
 impl ColumnType {
@@ -84,6 +78,16 @@ impl Database {
         bulk: &'static BulkStatement,
         values: &[Value<'_>],
     ) -> Result<Vec<Row>, DatabaseFault> {
+        self.fetch_bulk_rows_with(&Profile::DEFAULT, bulk, values).await
+    }
+
+    /// Like [`Database::fetch_bulk_rows`], with other settings on PostgreSQL.
+    pub(crate) async fn fetch_bulk_rows_with(
+        &self,
+        profile: &Profile,
+        bulk: &'static BulkStatement,
+        values: &[Value<'_>],
+    ) -> Result<Vec<Row>, DatabaseFault> {
         let mut rows = Vec::new();
         match self {
             Database::Sqlite { pool, .. } => {
@@ -94,8 +98,7 @@ impl Database {
                 }
             }
             Database::Postgres(server) => {
-                let found =
-                    server.session.fetch(server.acquire().await?, &Profile::DEFAULT, bulk.bind_arrays(values)?).await?;
+                let found = server.session.fetch(server.acquire().await?, profile, bulk.bind_arrays(values)?).await?;
                 rows.extend(found.into_iter().map(Row::Postgres));
             }
         }

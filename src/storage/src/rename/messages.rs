@@ -1,8 +1,9 @@
 //! Rewrites a renamed account's address in stored messages, in small batches and without their owners' leaders.
 //!
-//! An update applies only if the stanza is unchanged, so it cannot undo a retraction. It also applies only while the rename is pending, so a
-//! delayed one cannot reach the messages of the old name's next owner.
+//! An update applies only if the stanza is unchanged, so it cannot undo a retraction. It is sent only if the rename is still pending after
+//! the stanza was read, so a delayed one cannot reach the messages of the old name's next owner.
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use vesta_engine::StoreError;
@@ -12,7 +13,9 @@ use vesta_xmpp::{BareJid, Jid};
 
 use crate::SqlStore;
 use crate::database::{BulkStatement, ColumnType, Value};
+use crate::erasure::STORES_PER_STATEMENT;
 use crate::message_store::peer;
+use crate::sql::number_list;
 
 /// The number of messages per statement.
 const BATCH_SIZE: u64 = 256;
@@ -25,13 +28,12 @@ static UPDATE_MESSAGES: LazyLock<BulkStatement> = LazyLock::new(|| {
         ("new_stanza", ColumnType::OptionalBytes),
         ("new_peer", ColumnType::OptionalText),
         ("new_hash", ColumnType::Integer),
-        ("renamed", ColumnType::Text),
     ];
     let sql = "UPDATE log_entries SET stanza = new_stanza, peer = COALESCE(new_peer, peer), \
                peer_hash = CASE WHEN new_peer IS NULL THEN peer_hash ELSE new_hash END \
-               FROM rows WHERE owner = store AND id = entry AND stanza IN (old_stanza, new_stanza) \
-               AND EXISTS (SELECT 1 FROM pending_renames WHERE old_name = renamed) RETURNING id";
-    BulkStatement::new(&columns, sql)
+               FROM rows WHERE owner = store AND id = entry AND stanza IN (old_stanza, new_stanza) RETURNING id";
+    // All rows have the same owner. As a constant, it lets Citus send the statement to one shard.
+    BulkStatement::per_dialect(&columns, &sql.replace("owner = store", "owner = ($1::bigint[])[1]"), sql)
 });
 
 struct Update {
@@ -47,18 +49,37 @@ impl SqlStore {
         if let Some(store) = self.message_store_number(&rename.new).await? {
             self.readdress_store(rename, store, None).await?;
         }
-        let sql = "SELECT CAST(l.number AS BIGINT) AS number, l.account FROM logs l WHERE l.number BETWEEN $1 AND $2 \
-                   AND l.account IS NOT NULL AND (SELECT e.id FROM log_entries e WHERE e.owner = l.number AND e.peer_hash = $3 LIMIT 1) IS NOT NULL";
+        let mut first = 0;
+        loop {
+            let stores = self.message_stores_from(first, STORES_PER_STATEMENT).await?;
+            let Some(last) = stores.last() else { return Ok(()) };
+            first = last.number + 1;
+            let local = stores.iter().filter(|store| store.account_at(hosts).is_some());
+            self.readdress_peers(rename, local.map(|store| store.number).collect()).await?;
+        }
+    }
+
+    /// Readdresses those of `stores` that have a conversation with the old address.
+    async fn readdress_peers(&self, rename: &Rename, mut stores: BTreeSet<u64>) -> Result<(), StoreError> {
+        let sql = self.for_dialect(
+            "SELECT CAST(owner AS BIGINT) AS number FROM log_entries WHERE owner = ANY (translate($1, '[]', '{}')::int[]) \
+             AND peer_hash = $2 LIMIT $3",
+            "SELECT owner AS number FROM log_entries WHERE owner IN (SELECT value FROM json_each($1)) AND peer_hash = $2 LIMIT $3",
+        );
         let hash = peer::hash(&rename.old);
-        for [first, last] in self.message_store_id_ranges().await? {
-            for row in self.reader.fetch_rows(sql, &[first, last, Value::Integer(hash)]).await? {
-                let (owner, store) = (row.get::<String>("account")?, row.get_u64("number")?);
-                if owner.split_once('@').is_some_and(|(_, domain)| hosts.iter().any(|host| host == domain)) {
+        loop {
+            let owners = number_list(stores.iter().copied());
+            let values = [Value::Text(&owners), Value::Integer(hash), Value::from_u64(BATCH_SIZE)];
+            let rows = self.reader.fetch_archive_rows(sql, &values).await?;
+            for row in &rows {
+                if let Some(store) = stores.take(&row.get_u64("number")?) {
                     self.readdress_store(rename, store, Some(hash)).await?;
                 }
             }
+            if (rows.len() as u64) < BATCH_SIZE {
+                return Ok(());
+            }
         }
-        Ok(())
     }
 
     async fn readdress_store(&self, rename: &Rename, store: u64, peer_hash: Option<i64>) -> Result<(), StoreError> {
@@ -72,7 +93,7 @@ impl SqlStore {
         loop {
             let mut values = [store, after, BATCH_SIZE].map(Value::from_u64).to_vec();
             values.extend(peer_hash.map(Value::Integer));
-            let (rows, mut updates) = (self.reader.fetch_rows(sql, &values).await?, Vec::new());
+            let (rows, mut updates) = (self.reader.fetch_archive_rows(sql, &values).await?, Vec::new());
             let Some(last) = rows.last() else { return Ok(()) };
             after = last.get_u64("id")?;
             for row in &rows {
@@ -111,6 +132,10 @@ impl SqlStore {
 
     async fn update_messages(&self, rename: &Rename, store: u64, updates: &[Update]) -> Result<(), StoreError> {
         for batch in updates.chunks(BATCH_SIZE as usize) {
+            let sql = "SELECT 1 FROM pending_renames WHERE old_name = $1";
+            if self.reader.fetch_optional_row(sql, &[Value::Jid(&rename.old)]).await?.is_none() {
+                return Err(StoreError::Unavailable("the rename is no longer pending".into()));
+            }
             let mut values = Vec::new();
             for update in batch {
                 values.extend([
@@ -120,10 +145,9 @@ impl SqlStore {
                     Value::Bytes(&update.new_stanza),
                     Value::OptionalText(update.new_peer.as_ref().map(Jid::as_str)),
                     Value::Integer(peer::hash(&rename.new)),
-                    Value::Jid(&rename.old),
                 ]);
             }
-            if self.reader.fetch_bulk_rows(&UPDATE_MESSAGES, &values).await?.len() < batch.len() {
+            if self.reader.fetch_archive_bulk_rows(&UPDATE_MESSAGES, &values).await?.len() < batch.len() {
                 return Err(StoreError::Unavailable("a message has changed during the rename".into()));
             }
         }

@@ -146,20 +146,17 @@ impl SqlStore {
         item: &Item,
         prefix: &[u8],
     ) -> Result<(), StoreError> {
-        macro_rules! update_as {
-            ($bytes:literal) => {
-                concat!(
-                    "UPDATE collection_items SET value = CAST($5 || substr(value, length($4) + 1) AS ",
-                    $bytes,
-                    ") ",
-                    "WHERE account = $1 AND collection = $2 AND key = $3 AND substr(value, 1, length($4)) = $4 ",
-                    "AND EXISTS (SELECT 1 FROM pending_renames WHERE old_name = $6)"
-                )
-            };
-        }
+        let sql = self.for_dialect(
+            "UPDATE collection_items SET value = $5 || substr(value, length($4) + 1) \
+             WHERE account = $1 AND collection = $2 AND key = $3 AND substr(value, 1, length($4)) = $4 \
+             AND EXISTS (SELECT 1 FROM pending_renames WHERE old_name = $6)",
+            "UPDATE collection_items SET value = CAST($5 || substr(value, length($4) + 1) AS BLOB) \
+             WHERE account = $1 AND collection = $2 AND key = $3 AND substr(value, 1, length($4)) = $4 \
+             AND EXISTS (SELECT 1 FROM pending_renames WHERE old_name = $6)",
+        );
         let [owner, collection, key] = [&item.owner, &item.collection, &item.key].map(|text| Value::Text(text));
         let values =
             [owner, collection, key, Value::Bytes(&item.value_prefix), Value::Bytes(prefix), Value::Jid(&rename.old)];
-        self.reader.fetch_rows(self.for_dialect(update_as!("BYTEA"), update_as!("BLOB")), &values).await.map(drop)
+        self.reader.fetch_rows(sql, &values).await.map(drop)
     }
 }

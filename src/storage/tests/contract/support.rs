@@ -1,4 +1,6 @@
 //! The per-test database, and helpers that the contract tests share.
+//!
+//! If `VESTA_TEST_POOLER` holds the address of a PgBouncer in transaction mode, stores connect through it.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -8,7 +10,8 @@ use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{Connection, Executor, PgConnection, SqliteConnection};
 use vesta_engine::store::{Credentials, Verifier};
 use vesta_engine::{Fence, Timestamp};
-use vesta_storage::{PostgresOptions, SqlStore};
+use vesta_storage::citus::{DistributeOptions, distribute};
+use vesta_storage::{PoolMode, PostgresOptions, SqlStore};
 use vesta_xmpp::sasl::Hash;
 use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::{BareJid, Secret};
@@ -25,10 +28,11 @@ impl TestDatabase {
     }
 
     pub async fn postgres() -> Self {
-        let server = std::env::var("VESTA_TEST_POSTGRES").expect("VESTA_TEST_POSTGRES is set: use tests/run");
+        let server = shared_server();
         static NEXT_DATABASE_NUMBER: AtomicU32 = AtomicU32::new(0);
         let number = NEXT_DATABASE_NUMBER.fetch_add(1, Ordering::Relaxed);
         let schema = format!("test_{}_{number}", std::process::id());
+        let server = if pooler_address().is_some() { create_database(&server, &schema).await } else { server };
         execute_on_postgres(&server, format!("DROP SCHEMA IF EXISTS {schema} CASCADE; CREATE SCHEMA {schema}")).await;
         TestDatabase::Postgres { server, schema }
     }
@@ -41,10 +45,33 @@ impl TestDatabase {
         }
     }
 
+    /// The URL for a store with [`TestDatabase::options`]. It leads through the pooler, if there is one.
+    pub fn store_url(&self) -> String {
+        match (self, pooler_address()) {
+            (TestDatabase::Postgres { schema, .. }, Some(pooler)) => format!("postgres://vesta@{pooler}/{schema}"),
+            _ => self.url(),
+        }
+    }
+
+    pub fn options(&self) -> PostgresOptions {
+        let pool_mode = if pooler_address().is_some() { PoolMode::Transaction } else { PoolMode::Session };
+        PostgresOptions { pool_mode, ..PostgresOptions::default() }
+    }
+
+    /// Distributes the archive if `VESTA_TEST_DISTRIBUTE` is set. The server must then be a Citus coordinator.
+    pub async fn distribute_if_requested(&self) {
+        if matches!(self, TestDatabase::Postgres { .. }) && std::env::var_os("VESTA_TEST_DISTRIBUTE").is_some() {
+            let options = DistributeOptions { shards: Some(4), blocks_writes: true };
+            let outcome = Box::pin(distribute(&self.url(), &PostgresOptions::default(), options, &|_| {})).await;
+            outcome.expect("the archive is distributed");
+        }
+    }
+
     pub async fn open(&self) -> SqlStore {
+        self.distribute_if_requested().await;
         match self {
             TestDatabase::Sqlite(directory) => SqlStore::open_sqlite(&directory.path().join("vesta.sqlite")).await,
-            TestDatabase::Postgres { .. } => SqlStore::open_postgres(&self.url(), PostgresOptions::default()).await,
+            TestDatabase::Postgres { .. } => SqlStore::open_postgres(&self.store_url(), self.options()).await,
         }
         .expect("the store opens")
     }
@@ -89,10 +116,33 @@ impl TestDatabase {
     }
 
     pub async fn remove(self) {
+        if matches!(self, TestDatabase::Postgres { .. }) && pooler_address().is_some() {
+            crate::pooler::assert_backends_have_no_state(&self.store_url()).await;
+        }
         if let TestDatabase::Postgres { server, schema } = self {
             execute_on_postgres(&server, format!("DROP SCHEMA {schema} CASCADE")).await;
+            if pooler_address().is_some() {
+                execute_on_postgres(&shared_server(), format!("DROP DATABASE {schema} WITH (FORCE)")).await;
+            }
         }
     }
+}
+
+pub fn shared_server() -> String {
+    std::env::var("VESTA_TEST_POSTGRES").expect("VESTA_TEST_POSTGRES is set: use tests/run")
+}
+
+pub fn pooler_address() -> Option<String> {
+    std::env::var("VESTA_TEST_POOLER").ok()
+}
+
+/// Creates a database whose `search_path` is its name, and returns its URL. PgBouncer refuses a URL that sets `search_path`.
+pub async fn create_database(server: &str, name: &str) -> String {
+    execute_on_postgres(server, format!("DROP DATABASE IF EXISTS {name}")).await;
+    execute_on_postgres(server, format!("CREATE DATABASE {name}")).await;
+    execute_on_postgres(server, format!("ALTER DATABASE {name} SET search_path = {name}")).await;
+    let (base, _) = server.rsplit_once('/').expect("a URL with a database");
+    format!("{base}/{name}")
 }
 
 async fn execute_on_postgres(server: &str, sql: String) {
