@@ -8,6 +8,7 @@ use sqlx::sqlite::{SqliteConnectOptions, SqliteRow};
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, PgConnection, Row, SqliteConnection};
 
 use crate::database::Database;
+use crate::database::session::LIFT_TIMEOUTS;
 use crate::fault::DatabaseFault;
 use crate::{OpenError, SqlStore};
 
@@ -117,6 +118,7 @@ impl SqliteCopy {
         }
         if !dry_run {
             target.execute("BEGIN").await?;
+            target.execute(LIFT_TIMEOUTS).await?;
             self.replace_tables(&mut target, progress).await?;
             target.execute("COMMIT").await?;
         }
@@ -130,10 +132,13 @@ impl SqliteCopy {
         target: &mut PgConnection,
         progress: &dyn Fn(u64),
     ) -> Result<(), sqlx::Error> {
+        // The old content's retention must not expire the new content, and work tables must not keep its messages.
+        target.execute("SELECT archive_discard_rewrite(); DELETE FROM archive_cutoffs").await?;
         let truncated_tables =
             Vec::from_iter(COPIED_TABLES.into_iter().filter(|table| *table != "deployment_secrets")).join(", ");
-        target.execute(AssertSqlSafe(format!("TRUNCATE user_index, {truncated_tables}"))).await?;
+        target.execute(AssertSqlSafe(format!("TRUNCATE archive_cutoffs, user_index, {truncated_tables}"))).await?;
         sqlx::query("DELETE FROM deployment_secrets WHERE name <> $1")
+            .persistent(false)
             .bind(CLUSTER_SECRET_NAME)
             .execute(&mut *target)
             .await?;
@@ -147,7 +152,7 @@ impl SqliteCopy {
         for (name, value) in counters {
             let sql = "INSERT INTO deployment_counters VALUES ($1, $2) \
                        ON CONFLICT (name) DO UPDATE SET value = GREATEST(deployment_counters.value, excluded.value)";
-            sqlx::query(sql).bind(name).bind(value).execute(&mut *target).await?;
+            sqlx::query(sql).persistent(false).bind(name).bind(value).execute(&mut *target).await?;
         }
         // A rollback does not undo `setval`, so a sequence is never lowered.
         for (table, column) in [("logs", "number"), ("audit_log", "id")] {
@@ -166,7 +171,8 @@ async fn copy_table(
     progress: &dyn Fn(u64),
 ) -> Result<(), sqlx::Error> {
     let sql = "SELECT attname::text, atttypid::regtype::text FROM pg_attribute WHERE attrelid = $1::regclass AND attnum > 0 AND NOT attisdropped";
-    let columns: Vec<(String, String)> = sqlx::query_as(sql).bind(table).fetch_all(&mut *target).await?;
+    let columns: Vec<(String, String)> =
+        sqlx::query_as(sql).persistent(false).bind(table).fetch_all(&mut *target).await?;
     let names = Vec::from_iter(columns.iter().map(|(name, _)| format!("\"{name}\""))).join(", ");
     let mut copy = target.copy_in_raw(&format!("COPY {table} ({names}) FROM STDIN")).await?;
     let (mut rows, mut chunk, mut count) =

@@ -4,6 +4,7 @@
 use vesta_engine::StoreError;
 
 use crate::database::Database;
+use crate::database::session::Profile;
 
 /// Describes which database failures acknowledged writes survive.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,8 +25,35 @@ pub(crate) async fn query_durability(database: &Database) -> Result<Durability, 
             failover: false,
             note: "SQLite writes each commit to the disk before it is acknowledged; there is no second copy".into(),
         }),
-        Database::Postgres { .. } => Ok(assess_durability(&read_settings(database).await?)),
+        Database::Postgres { .. } => {
+            let mut nodes = vec![assess_durability(&read_settings(database).await?)];
+            if database.check_distribution().await? {
+                nodes.extend(assess_workers(database).await?);
+            }
+            nodes.sort_by_key(|node| (node.crash, node.failover));
+            Ok(nodes.remove(0))
+        }
     }
+}
+
+/// The durability of each Citus worker that answers. Messages are only as durable as the weakest node.
+async fn assess_workers(database: &Database) -> Result<Vec<Durability>, StoreError> {
+    const SHORT_WAIT: Profile = Profile { settings: &[("citus.node_connection_timeout", "2000")], ..Profile::DEFAULT };
+    let sql = "SELECT nodename || ':' || nodeport AS address, result FROM run_command_on_workers($$SELECT json_build_array( \
+               current_setting('synchronous_commit'), current_setting('fsync'), current_setting('full_page_writes'), \
+               current_setting('data_sync_retry'), current_setting('synchronous_standby_names'))$$) WHERE success";
+    let mut workers = Vec::new();
+    for row in database.fetch_rows_with(&SHORT_WAIT, sql, &[]).await? {
+        let [synchronous_commit, fsync, full_page_writes, data_sync_retry, synchronous_standby_names]: [String; 5] =
+            serde_json::from_str(&row.get::<String>("result")?)
+                .map_err(|error| StoreError::Broken(error.to_string()))?;
+        let settings =
+            Settings { synchronous_commit, fsync, full_page_writes, data_sync_retry, synchronous_standby_names };
+        let mut durability = assess_durability(&settings);
+        durability.note = format!("on the Citus worker {}, {}", row.get::<String>("address")?, durability.note);
+        workers.push(durability);
+    }
+    Ok(workers)
 }
 
 /// The PostgreSQL settings that affect durability, as they apply to our sessions.

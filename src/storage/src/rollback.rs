@@ -88,7 +88,22 @@ impl SqlStore {
 
     /// Records a rollback unless another router has replaced `previous` first, and returns whether it did.
     pub async fn record_rollback(&self, previous: Option<Rollback>, new: Rollback) -> Result<bool, StoreError> {
+        if self.reader.is_archive_distributed().await? {
+            self.retire_lost_owner_numbers().await?;
+        }
         self.replace_deployment_secret(ROLLBACK_KEY, previous.map(Rollback::encode).as_deref(), &new.encode()).await
+    }
+
+    /// Citus workers keep the messages of accounts that the coordinator has lost. A new account must not get such an owner number, so this
+    /// lists them as the message stores of removed accounts, which are then pruned. `setval` would need more rights than `nextval`.
+    async fn retire_lost_owner_numbers(&self) -> Result<(), StoreError> {
+        let sql = "SELECT CAST(COALESCE(MAX(owner), 0) AS BIGINT) AS last FROM log_entries";
+        let rows = self.reader.fetch_archive_rows(sql, &[]).await?;
+        let last = rows.first().map_or(Ok(0), |row| row.get_u64("last"))?;
+        let sql = "INSERT INTO logs (number) OVERRIDING SYSTEM VALUE \
+                   SELECT generate_series((SELECT COALESCE(MAX(number), 0) + 1 FROM logs), $1) ON CONFLICT DO NOTHING \
+                   RETURNING nextval(pg_get_serial_sequence('logs', 'number'))";
+        self.query(sql, &[last.into()]).await.map(drop)
     }
 
     /// Sets a deployment secret if it has the `expected` value, or is missing for `None`. Returns whether it did.

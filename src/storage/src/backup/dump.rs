@@ -7,11 +7,13 @@ use sqlx::postgres::PgRow;
 use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, PgConnection, Row, SqliteConnection};
 
+use crate::citus::layout::{self, Layout};
 use crate::database::SQLITE_MIGRATIONS;
 
 /// SQLite has its own migrations, fences apply only to the running cluster, and triggers fill `user_index`.
 const SKIPPED_TABLES: [&str; 3] = ["_sqlx_migrations", "fences", "user_index"];
 const ROWS_PER_INSERT: usize = 64;
+const OWNERS_PER_READ: usize = 200;
 
 /// How SQLite stores a column.
 enum StorageClass {
@@ -55,22 +57,53 @@ pub(super) async fn copy_tables(source: &mut PgConnection, version: i64, to: &Pa
     let tables: Vec<String> = sqlx::query_scalar(sql).fetch_all(&mut target).await?;
     target.execute("BEGIN").await?;
     for table in tables.iter().filter(|table| !SKIPPED_TABLES.contains(&table.as_str())) {
-        copy_table(source, &mut target, &quote(table)).await?;
+        if layout::TABLES.contains(&table.as_str()) && Layout::read(source, table).await? != Layout::Local {
+            copy_distributed_table(source, &mut target, table).await?;
+        } else {
+            copy_rows(source, &mut target, &quote(table), "TRUE").await?;
+        }
     }
     target.execute("COMMIT").await?;
     target.close().await?;
     let sql = "SELECT relname::text FROM pg_class WHERE relkind IN ('r', 'p') AND NOT relispartition AND relname::text <> ALL($1) \
+               AND relname NOT IN ('archive_cutoffs', 'archive_maintenance') \
+               AND obj_description(oid, 'pg_class') IS DISTINCT FROM 'vesta: work table' \
                AND relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = 'accounts'::regclass) ORDER BY 1";
-    sqlx::query_scalar(sql).bind(tables).fetch_all(source).await
+    sqlx::query_scalar(sql).persistent(false).bind(tables).fetch_all(source).await
 }
 
-async fn copy_table(source: &mut PgConnection, target: &mut SqliteConnection, table: &str) -> sqlx::Result<()> {
+/// Copies a few owners at a time, because the coordinator buffers each result on its disk. The workers' snapshots are newer than the
+/// coordinator's, so this also leaves out owners that the copy of `logs` lacks. A restored database would give their numbers to new accounts.
+async fn copy_distributed_table(
+    source: &mut PgConnection,
+    target: &mut SqliteConnection,
+    table: &str,
+) -> sqlx::Result<()> {
+    let mut after = 0;
+    loop {
+        let sql = format!("SELECT number FROM logs WHERE number > {after} ORDER BY number LIMIT {OWNERS_PER_READ}");
+        let owners: Vec<i32> = sqlx::query_scalar(AssertSqlSafe(sql)).persistent(false).fetch_all(&mut *source).await?;
+        let Some(last) = owners.last() else { return Ok(()) };
+        after = *last;
+        let list = Vec::from_iter(owners.iter().map(i32::to_string)).join(", ");
+        copy_rows(source, target, table, &format!("owner IN ({list})")).await?;
+    }
+}
+
+async fn copy_rows(
+    source: &mut PgConnection,
+    target: &mut SqliteConnection,
+    table: &str,
+    condition: &str,
+) -> sqlx::Result<()> {
     let sql = "SELECT attname::text, atttypid::regtype::text FROM pg_attribute \
                WHERE attrelid = $1::regclass AND attnum > 0 AND NOT attisdropped";
-    let columns: Vec<(String, String)> = sqlx::query_as(sql).bind(table).fetch_all(&mut *source).await?;
+    let columns: Vec<(String, String)> =
+        sqlx::query_as(sql).persistent(false).bind(table).fetch_all(&mut *source).await?;
     let columns = Vec::from_iter(columns.iter().map(|(name, postgres_type)| Column::new(name, postgres_type)));
     let expressions = Vec::from_iter(columns.iter().map(|column| column.expression.as_str())).join(", ");
-    let rows = sqlx::query(AssertSqlSafe(format!("SELECT {expressions} FROM {table}"))).fetch(source);
+    let sql = format!("SELECT {expressions} FROM {table} WHERE {condition}");
+    let rows = sqlx::query(AssertSqlSafe(sql)).persistent(false).fetch(source);
     let mut batches = rows.try_chunks(ROWS_PER_INSERT);
     while let Some(batch) = batches.try_next().await.map_err(|error| error.1)? {
         insert(target, table, &columns, &batch).await?;

@@ -41,6 +41,9 @@ pub enum SnapshotError {
     /// The database has none of Vesta's tables.
     #[error("the database has no tables of Vesta; check storage.url")]
     NoSchema,
+    /// Citus has moved messages while they were read.
+    #[error("Citus has moved a shard during the backup; run the backup again after the distribution or rebalancing")]
+    ShardsMoved,
     /// A newer release has migrated the database.
     #[error("the database has schema {found}, and this release knows only up to {known}; use the newer release")]
     NewerSchema {
