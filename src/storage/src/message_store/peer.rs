@@ -5,8 +5,13 @@ use vesta_xmpp::Jid;
 /// The 32-bit FNV-1a hash of the bare JID. It is stored, so it must never change. The hash only narrows the search: queries also compare
 /// the JID itself.
 pub(crate) fn hash(peer: &Jid) -> i64 {
+    hash_text(peer.bare_str())
+}
+
+/// The same hash of any text.
+pub(crate) fn hash_text(text: &str) -> i64 {
     let mut hash: u32 = 0x811c_9dc5;
-    for byte in peer.bare_str().bytes() {
+    for byte in text.bytes() {
         hash = (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
     }
     // The column is a signed 32-bit integer.

@@ -1,0 +1,205 @@
+//! Finds the index entries that contain all words of a search, in the order of their ids.
+//!
+//! The first step reads a few entries in order. That finishes a search of a small archive or for common words, and shows how close
+//! together the entries are. Each further step asks the full-text index for one of the [windows](super::windows). The planner is given no
+//! choice between the two, because its statistics know neither the newest entries nor the rare words.
+
+use std::ops::{Range, RangeInclusive};
+use std::time::Duration;
+
+use tokio::time::Instant;
+use vesta_engine::StoreError;
+
+use super::windows::{Windows, capacity, periods};
+use super::{Backend, Key, Searcher};
+use crate::database::session::Profile;
+use crate::database::{Row, Value};
+use crate::fault::DatabaseFault;
+
+/// The number of entries that the first step reads.
+const FIRST_STEP_ENTRIES: usize = 128;
+/// No step begins after this time.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// GIN supports only bitmap scans. A cached plan might date from when the newest partition was empty.
+const FULL_TEXT: Profile = Profile {
+    settings: &[
+        ("enable_bitmapscan", "on"),
+        ("enable_indexscan", "off"),
+        ("plan_cache_mode", "force_custom_plan"),
+        ("max_parallel_workers_per_gather", "0"),
+        ("gin_fuzzy_search_limit", "0"),
+    ],
+    ..Profile::DEFAULT
+};
+
+const NEWEST_ENTRIES: &str = "SELECT owner, id, domain_key, CAST(words AS TEXT) AS words FROM search_entries \
+    WHERE domain_key <= 0 AND id >= $1 AND id < $2 ORDER BY id DESC LIMIT $3 + 0";
+
+macro_rules! entries_of_archive {
+    ($direction:literal) => {
+        concat!(
+            "SELECT owner, id, CAST(words AS TEXT) AS words FROM search_entries \
+             WHERE owner = CAST($4 AS INTEGER) AND id >= $1 AND id < $2 ORDER BY id ",
+            $direction,
+            " LIMIT $3 + 0"
+        )
+    };
+}
+
+macro_rules! entries_of_conversation {
+    ($direction:literal) => {
+        concat!(
+            "SELECT owner, id, COALESCE((SELECT CAST(words AS TEXT) FROM search_entries s \
+             WHERE s.owner = CAST($4 AS INTEGER) AND s.id = e.id), '') AS words FROM log_entries e \
+             WHERE owner = CAST($4 AS INTEGER) AND peer_hash = $5 AND id >= $1 AND id < $2 ORDER BY id ",
+            $direction,
+            " LIMIT $3 + 0"
+        )
+    };
+}
+
+/// A condition with `ALL` selects partitions and Citus shards, but no B-tree can use it, so only the GIN index remains. Each plan is made
+/// for its values, so the conditions for a missing `$6` or `$7` disappear.
+const WINDOW_ON_POSTGRES: &str = "SELECT owner, id FROM search_entries \
+    WHERE id >= ALL (ARRAY[$1::bigint]) AND id < ALL (ARRAY[$2::bigint]) \
+    AND words @@ $4::tsquery AND ARRAY[owner, domain_key] && string_to_array($5, ',')::integer[] \
+    AND ($6::text IS NULL OR ARRAY[id >> 31, id >> 37, id >> 43, id >> 49] && string_to_array($6, ',')::bigint[]) \
+    AND ($7 = 0 OR owner = ALL (ARRAY[$7::integer])) LIMIT $3";
+const WINDOW_ON_SQLITE: &str = "SELECT s.owner, s.id FROM search_words CROSS JOIN search_entries s \
+    WHERE search_words MATCH $4 AND s.number = search_words.rowid AND s.id >= $1 AND s.id < $2 LIMIT $3 + 0";
+
+/// The entries that a search covers. Matches may include other peers and domains, which the caller discards.
+pub(super) enum Scope {
+    Archive {
+        owner: i64,
+        peer_hash: Option<i64>,
+    },
+    /// The entries whose owner number or [domain key](super::domain_key) is one of these.
+    Keys(Vec<i64>),
+}
+
+impl Scope {
+    fn keys(&self) -> &[i64] {
+        match self {
+            Scope::Archive { owner, .. } => std::slice::from_ref(owner),
+            Scope::Keys(keys) => keys,
+        }
+    }
+
+    fn contains(&self, entry: &Row) -> Result<bool, DatabaseFault> {
+        let Scope::Keys(keys) = self else { return Ok(true) };
+        Ok(keys.contains(&entry.get::<i32>("owner")?.into()) || keys.contains(&entry.get::<i32>("domain_key")?.into()))
+    }
+}
+
+/// A search in progress.
+pub(super) struct Matches<'a> {
+    searcher: &'a Searcher,
+    words: Vec<String>,
+    scope: Scope,
+    windows: Windows,
+    has_started: bool,
+    deadline: Instant,
+}
+
+impl<'a> Matches<'a> {
+    /// A search of [`Scope::Keys`] must be newest first.
+    pub(super) fn new(searcher: &'a Searcher, words: Vec<String>, scope: Scope, windows: Windows) -> Self {
+        Self { searcher, words, scope, windows, has_started: false, deadline: Instant::now() + SEARCH_TIMEOUT }
+    }
+
+    /// The next matches in order, or `None` at the end. Matches with the same id are in the same batch.
+    pub(super) async fn next_batch(&mut self) -> Result<Option<Vec<Key>>, StoreError> {
+        while !self.windows.remaining.is_empty() && !self.words.is_empty() && !self.scope.keys().is_empty() {
+            if Instant::now() > self.deadline {
+                return Err(StoreError::Unavailable("the search takes too long; add a word or limit its dates".into()));
+            }
+            let found =
+                if self.has_started { self.search_window().await? } else { self.search_first_entries().await? };
+            self.has_started = true;
+            if !found.is_empty() {
+                return Ok(Some(found));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn search_first_entries(&mut self) -> Result<Vec<Key>, StoreError> {
+        let entries = self.fetch_first_entries().await?;
+        let mut found = Vec::new();
+        for entry in &entries {
+            if self.scope.contains(entry)? && self.has_all_words(&entry.get::<String>("words")?) {
+                found.push(Key::read(entry)?);
+            }
+        }
+        let Some(last) = entries.get(FIRST_STEP_ENTRIES - 1) else {
+            self.windows.skip(u64::MAX);
+            return Ok(found);
+        };
+        // Further archives may have an entry with the last id, so that id is left to the next step.
+        let last_id = last.get_u64("id")?;
+        found.retain(|key| key.id != last_id);
+        self.windows.skip(self.windows.distance(entries[0].get_u64("id")?));
+        self.windows.advance(self.windows.distance(last_id), found.len());
+        Ok(found)
+    }
+
+    /// PostgreSQL puts each of an entry's words in quotes.
+    fn has_all_words(&self, entry: &str) -> bool {
+        self.words.iter().all(|word| entry.split([' ', '\'']).any(|it| it == word))
+    }
+
+    async fn fetch_first_entries(&self) -> Result<Vec<Row>, StoreError> {
+        let sql = match (&self.scope, self.windows.is_newest_first) {
+            (Scope::Keys(_), _) => NEWEST_ENTRIES,
+            (Scope::Archive { peer_hash: None, .. }, true) => entries_of_archive!("DESC"),
+            (Scope::Archive { peer_hash: None, .. }, false) => entries_of_archive!("ASC"),
+            (Scope::Archive { .. }, true) => entries_of_conversation!("DESC"),
+            (Scope::Archive { .. }, false) => entries_of_conversation!("ASC"),
+        };
+        let Range { start, end } = self.windows.remaining;
+        let mut values = Vec::from([start, end, FIRST_STEP_ENTRIES as u64].map(Value::from_u64));
+        if let Scope::Archive { owner, peer_hash } = self.scope {
+            values.push(Value::Integer(owner));
+            values.extend(peer_hash.map(Value::Integer));
+        }
+        self.searcher.reader.fetch_archive_rows(sql, &values).await
+    }
+
+    async fn search_window(&mut self) -> Result<Vec<Key>, StoreError> {
+        let window = self.windows.current();
+        let mut found = self.fetch_window(&window).await?.iter().map(Key::read).collect::<Result<Vec<_>, _>>()?;
+        if found.len() as u64 == capacity(&window) {
+            self.windows.narrow(found.iter().map(|key| key.id));
+            return Ok(Vec::new());
+        }
+        found.sort_unstable_by_key(|key| self.windows.distance(key.id));
+        self.windows.advance(window.end - window.start, found.len());
+        Ok(found)
+    }
+
+    async fn fetch_window(&self, window: &Range<u64>) -> Result<Vec<Row>, StoreError> {
+        let Searcher { reader, backend } = self.searcher;
+        let [start, end, limit] = [window.start, window.end, capacity(window)].map(Value::from_u64);
+        if *backend == Backend::Sqlite {
+            let query = self.fts5_query(periods(window));
+            return reader.fetch_rows(WINDOW_ON_SQLITE, &[start, end, limit, Value::Text(&query)]).await;
+        }
+        let words = format!("'{}'", self.words.join("' & '"));
+        let keys = super::comma_separated(self.scope.keys());
+        let periods = periods(window).map(super::comma_separated);
+        let owner = if let Scope::Archive { owner, .. } = self.scope { owner } else { 0 };
+        let terms = [Value::Text(&words), Value::Text(&keys), Value::OptionalText(periods.as_deref())];
+        let values = [&[start, end, limit], &terms[..], &[Value::Integer(owner)]].concat();
+        reader.fetch_archive_rows_with(&FULL_TEXT, WINDOW_ON_POSTGRES, &values).await
+    }
+
+    fn fts5_query(&self, periods: Option<RangeInclusive<u64>>) -> String {
+        let any_of = |terms: Vec<String>| format!("(\"{}\")", terms.join("\" OR \""));
+        let mut conditions = Vec::from_iter(self.words.iter().map(|word| format!("\"{word}\"")));
+        conditions.push(any_of(self.scope.keys().iter().map(|key| format!("#{key}")).collect()));
+        conditions.extend(periods.map(|periods| any_of(periods.map(|period| format!("@{period}")).collect())));
+        conditions.join(" AND ")
+    }
+}
