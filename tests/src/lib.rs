@@ -7,6 +7,7 @@
 //! | [`kubernetes`] | a release of the Helm chart on the test cluster |
 //! | [`process`] | a child process that can be watched and signalled, and is killed on drop |
 //! | [`postgres`] | databases for clusters |
+//! | [`patroni`] | a PostgreSQL cluster that fails over by itself |
 //! | [`redis`] | a Redis server that a test can take down |
 //! | [`prometheus`] | a Prometheus that scrapes a deployment |
 //! | [`otlp`] | an OTLP receiver that records its input |
@@ -30,6 +31,8 @@ pub mod ledger;
 pub mod manual;
 pub mod network;
 pub mod otlp;
+pub mod patroni;
+pub mod pgbouncer;
 pub mod pki;
 pub mod player;
 pub mod postgres;

@@ -1,16 +1,12 @@
-//! Tests PostgreSQL as operators set it up: behind PgBouncer, with TLS, with restricted roles and with rotating passwords.
+//! Tests PostgreSQL as operators set it up: with TLS, with restricted roles and with rotating passwords.
 
 mod debian;
 mod libpq;
 
-use std::net::SocketAddr;
-use std::path::Path;
-
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
-use tokio::net::TcpStream;
-use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
+use vesta_tests::deployment::{DOMAIN, Options, SingleServer};
 use vesta_tests::postgres::{self, execute_sql};
-use vesta_tests::process::{Output, Process, ProcessOptions, run_vesta_with_env, system_program};
+use vesta_tests::process::{Output, run_vesta_with_env};
 use vesta_tests::{poll_until, run_async_test};
 
 async fn migrate(url: &str, variables: &[(&str, &str)]) -> Output {
@@ -18,7 +14,7 @@ async fn migrate(url: &str, variables: &[(&str, &str)]) -> Output {
 }
 
 /// Starts a server that is expected to refuse the database, and returns its error output.
-async fn startup_error(url: &str) -> String {
+pub async fn startup_error(url: &str) -> String {
     let data = tempfile::tempdir().expect("a directory");
     let variables = [("VESTA_STORAGE_URL", url), ("VESTA_ADMINISTRATION_HTTP", "127.0.0.1:0")];
     let output =
@@ -35,50 +31,6 @@ async fn start_server_on_database(url: &str) -> SingleServer {
 async fn write_server_file(url: &str, name: &str, text: &str) {
     let lines = format!("SELECT unnest(string_to_array('{text}', chr(10)))");
     execute_sql(url, &format!("COPY ({lines}) TO PROGRAM 'umask 077; cat >{name}'")).await;
-}
-
-async fn start_pgbouncer(directory: &Path, server: SocketAddr, mode: &str) -> (Process, String) {
-    use std::os::unix::fs::MetadataExt;
-    let (address, config) = (free_address(None), directory.join(format!("{mode}.ini")));
-    // PgBouncer refuses to run as root.
-    let user =
-        if std::fs::metadata(directory).expect("the directory exists").uid() == 0 { "user = nobody" } else { "" };
-    let text = format!(
-        "[databases]\n* = host={} port={} user=vesta\n[pgbouncer]\nlisten_addr = {}\nlisten_port = {}\nunix_socket_dir =\n\
-         auth_type = any\npool_mode = {mode}\n{user}\n",
-        server.ip(),
-        server.port(),
-        address.ip(),
-        address.port()
-    );
-    std::fs::write(&config, text).expect("a writable directory");
-    let (arguments, log) = ([config.to_str().expect("a plain path")], directory.join(format!("{mode}.log")));
-    let process =
-        Process::start_program("PgBouncer", &system_program("pgbouncer"), &arguments, &log, &ProcessOptions::default());
-    poll_until("PgBouncer to listen", async || TcpStream::connect(address).await.ok()).await;
-    (process, format!("postgres://vesta@{address}/vesta_e2e"))
-}
-
-#[test]
-fn pgbouncer_keeps_the_timeouts_in_session_mode_and_is_refused_in_transaction_mode() {
-    run_async_test(async {
-        let ((database, url), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
-        let (_transaction, pooled) = start_pgbouncer(directory.path(), database.address().await, "transaction").await;
-        let error = startup_error(&pooled).await;
-        assert!(error.contains("pool_mode = session"), "{error}");
-
-        let (_session, pooled) = start_pgbouncer(directory.path(), database.address().await, "session").await;
-        let server = start_server_on_database(&pooled).await;
-        let record_settings = "CREATE TABLE seen (settings text);
-            CREATE FUNCTION record() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
-              INSERT INTO seen SELECT concat_ws(' ', current_setting('statement_timeout'), current_setting('lock_timeout'),
-                current_setting('idle_in_transaction_session_timeout'), current_setting('jit'));
-              RETURN NEW; END $$;
-            CREATE TRIGGER record AFTER INSERT ON accounts FOR EACH ROW EXECUTE FUNCTION record()";
-        execute_sql(&url, record_settings).await;
-        server.endpoints.add_user(&format!("juliet@{DOMAIN}")).await;
-        assert_eq!(execute_sql(&url, "SELECT settings FROM seen").await, "10s 5s 4s off");
-    });
 }
 
 fn new_ca(name: &str) -> CertifiedIssuer<'static, KeyPair> {

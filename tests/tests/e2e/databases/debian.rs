@@ -99,6 +99,14 @@ fn manual_works_with_stock_postgresql_and_pgbouncer() {
         );
         pooler.wait_for_log("process up").await;
         add_user(adapted_code_block(PAGE, ":6432", &[("6432", &pooler_port), password]), "nurse").await;
+
+        let session_config = std::fs::read_to_string(&config).unwrap();
+        let transaction_entry =
+            adapted_code_block(PAGE, "pool_mode=transaction", &[("db.example.com", "127.0.0.1"), ("5432", port)]);
+        database.write("pgbouncer.ini", &session_config.replace(&entry, &transaction_entry));
+        pooler.signal("HUP").await;
+        pooler.wait_for_log("SIGHUP").await;
+        add_user(adapted_code_block(PAGE, "pool_mode = ", &[("6432", &pooler_port), password]), "tybalt").await;
         for (password, name, cause) in
             [("typo", "vesta", "authentication failed"), ("password", "typo", "no such database")]
         {
