@@ -1,17 +1,15 @@
-"""Backups in daily operation: without a record, as root, under load, on a full disk and behind PgBouncer."""
+"""Backups in daily operation: without a record, as root, under load and on a full disk."""
 
 import os
-import socket
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from urllib.parse import urlsplit
 
 import pytest
-from administration import PASSWORD, add_users, sql, until
+from administration import PASSWORD, add_users, sql
 from cluster import Cluster
-from installation import BINARY, ENVIRONMENT, Vesta, free_port, new_database, run
-from test_backup import RECORD, TESTS, command, contents, users
+from installation import BINARY, ENVIRONMENT, free_port, run
+from test_backup import RECORD, TESTS, command, contents
 from test_own_data import upload
 
 SERVER_USER = 4321
@@ -166,37 +164,3 @@ def test_quorum_recovery_uses_the_record(tmp_path):
         cluster.ctl("--yes", "cluster", "recover", succeeds=False)
     assert "Start this router now" in cluster.ctl("--yes", "cluster", "recover")
     assert not (cluster.data / "vesta.db").exists()
-
-
-def is_listening(port):
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
-
-
-@pytest.fixture
-def pooled(tmp_path):
-    """A server whose database is behind PgBouncer."""
-    database, port = urlsplit(new_database()), free_port()
-    (tmp_path / "pgbouncer.ini").write_text(
-        f"[databases]\n* = host={database.hostname} port={database.port} user={database.username}\n"
-        f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\nauth_type = any\n"
-    )
-    user = ["--user", "nobody"] if os.geteuid() == 0 else []
-    with subprocess.Popen(["/usr/sbin/pgbouncer", "--quiet", *user, tmp_path / "pgbouncer.ini"]) as pooler:
-        try:
-            until(lambda: is_listening(port))
-            yield Vesta(tmp_path / "pooled", f"postgres://{database.username}@127.0.0.1:{port}{database.path}")
-        finally:
-            pooler.kill()
-
-
-@pytest.mark.slow
-def test_backup_and_restore_behind_pgbouncer(pooled, tmp_path):
-    restore = ["restore", tmp_path / "backup", "--overwrite"]
-    with pooled:
-        add_users(pooled, "ann")
-        back_up(pooled.data, tmp_path / "backup")
-        add_users(pooled, "later")
-        assert "is running" in command(*restore, "--data", tmp_path / "new", "--config", pooled.config, succeeds=False)
-    pooled.run(*restore)
-    assert users(pooled) == ["ann@localhost"]

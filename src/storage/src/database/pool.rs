@@ -222,6 +222,11 @@ impl Pool {
         }
     }
 
+    /// The number of open connections.
+    pub(super) fn size(&self) -> usize {
+        self.current().connections.size() as usize
+    }
+
     /// Samples the connections for the metrics.
     pub(crate) fn report_load(&self) {
         METRICS.record_pool(&self.current().connections);
