@@ -70,7 +70,7 @@ impl PhaseTimer {
 }
 
 /// Prints the history's summary, and fails if a rule is violated.
-fn assert_no_violations(history: &History) {
+pub fn assert_no_violations(history: &History) {
     let violations = print_violations(history);
     assert!(violations == 0, "rules are broken, see above: {violations}");
 }

@@ -118,6 +118,10 @@ fn version_1_certificate_encrypts_and_is_verified_once_reissued() {
         database.use_certificate("server").await;
         let verified = "sslmode=verify-full&sslrootcert=$/root.crt&host=localhost&hostaddr=127.0.0.1";
         database.expect(verified, Ok(())).await;
+        // Each host is verified by its own name.
+        let two_hosts = "sslmode=verify-full&sslrootcert=$/root.crt&hostaddr=127.0.0.1,127.0.0.1&host=a.invalid";
+        database.expect(&format!("{two_hosts},localhost"), Ok(())).await;
+        database.expect(&format!("{two_hosts},b.invalid"), Err("b.invalid")).await;
         database.expect("sslmode=verify-ca&sslrootcert=$/other.crt", Err("Set sslrootcert")).await;
 
         let revoke = r"printf '[ca]\ndefault_ca=ca\ndatabase=index\ncrlnumber=number\ndefault_md=sha256\n' >ca.cnf
