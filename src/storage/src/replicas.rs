@@ -146,6 +146,10 @@ impl Replicas {
     pub(crate) async fn watch(&self, primary: &Pool) {
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
+            // Without the primary's position, a check would blame healthy replicas.
+            if !self.all().is_empty() && primary.acquire().await.is_err() {
+                continue;
+            }
             let statuses = self.check(primary).await;
             METRICS.record_replicas(&Vec::from_iter(statuses.iter().map(ReplicaStatus::state)));
         }
