@@ -5,6 +5,8 @@ postgresql:
   existingSecret: vesta-db-app
   caSecret: vesta-db-ca
   host: vesta-db-rw
+  # The standbys serve archive searches, analytics and exports.
+  readReplicas: {host: vesta-db-ro}
   # The database is part of the release, so it does not exist when the Job would run. The routers migrate it instead.
   migration: {enabled: false}
 

@@ -37,10 +37,12 @@
 
 {{- if eq $component "router" -}}
   {{- $_ := set $cluster "shards" (int $v.routers.shards) -}}
+  {{- if not (include "vesta.isPreviousImage" $root) }}{{ $_ := set $cluster "auto_reshard" true }}{{ end -}}
   {{- $_ := set $cluster "rejoin" true -}}
   {{- $_ := set $cluster "auto_recover" (or $v.routers.autoRecover (not $v.routers.persistence.enabled)) -}}
   {{- $_ := set $cluster "decommission_timeout" (printf "%d s" (sub $v.routers.terminationGracePeriodSeconds 30)) -}}
   {{- $storage := include "vesta.storage" (list $root $v.postgresql.user) | fromJson -}}
+  {{- $_ := merge $storage (include "vesta.readReplicas" $v.postgresql | fromJson) -}}
   {{- $_ := set $config "storage" (set $storage "pool_size" (int $v.postgresql.poolSize)) -}}
   {{- if $v.routers.followStatefulSet }}{{ $_ := set $config "kubernetes" (dict "statefulset" (printf "%s-router" $name)) }}{{ end -}}
 {{- else -}}
@@ -171,12 +173,43 @@ data:
 {{- /* The keys of [storage] that locate the database, as JSON. Takes the root and the database role. */ -}}
 {{- define "vesta.storage" -}}
 {{- $db := (first .).Values.postgresql -}}
+{{- /* Earlier images do not know this key. */ -}}
+{{- $pooler := ternary (dict "pool_mode" "transaction") dict (eq $db.poolMode "transaction") -}}
 {{- if $db.host -}}
-{{- $escaped := list -}}
-{{- range list (last .) $db.database }}{{ $escaped = append $escaped (urlquery . | replace "+" "%20") }}{{ end -}}
-{{- $url := printf "postgres://%s@%s:%d/%s?sslmode=%s" (first $escaped) $db.host (int $db.port) (last $escaped) $db.sslmode -}}
-{{ dict "url" $url "password_file" "/etc/vesta/postgresql/secret" | toJson }}
+{{- $url := include "vesta.databaseUrl" (dict "db" $db "user" (last .) "hosts" $db.host) -}}
+{{ dict "url" $url "password_file" "/etc/vesta/postgresql/secret" | merge $pooler | toJson }}
 {{- else -}}
-{{ dict "url_file" "/etc/vesta/postgresql/secret" | toJson }}
+{{ dict "url_file" "/etc/vesta/postgresql/secret" | merge $pooler | toJson }}
 {{- end -}}
+{{- end -}}
+
+{{- /* A URL without a password. Takes `db` (the values of `postgresql`), `user`, and comma-separated `hosts` with optional ports. */ -}}
+{{- define "vesta.databaseUrl" -}}
+{{- $addresses := list -}}
+{{- range $host := splitList "," (nospace .hosts) | compact -}}
+  {{- if regexMatch "^[^[]*:.*:" $host }}{{ $host = printf "[%s]" $host }}{{ end -}}
+  {{- $addresses = append $addresses (ternary $host (printf "%s:%d" $host (int $.db.port)) (regexMatch ":[0-9]+$" $host)) -}}
+{{- end -}}
+{{- $escaped := list -}}
+{{- range list .user .db.database }}{{ $escaped = append $escaped (urlquery . | replace "+" "%20") }}{{ end -}}
+{{- printf "postgres://%s@%s/%s?sslmode=%s" (first $escaped) (join "," $addresses) (last $escaped) .db.sslmode -}}
+{{- end -}}
+
+{{- /* The keys of [storage] for the read replicas, as JSON. Takes the values of `postgresql`. */ -}}
+{{- define "vesta.readReplicas" -}}
+{{- $keys := dict -}}
+{{- with .readReplicas.host -}}
+  {{- $_ := set $keys "replica_url" (print (include "vesta.databaseUrl" (dict "db" $ "user" $.user "hosts" .)) "&load_balance_hosts=random") -}}
+{{- end -}}
+{{- if .readReplicas.existingSecret }}{{ $_ := set $keys "replica_url_file" "/etc/vesta/postgresql-replicas/url" }}{{ end -}}
+{{- toJson $keys -}}
+{{- end -}}
+
+{{- /* The ports at which pods may reach the database, as a JSON list. Takes the values. */ -}}
+{{- define "vesta.databasePorts" -}}
+{{- $ports := append .networkPolicy.databasePorts .postgresql.port -}}
+{{- range splitList "," (print .postgresql.host "," .postgresql.readReplicas.host | nospace) -}}
+  {{- if regexMatch "(^[^:]*|]):[0-9]+$" . }}{{ $ports = append $ports (regexFind "[0-9]+$" . | atoi) }}{{ end -}}
+{{- end -}}
+{{- toJson $ports -}}
 {{- end -}}

@@ -5,7 +5,7 @@
 {{- range $component := ternary (list (include "vesta.frontend" .) (include "vesta.backend" .) | uniq) (list) $policy.enabled }}
 {{- $ports := list -}}
 {{- if eq $component "router" -}}
-  {{- $ports = append $policy.databasePorts $v.postgresql.port -}}
+  {{- $ports = include "vesta.databasePorts" $v | fromJsonArray -}}
   {{- if or $v.routers.followStatefulSet $v.routers.zoneAware }}{{ $ports = concat $ports $policy.apiServerPorts }}{{ end -}}
 {{- else -}}
   {{- if or $v.redis.existingSecret $v.config.redis }}{{ $ports = $policy.redisPorts }}{{ end -}}

@@ -147,6 +147,9 @@ spec:
 {{- end }}
 {{- if eq $component "router" }}
 {{ include "vesta.databaseSecrets" (list $root $v.postgresql.existingSecret) }}
+{{- with $v.postgresql.readReplicas.existingSecret }}
+- {name: postgresql-replicas, secretName: {{ quote . }}, items: [{key: {{ quote $v.postgresql.readReplicas.urlKey }}, path: url}]}
+{{- end }}
 {{- with and $v.s3.routers $v.s3.existingSecret }}
 - {name: s3, secretName: {{ quote . }}, items: [{key: secret, path: secret}]}
 {{- end }}

@@ -2,8 +2,14 @@
 {{- define "vesta.validate" -}}
 {{- $v := .Values -}}
 {{- if not $v.domain }}{{ fail "domain is required, for example --set domain=example.com" }}{{ end -}}
-{{- if and (not $v.postgresql.existingSecret) (or $v.postgresql.host $v.postgresql.migration.existingSecret) -}}
+{{- if and $v.postgresql.readReplicas.host (or $v.postgresql.readReplicas.existingSecret (not $v.postgresql.host)) -}}
+  {{- fail "postgresql.readReplicas.host needs postgresql.host. For a whole URL, set only postgresql.readReplicas.existingSecret" -}}
+{{- end -}}
+{{- if and (not $v.postgresql.existingSecret) (or $v.postgresql.host $v.postgresql.readReplicas.existingSecret $v.postgresql.migration.existingSecret) -}}
   {{- fail "postgresql.existingSecret is required: it names the Secret with the database's password or URL" -}}
+{{- end -}}
+{{- if and $v.postgresql.citus.distribute (or $v.postgresql.throwaway.enabled (not (and $v.postgresql.existingSecret $v.postgresql.migration.enabled))) -}}
+  {{- fail "postgresql.citus.distribute needs a Citus coordinator in postgresql.existingSecret, and postgresql.migration.enabled" -}}
 {{- end -}}
 {{- $routers := int $v.routers.replicas -}}
 {{- if not $v.routers.allowAnyCount -}}
