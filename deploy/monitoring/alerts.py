@@ -141,6 +141,14 @@ ALERTS = [
         "Reads on {{ $labels.instance }} wait for a database connection.",
     ),
     Alert(
+        "VestaDatabaseReplicaUnusable",
+        "warning",
+        f'max by ({CLUSTER}) (sum without (state) (avg_over_time(vesta_database_replicas{{state=~"lagging|unavailable"}}[5m])))',
+        "> 0.5",
+        "10m",
+        "A read replica lags or is unavailable most of the time.",
+    ),
+    Alert(
         "VestaDatabaseNotDurable",
         "warning",
         f'min by ({CLUSTER}) (vesta_router_database_durable{{loss="crash"}})',
@@ -155,6 +163,22 @@ ALERTS = [
         "< 3600",
         "0s",
         "The database has lost committed writes, or was replaced.",
+    ),
+    Alert(
+        "VestaCitusWorkerRolledBack",
+        "critical",
+        f"sum by ({CLUSTER}) (increase(vesta_database_worker_rollbacks_total[1h]))",
+        "> 0",
+        "0s",
+        "A Citus worker has lost committed messages.",
+    ),
+    Alert(
+        "VestaArchiveMaintenanceFailing",
+        "warning",
+        f"max by ({CLUSTER}) (vesta_database_archive_maintenance_age_seconds) / 3600",
+        "> 12",
+        "30m",
+        "The archive's partitions are not being created and dropped.",
     ),
     Alert(
         "VestaBackupOverdue",

@@ -259,11 +259,19 @@ def storage() -> list[Panel]:
             "short",
             {"{{state}}": total("vesta_database_connections", "state"), "limit": total("vesta_database_connections_limit")},
         ),
+        per_node("Moves to another primary", "short", "vesta_database_primary_changes_total"),
+        graph("Read replicas, summed over routers", "short", {"{{state}}": total("vesta_database_replicas", "state")}),
+        rate_by("Reads meant for a replica", "vesta_database_replica_reads_total", "server"),
         queues("Queues", "database_.*"),
         graph(
             "SQL statements",
             "ops",
             {"statements": rate("vesta_database_statements_total"), "batched reads": rate("vesta_database_batched_reads_total")},
+        ),
+        graph(
+            "Citus workers",
+            "ops",
+            {event: rate(f"vesta_database_worker_{event}_total") for event in ("transactions", "rollbacks")},
         ),
         graph(
             "Cache of offline accounts",
@@ -283,6 +291,15 @@ def storage() -> list[Panel]:
                 "pruned": rate("vesta_router_archive_entries_pruned_total"),
             },
         ),
+        graph(
+            "Archive partitions",
+            "short",
+            {
+                "existing": "max(vesta_database_archive_partitions)",
+                "dropped in the past day": "sum(increase(vesta_database_archive_partitions_dropped_total[1d]))",
+            },
+        ),
+        graph("Time since archive maintenance", "s", {"age": "max(vesta_database_archive_maintenance_age_seconds)"}),
         graph("Acknowledged data survives", "bool_yes_no", {"{{loss}}": "min by (loss) (vesta_router_database_durable)"}),
         per_node("Free disk space", "bytes", "vesta_disk_free_bytes", "The data directory, with the Raft log or SQLite."),
         graph("Database rollbacks", "short", {"total": "max(vesta_database_rollbacks_total)"}, "Each one has lost committed writes."),

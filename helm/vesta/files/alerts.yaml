@@ -106,6 +106,14 @@ groups:
     annotations:
       summary: Reads on {{ $labels.instance }} wait for a database connection.
       runbook_url: RUNBOOKS#vestadatabasepoolexhausted
+  - alert: VestaDatabaseReplicaUnusable
+    expr: (max by (namespace, job) (sum without (state) (avg_over_time(vesta_database_replicas{SELECTOR,state=~"lagging|unavailable"}[5m])))) > 0.5
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: A read replica lags or is unavailable most of the time.
+      runbook_url: RUNBOOKS#vestadatabasereplicaunusable
   - alert: VestaDatabaseNotDurable
     expr: (min by (namespace, job) (vesta_router_database_durable{SELECTOR,loss="crash"})) < 1
     for: 10m
