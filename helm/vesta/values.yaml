@@ -121,7 +121,7 @@ postgresql:
   existingSecret: ""
   # -- The Secret's key for the URL.
   urlKey: uri
-  # -- Database host. If set, the chart builds the URL from the following values.
+  # -- Database host, or several as in `db1,db2:5433`. If set, the chart builds the URL from the following values.
   host: ""
   # -- Database port.
   # @schema {minimum: 1, maximum: 65535}
@@ -140,6 +140,16 @@ postgresql:
   # -- Read connections per router. Each router opens two more for writes.
   # @schema {minimum: 1}
   poolSize: 12
+  # -- Set `transaction` if the address is that of a connection pooler in transaction mode, such as PgBouncer.
+  # @schema {enum: [session, transaction]}
+  poolMode: session
+  readReplicas:
+    # -- Standbys for archive searches, analytics and exports, written like `postgresql.host`, whose other values they share.
+    host: ""
+    # -- Secret with the standbys' URL, instead of `host`.
+    existingSecret: ""
+    # -- The Secret's key for the URL.
+    urlKey: uri
   migration:
     # -- Runs `vesta migrate` as a Job before each install and upgrade.
     enabled: true
@@ -147,6 +157,12 @@ postgresql:
     existingSecret: ""
     # -- That role's name, if `host` is set. Default: `user`.
     user: ""
+  citus:
+    # -- Lets the migration Job distribute the archive over the workers of a Citus coordinator. Turning it off undoes nothing.
+    distribute: false
+    # -- Number of Citus shards. 0 means 4 for each worker, and at least 16.
+    # @schema {minimum: 0, maximum: 1024}
+    shards: 0
 
 redis:
   # -- Secret with a Redis URL. Connection managers then share limits and bans.
@@ -387,7 +403,7 @@ routers:
   replicas: 3
   # -- Allows other numbers. One or two routers survive no failure, and an even number no more than the odd one below it.
   allowAnyCount: false
-  # -- Number of shards, fixed at the first install.
+  # -- Number of shards. A change reshards the cluster after the routers' rollout, and all clients log in again.
   # @schema {minimum: 1, maximum: 4096}
   shards: 64
   # -- Lets routers read their StatefulSet, so that they hand over their shards when it is scaled down. Creates a Role.

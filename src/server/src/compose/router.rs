@@ -41,6 +41,7 @@ pub(crate) fn postgres_options(settings: &Settings) -> Result<Option<(String, Po
     let options = PostgresOptions {
         password,
         pool_size: settings.storage.pool_size,
+        pool_mode: settings.storage.pool_mode.into(),
         connect_timeout: settings.storage.connect_timeout.0,
         patience: settings.storage.retry_timeout.0,
         expects_schema: false,
@@ -88,7 +89,9 @@ pub async fn open_postgres(settings: &Settings, expects_schema: bool) -> Result<
                       (postgres://user:password@host:5432/database)";
         return Err(ComposeError::Setting { key: "storage.url", reason: reason.into() });
     };
-    Ok(Arc::new(SqlStore::open_postgres(&url, PostgresOptions { expects_schema, ..options }).await?))
+    let store = SqlStore::open_postgres(&url, PostgresOptions { expects_schema, ..options }).await?;
+    super::replicas::apply(&store, secrets::replica_credentials(settings)?.as_ref())?;
+    Ok(Arc::new(store))
 }
 
 /// Opens the router's Raft logs.
@@ -119,11 +122,16 @@ pub async fn build(
     if settings.storage.search_index {
         store.enable_search_index();
     }
+    if settings.storage.exact_retention {
+        store.enable_exact_retention();
+    }
     let durability_metrics = metrics.clone();
     let parts = RouterParts { config, engine, store: store.clone(), dialers, metrics };
     let router = Router::new(parts);
     let note = Arc::new(RwLock::new("not asked yet".to_owned()));
     router.spawn(watch_durability(store.clone(), note.clone(), durability_metrics));
+    let archive = store.clone();
+    router.spawn(async move { archive.run_archive_maintenance().await });
     let administration = Arc::new(RouterAdministration {
         router: router.clone(),
         database_description: Arc::new(move || note.read().clone()),
@@ -139,6 +147,7 @@ pub fn single_process_config(settings: &Settings) -> RouterConfig {
         join_addresses: Vec::new(),
         zone: String::new(),
         shard_count: single_process_shard_count(),
+        auto_reshard: false,
         raft_log_location: LogLocation::Memory,
         manager_grace: settings.cluster.manager_timeout.0,
         hibernation_timeout: settings.clients.push_resume_timeout.0,
@@ -167,6 +176,7 @@ pub async fn cluster_config(settings: &Settings, data: &Path) -> Result<RouterCo
         join_addresses: cluster.join.clone(),
         zone: identity::zone(settings).await?,
         shard_count: cluster.shards,
+        auto_reshard: cluster.auto_reshard,
         raft_log_location: LogLocation::Disk(data.join(RAFT_DIRECTORY)),
         manager_grace: cluster.manager_timeout.0,
         hibernation_timeout: settings.clients.push_resume_timeout.0,

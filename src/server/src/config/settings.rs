@@ -142,15 +142,23 @@ impl Default for Host {
 #[serde(default, deny_unknown_fields)]
 pub struct Storage {
     /// `sqlite` uses the file `vesta.db` in the data directory, and works only with `vesta serve`. A cluster needs PostgreSQL:
-    /// `postgres://user:password@host:5432/database?sslmode=verify-full`. After a failover, the same address must lead to the new
-    /// primary.
+    /// `postgres://user:password@host:5432/database?sslmode=verify-full`. Of several hosts, as in `db1:5432,db2:5432`, Vesta uses
+    /// the one that accepts writes.
     pub url: String,
     /// File that contains the URL, instead of `url`. Reloaded when it changes.
     pub url_file: Option<PathBuf>,
     /// File that contains the PostgreSQL password, which replaces any password in the URL. Reloaded when it changes.
     pub password_file: Option<PathBuf>,
+    /// PostgreSQL URL of one or more standbys, which then serve archive searches, analytics and exports. The primary takes over while they
+    /// lag or are down. `password_file` applies here too.
+    pub replica_url: Option<String>,
+    /// File that contains the standbys' URL, instead of `replica_url`. Reloaded when it changes.
+    pub replica_url_file: Option<PathBuf>,
     /// PostgreSQL connections per router for reads. Writes use two more.
     pub pool_size: u32,
+    /// Set `transaction` behind a connection pooler in transaction mode, such as PgBouncer. `session` is faster, and needs a direct
+    /// connection or a pooler in session mode.
+    pub pool_mode: PoolMode,
     /// Timeout for one attempt to get a PostgreSQL connection.
     pub connect_timeout: Period,
     /// How long operations are retried while PostgreSQL is unavailable. After that, they fail until the database is back.
@@ -158,6 +166,9 @@ pub struct Storage {
     /// Keeps a full-text index of archived messages, for the console's search and XEP-0431. It costs disk space and time for each
     /// message. `vesta ctl archive reindex` adds older messages.
     pub search_index: bool,
+    /// Deletes expired messages from PostgreSQL immediately, row by row. By default they are hidden immediately, and dropped with their
+    /// partition up to a twelfth of the retention later, which costs far less.
+    pub exact_retention: bool,
     /// Memory per router for the rosters and last published items of offline accounts, which their contacts' logins read. An account with
     /// 50 contacts takes about 16 KiB.
     pub cache_size: Size,
@@ -169,11 +180,34 @@ impl Default for Storage {
             url: "sqlite".into(),
             url_file: None,
             password_file: None,
+            replica_url: None,
+            replica_url_file: None,
             pool_size: 12,
+            pool_mode: PoolMode::Session,
             connect_timeout: Period::from_secs(3),
             retry_timeout: Period::from_secs(30),
             search_index: false,
+            exact_retention: false,
             cache_size: Size(256 << 20),
+        }
+    }
+}
+
+/// How long a connection to PostgreSQL keeps its server process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum PoolMode {
+    /// Until the connection closes.
+    Session,
+    /// Until the end of each transaction.
+    Transaction,
+}
+
+impl From<PoolMode> for vesta_storage::PoolMode {
+    fn from(mode: PoolMode) -> Self {
+        match mode {
+            PoolMode::Session => Self::Session,
+            PoolMode::Transaction => Self::Transaction,
         }
     }
 }
@@ -364,8 +398,12 @@ pub struct Cluster {
     /// router of that cluster has responded or used the database for 20 s. Stored data is kept, and clients log in again.
     /// Routers with Raft data take over another cluster's database after the same silence.
     pub auto_recover: bool,
-    /// Number of shards, fixed when the cluster is bootstrapped. `vesta serve` ignores it and uses two per core, from 4 to 64.
+    /// Number of shards of a new cluster. `vesta ctl cluster reshard` changes that of a running one. `vesta serve` ignores it and uses
+    /// two per core, from 4 to 64.
     pub shards: u32,
+    /// Reshard the cluster when `shards` has changed on all routers, which ends all sessions. The first value that the cluster sees
+    /// changes nothing. The Helm chart sets this.
+    pub auto_reshard: bool,
     /// How long a connection manager may be disconnected from a router before it counts as lost.
     pub manager_timeout: Period,
     /// How long a shard may be without a leader before it restarts from the remaining replicas. It should be longer than a reboot,
@@ -393,6 +431,7 @@ impl Default for Cluster {
             rejoin: false,
             auto_recover: false,
             shards: 64,
+            auto_reshard: false,
             manager_timeout: Period::from_secs(5),
             shard_recovery_timeout: Period::from_secs(60),
             decommission_timeout: Period::from_secs(540),
