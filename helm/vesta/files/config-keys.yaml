@@ -204,6 +204,7 @@ cluster: table
 cluster.address: text
 cluster.authority: text
 cluster.auto_recover: boolean
+cluster.auto_reshard: boolean
 cluster.ca: text
 cluster.certificate: text
 cluster.decommission_timeout: text
@@ -534,9 +535,13 @@ smtp.username: text
 storage: table
 storage.cache_size: text
 storage.connect_timeout: text
+storage.exact_retention: boolean
 storage.password_file: text
 storage.patience: text
+storage.pool_mode: text
 storage.pool_size: number
+storage.replica_url: text
+storage.replica_url_file: text
 storage.retry_timeout: text
 storage.search_index: boolean
 storage.url: text

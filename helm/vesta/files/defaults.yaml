@@ -50,9 +50,15 @@ postgresql.passwordKey: {"since": "0.1.1", "default": "password"}
 postgresql.sslmode: {"since": "0.1.1", "default": "verify-full"}
 postgresql.caSecret: {"since": "0.1.1", "default": ""}
 postgresql.poolSize: {"since": "0.1.1", "default": 12}
+postgresql.poolMode: {"since": "0.1.2", "default": "session"}
+postgresql.readReplicas.host: {"since": "0.1.2", "default": ""}
+postgresql.readReplicas.existingSecret: {"since": "0.1.2", "default": ""}
+postgresql.readReplicas.urlKey: {"since": "0.1.2", "default": "uri"}
 postgresql.migration.enabled: {"since": "0.1.1", "default": true}
 postgresql.migration.existingSecret: {"since": "0.1.1", "default": ""}
 postgresql.migration.user: {"since": "0.1.1", "default": ""}
+postgresql.citus.distribute: {"since": "0.1.2", "default": false}
+postgresql.citus.shards: {"since": "0.1.2", "default": 0}
 redis.existingSecret: {"since": "0.1.1", "default": ""}
 redis.urlKey: {"since": "0.1.1", "default": "url"}
 federation.enabled: {"since": "0.1.1", "default": false}
