@@ -45,6 +45,7 @@ def test_only_a_terminal_is_asked(server):
         "user erase ann@localhost": "\n",
         "cluster shutdown": "maybe\n",
         "cluster size 1": "no\n",
+        "cluster reshard 8": "no\n",
     }.items():
         code, output = run(server, line, typed)
         assert code == 64 and QUESTION in output

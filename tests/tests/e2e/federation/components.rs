@@ -29,7 +29,7 @@ pub fn server_options(listen: SocketAddr, grants: &str) -> Options {
     ))
 }
 
-fn new_component(listen: SocketAddr, secret: &str) -> Component {
+pub fn new_component(listen: SocketAddr, secret: &str) -> Component {
     let backoff = Backoff { first: Duration::from_millis(100), longest: Duration::from_secs(1), attempts_max: None };
     Component::new(COMPONENT_DOMAIN, secret, "127.0.0.1", listen.port())
         .expect("a domain")
@@ -43,7 +43,7 @@ fn with_echo_handler(component: Component, name: &'static str) -> Component {
 }
 
 /// Starts a component and waits for its handshake. The component runs until the returned task set is dropped.
-async fn start_component(component: Component) -> (Link, JoinSet<Result<(), Error>>) {
+pub async fn start_component(component: Component) -> (Link, JoinSet<Result<(), Error>>) {
     let ((connected, mut connections), mut task, link) = (mpsc::unbounded_channel(), JoinSet::new(), component.link());
     task.spawn(component.on_connect(move |_| std::future::ready(connected.send(()).map_err(|_| Error::Closed))).run());
     assert!(with_timeout("the handshake", connections.recv()).await.is_some(), "{:?}", task.join_next().await);

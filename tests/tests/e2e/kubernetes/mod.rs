@@ -7,5 +7,6 @@ mod image;
 mod install;
 mod metrics;
 mod rebalance;
+mod reshard;
 mod secrets;
 mod upgrades;

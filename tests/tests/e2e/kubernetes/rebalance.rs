@@ -9,7 +9,7 @@ use vesta_tests::run_async_test;
 
 use crate::rebalancing::assert_nothing_lost;
 
-const VALUES: &str = "postgresql.throwaway.enabled=true,postgresql.throwaway.image=localhost/postgres:lab,\
+pub(super) const VALUES: &str = "postgresql.throwaway.enabled=true,postgresql.throwaway.image=localhost/postgres:lab,\
                       postgresql.throwaway.resources.requests.cpu=10m,\
                       tls.mode=existingSecret,tls.existingSecret=clients,config.threads=1,\
                       routers.shards=4,routers.resources.requests.cpu=10m,\
