@@ -23,9 +23,10 @@ macro_rules! select_access {
     ($accounts:literal, $end:literal) => {
         concat!(
             "SELECT a.account, a.generation, d.key, d.value, ",
-            "(EXISTS (SELECT 1 FROM account_locks l WHERE l.account = a.account) ",
+            // With EXISTS, PostgreSQL may read a whole table into a hash for each page of accounts.
+            "((SELECT 1 FROM account_locks l WHERE l.account = a.account) IS NOT NULL ",
             "OR EXISTS (SELECT 1 FROM pending_renames n WHERE n.account = a.account AND n.blocks_login)) AS is_locked, ",
-            "EXISTS (SELECT 1 FROM credentials c WHERE c.account = a.account) AS has_password, ",
+            "(SELECT 1 FROM credentials c WHERE c.account = a.account LIMIT 1) IS NOT NULL AS has_password, ",
             "(EXISTS (SELECT 1 FROM admin_roles r WHERE r.account = a.account) ",
             "OR EXISTS (SELECT 1 FROM sso_roles r WHERE r.account = a.account)) AS has_role FROM ",
             $accounts,

@@ -95,8 +95,8 @@ impl SqlStore {
 
     /// The roles of a host's accounts, each with the identity provider that manages it, or an empty string.
     pub async fn roles_of_host(&self, host: &str) -> Result<Vec<(BareJid, StoredRole, String)>, StoreError> {
-        let sql = "SELECT r.account, r.role, r.domain, r.source FROM admin_roles r CROSS JOIN accounts a \
-                   WHERE a.account = r.account AND a.domain = $1";
+        let sql = "SELECT r.account, r.role, r.domain, r.source FROM admin_roles r \
+                   WHERE (SELECT a.domain FROM accounts a WHERE a.account = r.account) = $1";
         Ok(self
             .reader
             .fetch_rows(sql, &[Value::Text(host)])

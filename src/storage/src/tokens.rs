@@ -117,8 +117,9 @@ impl SqlStore {
 
     /// Deletes an account's tokens of one kind, except for the `keep` that expire last.
     pub async fn trim_tokens(&self, account: &BareJid, kind: &str, keep: u64) -> Result<(), StoreError> {
+        // Without `+ 0`, PostgreSQL would read all accounts' tokens in the order of their expiry.
         let sql = "DELETE FROM admin_tokens WHERE account = $1 AND kind = $2 AND hash NOT IN \
-                   (SELECT hash FROM admin_tokens WHERE account = $1 AND kind = $2 ORDER BY expires_at DESC LIMIT $3)";
+                   (SELECT hash FROM admin_tokens WHERE account = $1 AND kind = $2 ORDER BY expires_at + 0 DESC LIMIT $3)";
         self.query(sql, &[account.as_str().into(), kind.into(), keep.into()]).await.map(drop)
     }
 

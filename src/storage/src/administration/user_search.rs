@@ -139,8 +139,8 @@ impl SqlStore {
     /// Those of `accounts` that have a full name, each with that name.
     pub async fn user_names(&self, accounts: &[&str]) -> Result<Vec<(String, String)>, StoreError> {
         let sql = self.for_dialect(
-            "SELECT account, name FROM user_index \
-             WHERE account = ANY (ARRAY(SELECT json_array_elements_text(CAST($1 AS JSON)))) AND name <> ''",
+            "SELECT account, name FROM (SELECT DISTINCT json_array_elements_text(CAST($1 AS JSON)) AS jid) k, \
+             LATERAL (SELECT account, name FROM user_index WHERE account = k.jid LIMIT 1) u WHERE name <> ''",
             "SELECT account, name FROM user_index WHERE account IN (SELECT value FROM json_each($1)) AND name <> ''",
         );
         let accounts = serde_json::json!(accounts).to_string();

@@ -41,7 +41,8 @@ impl SqlStore {
         limit: u64,
     ) -> Result<Vec<AccountValue>, StoreError> {
         let sql = "SELECT a.account, a.created_at, d.value FROM accounts a JOIN account_data d ON d.account = a.account AND d.key = $5 \
-                   WHERE a.domain = $1 AND a.account >= $2 AND a.account < $3 ORDER BY a.account LIMIT $4";
+                   WHERE a.domain = $1 AND a.account >= $2 AND a.account < $3 AND d.account >= $2 AND d.account < $3 \
+                   ORDER BY a.account LIMIT $4";
         let params = [domain.into(), range.start.into(), range.end.into(), limit.into(), key.into()];
         self.query(sql, &params).await?.iter().map(read_account_value).collect()
     }
