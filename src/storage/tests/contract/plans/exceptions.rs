@@ -1,0 +1,83 @@
+//! What the plan test accepts, and why.
+
+/// Tables that may be scanned, and what they have one row for. Every other table counts as large.
+pub const SMALL_TABLES: &[(&str, &str)] = &[
+    ("admin_roles", "an administrator"),
+    ("archive_cutoffs", "a domain"),
+    ("archive_maintenance", "the deployment"),
+    ("bridge_reports", "a bridge"),
+    ("deployment_counters", "a counter in the code"),
+    ("deployment_secrets", "a secret in the code or a certificate"),
+    ("directory_state", "a domain"),
+    ("fences", "a shard"),
+    ("pending_erasures", "an erasure in progress"),
+    ("pending_renames", "a rename in progress"),
+    ("runtime_settings", "a setting or a ban, all of which each node keeps in memory"),
+    ("sso_roles", "an administrator"),
+];
+
+/// Files whose SQL is not planned, and why.
+pub const UNPLANNED_FILES: &[(&str, &str)] = &[
+    ("migration/src/openfire/", "reads all of another server's database"),
+    ("storage/src/backup/", "copies whole tables"),
+    ("storage/src/citus/", "distributes whole tables"),
+    ("storage/src/copy.rs", "copies whole tables"),
+    ("storage/src/database/migrations/", "changes the schema"),
+    ("storage/src/distributed/location.rs", "needs the catalog of Citus"),
+];
+
+/// Assembled statements that the workload cannot make a store send, written out.
+pub const UNSENT_STATEMENTS: &[&str] =
+    &["SELECT DISTINCT CAST(owner AS BIGINT) AS owner FROM log_entries WHERE waiting AND owner IN ($1, $2)"];
+
+/// Indexes with a condition that has only one bound, but selects few rows: the expired ones, or those of a rare kind.
+pub const TAIL_INDEXES: &[(&str, &str)] = &[
+    ("admin_counters_by_expiry", "until < $1"),
+    ("admin_tokens_by_expiry", "expires_at < $1"),
+    ("admin_tokens_by_parent", "parent IS NOT NULL"),
+    ("admin_tokens_for_api", "kind = 'api'"),
+    ("login_history_by_hour", "hour <= $1"),
+];
+
+/// The first parameters' types for the statements that contain a text, where PostgreSQL cannot infer them.
+pub const PARAMETER_TYPES: &[(&str, &str)] = &[
+    ("SELECT $1, 'accounts', $2", "(text, bigint, bigint)"),
+    ("SELECT $1, 'client', $2", "(text, bigint, bigint)"),
+    ("UPDATE collection_items SET value = $5", "(text, text, text, bytea, bytea)"),
+    ("INSERT INTO audit_log", "(bigint)"),
+];
+
+/// Statements that contain `sql` may scan `table`.
+pub struct AcceptedScan {
+    pub table: &'static str,
+    pub sql: &'static str,
+    pub reason: &'static str,
+}
+
+const fn scan(table: &'static str, sql: &'static str, reason: &'static str) -> AcceptedScan {
+    AcceptedScan { table, sql, reason }
+}
+
+pub const ACCEPTED_SCANS: &[AcceptedScan] = &[
+    scan(
+        "account_activity",
+        "FROM account_activity WHERE domain = $1 AND seen_at >=",
+        "a periodic job counts the active users",
+    ),
+    scan("account_data", "WHERE key = $1 AND value = $2", "an import removes the markers that it has written"),
+    scan("account_data", "COUNT(*) AS found FROM account_data d", "counts a service's rooms, or one user's nodes"),
+    scan("account_data", "d.key = $3 WHERE a.domain = $1", "returns all accounts that have the key"),
+    scan("account_data", "WHERE d.key = $1 ORDER BY d.account", "returns all groups or rooms that have the key"),
+    scan("accounts", "d.key = $3 WHERE a.domain = $1", "returns all accounts that have the key"),
+    scan("accounts", "SELECT $1, 'accounts', $2", "a periodic job counts the accounts"),
+    scan("accounts", "SELECT COUNT(*) AS users", "counts a domain's accounts for an administrator"),
+    scan("accounts", "AS found FROM accounts a WHERE", "returns a row for each entity of a service"),
+    scan("accounts", "SELECT p.account, p.properties", "returns a row for each entity of a service"),
+    scan("admin_counters", "WHERE substr(name,", "once per erasure, on counters that expire soon"),
+    scan("admin_tokens", "DELETE FROM admin_tokens WHERE domain", "once per removed domain"),
+    scan("audit_log", "substr(command, 1, length($2))", "an administrator searches for substrings and counts them"),
+    scan("statistics", "AND day >= $2", "reads only the requested days"),
+    scan("statistics", "AND value = 1", "once per erasure, on at most 100 client names a day"),
+    scan("user_index", "email LIKE '%@%'", "a command copies all of a domain's addresses, in pages"),
+    scan("user_index", "search_text LIKE", "an administrator searches for substrings and sorts by any column"),
+];

@@ -1,0 +1,39 @@
+-- One domain has most accounts, and one archive half of all messages. This skew misleads a planner that relies on averages. No table has
+-- more than the 30,000 rows that ANALYZE samples, so the plans are the same in each run.
+CREATE TEMPORARY TABLE users AS
+SELECT n, 'user' || n || '@' || domain AS account, domain
+FROM generate_series(1, 3000) n, LATERAL (SELECT CASE WHEN n % 50 = 0 THEN 'small.example' ELSE 'large.example' END) d (domain);
+
+INSERT INTO accounts (account, domain, created_at) SELECT account, domain, n FROM users;
+INSERT INTO logs (account) SELECT account FROM users;
+INSERT INTO credentials SELECT account, 'SHA-1', '', 1, '', '' FROM users;
+INSERT INTO account_data SELECT account, key, '' FROM users, unnest(ARRAY['last', 'private', 'member:' || account]) key;
+INSERT INTO collection_items SELECT account, 'node', place, place, '' FROM users, generate_series(1, 2) place;
+INSERT INTO roster_items
+SELECT account, 'user' || n + k || '@large.example', NULL, '[]', 'both', FALSE, NULL, FALSE, TRUE FROM users, generate_series(1, 3) k;
+INSERT INTO account_locks SELECT account FROM users WHERE n % 3 = 0;
+INSERT INTO account_properties SELECT account, '{}' FROM users;
+INSERT INTO account_activity SELECT account, domain, n, 'client' || n % 20 FROM users;
+INSERT INTO recovery_emails SELECT account, account, 'user' FROM users;
+INSERT INTO login_history SELECT account, n % 700, '192.0.2.1', 'PLAIN', 'success', 1, n, 0, 0 FROM users;
+INSERT INTO pending_removals SELECT 'former' || account FROM users;
+INSERT INTO admin_tokens SELECT md5(account), CASE WHEN n % 500 = 0 THEN 'api' ELSE 'session' END, '', account, '', domain, n, n FROM users;
+INSERT INTO admin_counters SELECT 'login:' || account, 1, n FROM users;
+INSERT INTO audit_log (at, actor, via, command, domain, input, outcome) SELECT n, account, 'api', 'users.add', domain, '{}', 'ok' FROM users;
+INSERT INTO statistics SELECT domain, (ARRAY['room', 'client', 'messages'])[1 + n % 3], n / 30, account, n FROM users;
+INSERT INTO webhook_deliveries SELECT 'hook' || n % 2, n, '', '', CASE WHEN n % 3 = 0 THEN 'pending' ELSE 'delivered' END, 1, n, n, '' FROM users;
+UPDATE user_index SET change_id = 0 WHERE account NOT LIKE 'user10%';
+
+-- Half of the messages are in the oldest partition, and half in the newest.
+INSERT INTO log_entries (owner, id, peer_hash, peer, archived, waiting, stanza)
+SELECT CASE WHEN n % 2 = 0 THEN 1 ELSE n % 500 END, (n / 6000 * 8000000000000 + n * 1000) << 20, n % 7, 'peer', TRUE, n % 199 = 0, ''
+FROM generate_series(1, 11999) n;
+INSERT INTO search_entries (owner, id, words)
+SELECT owner, id, array_to_tsvector(ARRAY['all', 'word' || id % 1009]) FROM log_entries ON CONFLICT DO NOTHING;
+
+-- A vacuum during the test could change the plans.
+DO $$ DECLARE relation regclass; BEGIN
+    FOR relation IN SELECT oid FROM pg_class WHERE relnamespace = current_schema()::regnamespace AND relkind = 'r' LOOP
+        EXECUTE format('ALTER TABLE %s SET (autovacuum_enabled = off)', relation);
+    END LOOP;
+END $$;

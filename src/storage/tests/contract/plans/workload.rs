@@ -1,0 +1,145 @@
+//! Makes a store send each variant of the statements that it assembles from parts or runs under other settings.
+
+use std::collections::BTreeSet;
+
+use vesta_engine::message_store::{StoredId, StoredQuery, View};
+use vesta_engine::rename::Rename;
+use vesta_engine::store::Change;
+use vesta_engine::{Store, StoreError};
+use vesta_storage::administration::logins::StoredLogin;
+use vesta_storage::administration::user_index::IndexedProfile;
+use vesta_storage::administration::user_search::UserQuery;
+use vesta_storage::{SqlStore, audit, import};
+use vesta_xmpp::BareJid;
+use vesta_xmpp::sasl::Hash;
+
+use crate::message_store::{ARCHIVE_QUERY, append, entry, id};
+use crate::support::{LEADER_FENCE, NOW, create_account, credentials, jid};
+
+const DOMAIN: &str = "a.example";
+const PEER: &str = "juliet@a.example";
+
+type Outcome = Result<(), StoreError>;
+
+pub async fn run(store: &SqlStore) -> Outcome {
+    let account = create_account(store, "romeo@a.example").await;
+    // Without the search index, a single message needs no transaction.
+    append(store, &account, [entry(0, PEER)]).await;
+    store.enable_search_index();
+    append(store, &account, (1..200).map(|number| entry(number, PEER))).await;
+    page_messages(store, &account).await?;
+    search_messages(store, &account).await?;
+    read_account(store, &account).await?;
+    list_users(store, &account).await?;
+    use_audit_log(store).await?;
+    import_account(store).await?;
+    rename_and_erase(store, &account).await
+}
+
+async fn page_messages(store: &SqlStore, account: &BareJid) -> Outcome {
+    for view in [View::Archived, View::Waiting] {
+        for peer in [None, Some(PEER), Some("juliet@a.example/balcony")] {
+            for ids in [None, Some(vec![id(1)]), Some(vec![id(1), id(2)])] {
+                let query = StoredQuery { view, peer: peer.map(|it| it.parse().expect("a JID")), ids, ..ARCHIVE_QUERY };
+                store.log_count(account, &query).await?;
+                store.log_page(account, &query).await?;
+                store.log_page(account, &StoredQuery { backwards: true, ..query }).await?;
+            }
+        }
+    }
+    store.log_waits(&[jid(PEER)]).await?;
+    store.log_waits(&[jid(PEER), account.clone()]).await?;
+    store.log_state(LEADER_FENCE, account, 1).await?;
+    store.stored_bytes_after(DOMAIN, "").await.map(drop)
+}
+
+async fn search_messages(store: &SqlStore, account: &BareJid) -> Outcome {
+    for backwards in [false, true] {
+        for peer in [None, Some(PEER.parse().expect("a JID"))] {
+            store.log_search(account, "1", &StoredQuery { peer, backwards, ..ARCHIVE_QUERY }).await?;
+        }
+    }
+    store.recent_archives(&[DOMAIN], id(0), id(9), 1).await.map(drop)
+}
+
+async fn read_account(store: &SqlStore, account: &BareJid) -> Outcome {
+    store.verifier(account, Hash::Sha256).await?;
+    store.login_verifier(account, Hash::Sha256).await?;
+    store.access(account).await?;
+    store.access_of_accounts(&BTreeSet::from([account.as_str(), PEER])).await?;
+    store.access_by_account(DOMAIN, None, 1).await?;
+    store.roster(account).await?;
+    store.data(account, "key").await?;
+    store.data_keys(account).await?;
+    store.items(account, "node", 0..=u64::MAX, 1).await?;
+    store.roles(Some(account), DOMAIN).await?;
+    store.roles(None, DOMAIN).await?;
+    let grant = Change::DataPut { key: format!("member:{PEER}"), value: "value".into() };
+    store.write(LEADER_FENCE, account, vec![grant]).await?;
+    store.grants_to(&jid(PEER), None, 1).await.map(drop)
+}
+
+async fn list_users(store: &SqlStore, account: &BareJid) -> Outcome {
+    for only_locked in [false, true] {
+        let query = UserQuery { domain: DOMAIN, search: "", only_locked, online: None, online_accounts: &[] };
+        store.users(query, "", 1).await?;
+        store.count_matching_users(query).await?;
+        store.sorted_users(query, ("name", false), 0, 1).await?;
+        store.sorted_users(query, ("name", true), 0, 1).await?;
+    }
+    let stale = store.stale_user_entries(DOMAIN, "").await?;
+    let profile = || IndexedProfile { name: "Romeo".into(), email: String::new(), aliases: String::new() };
+    store.update_user_entries(&Vec::from_iter(stale.into_iter().map(|entry| (entry, profile())))).await?;
+    let login = StoredLogin {
+        account: account.to_string(),
+        address: "192.0.2.1".into(),
+        method: "PLAIN".into(),
+        outcome: "success".into(),
+        attempts: 1,
+        last_at: NOW.0,
+        was_delayed: false,
+        generation: 0,
+    };
+    store.add_logins(&[login]).await.map(drop)
+}
+
+async fn use_audit_log(store: &SqlStore) -> Outcome {
+    for domain in ["", DOMAIN] {
+        let filter = audit::Filter { domain, terms: Default::default(), command: "", outcome: "", time: 0..1 };
+        store.count_audit_entries(&filter).await?;
+        store.audit_page(&filter, 0, false, 1).await?;
+        store.audit_page(&filter, 0, true, 1).await?;
+    }
+    let entry = audit::Entry {
+        actor: PEER.into(),
+        command: "users.add".into(),
+        domain: DOMAIN.into(),
+        input: "{}".into(),
+        outcome: "ok".into(),
+        mentioned_accounts: None,
+    };
+    store.append_audit_entry(NOW.0, "api", &entry).await.map(drop)
+}
+
+async fn import_account(store: &SqlStore) -> Outcome {
+    let rows = [
+        import::Row::Account { created: NOW, replaces: true },
+        import::Row::Created(NOW),
+        import::Row::Credentials(credentials(&[Hash::Sha256], 1)),
+        import::Row::Seen(NOW),
+    ];
+    let mut writer = store.import_writer("source".into(), NOW).await?;
+    writer.write(&rows.map(|row| (jid(PEER), row))).await.expect("imports");
+    writer.finish().await
+}
+
+async fn rename_and_erase(store: &SqlStore, account: &BareJid) -> Outcome {
+    let hosts = [DOMAIN.to_owned()];
+    let rename = Rename { old: jid(PEER), new: jid("julia@a.example") };
+    store.begin_rename(LEADER_FENCE, &rename, Vec::new(), NOW).await?;
+    store.readdress_conversations(&rename, &hosts).await?;
+    store.messages_containing(account, "text", StoredId(0)).await?;
+    store.scan_messages_for_mentions(&hosts, account, Default::default()).await?;
+    store.delete_messages(account, &[id(0)]).await?;
+    store.erase_conversations(&rename.new).await.map(drop)
+}
