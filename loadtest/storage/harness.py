@@ -1,0 +1,151 @@
+"""Starts, loads and measures the servers of the storage benchmarks."""
+
+import json
+import os
+import re
+import shlex
+import subprocess
+import sys
+import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from statistics import median
+from tempfile import TemporaryDirectory
+
+ROOT = Path(__file__).resolve().parents[2]
+VESTA = Path(os.environ.get("VESTA_BINARY", ROOT / "target/dist/vesta")).resolve()
+LOADTEST = Path(os.environ.get("VESTA_LOADTEST_BINARY", ROOT / "target/dist/vesta-loadtest")).resolve()
+# Vesta takes every variable with its prefix for configuration.
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("VESTA_")}
+
+
+def run(*command, stdin="", **variables):
+    """Returns a command's output, and exits if it fails."""
+    words = [str(word) for word in command]
+    environment = ENVIRONMENT | variables
+    result = subprocess.run(words, input=stdin, env=environment, text=True, capture_output=True, check=False)
+    if result.returncode != 0:
+        sys.exit(f"{words[0]} failed:\n{result.stderr}")
+    return result.stdout.strip()
+
+
+def sql(url, text, **variables):
+    options = [f"--set={name}={value}" for name, value in variables.items()]
+    return run("psql", "-XqAt", "--set=ON_ERROR_STOP=1", *options, url, stdin=text)
+
+
+def progress(text):
+    print(time.strftime("%T"), text, file=sys.stderr, flush=True)
+
+
+def print_table(header, rows):
+    """Prints a Markdown table."""
+    for row in [header, ["---"] * len(header), *rows]:
+        print("|", " | ".join(f"{cell:.2f}" if isinstance(cell, float) else str(cell) for cell in row), "|")
+    print(flush=True)
+
+
+def postmaster_pid(url):
+    pid = int(sql(url, "SELECT pg_read_file('postmaster.pid')").split()[0])
+    name = Path(f"/proc/{pid}/comm")
+    if not name.exists() or name.read_text().strip() not in ("postgres", "postmaster"):
+        sys.exit("Every PostgreSQL server must run on this machine, outside a container: /proc gives its CPU time.")
+    return pid
+
+
+def cpu_seconds(pid):
+    """The CPU time of a process, and of its running and ended children."""
+    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    ended_children = (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
+    running = 0
+    for thread in Path(f"/proc/{pid}/task").iterdir():
+        with suppress(FileNotFoundError, ProcessLookupError):
+            running += int((thread / "schedstat").read_text().split()[0]) / 1e9
+    for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
+        with suppress(FileNotFoundError, ProcessLookupError):
+            running += cpu_seconds(child)
+    return running + ended_children
+
+
+def database_command(url, *arguments):
+    with TemporaryDirectory() as data:
+        return run(VESTA, "database", *arguments, "--data", data, VESTA_STORAGE_URL=url)
+
+
+def add_load_options(parser, rate):
+    parser.add_argument("--rate", type=int, default=rate, help="messages per second (%(default)s)")
+    parser.add_argument("--pairs", type=int, default=200, help="pairs of chatting accounts (%(default)s)")
+    parser.add_argument("--seconds", type=int, default=20, help="length of one run of chat (%(default)s)")
+    parser.add_argument("--rounds", type=int, default=3, help="runs of which the median is reported (%(default)s)")
+
+
+class Server:
+    """A running `vesta serve`, with the accounts load0, load1 and so on."""
+
+    def __init__(self, directory, facts, options):
+        self.facts = dict(word.split("=", 1) for word in shlex.split(facts))
+        self.data = directory / "data"
+        self.accounts = directory / "accounts.tsv"
+        self.options = options
+        self.load("accounts", f"--count={2 * options.pairs}", f"--out={self.accounts}")
+
+    def load(self, *arguments):
+        return run(LOADTEST, *arguments, "--server", self.facts["starttls"], "--security=clear")
+
+    def ctl(self, *arguments):
+        return run(VESTA, "ctl", "--data", self.data, "--json", "--yes", *arguments)
+
+    def chat(self):
+        """Sends messages at a fixed rate, and returns the load generator's report."""
+        options = [f"--{name}={getattr(self.options, name)}" for name in ("rate", "pairs", "seconds")]
+        report = json.loads(self.load("chat", "--acknowledge", f"--accounts={self.accounts}", *options))
+        failures = {name: report[name] for name in ("lost", "refused", "unsent", "unacknowledged") if report[name]}
+        if failures:
+            sys.exit(f"The run is invalid: {failures}. Lower --rate if the machine is overloaded.")
+        return report
+
+    def wait_for_chat(self, chat, url):
+        """Waits until the future `chat` has logged in its clients and warmed up."""
+        newest = "SELECT max(id) FROM log_entries WHERE owner = :owner"
+        owner = sql(url, "SELECT number FROM logs WHERE account = 'load0@localhost'")
+        before = sql(url, newest, owner=owner)
+        while not chat.done() and sql(url, newest, owner=owner) == before:
+            time.sleep(0.2)
+        time.sleep(self.options.seconds / 5)
+
+    def chat_cost(self, url, sample):
+        """Returns the report of a chat, and the growth per message of the counters in `sample()`, without logins."""
+        with ThreadPoolExecutor() as executor:
+            chat = executor.submit(self.chat)
+            self.wait_for_chat(chat, url)
+            before, started = sample(), time.monotonic()
+            time.sleep(self.options.seconds * 0.7)
+            after, ended = sample(), time.monotonic()
+            report = chat.result()
+        if report["p50_ms"] > 500:
+            sys.exit("The server falls behind, so the cost per message is unknown. Lower --rate.")
+        return report, cost_per_event(before, after, (ended - started) * self.options.rate)
+
+
+def cost_per_event(before, after, events):
+    return {name: (after[name] - before[name]) / events for name in before}
+
+
+def medians(rounds):
+    return {name: median(figures[name] for figures in rounds) for name in rounds[0]}
+
+
+@contextmanager
+def serve(url, options, search_index):
+    script = ROOT / "loadtest/peers/vesta"
+    variables = {"VESTA_BINARY": str(VESTA), "STORAGE_URL": url, "SEARCH_INDEX": "1" if search_index else ""}
+    with TemporaryDirectory() as directory:
+        try:
+            yield Server(Path(directory), run(script, "start", directory, "--archive", **variables), options)
+        finally:
+            run(script, "stop", directory)
+            for log in Path(directory).glob("*.log"):
+                for warning, count in Counter(re.findall("(?:WARN|ERROR) .*", log.read_text())).most_common(5):
+                    progress(f"Vesta has logged {count} × {warning}")
