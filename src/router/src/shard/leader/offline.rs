@@ -109,25 +109,38 @@ impl ShardLeader {
 
     /// Queues a flush for each of these accounts that has offline messages. Retries until the store answers.
     async fn find_offline_messages(self: &Arc<Self>, recipients: &[BareJid]) {
-        let (shard, mut is_store_unavailable) = (self.shard, false);
-        for recipients in recipients.chunks(ACCOUNTS_PER_QUERY) {
-            let with_offline_messages = loop {
-                match self.router.store.log_waits(recipients).await {
-                    Ok(with_offline_messages) => break with_offline_messages,
-                    Err(error) => {
-                        if !std::mem::replace(&mut is_store_unavailable, true) {
-                            tracing::warn!(%shard, %error, "offline message lookup failed; retrying");
-                        }
-                        tokio::time::sleep(RETRY_DELAY).await;
+        let mut remaining = recipients.to_vec();
+        let Err(error) = self.try_find_offline_messages(&mut remaining, ACCOUNTS_PER_QUERY).await else { return };
+        tracing::warn!(shard = %self.shard, %error, "offline message lookup failed; retrying");
+        // If only one Citus worker is down, lookups of single accounts succeed on the other workers.
+        let mut accounts_per_query = if self.router.store.is_away() { ACCOUNTS_PER_QUERY } else { 1 };
+        while self.try_find_offline_messages(&mut remaining, accounts_per_query).await.is_err() {
+            accounts_per_query = ACCOUNTS_PER_QUERY;
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+        tracing::info!(shard = %self.shard, "offline message lookup recovered");
+    }
+
+    /// Makes one attempt for each account, and leaves those whose lookup has failed in `remaining`.
+    async fn try_find_offline_messages(
+        self: &Arc<Self>,
+        remaining: &mut Vec<BareJid>,
+        accounts_per_query: usize,
+    ) -> Result<(), StoreError> {
+        let mut outcome = Ok(());
+        for recipients in std::mem::take(remaining).chunks(accounts_per_query) {
+            match self.router.store.log_waits(recipients).await {
+                Ok(with_offline_messages) => {
+                    for account in with_offline_messages {
+                        self.submit_or_refuse(&account, AccountEvent::FlushOffline);
                     }
                 }
-            };
-            if std::mem::take(&mut is_store_unavailable) {
-                tracing::info!(%shard, "offline message lookup recovered");
-            }
-            for account in with_offline_messages {
-                self.submit_or_refuse(&account, AccountEvent::FlushOffline);
+                Err(error) => {
+                    remaining.extend_from_slice(recipients);
+                    outcome = Err(error);
+                }
             }
         }
+        outcome
     }
 }
