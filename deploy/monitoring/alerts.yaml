@@ -130,6 +130,22 @@ groups:
     annotations:
       summary: The database has lost committed writes, or was replaced.
       runbook_url: docs/operators/alerts.md#vestadatabaserolledback
+  - alert: VestaCitusWorkerRolledBack
+    expr: (sum by (namespace, job) (increase(vesta_database_worker_rollbacks_total[1h]))) > 0
+    for: 0s
+    labels:
+      severity: critical
+    annotations:
+      summary: A Citus worker has lost committed messages.
+      runbook_url: docs/operators/alerts.md#vestacitusworkerrolledback
+  - alert: VestaArchiveMaintenanceFailing
+    expr: (max by (namespace, job) (vesta_database_archive_maintenance_age_seconds) / 3600) > 12
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: The archive's partitions are not being created and dropped.
+      runbook_url: docs/operators/alerts.md#vestaarchivemaintenancefailing
   - alert: VestaBackupOverdue
     expr: ((time() - max by (namespace, job) (vesta_backup_last_success_timestamp_seconds)) / 3600) > 26
     for: 1h
