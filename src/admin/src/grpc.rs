@@ -125,6 +125,7 @@ impl Administration for Service {
         let (name, input) = match &command {
             ClusterCommand::Decommission { router } => ("cluster.decommission", json!({ "router": router })),
             ClusterCommand::Resize { size } => ("cluster.size", json!({ "routers": size })),
+            ClusterCommand::Reshard { shards } => ("cluster.reshard", json!({ "shards": shards })),
         };
         let backend = self.0.backend.clone();
         self.run_audited(name, "", input, async move { backend.run_cluster_command(command).await }).await

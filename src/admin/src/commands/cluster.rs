@@ -77,6 +77,15 @@ pub(super) fn register(registry: &mut Registry) {
         .effect = Effect::Destructive;
     registry
         .add(
+            "cluster.reshard",
+            "PUT /cluster/shards",
+            Administrator,
+            "Reshard. Changes the number of shards. All sessions end, and clients log in again.",
+            reshard,
+        )
+        .effect = Effect::Destructive;
+    registry
+        .add(
             "cluster.restart",
             "POST /cluster/restart",
             Administrator,
@@ -137,6 +146,9 @@ struct Health {
     /// The number of shards.
     #[schemars(extend("x-column" = false))]
     shards: usize,
+    /// The new number of shards, while the cluster is being resharded.
+    #[schemars(extend("x-column" = false))]
+    resharding_to: Option<u32>,
     /// Whether one process is the whole server.
     #[schemars(extend("x-column" = false))]
     single: bool,
@@ -154,6 +166,7 @@ async fn show_health(call: Call, _: Nothing) -> Result<Health> {
             (false, false) => "changing",
         },
         shards: shard_groups(&status).count(),
+        resharding_to: status.resharding.as_ref().map(|it| it.shards),
         single: call.router.config.is_single_node(),
         database: if status.database.reachable { status.database.description } else { "unavailable".into() },
         version: status.version,
@@ -298,6 +311,17 @@ async fn resize_cluster(call: Call, ClusterSize { routers }: ClusterSize) -> Res
         || "The cluster has no maximum size.".into(),
         |size| format!("The cluster has at most {size} routers."),
     ))
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct ShardCount {
+    /// The new number of shards, from 1 to 4096.
+    shards: u32,
+}
+
+async fn reshard(call: Call, ShardCount { shards }: ShardCount) -> Result<Done> {
+    call.backend.run_cluster_command(ClusterCommand::Reshard { shards }).await?;
+    done_response(format!("The number of shards is set to {shards}."))
 }
 
 async fn restart(call: Call, _: Nothing) -> Result<Done> {

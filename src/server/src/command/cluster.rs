@@ -1,4 +1,4 @@
-//! `vesta ctl cluster …`: the cluster's status and size.
+//! `vesta ctl cluster …`: the cluster's status, size and number of shards.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 use vesta_wire::NodeId;
 use vesta_wire::administration::{
-    Administration, AdministrationError, ClusterCommand, ClusterStatus, GroupStatus, RouterStatus,
+    Administration, AdministrationError, ClusterCommand, ClusterStatus, GroupStatus, ReshardingStatus, RouterStatus,
 };
 use vesta_wire::grpc::AdministrationClient;
 
@@ -44,6 +44,13 @@ pub enum Action {
         #[command(flatten)]
         wait: WaitOptions,
     },
+    /// Change the number of shards. All sessions end, and clients log in again.
+    Reshard {
+        /// The new number of shards, from 1 to 4096.
+        shards: u32,
+        #[command(flatten)]
+        wait: WaitOptions,
+    },
     /// Bootstrap the cluster again after permanent loss of quorum. Shows what will be lost and asks for confirmation. Run it on a
     /// router's machine while all routers are stopped.
     Recover {
@@ -53,10 +60,10 @@ pub enum Action {
     },
 }
 
-/// Options of the commands that change the membership.
+/// Options of the commands that move shards.
 #[derive(Debug, Args)]
 pub struct WaitOptions {
-    /// Wait until the cluster has the requested routers, all are ready, and no shard is moving.
+    /// Wait until the cluster has the requested routers or shards, all routers are ready, and no shard is moving.
     #[arg(long)]
     wait: bool,
     /// Fail if --wait takes longer than this.
@@ -98,6 +105,12 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
             }
             let has_size = |status: &ClusterStatus| size.is_none_or(|size| status.routers.len() == size as usize);
             wait.wait_until(server, |status| status.max_routers == size && has_size(status)).await?;
+        }
+        Action::Reshard { shards, wait } => {
+            with_wait_notice(server.run_cluster_command(ClusterCommand::Reshard { shards: *shards })).await?;
+            output::print_line(format_args!("The number of shards is set to {shards}."));
+            let count = |status: &ClusterStatus| status.groups.iter().filter(|group| group.shard.is_some()).count();
+            wait.wait_until(server, |status| count(status) == *shards as usize).await?;
         }
         // `Ctl::run` handles recovery, because it needs no running server.
         Action::Recover { .. } => {}
@@ -154,6 +167,9 @@ impl WaitOptions {
 
 fn format_summary(status: &ClusterStatus) -> String {
     let size = status.max_routers.map_or_else(String::new, |size| format!(" of at most {size}"));
+    if let Some(ReshardingStatus { shards, phase }) = &status.resharding {
+        return format!("{} routers{size}, changing to {shards} shards: {phase}", status.routers.len());
+    }
     let not_ready = status.routers.iter().filter(|router| router.problem.is_some()).count();
     let state = match (not_ready, status.rebalancing_shards) {
         (0, 0) => "every shard is in its place".to_owned(),
@@ -246,6 +262,7 @@ fn to_json(status: &ClusterStatus, rebalancing: &RebalancingStates) -> Value {
         "size": status.max_routers,
         "settled": status.is_stable(),
         "unsettled_shards": status.rebalancing_shards,
+        "resharding": status.resharding.as_ref().map(|it| json!({ "shards": it.shards, "phase": it.phase })),
         "routers": status.routers.iter().map(router).collect::<Vec<_>>(),
         "connection_managers": managers.collect::<Vec<_>>(),
         "meta": status.groups.iter().find(|it| it.shard.is_none()).map(group),

@@ -105,6 +105,7 @@ audited-mail-test = { $actor } hat eine Test-E-Mail gesendet
 audited-cluster-drain = { $actor } hat den Verbindungsmanager { $manager } geleert
 audited-cluster-decommission = { $actor } hat den Router { $router } stillgelegt
 audited-cluster-clear-cache = { $actor } hat die Caches geleert
+audited-cluster-reshard = { $actor } hat die Anzahl der Shards geändert
 audited-cluster-size = { $actor } hat die Größe des Clusters geändert
 audited-cluster-restart = { $actor } hat den Server neu gestartet
 audited-cluster-shutdown = { $actor } hat den Server heruntergefahren

@@ -103,6 +103,7 @@ audited-mail-test = { $actor } sent a test email
 audited-cluster-drain = { $actor } drained the connection manager { $manager }
 audited-cluster-decommission = { $actor } decommissioned the router { $router }
 audited-cluster-clear-cache = { $actor } cleared the caches
+audited-cluster-reshard = { $actor } changed the number of shards
 audited-cluster-size = { $actor } changed the cluster's size
 audited-cluster-restart = { $actor } restarted the server
 audited-cluster-shutdown = { $actor } shut down the server

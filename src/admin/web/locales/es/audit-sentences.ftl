@@ -105,6 +105,7 @@ audited-mail-test = { $actor } envió un correo de prueba
 audited-cluster-drain = { $actor } vació el gestor de conexiones { $manager }
 audited-cluster-decommission = { $actor } retiró el enrutador { $router }
 audited-cluster-clear-cache = { $actor } vació las cachés
+audited-cluster-reshard = { $actor } cambió el número de fragmentos
 audited-cluster-size = { $actor } cambió el tamaño del clúster
 audited-cluster-restart = { $actor } reinició el servidor
 audited-cluster-shutdown = { $actor } apagó el servidor

@@ -95,6 +95,9 @@ cluster-size = Fijar el tamaño
     .intro = Los enrutadores que superen este número se retiran.
 cluster-size-routers = Número máximo de enrutadores
     .help = Déjelo vacío para no poner límite.
+cluster-reshard = Cambiar el número de fragmentos
+    .intro = Todas las sesiones terminan y todos los clientes vuelven a iniciar sesión.
+cluster-reshard-shards = Número de fragmentos
 cluster-clear-cache = Vaciar la caché
     .intro = Los accesos leerán más de la base de datos hasta que la caché vuelva a llenarse.
 cluster-restart = Reiniciar
@@ -109,6 +112,7 @@ cluster-affected = Hay { $count ->
 cluster-cache-cleared = Se están vaciando las cachés.
 cluster-drain-started = { $node } se está vaciando.
 cluster-decommission-started = { $node } está cediendo sus fragmentos.
+cluster-reshard-started = El número de fragmentos se ha fijado en { $count }.
 cluster-size-removed = El clúster no tiene tamaño máximo.
 cluster-size-saved = El clúster tiene como máximo { $count ->
         [one] 1 enrutador
