@@ -109,8 +109,10 @@ impl SchemaEditor {
         }
         let mut attempts = Attempts::new(purpose);
         loop {
+            // Citus forwards the whole text that contains a SET. In a DO block, that is only the statement itself.
             let transaction = format!(
-                "{BEGIN} SET LOCAL citus.propagate_set_commands = 'local'; {} SET LOCAL lock_timeout = '{LOCK_TIMEOUT}';\n\
+                "{BEGIN} {} DO $$ BEGIN SET LOCAL citus.propagate_set_commands = 'local'; \
+                 SET LOCAL lock_timeout = '{LOCK_TIMEOUT}'; SET LOCAL citus.propagate_set_commands = 'none'; END $$;\n\
                  {sql}\n; COMMIT",
                 attempts.interrupt_autovacuum()
             );

@@ -5,7 +5,7 @@ use tracing::info;
 
 use super::editor::{Attempts, SchemaEditor};
 use super::lock::fetch;
-use super::steps::Index;
+use super::steps::{Index, as_block};
 use crate::fault::DatabaseFault;
 
 enum State {
@@ -30,7 +30,9 @@ pub(super) async fn build(editor: &mut SchemaEditor, index: &Index) -> Result<()
 async fn build_on_partitions(editor: &mut SchemaEditor, index: &Index) -> Result<(), DatabaseFault> {
     let Index { name, table, definition } = index;
     let purpose = format!("building the index {name}");
-    editor.transaction(&purpose, &format!("CREATE INDEX IF NOT EXISTS {name} ON ONLY {table} {definition}")).await?;
+    editor
+        .transaction(&purpose, &as_block(&format!("CREATE INDEX IF NOT EXISTS {name} ON ONLY {table} {definition}")))
+        .await?;
     let select_unindexed = format!(
         "SELECT inhrelid::regclass::text AS partition, '{name}_' || inhrelid AS name FROM pg_inherits \
          WHERE inhparent = '{table}'::regclass AND inhrelid NOT IN \
@@ -40,7 +42,9 @@ async fn build_on_partitions(editor: &mut SchemaEditor, index: &Index) -> Result
         let part =
             Index { name: row.try_get("name")?, table: row.try_get("partition")?, definition: definition.clone() };
         build_on_table(editor, &part).await?;
-        editor.transaction(&purpose, &format!("ALTER INDEX {name} ATTACH PARTITION {}", part.name)).await?;
+        editor
+            .transaction(&purpose, &as_block(&isolated(&format!("ALTER INDEX {name} ATTACH PARTITION {}", part.name))))
+            .await?;
     }
     Ok(())
 }
@@ -54,8 +58,8 @@ async fn build_on_table(editor: &mut SchemaEditor, index: &Index) -> Result<(), 
             State::Valid => return Ok(()),
             // A concurrent build would wait for every older transaction in the database.
             State::MissingOnEmptyTable => {
-                let statement = format!("CREATE INDEX {name} ON {table} {definition}");
-                return editor.transaction(&purpose, &statement).await.map(drop);
+                let statement = as_block(&format!("CREATE INDEX {name} ON {table} {definition}"));
+                return editor.transaction(&purpose, &isolated(&statement)).await.map(drop);
             }
             State::Missing => {
                 info!(index = name, table, "building an index concurrently");

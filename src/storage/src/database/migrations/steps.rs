@@ -47,6 +47,11 @@ pub(super) fn parse(file: &str) -> Result<Vec<Step>, String> {
     Ok(steps)
 }
 
+/// Wraps statements in a DO block. Citus forwards the whole message that contains a schema change, but of a block only that statement.
+pub(super) fn as_block(sql: &str) -> String {
+    format!("DO $step$ BEGIN {}; END $step$", sql.trim_end().trim_end_matches(';'))
+}
+
 fn step(marker: &str, sql: String) -> Result<Option<Step>, String> {
     Ok(Some(match marker {
         _ if sql.trim().is_empty() => return Ok(None),
@@ -57,4 +62,45 @@ fn step(marker: &str, sql: String) -> Result<Option<Step>, String> {
         ),
         _ => return Err(format!("`{marker}` is not a kind of step")),
     }))
+}
+
+/// The start and the end of text in which a semicolon ends no statement.
+const QUOTES: [(&str, &str); 4] = [("'", "'"), ("\"", "\""), ("$$", "$$"), ("--", "\n")];
+
+/// Gives each statement a text of its own, and discards its rows. For some schema changes, Citus sends its workers the whole text that
+/// contains them.
+pub(super) fn isolated(mut sql: &str) -> String {
+    let mut block = String::new();
+    while !sql.trim().is_empty() {
+        let (statement, rest) = sql.split_at(first_statement_len(sql));
+        block.extend(["EXECUTE $statement$ ", statement, " $statement$;\n"]);
+        sql = rest;
+    }
+    format!("DO $step$ BEGIN {block} END $step$")
+}
+
+fn first_statement_len(sql: &str) -> usize {
+    let mut rest = sql;
+    while let Some(character) = rest.chars().next() {
+        rest = match QUOTES.iter().find(|(start, _)| rest.starts_with(start)) {
+            Some((start, end)) => rest[start.len()..].split_once(end).map_or("", |(_, after)| after),
+            None => &rest[character.len_utf8()..],
+        };
+        if character == ';' {
+            break;
+        }
+    }
+    sql.len() - rest.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quoted_semicolons_end_no_statement() {
+        for statement in ["SELECT 'ä;''';", "SELECT \";\";", "DO $$ '; $$;", "SELECT -- it's;\n1;"] {
+            assert_eq!(first_statement_len(&format!("{statement} SELECT 2;")), statement.len(), "{statement}");
+        }
+    }
 }
