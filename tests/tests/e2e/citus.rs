@@ -1,0 +1,126 @@
+//! The ledger on Citus with two workers. `VESTA_TEST_CITUS` names the coordinator. The tests share a database, so they run one at a time.
+
+use std::time::Duration;
+
+use tokio::process::Command;
+use vesta_tests::deployment::{Cluster, Options};
+use vesta_tests::ledger::check::{ArchiveMode, find_violations, summarize};
+use vesta_tests::ledger::clients::{Workload, WorkloadClients};
+use vesta_tests::ledger::nemesis::{Fault, Testbed};
+use vesta_tests::postgres::{self, execute_sql};
+use vesta_tests::process::run_vesta_with_env;
+use vesta_tests::run_async_test;
+
+use crate::ledger::{SEND_INTERVAL, run_with_faults, start_testbed};
+
+const SETTINGS: &str = "storage.search_index = true\nmodules.offline.messages_max = 100_000";
+const MESSAGES_BETWEEN_CHANGES: usize = 100;
+/// Enough messages for an online copy. Their owners are not in `logs`, so no account sees them.
+const FILL_ARCHIVE: &str = "INSERT INTO log_entries (owner, id, peer_hash, peer, archived, waiting, stanza) \
+    SELECT -2 - n % 100, n, 0, '', TRUE, FALSE, '' FROM generate_series(1, 20000) n";
+const COUNT_FILLED: &str = "SELECT count(*) FROM log_entries WHERE owner < 0";
+const COUNT_USED_WORKERS: &str = "SELECT count(DISTINCT groupid) FROM pg_dist_placement";
+
+/// A step of `docs/operators/citus.md`.
+#[derive(Clone, Copy, Debug)]
+enum Change {
+    DistributeOnline,
+    DistributeUnderLock,
+    RemoveWorker,
+    AddWorker,
+}
+
+async fn create_database() -> String {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/citus");
+    let output = Command::new(script).arg("create").output().await.expect("tests/citus runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8_lossy(&output.stdout).trim().to_owned()
+}
+
+async fn distribute(url: &str, flags: &[&str]) -> String {
+    let arguments = [&["database", "distribute", "--shards", "4"], flags].concat();
+    let output = run_vesta_with_env(&[("VESTA_STORAGE_URL", url)], &arguments, "").await;
+    assert_eq!(output.code, Some(0), "{}", output.stderr);
+    output.stdout
+}
+
+async fn start_testbed_on(url: &str) -> Testbed {
+    let cluster = Cluster::start_on_database(&Options::with_overrides(SETTINGS), url).await;
+    // Only the faults that crash the database use this server, and a URL does not allow those.
+    let (unused, _) = postgres::Server::start().await;
+    start_testbed(cluster, unused, url.to_owned(), SEND_INTERVAL * 2).await
+}
+
+/// `worker` is a worker's host and port, as SQL arguments.
+async fn apply(change: Change, url: &str, worker: &str) {
+    match change {
+        Change::DistributeOnline => assert!(distribute(url, &[]).await.contains("Writes continue")),
+        Change::DistributeUnderLock => assert!(distribute(url, &["--block-writes"]).await.contains("Writes wait")),
+        Change::RemoveWorker => {
+            execute_sql(url, &format!("SELECT citus_drain_node({worker})")).await;
+            execute_sql(url, "CALL citus_cleanup_orphaned_resources()").await;
+            execute_sql(url, &format!("SELECT citus_remove_node({worker})")).await;
+        }
+        Change::AddWorker => {
+            execute_sql(url, &format!("SELECT citus_add_node({worker})")).await;
+            execute_sql(url, "SELECT citus_rebalance_start()").await;
+            execute_sql(url, "SELECT citus_rebalance_wait()").await;
+        }
+    }
+    let expected = if matches!(change, Change::RemoveWorker) { "1" } else { "2" };
+    assert_eq!(execute_sql(url, COUNT_USED_WORKERS).await, expected, "after {change:?}");
+    assert_eq!(execute_sql(url, COUNT_FILLED).await, "20000", "after {change:?}");
+}
+
+async fn assert_nothing_is_lost(changes: &[Change]) {
+    let url = create_database().await;
+    let sql = "SELECT format('%L, %s', nodename, nodeport) FROM pg_dist_node ORDER BY groupid DESC LIMIT 1";
+    let worker = execute_sql(&url, sql).await;
+    let cluster = Cluster::start_on_database(&Options::with_overrides(SETTINGS), &url).await;
+    execute_sql(&url, FILL_ARCHIVE).await;
+    let plan = Workload { account_pairs: 4, offline_accounts: 2, message_interval: Duration::from_millis(400) };
+    let mut clients = WorkloadClients::start(plan, "citus", &cluster.endpoints, cluster.endpoints.clone()).await;
+    clients.start_sending();
+    clients.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
+    for change in changes {
+        apply(*change, &url, &worker).await;
+        clients.wait_for_progress(MESSAGES_BETWEEN_CHANGES).await;
+        println!("{change:?}: the slowest message took {:?}", clients.take_latencies().iter().max());
+    }
+    clients.stop_and_drain().await;
+    let history = clients.into_history(ArchiveMode::Enabled).await;
+    assert_eq!(find_violations(&history), []);
+    let summary = summarize(&history);
+    println!("{summary:#?}");
+    assert_eq!((summary.bounced_count, summary.new_sessions), (0, 0));
+}
+
+#[test]
+#[ignore = "needs Citus: tests/run --full citus"]
+fn online_distribution_and_rebalancing_lose_nothing() {
+    run_async_test(assert_nothing_is_lost(&[Change::DistributeOnline, Change::RemoveWorker, Change::AddWorker]));
+}
+
+#[test]
+#[ignore = "needs Citus: tests/run --full citus"]
+fn distribution_under_a_lock_loses_nothing() {
+    run_async_test(assert_nothing_is_lost(&[Change::DistributeUnderLock]));
+}
+
+#[test]
+#[ignore = "needs Citus: tests/run --full citus"]
+fn failing_nodes_lose_nothing() {
+    run_async_test(async {
+        let url = create_database().await;
+        distribute(&url, &[]).await;
+        let faults = [
+            Fault::KillLeader,
+            Fault::KillManager,
+            Fault::PauseLeader,
+            Fault::KillMajority,
+            Fault::CutLinks,
+            Fault::SlowDatabase,
+        ];
+        run_with_faults(start_testbed_on(&url).await, &faults, Testbed::inject_fault).await;
+    });
+}
