@@ -6,7 +6,12 @@
 {{- range $key, $value := include "vesta.storage" (list . ($db.migration.user | default $db.user)) | fromJson -}}
   {{- $env = append $env (dict "name" (printf "VESTA_STORAGE_%s" (upper $key)) "value" $value) -}}
 {{- end -}}
-{{- $pod := dict "root" . "component" "migration" "args" (list "migrate") "env" $env "extras" true "meshed" true "unlimited" true -}}
+{{- $args := list "migrate" -}}
+{{- if $db.citus.distribute -}}
+  {{- $args = list "database" "distribute" -}}
+  {{- with $db.citus.shards }}{{ $args = append $args (printf "--shards=%d" (int .)) }}{{ end -}}
+{{- end -}}
+{{- $pod := dict "root" . "component" "migration" "args" $args "env" $env "extras" true "meshed" true "unlimited" true -}}
 {{- $_ := set $pod "secrets" (include "vesta.databaseSecrets" (list . ($db.migration.existingSecret | default $db.existingSecret)) | fromYamlArray) -}}
 {{ include "vesta.hookJob" $pod }}
 {{- end -}}
