@@ -44,7 +44,7 @@ pub enum DistributeError {
     /// A worker does not answer this role.
     #[error(
         "the coordinator cannot use the worker {0}. Check that it runs, its pg_hba.conf, and this role's password in \
-         pg_dist_authinfo"
+         the coordinator's .pgpass or pg_dist_authinfo"
     )]
     UnreachableWorker(String),
     /// The role does not own the tables.
