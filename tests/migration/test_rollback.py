@@ -36,7 +36,10 @@ def eventually(check):
 
 
 def restore(database, dump):
-    run("pg_restore", "--clean", "--if-exists", "--dbname", database, dump)
+    """Some versions of pg_restore try to drop each partition's primary key, report that as an error, and go on."""
+    command = ["pg_restore", "--clean", "--if-exists", "--dbname", database, dump]
+    log = subprocess.run(command, capture_output=True, text=True, check=False).stderr
+    assert log.count("pg_restore: error:") == log.count("cannot drop inherited constraint"), log
 
 
 def recreate(database):

@@ -19,7 +19,6 @@ use crate::SqlStore;
 use crate::database::{Row, Value};
 use crate::fault::DatabaseFault;
 use crate::message_store::offline;
-use crate::message_store::page::MessageQuery;
 use crate::operation::{Operation, OperationOutput};
 use crate::queue::Callback;
 
@@ -155,11 +154,11 @@ impl Store for SqlStore {
     }
 
     async fn log_page(&self, account: &BareJid, query: &StoredQuery) -> Result<Vec<StoredMessage>, StoreError> {
-        MessageQuery::new(&self.reader, account, query).fetch_page().await
+        self.unexpired_page(&self.reader, account, query).await
     }
 
     async fn log_count(&self, account: &BareJid, query: &StoredQuery) -> Result<u64, StoreError> {
-        MessageQuery::new(&self.reader, account, query).count().await
+        self.unexpired_count(account, query).await
     }
 
     async fn log_search(
@@ -168,7 +167,8 @@ impl Store for SqlStore {
         text: &str,
         query: &StoredQuery,
     ) -> Result<Option<Vec<StoredId>>, StoreError> {
-        self.search_archive(account, text, query).await
+        let split = self.split_at_cutoff(account, query);
+        self.search_archive(account, text, split.as_ref().map_or(query, |it| &it.unexpired)).await
     }
 
     async fn log_waits(&self, accounts: &[BareJid]) -> Result<Vec<BareJid>, StoreError> {
@@ -176,6 +176,7 @@ impl Store for SqlStore {
     }
 
     async fn log_prune(&self, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError> {
+        let before = self.cutoffs.publish(&self.reader, host, before).await?;
         self.pruner.prune_batch(&self.reader, host, before, limit).await
     }
 

@@ -164,7 +164,7 @@ BEGIN
 END $$;
 
 -- Prepares for an exclusive lock. All statements queue behind such a request, so this first waits outside the queue for the transactions
--- that use the archive now, and fails if one of them is long.
+-- that use the archive now, and fails if one of them is long. Vacuum is left to `archive_reserve_sources`.
 CREATE FUNCTION archive_await_readers() RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     holders text[];
@@ -173,7 +173,8 @@ BEGIN
     FOR attempt IN 1..50 LOOP
         SELECT array_agg(virtualtransaction), string_agg(DISTINCT concat_ws(' ', 'pid', pid, NULLIF(application_name, '')), ', ')
         INTO holders, blockers FROM pg_locks LEFT JOIN pg_stat_activity USING (pid)
-        WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database()) AND granted
+        WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database())
+            AND granted AND mode <> 'ShareUpdateExclusiveLock'
             AND pid IS DISTINCT FROM pg_backend_pid() AND (attempt = 1 OR virtualtransaction = ANY (holders))
             AND relation IN (SELECT unnest(ARRAY[parent::regclass, s.relation]) FROM archive_sources() s);
         IF holders IS NULL THEN

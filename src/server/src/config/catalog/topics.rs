@@ -17,7 +17,7 @@ const SECTIONS: &[(&str, &str, &[&str])] = &[
     ("messages", "offline", &["modules.offline."]),
     ("messages", "devices", &["modules.carbons.", "modules.displayed."]),
     ("messages", "push", &["modules.push."]),
-    ("archive", "archive", &["modules.archive.", "storage.search_index"]),
+    ("archive", "archive", &["modules.archive.", "storage.search_index", "storage.exact_retention"]),
     ("archive", "audit", &["administration.audit_retention"]),
     ("rooms", "rooms", &["modules.muc.", "modules.channel_search.", "modules.bookmarks."]),
     ("rooms", "room-limits", &["modules.muc.limits."]),

@@ -77,6 +77,6 @@ async fn view_is_named_and_existing_grants_suffice_for_maintenance() {
     for call in ["begin_rewrite('{}', TRUE)", "copy_step()", "finish_rewrite()", "discard_rewrite()", "fill_gaps()"] {
         assert!(operator.error_of(&format!("SELECT archive_{call}")).await.contains("lacks DELETE"), "{call}");
     }
+    operator.run(&format!("RESET ROLE; DROP OWNED BY {roles}; DROP ROLE {roles}")).await;
     database.remove().await;
-    operator.run(&format!("RESET ROLE; DROP ROLE {roles}")).await;
 }
