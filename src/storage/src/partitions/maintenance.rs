@@ -63,8 +63,9 @@ impl SqlStore {
             }
         };
         let maintain = async {
+            // Routers publish the cutoffs of their current settings within a minute of starting. The first run comes after that.
+            sleep(RUN_INTERVAL / 2).await;
             loop {
-                // Sleeping first lets the routers publish the cutoffs of their current settings.
                 sleep(RUN_INTERVAL).await;
                 if let Err(error) = self.maintain_if_due().await {
                     warn!(%error, "cannot maintain the archive's partitions; retrying in a minute");
