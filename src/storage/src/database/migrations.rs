@@ -23,7 +23,7 @@ use tracing::{debug, info};
 
 pub(crate) use editor::SchemaEditor;
 use lock::{MigrationLock, fetch};
-use steps::{Step, as_block};
+use steps::{Step, isolated};
 
 use super::postgres::Server;
 use crate::fault::DatabaseFault;
@@ -32,8 +32,6 @@ static MIGRATIONS: Migrator = sqlx::migrate!("migrations/postgres");
 
 /// Earlier releases apply the migrations up to this one with sqlx's migrator. Each must therefore stay one transaction.
 const LAST_SQLX_VERSION: i64 = 8;
-/// Later migrations may find the archive distributed by Citus.
-const LAST_UNDISTRIBUTED_VERSION: i64 = 18;
 /// The key of sqlx's advisory lock is this factor times the CRC-32 of the database's name.
 const SQLX_LOCK_FACTOR: i64 = 0x3d32_ad9e;
 
@@ -142,13 +140,6 @@ async fn apply(editor: &mut SchemaEditor, migration: &Migration, sqlx_lock: &str
     let started = Instant::now();
     let purpose = format!("migration {}", migration.version);
     let mut steps = steps::parse(migration.sql.as_str()).map_err(DatabaseFault::Broken)?;
-    for step in &mut steps {
-        if let Step::Transaction(sql) = step
-            && migration.version > LAST_UNDISTRIBUTED_VERSION
-        {
-            *sql = as_block(sql);
-        }
-    }
     let last = match steps.pop_if(|step| matches!(step, Step::Transaction(_))) {
         Some(Step::Transaction(sql)) => isolated(&sql),
         _ => String::new(),

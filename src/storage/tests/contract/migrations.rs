@@ -221,3 +221,18 @@ async fn store_opens_only_after_a_long_migration_despite_the_time_limits_of_its_
     store.close().await;
     old.assert_migrated_and_remove().await;
 }
+
+/// On Citus, this changes distributed tables, as a later release will.
+#[tokio::test]
+async fn index_is_built_on_every_partition() {
+    let database = TestDatabase::postgres().await;
+    database.open().await.close().await;
+    let mut connection = PgConnection::connect(&database.url()).await.expect("connects");
+    for sql in ["DROP INDEX search_entries_by_time", "DELETE FROM _sqlx_migrations WHERE version = 17"] {
+        connection.execute(sql).await.expect(sql);
+    }
+    assert_eq!(SqlStore::migrate_postgres(&database.url(), &database.options()).await, Ok(()));
+    let valid = "SELECT FROM pg_index WHERE indexrelid = 'search_entries_by_time'::regclass AND indisvalid";
+    connection.fetch_one(valid).await.expect("the index is valid");
+    database.remove().await;
+}

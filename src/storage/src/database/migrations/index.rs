@@ -5,7 +5,7 @@ use tracing::info;
 
 use super::editor::{Attempts, SchemaEditor};
 use super::lock::fetch;
-use super::steps::{Index, as_block};
+use super::steps::{Index, isolated};
 use crate::fault::DatabaseFault;
 
 enum State {
@@ -31,7 +31,7 @@ async fn build_on_partitions(editor: &mut SchemaEditor, index: &Index) -> Result
     let Index { name, table, definition } = index;
     let purpose = format!("building the index {name}");
     editor
-        .transaction(&purpose, &as_block(&format!("CREATE INDEX IF NOT EXISTS {name} ON ONLY {table} {definition}")))
+        .transaction(&purpose, &isolated(&format!("CREATE INDEX IF NOT EXISTS {name} ON ONLY {table} {definition}")))
         .await?;
     let select_unindexed = format!(
         "SELECT inhrelid::regclass::text AS partition, '{name}_' || inhrelid AS name FROM pg_inherits \
@@ -42,9 +42,7 @@ async fn build_on_partitions(editor: &mut SchemaEditor, index: &Index) -> Result
         let part =
             Index { name: row.try_get("name")?, table: row.try_get("partition")?, definition: definition.clone() };
         build_on_table(editor, &part).await?;
-        editor
-            .transaction(&purpose, &as_block(&isolated(&format!("ALTER INDEX {name} ATTACH PARTITION {}", part.name))))
-            .await?;
+        editor.transaction(&purpose, &isolated(&format!("ALTER INDEX {name} ATTACH PARTITION {}", part.name))).await?;
     }
     Ok(())
 }
@@ -58,8 +56,8 @@ async fn build_on_table(editor: &mut SchemaEditor, index: &Index) -> Result<(), 
             State::Valid => return Ok(()),
             // A concurrent build would wait for every older transaction in the database.
             State::MissingOnEmptyTable => {
-                let statement = as_block(&format!("CREATE INDEX {name} ON {table} {definition}"));
-                return editor.transaction(&purpose, &isolated(&statement)).await.map(drop);
+                let statement = isolated(&format!("CREATE INDEX {name} ON {table} {definition}"));
+                return editor.transaction(&purpose, &statement).await.map(drop);
             }
             State::Missing => {
                 info!(index = name, table, "building an index concurrently");

@@ -30,7 +30,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Describes the session `holder`, without its statement, which may contain users' data. Other roles' addresses and times may be hidden.
 const DESCRIBE_HOLDER: &str = "concat_ws(', ', 'pid ' || holder.pid, \
     COALESCE(NULLIF(holder.application_name, ''), NULLIF(holder.backend_type, 'client backend')), \
-    'role ' || holder.usename, 'from ' || host(holder.client_addr), \
+    COALESCE('role ' || holder.usename, 'autovacuum'), 'from ' || host(holder.client_addr), \
     'in a transaction for ' || date_trunc('second', clock_timestamp() - holder.xact_start))";
 
 /// A session for which the migrator waits.

@@ -47,11 +47,6 @@ pub(super) fn parse(file: &str) -> Result<Vec<Step>, String> {
     Ok(steps)
 }
 
-/// Wraps statements in a DO block. Citus forwards the whole message that contains a schema change, but of a block only that statement.
-pub(super) fn as_block(sql: &str) -> String {
-    format!("DO $step$ BEGIN {}; END $step$", sql.trim_end().trim_end_matches(';'))
-}
-
 fn step(marker: &str, sql: String) -> Result<Option<Step>, String> {
     Ok(Some(match marker {
         _ if sql.trim().is_empty() => return Ok(None),
