@@ -58,7 +58,7 @@ impl Database {
             compose::make_directory(data)?;
         }
         let entries = database.runtime.block_on(async {
-            // Migrate explicitly first: unlike opening the store, this call waits for long migrations.
+            // Migrate explicitly first: unlike opening the store, this call fails if the database is unavailable.
             compose::migrate(&database.settings, data).await?;
             let store = database.store.insert(compose::open_store(&database.settings, data, true).await?);
             store.ping().await?;
