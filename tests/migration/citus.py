@@ -140,6 +140,12 @@ def test_a_killed_distribution_is_continued(filled, superuser, flags):
     until(lambda: not sql(filled, "SELECT 1 FROM pg_replication_slots"))
 
 
+def test_a_distribution_is_continued_after_its_first_table(filled):
+    sql(filled, "SELECT create_distributed_table('log_entries', 'owner', shard_count => 4)")
+    distribute(filled)
+    check_distributed(filled)
+
+
 def test_a_long_reader_delays_only_the_distribution(filled, app):
     with app:
         with transaction(filled.database, "LOCK log_entries IN ACCESS SHARE MODE"):

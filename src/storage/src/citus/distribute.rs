@@ -122,7 +122,7 @@ impl Distributor<'_> {
         if tables.is_empty() {
             return Ok(());
         }
-        let is_small = format!("NOT EXISTS (SELECT FROM {MESSAGES} LIMIT 1 OFFSET {SMALL_ARCHIVE_ROWS})");
+        let is_small = format!("NOT EXISTS (SELECT 1 FROM {MESSAGES} LIMIT 1 OFFSET {SMALL_ARCHIVE_ROWS})");
         if self.options.blocks_writes || layout::is_true(&mut self.editor.connection, &is_small).await? {
             return self.copy_under_lock(&tables, shards).await;
         }
