@@ -136,6 +136,12 @@ async fn index_of_a_killed_build_is_rebuilt() {
     let migrator = old.start_migrator();
     old.wait_for_row_in(WAITING_BUILD).await;
     old.count(LOG_IN_AND_WRITE).await;
+    // The build may also wait for the transaction that holds the migration lock, so that transaction must keep ending.
+    old.wait_for_row_in(&format!(
+        "pg_locks JOIN pg_stat_activity USING (pid) WHERE locktype = 'advisory' AND datname = current_database() \
+         AND xact_start > (SELECT max(query_start) FROM {WAITING_BUILD})"
+    ))
+    .await;
     old.count(&format!("SELECT pg_terminate_backend(pid) FROM {WAITING_BUILD}")).await;
     assert!(matches!(outcome(migrator).await, Err(OpenError::Unavailable(_))));
     assert_eq!(old.count("SELECT FROM pg_index WHERE NOT indisvalid").await, 1);

@@ -109,13 +109,21 @@ impl MigrationLock {
     }
 
     /// Renews the lease. Fails if the lock is lost.
+    ///
+    /// An index build that has seen the snapshot of one of this transaction's statements waits for the transaction's end. The lock
+    /// therefore moves to a new transaction. A session lock bridges the gap within one message, which a pooler does not split.
     pub(super) async fn renew(&mut self) -> Result<(), DatabaseFault> {
-        fetch(&mut self.connection, "SELECT 1").await.map(drop)
+        let key = format!("{LOCK_CLASS}, {SCHEMA_OID}::int");
+        let sql = format!(
+            "SELECT pg_advisory_lock({key}); COMMIT; {BEGIN} SET LOCAL idle_in_transaction_session_timeout = '{LEASE}'; \
+             SELECT pg_advisory_xact_lock({key}); SELECT pg_advisory_unlock({key})"
+        );
+        fetch(&mut self.connection, &sql).await.map(drop)
     }
 
     /// The sessions that block the migrator's current statement. Also renews the lease.
     pub(super) async fn blockers(&mut self) -> Result<Vec<Blocker>, DatabaseFault> {
-        fetch(&mut self.connection, "SELECT pg_stat_clear_snapshot()").await?;
+        self.renew().await?;
         let sql = format!(
             "SELECT CASE blocking.pid WHEN 0 THEN 'a prepared transaction' ELSE {DESCRIBE_HOLDER} END AS description, \
                  holder.pid IS NOT NULL AND holder.usesysid IS NULL AS is_autovacuum, \
