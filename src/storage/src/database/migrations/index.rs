@@ -78,7 +78,7 @@ async fn inspect(editor: &mut SchemaEditor, purpose: &str, index: &Index) -> Res
     let sql = format!(
         "LOCK TABLE {table} IN SHARE UPDATE EXCLUSIVE MODE; \
          SELECT (SELECT indisvalid FROM pg_index WHERE indexrelid = to_regclass('{name}') AND indrelid = '{table}'::regclass) \
-         AS is_valid, EXISTS (SELECT 1 FROM {table}) AS has_rows"
+         AS is_valid, EXISTS (SELECT 1 FROM {table} LIMIT 1) AS has_rows"
     );
     let row = editor.transaction(purpose, &sql).await?.pop().ok_or(sqlx::Error::RowNotFound)?;
     Ok(match row.try_get::<Option<bool>, _>("is_valid")? {

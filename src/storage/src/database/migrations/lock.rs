@@ -127,7 +127,6 @@ impl MigrationLock {
         let sql = format!(
             "SELECT CASE blocking.pid WHEN 0 THEN 'a prepared transaction' ELSE {DESCRIBE_HOLDER} END AS description, \
                  holder.pid IS NOT NULL AND holder.usesysid IS NULL AS is_autovacuum, \
-                 blocking.pid = pg_backend_pid() AS is_this_session, \
                  (SELECT min(relation::regclass::text) FROM pg_locks JOIN pg_class ON oid = relation \
                   WHERE pid = migrator.pid AND NOT granted AND relkind IN ('r', 'p')) AS table_name, \
                  (SELECT min(virtualxid) FROM pg_locks WHERE pid = holder.pid AND granted) AS transaction_id \
@@ -136,26 +135,7 @@ impl MigrationLock {
              WHERE migrator.wait_event_type = 'Lock' AND starts_with(migrator.query, '{}')",
             self.tag
         );
-        let mut blockers = Vec::new();
-        for row in fetch(&mut self.connection, &sql).await? {
-            if row.try_get::<bool, _>("is_this_session")? {
-                self.restart_transaction().await?;
-            } else {
-                blockers.push(Blocker::from_row(&row)?);
-            }
-        }
-        Ok(blockers)
-    }
-
-    /// A concurrent index build that sees this session in the middle of a statement waits for its whole transaction. A session lock
-    /// bridges the gap to the next one. All is one message, so a pooler keeps the backend.
-    async fn restart_transaction(&mut self) -> Result<(), DatabaseFault> {
-        let key = format!("{LOCK_CLASS}, {SCHEMA_OID}::int");
-        let sql = format!(
-            "SELECT pg_advisory_lock({key}); ROLLBACK; {BEGIN} SET LOCAL idle_in_transaction_session_timeout = '{LEASE}'; \
-             SELECT pg_advisory_xact_lock({key}); SELECT pg_advisory_unlock({key})"
-        );
-        fetch(&mut self.connection, &sql).await.map(drop)
+        fetch(&mut self.connection, &sql).await?.iter().map(Blocker::from_row).collect()
     }
 
     pub(super) async fn release(mut self) {
