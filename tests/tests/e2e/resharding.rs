@@ -52,8 +52,13 @@ async fn wait_for_shards(router: &Node, count: usize) {
 
 async fn meta_leader(cluster: &Cluster) -> usize {
     let status = wait_for_status(&cluster.routers[0], "a leader of meta", |it| it["meta"]["leader"].is_u64()).await;
-    let leader = status["routers"].as_array().unwrap().iter().find(|it| it["id"] == status["meta"]["leader"]).unwrap();
-    cluster.routers.iter().position(|router| leader["name"] == router.name).unwrap()
+    let leader = status["routers"]
+        .as_array()
+        .expect("a list")
+        .iter()
+        .find(|it| it["id"] == status["meta"]["leader"])
+        .expect("a router");
+    cluster.routers.iter().position(|router| leader["name"] == router.name).expect("a router")
 }
 
 /// Checks the ledger's rules. They let a client with a new session find messages only in its archive, which is not enough here.
