@@ -48,7 +48,7 @@ async fn start_testbed_on(url: &str) -> Testbed {
     let cluster = Cluster::start_on_database(&Options::with_overrides(SETTINGS), url).await;
     // Only the faults that crash the database use this server, and a URL does not allow those.
     let (unused, _) = postgres::Server::start().await;
-    start_testbed(cluster, unused, url.to_owned(), SEND_INTERVAL * 2).await
+    start_testbed(cluster, unused, url.to_owned(), SEND_INTERVAL).await
 }
 
 /// `worker` is a worker's host and port, as SQL arguments.
