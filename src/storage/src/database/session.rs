@@ -242,12 +242,12 @@ mod tests {
     #[tokio::test]
     async fn each_transaction_refuses_a_read_only_backend() {
         let url = std::env::var("VESTA_TEST_POSTGRES").expect("VESTA_TEST_POSTGRES is set: use tests/run");
-        let mut connection: PgConnection = sqlx::Connection::connect(&url).await.unwrap();
+        let mut connection = <PgConnection as sqlx::Connection>::connect(&url).await.unwrap();
         let session = Session { pool_mode: PoolMode::Transaction, accepts_standby: false };
         session.begin(&mut connection, &Profile::DEFAULT).await.unwrap();
         connection.execute("SET default_transaction_read_only = on; COMMIT").await.unwrap();
         let error = session.begin(&mut connection, &Profile::DEFAULT).await.unwrap_err();
-        assert!(matches!(error.into(), DatabaseFault::Unavailable(_)));
+        assert!(matches!(DatabaseFault::from(error), DatabaseFault::Unavailable(_)));
     }
 
     #[test]
