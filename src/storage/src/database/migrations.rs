@@ -15,10 +15,9 @@ mod lock;
 mod rules;
 mod steps;
 
-use std::time::Instant;
-
 use sqlx::migrate::{Migration, Migrator};
 use sqlx::{Executor, PgConnection, Row};
+use tokio::time::Instant;
 use tracing::{debug, info};
 
 pub(crate) use editor::SchemaEditor;
