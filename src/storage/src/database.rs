@@ -176,9 +176,7 @@ impl Database {
     pub(crate) async fn connect(&self) -> Result<Connection, DatabaseFault> {
         match self {
             Database::Sqlite { options, .. } => Ok(Connection::Sqlite(Box::new(options.connect().await?))),
-            Database::Postgres(server) => {
-                Ok(Connection::Postgres(Box::new(server.connect().await?)))
-            }
+            Database::Postgres(server) => Ok(Connection::Postgres(Box::new(server.connect().await?))),
         }
     }
 

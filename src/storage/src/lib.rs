@@ -296,7 +296,9 @@ impl SqlStore {
             .map(|_| {
                 let (queue, writer) =
                     Writer::new(database.clone(), retry.clone(), stop.clone(), budget.clone(), checkpoint_due.clone());
-                tasks.spawn(writer.with_indexing_flag(has_search_index.clone()).run(changed.clone(), dispatcher.clone()));
+                tasks.spawn(
+                    writer.with_indexing_flag(has_search_index.clone()).run(changed.clone(), dispatcher.clone()),
+                );
                 queue
             })
             .collect();

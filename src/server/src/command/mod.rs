@@ -233,7 +233,10 @@ impl Command {
     }
 
     fn run(self) -> Result<(), Failure> {
-        if matches!(self.action, Action::Config(_) | Action::Migrate(_) | Action::Database(_) | Action::Import(_) | Action::Export(_)) {
+        if matches!(
+            self.action,
+            Action::Config(_) | Action::Migrate(_) | Action::Database(_) | Action::Import(_) | Action::Export(_)
+        ) {
             crate::telemetry::print_database_warnings();
         }
         match self.action {

@@ -180,7 +180,7 @@ impl Pool {
     pub(crate) async fn check(&self) -> Result<(), DatabaseFault> {
         let pool = self.current();
         if pool.host == self.connector.first_host() {
-            match pool.retired.run_until_cancelled(self.check_host(&pool)).await {
+            match pool.retired.run_until_cancelled(Box::pin(self.check_host(&pool))).await {
                 Some(Ok(())) => {
                     *self.search_failure.lock() = None;
                     return Ok(());

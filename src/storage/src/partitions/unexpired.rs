@@ -48,7 +48,12 @@ impl SqlStore {
         }
     }
 
-    async fn split_page(&self, reader: &Reader, account: &BareJid, split: SplitQuery) -> Result<Vec<StoredMessage>, StoreError> {
+    async fn split_page(
+        &self,
+        reader: &Reader,
+        account: &BareJid,
+        split: SplitQuery,
+    ) -> Result<Vec<StoredMessage>, StoreError> {
         let SplitQuery { mut older_offline, unexpired } = split;
         let newer = MessageQuery::new(reader, account, &unexpired).fetch_page().await?;
         if unexpired.backwards {

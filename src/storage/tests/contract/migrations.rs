@@ -4,8 +4,8 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use sqlx::{AssertSqlSafe, Connection, Executor, PgConnection, Row};
-use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
+use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 use vesta_engine::Store;
 use vesta_storage::{OpenError, SqlStore};
 
@@ -77,9 +77,9 @@ impl OldDatabase {
         connection
     }
 
-    fn start_migrator(&self) -> JoinHandle<Result<(), OpenError>> {
+    fn start_migrator(&self) -> AbortOnDropHandle<Result<(), OpenError>> {
         let (url, options) = (self.database.url(), self.database.options());
-        tokio::spawn(async move { SqlStore::migrate_postgres(&url, &options).await })
+        start(async move { SqlStore::migrate_postgres(&url, &options).await })
     }
 
     async fn assert_migrated_and_remove(mut self) {
@@ -97,7 +97,11 @@ impl OldDatabase {
     }
 }
 
-async fn outcome<T>(task: JoinHandle<T>) -> T {
+fn start<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> AbortOnDropHandle<T> {
+    AbortOnDropHandle::new(TaskTracker::new().spawn(task))
+}
+
+async fn outcome<T>(task: AbortOnDropHandle<T>) -> T {
     timeout(DEADLINE, task).await.expect("the task ends").expect("the task does not panic")
 }
 
@@ -217,7 +221,7 @@ async fn store_opens_only_after_a_long_migration_despite_the_time_limits_of_its_
         old.count(&format!("ALTER DATABASE {} SET {limit} = '3s'", old.name)).await;
     }
     let url = old.database.url();
-    let opening = tokio::spawn(async move { SqlStore::open_postgres(&url, Default::default()).await });
+    let opening = start(async move { SqlStore::open_postgres(&url, Default::default()).await });
     old.wait_for_row_in(&format!("{WAITING_BUILD} AND query_start < now() - interval '6 s'")).await;
     assert!(!opening.is_finished());
 

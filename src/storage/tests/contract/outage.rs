@@ -193,12 +193,7 @@ async fn read_only_standby_is_treated_as_unavailable() {
 
 #[tokio::test]
 async fn invalid_url_gives_a_readable_error() {
-    for url in [
-        "",
-        "mysql://host/db",
-        "postgres://[::1/db",
-        "postgres://u@127.0.0.1:99999/db",
-    ] {
+    for url in ["", "mysql://host/db", "postgres://[::1/db", "postgres://u@127.0.0.1:99999/db"] {
         let error = SqlStore::open_postgres(url, short_timeout_options()).await.err().expect("an error");
         assert!(matches!(error, OpenError::Url(_)), "{url}: {error}");
         assert!(error.to_string().contains("postgres://user:password@host:5432/database"));
