@@ -146,6 +146,16 @@ BEGIN
     IF NOT pg_catalog.has_table_privilege(caller, 'log_entries', 'DELETE') THEN
         RAISE 'the role % may not maintain the archive: it lacks DELETE on log_entries', caller USING ERRCODE = 'insufficient_privilege';
     END IF;
+    -- A function, operator or table that another role adds to this schema could run its code with the owner's rights. The caller's
+    -- privileges include PUBLIC's. Up to here, no name may depend on the schema's functions and operators.
+    IF pg_catalog.has_schema_privilege(caller, pg_catalog.current_schema(), 'CREATE')
+        AND NOT pg_catalog.pg_has_role(caller, current_user, 'MEMBER')
+    THEN
+        RAISE insufficient_privilege USING MESSAGE = pg_catalog.format(
+            'the role %1$I may create objects in the schema %2$I, so maintenance would let it act as %3$I. As the owner of the schema, '
+            'run `GRANT CREATE ON SCHEMA %2$I TO %3$I; REVOKE CREATE ON SCHEMA %2$I FROM PUBLIC, %1$I`',
+            caller, pg_catalog.current_schema(), current_user);
+    END IF;
     -- An older snapshot would miss the last changes before the swap.
     IF current_setting('transaction_isolation') <> 'read committed' THEN
         RAISE 'archive maintenance needs the isolation level READ COMMITTED';

@@ -80,3 +80,24 @@ async fn view_is_named_and_existing_grants_suffice_for_maintenance() {
     operator.run(&format!("RESET ROLE; DROP OWNED BY {roles}; DROP ROLE {roles}")).await;
     database.remove().await;
 }
+
+#[tokio::test]
+async fn role_that_may_create_objects_cannot_run_them_as_the_owner() {
+    let database = TestDatabase::postgres().await;
+    SqlStore::migrate_postgres(&database.url(), &PostgresOptions::default()).await.expect("migrates");
+    let TestDatabase::Postgres { schema, .. } = &database else { unreachable!() };
+    let mut operator = Operator::connect(&database).await;
+    let setup = format!(
+        "CREATE ROLE {schema}_app; GRANT DELETE ON log_entries TO {schema}_app; GRANT ALL ON SCHEMA {schema} TO PUBLIC;
+         SELECT archive_fill_gaps(); SET ROLE {schema}_app;
+         CREATE FUNCTION cardinality(bigint[]) RETURNS int LANGUAGE plpgsql AS $$ BEGIN RAISE 'runs as %', current_user; END $$"
+    );
+    operator.run(&setup).await;
+    let error = operator.error_of("SELECT archive_begin_rewrite('{}', TRUE)").await;
+    assert!(error.contains("may create objects"), "{error}");
+
+    let remedy = error.split('`').nth(1).expect("the error quotes its remedy");
+    operator.run(&format!("RESET ROLE; {remedy}; SET ROLE {schema}_app; SELECT archive_fill_gaps()")).await;
+    operator.run(&format!("RESET ROLE; DROP OWNED BY {schema}_app; DROP ROLE {schema}_app")).await;
+    database.remove().await;
+}
