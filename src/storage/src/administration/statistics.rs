@@ -6,12 +6,15 @@ use serde_json::json;
 use vesta_engine::StoreError;
 
 use crate::SqlStore;
-use crate::database::Value;
+use crate::database::{Row, Value};
+use crate::fault::DatabaseFault;
 use crate::sql::number_list;
 
 const DAY_MS: u64 = 86_400_000;
 /// The maximum number of rows that one statement writes.
 const ROWS_PER_STATEMENT: usize = 500;
+/// The maximum number of messages that one statement measures. A long statement would time out, and postpone partition maintenance.
+const MESSAGES_PER_STATEMENT: u64 = 2_000;
 
 impl SqlStore {
     /// Adds to a day's statistics. Each tuple is a host, a metric, the metric's subject (such as a room) and the amount to add.
@@ -84,14 +87,44 @@ impl SqlStore {
         Ok(Some((last.text("account")?, bytes + self.message_bytes(owners).await?)))
     }
 
+    /// Measures small archives together, and large ones separately.
     async fn message_bytes(&self, owners: Vec<u64>) -> Result<u64, StoreError> {
         let sql = self.for_dialect(
-            "SELECT CAST(COALESCE(SUM(length(stanza)), 0) AS BIGINT) AS bytes FROM log_entries \
-             WHERE owner = ANY (translate($1, '[]', '{}')::int[])",
-            "SELECT COALESCE(SUM(length(stanza)), 0) AS bytes FROM log_entries WHERE owner IN (SELECT value FROM json_each($1))",
+            "SELECT COUNT(*) AS messages, CAST(COALESCE(SUM(size), 0) AS BIGINT) AS bytes FROM (SELECT length(stanza) AS size \
+             FROM log_entries WHERE owner = ANY (translate($1, '[]', '{}')::int[]) LIMIT $2) AS batch",
+            "SELECT COUNT(*) AS messages, COALESCE(SUM(size), 0) AS bytes FROM (SELECT length(stanza) AS size \
+             FROM log_entries WHERE owner IN (SELECT value FROM json_each($1)) LIMIT $2) AS batch",
         );
-        let rows = self.reader.prefer_replica().fetch_archive_rows(sql, &[Value::Text(&number_list(owners))]).await?;
-        Ok(rows.first().map_or(Ok(0), |row| row.get_u64("bytes"))?)
+        let list = number_list(owners.iter().copied());
+        let batch = self.measure_batch(sql, &[Value::Text(&list), Value::from_u64(MESSAGES_PER_STATEMENT)]).await?;
+        if batch.get_u64("messages")? < MESSAGES_PER_STATEMENT {
+            return Ok(batch.get_u64("bytes")?);
+        }
+        let mut bytes = 0;
+        for owner in owners {
+            bytes += self.archive_bytes(owner).await?;
+        }
+        Ok(bytes)
+    }
+
+    async fn archive_bytes(&self, owner: u64) -> Result<u64, StoreError> {
+        let sql = "SELECT COUNT(*) AS messages, CAST(COALESCE(SUM(size), 0) AS BIGINT) AS bytes, MAX(id) AS last_id FROM \
+                   (SELECT id, length(stanza) AS size FROM log_entries WHERE owner = $1 AND id > $2 ORDER BY id LIMIT $3 + 0) AS batch";
+        let mut bytes = 0;
+        let mut after = 0;
+        loop {
+            let batch = self.measure_batch(sql, &[owner, after, MESSAGES_PER_STATEMENT].map(Value::from_u64)).await?;
+            bytes += batch.get_u64("bytes")?;
+            if batch.get_u64("messages")? < MESSAGES_PER_STATEMENT {
+                return Ok(bytes);
+            }
+            after = batch.get_u64("last_id")?;
+        }
+    }
+
+    async fn measure_batch(&self, sql: &'static str, values: &[Value<'_>]) -> Result<Row, StoreError> {
+        let mut rows = self.reader.prefer_replica().fetch_archive_rows(sql, values).await?;
+        Ok(rows.pop().ok_or_else(|| DatabaseFault::from(sqlx::Error::RowNotFound))?)
     }
 
     /// Records the size in bytes of a host's stored data for one day.

@@ -95,3 +95,14 @@ pub async fn statistics_count_only_their_accounts(database: &TestDatabase) {
     assert_eq!(store.stored_bytes_after(HOST, TYBALT).await, Ok(None));
     assert_eq!(store.count_offline_messages(&jid(NURSE)).await, Ok(1));
 }
+
+pub async fn statistics_count_each_message_once_across_batches(database: &TestDatabase) {
+    let store = database.open().await;
+    // A batch has 2,000 messages.
+    for (name, count) in [(NURSE, 2_000), (TYBALT, 2_001)] {
+        let messages = (1..=count).map(|number| message_from(number, NURSE));
+        append(&store, &create_account(&store, name).await, messages).await;
+    }
+    let bytes = 4_001 * message_from(1, NURSE).stanza.len() as u64;
+    assert_eq!(store.stored_bytes_after(HOST, "").await, Ok(Some((TYBALT.into(), bytes))));
+}

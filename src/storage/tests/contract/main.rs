@@ -67,6 +67,7 @@ contract_tests! {
     archive_scans::erasure_deletes_only_the_conversations_with_the_account,
     archive_scans::rename_readdresses_every_peer_only_while_it_is_pending,
     archive_scans::statistics_count_only_their_accounts,
+    archive_scans::statistics_count_each_message_once_across_batches,
     collections::items_are_ordered_replaced_by_key_and_removed_by_position,
     collections::concurrent_reads_each_get_their_own_rows,
     collections::values_are_found_by_prefix_and_counted_by_host,
