@@ -22,13 +22,14 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use sqlx::migrate::{MigrateError, Migrator};
+use sqlx::migrate::{Migrate, MigrateError, Migrator};
 use sqlx::pool::PoolConnection;
 use sqlx::postgres::{PgRow, Postgres};
 use sqlx::query::Query;
 use sqlx::sqlite::{Sqlite, SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteRow, SqliteSynchronous};
 use sqlx::{Arguments, ConnectOptions, Decode, Encode, Executor, Row as _, Type};
 use tokio::time::timeout;
+use tracing::info;
 use vesta_xmpp::Jid;
 
 pub(crate) use bulk::{BulkStatement, ColumnType};
@@ -162,14 +163,9 @@ impl Database {
     /// applied by a newer version are ignored, so that old and new nodes can run together.
     pub(crate) async fn migrate(&self) -> Result<(), DatabaseFault> {
         match self {
-            Database::Sqlite { options, .. } => {
-                // A migration may sort a large archive, so keep temporary data in files.
-                let mut connection = options.clone().pragma("temp_store", "FILE").connect().await?;
-                ignoring_unknown_migrations(&SQLITE_MIGRATIONS).run_direct(None, &mut connection, false).await?;
-            }
-            Database::Postgres(server) => server.migrate().await?,
+            Database::Sqlite { options, .. } => migrate_sqlite(options).await,
+            Database::Postgres(server) => server.migrate().await,
         }
-        Ok(())
     }
 
     /// Opens a connection for a writer.
@@ -402,6 +398,21 @@ fn ignoring_unknown_migrations(migrations: &Migrator) -> Migrator {
     let mut migrations = Migrator { migrations: migrations.migrations.clone(), ..Migrator::DEFAULT };
     migrations.set_ignore_missing(true);
     migrations
+}
+
+/// Logs each migration of an existing file, because it can take minutes.
+async fn migrate_sqlite(options: &SqliteConnectOptions) -> Result<(), DatabaseFault> {
+    // A migration may sort a large archive, so keep temporary data in files. sqlx would warn of it as a slow statement.
+    let mut connection = options.clone().pragma("temp_store", "FILE").disable_statement_logging().connect().await?;
+    let migrator = ignoring_unknown_migrations(&SQLITE_MIGRATIONS);
+    connection.ensure_migrations_table(&migrator.table_name).await?;
+    if let Some(last) = connection.list_applied_migrations(&migrator.table_name).await?.pop() {
+        for migration in migrator.iter().filter(|it| it.version > last.version) {
+            info!(version = migration.version, name = %migration.description, "applying a migration");
+            migrator.run_direct(Some(migration.version), &mut connection, false).await?;
+        }
+    }
+    Ok(migrator.run_direct(None, &mut connection, false).await?)
 }
 
 impl From<MigrateError> for DatabaseFault {

@@ -1,4 +1,4 @@
-//! Upgrades of a PostgreSQL database that is in use.
+//! Upgrades of a PostgreSQL database that is in use, and of a large SQLite file.
 
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -140,18 +140,33 @@ async fn index_of_a_killed_build_is_rebuilt() {
     let migrator = old.start_migrator();
     old.wait_for_row_in(WAITING_BUILD).await;
     old.count(LOG_IN_AND_WRITE).await;
-    // The build may also wait for the transaction that holds the migration lock, so that transaction must keep ending.
-    old.wait_for_row_in(&format!(
-        "pg_locks JOIN pg_stat_activity USING (pid) WHERE locktype = 'advisory' AND datname = current_database() \
-         AND xact_start > (SELECT max(query_start) FROM {WAITING_BUILD})"
-    ))
-    .await;
     old.count(&format!("SELECT pg_terminate_backend(pid) FROM {WAITING_BUILD}")).await;
     assert!(matches!(outcome(migrator).await, Err(OpenError::Unavailable(_))));
     assert_eq!(old.count("SELECT FROM pg_index WHERE NOT indisvalid").await, 1);
 
     drop(snapshot);
     assert_eq!(outcome(old.start_migrator()).await, Ok(()));
+    old.assert_migrated_and_remove().await;
+}
+
+/// An index build may wait for the transaction that holds the migration lock, so that transaction must keep ending.
+#[tokio::test]
+async fn migration_lock_moves_to_new_transactions_without_a_gap() {
+    const LOCK: &str =
+        "pg_locks JOIN pg_stat_activity USING (pid) WHERE locktype = 'advisory' AND datname = current_database()";
+    let mut old = OldDatabase::create("renewed", 8).await;
+    let mut snapshot = old.hold_snapshot().await;
+    let migrator = old.start_migrator();
+    old.wait_for_row_in(WAITING_BUILD).await;
+    // A session in the lock's queue would get it during any gap.
+    let enqueue = format!("SELECT pg_advisory_lock(classid::int, objid::int) FROM {LOCK}");
+    let rival = start(async move { snapshot.execute(AssertSqlSafe(enqueue)).await });
+    old.wait_for_row_in(&format!("{LOCK} AND granted AND xact_start > (SELECT waitstart FROM {LOCK} AND NOT granted)"))
+        .await;
+
+    old.count(&format!("SELECT pg_terminate_backend(pid) FROM {LOCK} AND NOT granted")).await;
+    assert!(outcome(rival).await.is_err());
+    assert_eq!(outcome(migrator).await, Ok(()));
     old.assert_migrated_and_remove().await;
 }
 
@@ -245,4 +260,18 @@ async fn index_is_built_on_every_partition() {
     let valid = "SELECT FROM pg_index WHERE indexrelid = 'search_entries_by_time'::regclass AND indisvalid";
     connection.fetch_one(valid).await.expect("the index is valid");
     database.remove().await;
+}
+
+#[tokio::test]
+async fn sqlite_migration_has_no_time_limit() {
+    for version in RELEASED_SCHEMAS {
+        let database = TestDatabase::sqlite();
+        database.migrate_to(version).await;
+        // A paused clock jumps to the next timeout whenever the runtime waits for SQLite's thread.
+        tokio::time::pause();
+        let store = database.open().await;
+        tokio::time::resume();
+        assert_eq!(store.ping().await, Ok(()));
+        store.close().await;
+    }
 }
