@@ -1,8 +1,10 @@
 //! Prunes expired archive entries. Each host and service is pruned by the leader of its domain's shard.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::{Instant, MissedTickBehavior, sleep};
 use vesta_engine::DomainKind;
 use vesta_wire::ids::shard_of;
 
@@ -19,27 +21,61 @@ const BATCH_PAUSE: Duration = Duration::from_millis(200);
 pub async fn run(router: Arc<Router>) {
     router.wait_until_bootstrapped().await;
     let mut tick = tokio::time::interval(PRUNE_INTERVAL);
+    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tick.tick().await;
         let routes = router.engine().routes().clone();
-        for domain in routes.domains(DomainKind::Host).chain(routes.domains(DomainKind::Service)) {
-            prune_archives(&router, domain).await;
+        let domains = routes.domains(DomainKind::Host).chain(routes.domains(DomainKind::Service)).collect();
+        prune_round_robin(domains, |domain| prune_batch(&router, domain)).await;
+    }
+}
+
+/// Prunes one batch of each domain, and further ones until the next pass is due. A batch also tells the store the domain's cutoff, by
+/// which it hides expired messages and drops partitions, so one domain's backlog must not delay the others.
+async fn prune_round_robin<'a, F: Future<Output = bool>>(
+    mut domains: VecDeque<&'a str>,
+    mut prune_batch: impl FnMut(&'a str) -> F,
+) {
+    let next_pass = Instant::now() + PRUNE_INTERVAL;
+    while let Some(domain) = domains.pop_front() {
+        if prune_batch(domain).await {
+            sleep(BATCH_PAUSE).await;
+            if Instant::now() < next_pass {
+                domains.push_back(domain);
+            }
         }
     }
 }
 
-async fn prune_archives(router: &Router, domain: &str) {
-    let is_leader = || router.active_shard_leader(shard_of(domain, router.shard_count())).is_some();
-    while is_leader() {
-        match router.engine().prune(domain, &*router.store, clock::now(), PRUNE_BATCH_SIZE).await {
-            Ok(deleted) => {
-                router.metrics.count_pruned_entries(deleted);
-                if deleted < u64::from(PRUNE_BATCH_SIZE) {
-                    return;
-                }
-            }
-            Err(error) => return tracing::warn!(domain, %error, "cannot prune the archives; will retry"),
+/// Returns whether this router has more to prune in the domain.
+async fn prune_batch(router: &Router, domain: &str) -> bool {
+    if router.active_shard_leader(shard_of(domain, router.shard_count())).is_none() {
+        return false;
+    }
+    match router.engine().prune(domain, &*router.store, clock::now(), PRUNE_BATCH_SIZE).await {
+        Ok(deleted) => {
+            router.metrics.count_pruned_entries(deleted);
+            deleted >= u64::from(PRUNE_BATCH_SIZE)
         }
-        tokio::time::sleep(BATCH_PAUSE).await;
+        Err(error) => {
+            tracing::warn!(domain, %error, "cannot prune the archives; will retry");
+            false
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn backlog_delays_neither_other_domains_nor_the_next_pass() {
+        let mut batches = Vec::new();
+        let pass = prune_round_robin(["endless", "small"].into(), |domain| {
+            batches.push(domain);
+            std::future::ready(domain == "endless")
+        });
+        tokio::time::timeout(PRUNE_INTERVAL + 2 * BATCH_PAUSE, pass).await.expect("the pass ends");
+        assert_eq!(batches[..4], ["endless", "small", "endless", "endless"]);
     }
 }
