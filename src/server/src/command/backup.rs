@@ -11,7 +11,7 @@ use vesta_migration::backup::{self, Backup, CreateOptions, Created, FileStorage,
 
 use super::backup_location::{bucket_path, is_archive, open_archive, open_repository};
 use super::backup_series::{self, Candidate};
-use super::data_directory::{FileAccess, load_settings, open_installation};
+use super::data_directory::{FileAccess, Purpose, load_settings, open_installation};
 use super::database::{io_failure, no_database_error};
 use super::spool::Spool;
 use super::{Failure, RunArguments, build_runtime, output, stdio};
@@ -96,7 +96,7 @@ impl BackupArguments {
     fn create(&self, runtime: &Runtime) -> Result<(), Failure> {
         let RunArguments { data, config } = &self.source;
         let settings = load_settings(config.as_deref(), data, FileAccess::Read)?;
-        let mut source = open_installation(runtime, &settings, data)?;
+        let mut source = open_installation(runtime, &settings, data, Purpose::Backup)?;
         if source.postgres.is_none() && !data.join(SQLITE_FILE_NAME).is_file() {
             return Err(no_database_error(data));
         }

@@ -103,11 +103,27 @@ pub(super) fn file_storage(settings: &Settings, data: &Path) -> FileStorage {
     FileStorage::Bucket { name: format!("{bucket}{server}"), store }
 }
 
+/// Why a command opens an installation.
+#[derive(Clone, Copy)]
+pub(super) enum Purpose {
+    Backup,
+    Restore,
+}
+
 /// Connects to an installation without changing it.
-pub(super) fn open_installation(runtime: &Runtime, settings: &Settings, data: &Path) -> Result<Installation, Failure> {
+pub(super) fn open_installation(
+    runtime: &Runtime,
+    settings: &Settings,
+    data: &Path,
+    purpose: Purpose,
+) -> Result<Installation, Failure> {
     let postgres = match compose::postgres_options(settings)? {
         Some((url, options)) => {
-            Some(runtime.block_on(PostgresDatabase::connect(&url, &options)).map_err(BackupError::from)?)
+            let connected = match purpose {
+                Purpose::Backup => runtime.block_on(PostgresDatabase::connect(&url, &options)),
+                Purpose::Restore => runtime.block_on(PostgresDatabase::connect_writable(&url, &options)),
+            };
+            Some(connected.map_err(BackupError::from)?)
         }
         None => None,
     };

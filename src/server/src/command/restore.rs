@@ -7,7 +7,7 @@ use vesta_migration::backup::layout::RECORDED_CONFIGURATION;
 use vesta_migration::backup::{Backup, RestoreOptions, delete_replaced, restore};
 
 use super::backup_location::BackupDirectory;
-use super::data_directory::{FileAccess, load_settings, open_installation};
+use super::data_directory::{FileAccess, Purpose, load_settings, open_installation};
 use super::database::io_failure;
 use super::{Failure, RunArguments, backup, build_runtime, output};
 use crate::compose::SQLITE_FILE_NAME;
@@ -57,7 +57,7 @@ impl RestoreArguments {
         let directory = BackupDirectory::open(location, &self.target)?;
         let backup = Backup::check(runtime.handle(), &directory.path, crate::clock::now())?;
         backup::print_findings(&backup);
-        let mut target = open_installation(&runtime, &settings, data)?;
+        let mut target = open_installation(&runtime, &settings, data, Purpose::Restore)?;
         if target.postgres.is_some() && !discard_uploads {
             check_file_storage(&backup, &settings)?;
         }

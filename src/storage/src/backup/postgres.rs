@@ -26,11 +26,24 @@ pub struct PostgresDatabase {
 }
 
 impl PostgresDatabase {
-    /// Connects, and lifts the role's timeouts unless a pooler shares the session. The long transactions lift them in any case.
+    /// Connects for a backup, to a standby if the URL asks for one or no primary answers.
     pub async fn connect(url: &str, options: &PostgresOptions) -> Result<Self> {
         let database = Database::postgres(url, options)?;
         let Database::Postgres(server) = &database else { return Err(CopyError::NotPostgres.into()) };
-        let mut connection = server.pool.connector.connect_with_default(Role::PreferPrimary).await?;
+        let connection = server.pool.connector.connect_with_default(Role::PreferPrimary).await?;
+        Self::new(database, connection, options).await
+    }
+
+    /// Connects for a restore, to the writable host. Only that host can tell whether routers are running.
+    pub async fn connect_writable(url: &str, options: &PostgresOptions) -> Result<Self> {
+        let database = Database::postgres(url, options)?;
+        let Database::Postgres(server) = &database else { return Err(CopyError::NotPostgres.into()) };
+        let connection = server.connect_unconfigured().await.map_err(OpenError::from)?;
+        Self::new(database, connection, options).await
+    }
+
+    /// Lifts the role's timeouts unless a pooler shares the session. The long transactions lift them in any case.
+    async fn new(database: Database, mut connection: PgConnection, options: &PostgresOptions) -> Result<Self> {
         let sql = "SELECT set_config(name, '0', false) FROM pg_settings WHERE setting <> '0' AND name IN \
                    ('statement_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout', 'idle_session_timeout')";
         if options.pool_mode == PoolMode::Session {

@@ -6,7 +6,7 @@ use sqlx::{Executor, Row};
 use tokio::net::TcpListener;
 use vesta_engine::Store;
 use vesta_storage::backup::PostgresDatabase;
-use vesta_storage::{OpenError, PostgresConnector, PostgresOptions, SqlStore};
+use vesta_storage::{OpenError, PoolMode, PostgresConnector, PostgresOptions, SqlStore};
 
 use crate::own_server::{OwnServer, status_text, wait_until};
 use crate::support::{TestDatabase, create_account};
@@ -50,6 +50,7 @@ async fn hosts_are_chosen_as_by_libpq_and_the_store_follows_the_primary() {
     let mut backup = PostgresDatabase::connect(&url, &PostgresOptions::default()).await.expect("connects");
     backup.record_backup(crate::support::NOW).await.expect("a backup prefers the primary");
     drop(backup);
+    check_restore_connection(&url).await;
 
     // This demotion leaves the connections open.
     primary.set("default_transaction_read_only", "on").await;
@@ -69,6 +70,15 @@ async fn hosts_are_chosen_as_by_libpq_and_the_store_follows_the_primary() {
     })
     .await;
     store.close().await;
+}
+
+/// `url` lists a standby first.
+async fn check_restore_connection(url: &str) {
+    let url = format!("{url}?target_session_attrs=prefer-standby");
+    let options = PostgresOptions { pool_mode: PoolMode::Transaction, ..PostgresOptions::default() };
+    let mut target = PostgresDatabase::connect_writable(&url, &options).await.expect("connects");
+    target.is_in_use().await.expect("the pool leads to the primary");
+    target.record_backup(crate::support::NOW).await.expect("the connection is writable");
 }
 
 async fn check_url_forms(primary: &OwnServer, standby: &OwnServer) {
