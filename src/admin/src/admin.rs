@@ -108,6 +108,7 @@ impl Admin {
         admin.router.spawn(crate::account::recovery::run(admin.clone(), reset_requests));
         admin.router.spawn(crate::logins::history::store_batches(admin.clone()));
         admin.router.spawn(crate::logins::history::delete_expired_periodically(admin.clone()));
+        admin.router.spawn(crate::audit::record_automatic_resharding(admin.clone()));
         crate::jobs::start(&admin);
         crate::plugins::start(&admin);
         admin

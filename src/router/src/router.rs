@@ -39,6 +39,7 @@ pub struct Router {
     /// The state from which [`Router::not_ready_reason`] determines readiness.
     pub readiness: Readiness,
     pub(crate) database_state: watch::Sender<DatabaseState>,
+    pub(crate) automatic_resharding: watch::Sender<u32>,
     pub(crate) sasl_pending_permits: Arc<Semaphore>,
     pub(crate) sasl_running_permits: Semaphore,
 }
@@ -120,9 +121,15 @@ impl Router {
             announcements,
             readiness,
             database_state: watch::Sender::new(DatabaseState::ValidFrom(0)),
+            automatic_resharding: watch::Sender::new(0),
             sasl_pending_permits,
             sasl_running_permits,
         }
+    }
+
+    /// Reports the new number of shards whenever this router begins to reshard because `cluster.shards` has changed.
+    pub fn watch_automatic_resharding(&self) -> watch::Receiver<u32> {
+        self.automatic_resharding.subscribe()
     }
 
     /// Registers this node's replica of a shard.

@@ -10,6 +10,8 @@ pub(crate) mod pseudonyms;
 pub(crate) mod retention;
 mod subjects;
 
+use std::sync::Arc;
+
 use serde_json::{Value, json};
 use vesta_storage::audit::Entry;
 
@@ -112,6 +114,15 @@ pub(crate) async fn finish_entry(admin: &Admin, PendingEntry { id, subjects }: P
     };
     if let Err(error) = admin.store.set_audit_outcome(id, &subjects, &outcome, if_erased).await {
         tracing::warn!(entry = id, %error, "cannot record a command's outcome; its audit entry stays \"started\"");
+    }
+}
+
+/// Records the changes of the number of shards that the configuration causes. Runs until shutdown.
+pub(crate) async fn record_automatic_resharding(admin: Arc<Admin>) {
+    let mut shards = admin.router.watch_automatic_resharding();
+    while shards.changed().await.is_ok() {
+        let input = json!({ "shards": *shards.borrow_and_update() });
+        record_entry(&admin, &Caller::unrestricted("the server", "server"), "cluster.reshard", "", &input, None).await;
     }
 }
 

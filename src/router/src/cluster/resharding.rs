@@ -202,6 +202,9 @@ async fn apply_configuration(router: &Arc<Router>, meta: &Group<MetaMachine>) ->
         );
     } else {
         tracing::info!(configured, shards, "all routers agree on cluster.shards");
+        if configured != shards {
+            router.automatic_resharding.send_replace(configured);
+        }
     }
     Ok(())
 }

@@ -97,6 +97,7 @@ cluster-size-routers = Höchstzahl der Router
     .help = Leer bedeutet unbegrenzt.
 cluster-reshard = Anzahl der Shards ändern
     .intro = Alle Sitzungen enden, und alle Clients melden sich neu an.
+cluster-resharding = Wechsel auf { $count }; Anmeldungen warten
 cluster-reshard-shards = Anzahl der Shards
 cluster-clear-cache = Cache leeren
     .intro = Anmeldungen belasten die Datenbank stärker, bis der Cache wieder gefüllt ist.

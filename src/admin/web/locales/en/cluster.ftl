@@ -95,6 +95,7 @@ cluster-size-routers = Maximum number of routers
     .help = Leave it empty for no limit.
 cluster-reshard = Change the number of shards
     .intro = All sessions end, and all clients log in again.
+cluster-resharding = Changing to { $count }; logins wait
 cluster-reshard-shards = Number of shards
 cluster-clear-cache = Clear cache
     .intro = Logins cause more database reads until the cache has refilled.

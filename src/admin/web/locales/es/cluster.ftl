@@ -97,6 +97,7 @@ cluster-size-routers = Número máximo de enrutadores
     .help = Déjelo vacío para no poner límite.
 cluster-reshard = Cambiar el número de fragmentos
     .intro = Todas las sesiones terminan y todos los clientes vuelven a iniciar sesión.
+cluster-resharding = Cambiando a { $count }; los accesos esperan
 cluster-reshard-shards = Número de fragmentos
 cluster-clear-cache = Vaciar la caché
     .intro = Los accesos leerán más de la base de datos hasta que la caché vuelva a llenarse.
