@@ -238,6 +238,10 @@ pub(crate) fn set_leader_active(router: &RouterCore, leader: &Arc<ShardLeader>, 
         leader.resume();
     } else {
         leader.suspend();
+        let layout = router.meta_group().map_or(0, |meta| meta.read(|machine| machine.0.layout().generation));
+        if leader.state.fence.generation < layout {
+            return tracing::debug!(shard = %leader.shard, "stopping a shard that resharding has replaced");
+        }
         match leader.may_be_deposed() {
             true => {
                 tracing::warn!(shard = %leader.shard, term = leader.state.fence.term, "no quorum responds; suspending the shard's leadership. Check the other routers")

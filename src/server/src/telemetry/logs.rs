@@ -20,10 +20,17 @@ use vesta_common::text::escape_as_json;
 
 use crate::config::settings::LogFormat;
 
+/// Library modules that are silent unless `telemetry.log` names them. They log an error for each call that meets a Raft group as it stops,
+/// which is routine. The router itself reports a group that has failed.
+const SILENT_MODULES: [&str; 2] = ["openraft::core::heartbeat::worker", "openraft::raft::raft_inner"];
+
 /// Builds the log filter from `telemetry.log`. The filter silences the OTLP exporter's own logs, which would report every failed attempt,
 /// whereas [`super::signal`] reports the problem once.
 pub(super) fn parse_filter(directives: &str) -> Result<EnvFilter, ParseError> {
     let mut filter = EnvFilter::builder().parse(directives)?.add_directive("opentelemetry=off".parse()?);
+    for module in SILENT_MODULES.into_iter().filter(|module| !directives.contains(module)) {
+        filter = filter.add_directive(format!("{module}=off").parse()?);
+    }
     // The Raft log's storage engine logs routine work at the info level. Hide that unless the directives name its crates.
     if filter.max_level_hint().is_none_or(|level| level > LevelFilter::WARN) {
         for library in ["fjall", "lsm_tree", "sfa"].into_iter().filter(|library| !directives.contains(library)) {
