@@ -193,7 +193,7 @@ async fn reshard_with_fault(cluster: &mut Cluster, workload: &WorkloadClients, c
     cluster.wait_until_ready().await;
     cluster.wait_for_stable_placement().await;
     workload.wait_for_progress(30).await;
-    assert!(workload.new_sessions() - sessions >= workload.online_count(), "every client has logged in again");
+    assert_eq!(workload.new_sessions() - sessions, workload.online_count(), "each client logs in again once");
 }
 
 async fn run_ledger(archives: ArchiveMode, changes: &[(usize, Fault)]) {
@@ -248,6 +248,49 @@ fn slow_backlog_survives_the_death_of_all_routers() {
     });
 }
 
+/// Makes writes to `table` fail as after a lock timeout, until the function `refuse` is dropped.
+async fn refuse_writes(url: &str, table: &str) {
+    let sql = format!(
+        "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE lock_not_available; END'; \
+         CREATE TRIGGER refuse BEFORE INSERT ON {table} EXECUTE FUNCTION refuse()"
+    );
+    postgres::execute_sql(url, &sql).await;
+}
+
+/// Reshards while the database refuses to store messages, or with `has_new_leaders` to load their account.
+async fn reshard_with_failing_database(has_new_leaders: bool) {
+    let url = postgres::create_database().await;
+    let mut cluster =
+        Cluster::start_on_database(&Options::with_overrides("modules.archive.enabled = false"), &url).await;
+    queue_for_detached_session(&cluster, 3).await;
+    refuse_writes(&url, if has_new_leaders { "fences" } else { "log_entries" }).await;
+    if has_new_leaders {
+        restart_routers(&mut cluster, 8, false).await;
+    }
+    begin(&cluster.routers[0], 3).await;
+    let has_tried = |router: &Node| {
+        let log = router.process.read_log();
+        log.contains("resharding waits for the database") || log.contains("completed a phase of resharding")
+    };
+    poll_until("an attempt to store the messages", async || cluster.routers.iter().any(has_tried).then_some(())).await;
+    postgres::execute_sql(&url, "DROP FUNCTION refuse CASCADE").await;
+    wait_for_shards(&cluster.routers[0], 3).await;
+    assert_eq!(postgres::execute_sql(&url, "SELECT count(*) FROM log_entries").await.trim(), "3");
+    expect_queued_messages(&cluster, 3).await;
+}
+
+#[test]
+#[ignore = "slow: tests/run --full faults"]
+fn slow_queued_messages_survive_failed_writes() {
+    run_async_test(reshard_with_failing_database(false));
+}
+
+#[test]
+#[ignore = "slow: tests/run --full faults"]
+fn slow_queued_messages_survive_failed_reads_of_a_new_leader() {
+    run_async_test(reshard_with_failing_database(true));
+}
+
 async fn restart_routers(cluster: &mut Cluster, shards: u32, auto_reshard: bool) {
     for router in &mut cluster.routers {
         router.process_options.environment = vec![
@@ -272,6 +315,11 @@ fn slow_configuration_reshards_only_when_it_changes() {
 
         restart_routers(&mut cluster, 4, true).await;
         wait_for_shards(&cluster.routers[0], 4).await;
+        let audit = ctl(&cluster.routers[0], "audit list --search reshard").await.stdout;
+        assert!(
+            audit.lines().count() == 1 && audit.contains("the server") && audit.contains(r#"{"shards":4}"#),
+            "{audit}"
+        );
 
         begin(&cluster.routers[0], 6).await;
         println!("{}", ctl(&cluster.routers[0], "cluster reshard 6 --wait").await.expect_success());

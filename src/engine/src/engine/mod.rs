@@ -281,6 +281,14 @@ impl Engine {
         dispatch::handle_undelivered(&mut context, undelivered.stanza, undelivered.is_only).await;
     }
 
+    /// Reads the state that the account needs to store offline messages, unless it is cached.
+    ///
+    /// # Errors
+    /// The store failed.
+    pub async fn load_message_store(&self, account: &mut Account, ports: &dyn Ports) -> Result<(), StoreError> {
+        account.load_message_store(ports).await
+    }
+
     /// Continues to flush offline messages, now that the sessions have capacity for them.
     ///
     /// # Errors

@@ -1,7 +1,8 @@
 //! Ends all sessions of a shard that resharding replaces.
 //!
 //! Unlike at an ordinary end, a session's unacked messages are stored *before* it ends. If the leader dies meanwhile, the session's
-//! manager still has them, and the next leader starts again (P1).
+//! manager still has them, and the next leader starts again (P1). If the database fails, the leader retries without a time limit,
+//! because the senders have no session in which they could get an error.
 
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
@@ -11,14 +12,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use tokio::time::sleep;
-use vesta_engine::{Session, SessionKey};
+use vesta_engine::store::Change;
+use vesta_engine::{Account, Session, SessionKey, StoreError};
 use vesta_wire::attach::{FIRST_VERSION_WITH_RESHARDING, ToManager};
 use vesta_wire::cluster::DrainReply;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{BareJid, StreamError};
 
 use super::events::RETRY_DELAY;
-use super::{AccountEvent, ShardLeader};
+use super::{AccountEvent, ShardLeader, ShardPorts};
 use crate::shard::delivery::UnconfirmedStanza;
 use crate::shard::failover::{FailoverEvent, quorum_recovery};
 use crate::shard::state::{Command, ShardState};
@@ -27,6 +29,7 @@ use crate::shard::state::{Command, ShardState};
 /// more in its next session.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+const STORE_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How many of a shard's accounts are drained at a time.
 const CONCURRENT_ACCOUNTS: usize = 256;
 /// The most stanzas, and roughly the most bytes, that an account stores at a time. The engine limits an account's pending writes.
@@ -40,6 +43,7 @@ const REPLY_BYTES: usize = 256 * 1024;
 pub(super) struct Drain {
     has_started: AtomicBool,
     hides_sessions: AtomicBool,
+    has_warned: AtomicBool,
 }
 
 impl Drain {
@@ -128,6 +132,43 @@ impl ShardLeader {
                 Err(_) => sleep(RETRY_DELAY).await,
             }
         }
+    }
+
+    /// Loads an account's message store, and retries while the database is unavailable.
+    pub(super) async fn load_with_retries(self: &Arc<Self>, account: &mut Account) {
+        let (engine, ports) = (self.router.engine().clone(), ShardPorts::new(self));
+        loop {
+            let outcome = engine.load_message_store(account, &ports).await;
+            if !self.wait_before_retry(&outcome).await {
+                return;
+            }
+        }
+    }
+
+    /// Repeats a write while its `outcome` is that the database is unavailable. The messages keep their ids, and so their order.
+    pub(super) async fn retry_write(
+        &self,
+        account: &BareJid,
+        changes: &[Change],
+        outcome: &mut Result<(), StoreError>,
+    ) {
+        while matches!(outcome, Err(StoreError::Unavailable(_))) {
+            let write = self.router.store.write(self.state.fence, account, changes.to_vec());
+            let Some(repeated) = self.state.leadership_ended.run_until_cancelled(write).await else { return };
+            *outcome = repeated;
+            if !self.wait_before_retry(outcome).await {
+                return;
+            }
+        }
+    }
+
+    /// Returns `false` if a retry is needless or cannot help, or the leadership has ended.
+    async fn wait_before_retry(&self, outcome: &Result<(), StoreError>) -> bool {
+        let Err(error @ StoreError::Unavailable(_)) = outcome else { return false };
+        if !self.drain.has_warned.swap(true, Ordering::Relaxed) {
+            tracing::warn!(shard = %self.shard, %error, "resharding waits for the database to store unacked messages");
+        }
+        self.state.leadership_ended.run_until_cancelled(sleep(STORE_RETRY_DELAY)).await.is_some()
     }
 
     /// Empties the mailboxes of an account's sessions. A stanza that several of them hold is returned once.

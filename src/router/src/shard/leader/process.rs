@@ -146,7 +146,10 @@ async fn process_failover(leader: &Arc<ShardLeader>, account: &mut Account, even
         FailoverEvent::Detach(key) => failover.detach(&account.jid, key).await,
         FailoverEvent::Attach(key) => failover.attach(&account.jid, key).await,
         FailoverEvent::Hibernate(key) => failover.hibernate(&account.jid, key).await,
-        FailoverEvent::StoreUnacked(session, stanzas) => reroute_undelivered(leader, account, &session, stanzas).await,
+        FailoverEvent::StoreUnacked(session, stanzas) => {
+            leader.load_with_retries(account).await;
+            reroute_undelivered(leader, account, &session, stanzas).await;
+        }
         FailoverEvent::RefreshPresence(key) => {
             if let Some(session) = leader.state.session(key) {
                 engine.resend_presence(account, &session, &ShardPorts::new(leader)).await;

@@ -36,10 +36,19 @@ impl CompletedWrite {
     }
 }
 
+/// A [`CompletedWrite`] on its way to its account's queue.
+#[derive(Debug)]
+struct Completion {
+    account: BareJid,
+    write: Box<CompletedWrite>,
+    /// A copy of the changes, if the shard is draining and so must repeat a failed write.
+    repeatable_changes: Option<Vec<Change>>,
+}
+
 /// A leader's state for writes to the store. The task that receives completions starts with the first write.
 #[derive(Debug, Default)]
 pub(super) struct StoreWrites {
-    completions: OnceLock<mpsc::UnboundedSender<(BareJid, Box<CompletedWrite>)>>,
+    completions: OnceLock<mpsc::UnboundedSender<Completion>>,
     /// Whether the store is known to reject the writes of earlier leaders.
     has_fenced_earlier_leaders: AtomicBool,
 }
@@ -75,6 +84,7 @@ impl ShardLeader {
         // An empty write gets no tracing span, because it only waits for the earlier writes to finish.
         let span = if changes.is_empty() { Span::default() } else { Span::child_of(guard.trace()) };
         let is_deferrable = continuation.is_deferrable();
+        let repeatable_changes = self.drain.hides_sessions().then(|| changes.clone());
         let done = move |outcome: Result<(), StoreError>| {
             let error = outcome.as_ref().err().map(|error| match error {
                 StoreError::Fenced => "fenced",
@@ -83,7 +93,8 @@ impl ShardLeader {
             });
             span.end("database write", error, &[]);
             let write = Box::new(CompletedWrite { continuation, outcome, ingress, guard });
-            if let Err(mpsc::error::SendError((_, write))) = sender.send((owner, write))
+            let completion = Completion { account: owner, write, repeatable_changes };
+            if let Err(mpsc::error::SendError(Completion { write, .. })) = sender.send(completion)
                 && let Some(leader) = leader.upgrade()
             {
                 let _entered = runtime.enter();
@@ -98,15 +109,16 @@ impl ShardLeader {
 }
 
 /// Queues completed writes until the leadership ends.
-async fn queue_completed_writes(
-    leader: Arc<ShardLeader>,
-    mut receiver: mpsc::UnboundedReceiver<(BareJid, Box<CompletedWrite>)>,
-) {
-    while let Some(Some((account, write))) = leader.state.leadership_ended.run_until_cancelled(receiver.recv()).await {
+async fn queue_completed_writes(leader: Arc<ShardLeader>, mut receiver: mpsc::UnboundedReceiver<Completion>) {
+    while let Some(Some(completion)) = leader.state.leadership_ended.run_until_cancelled(receiver.recv()).await {
+        let Completion { account, mut write, repeatable_changes } = completion;
+        if let Some(changes) = repeatable_changes {
+            leader.retry_write(&account, &changes, &mut write.outcome).await;
+        }
         leader.submit_or_refuse(&account, AccountEvent::WriteCompleted(write));
     }
     receiver.close();
-    while let Some((account, write)) = receiver.recv().await {
+    while let Some(Completion { account, write, .. }) = receiver.recv().await {
         leader.submit_or_refuse(&account, AccountEvent::WriteCompleted(write));
     }
 }
