@@ -1,7 +1,6 @@
 //! Fencing, which ensures that only a shard's newest leader writes. Each write carries a fence: its leader's (generation, term). A
 //! transaction advances each shard's stored fence to that of its writes, and skips writes whose fence is older than the stored one.
 
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
@@ -73,43 +72,4 @@ impl FenceChecks {
         }
         Ok(())
     }
-}
-
-static SHARE_FENCES: LazyLock<BulkStatement> = LazyLock::new(|| {
-    let statement = "SELECT rows.shard, f.generation, f.term FROM rows, \
-                     LATERAL (SELECT generation, term FROM fences WHERE fences.shard = rows.shard FOR SHARE) f";
-    BulkStatement::new(&FENCE_COLUMNS[..1], statement)
-});
-
-/// Stored fences under a shared lock, which lets one leader write to several Citus workers at once. A newer leader waits for all of
-/// those transactions when it [advances](advance) the fence.
-pub(crate) struct SharedFences(HashMap<u64, (u64, u64)>);
-
-impl SharedFences {
-    /// Reads the fences of these shards, and locks them until the transaction ends.
-    pub(crate) async fn lock(connection: &mut Connection, shards: &[u32]) -> Result<Self, DatabaseFault> {
-        let values: Vec<_> = shards.iter().map(|shard| Value::Integer((*shard).into())).collect();
-        let mut stored = HashMap::default();
-        for row in connection.query_bulk(&SHARE_FENCES, &values).await? {
-            stored.insert(row.get_u64("shard")?, (row.get_u64("generation")?, row.get_u64("term")?));
-        }
-        Ok(Self(stored))
-    }
-
-    /// Compares a write's fence with the stored one. It is greater if its leader is newer, or the shard's first.
-    pub(crate) fn compare(&self, fence: Fence) -> Ordering {
-        let stored_form = |number: u64| number.min(i64::MAX.unsigned_abs());
-        Some(&(stored_form(fence.generation), stored_form(fence.term))).cmp(&self.0.get(&fence.shard.into()))
-    }
-}
-
-/// Advances a shard's stored fence, outside a transaction. Unlike an upsert, this does not wait for the lock on a fence that is current.
-pub(crate) async fn advance(connection: &mut Connection, fence: Fence) -> Result<(), DatabaseFault> {
-    for sql in [
-        "INSERT INTO fences (shard, generation, term) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING",
-        "UPDATE fences SET generation = $2, term = $3 WHERE shard = $1 AND (generation, term) < ($2, $3)",
-    ] {
-        connection.execute(sql, &fence_values(&fence)).await?;
-    }
-    Ok(())
 }

@@ -49,6 +49,10 @@ pub(crate) enum OperationOutput {
     MessageStoreState(MessageStoreState),
 }
 
+fn is_archive_change(change: &Change) -> bool {
+    matches!(change, Change::Log(_) | Change::LogReplace { .. } | Change::LogWait(_) | Change::LogSettle { .. })
+}
+
 impl Operation {
     /// Whether a retry gives the same result if the first attempt was committed.
     pub(crate) fn is_idempotent(&self) -> bool {
@@ -77,13 +81,18 @@ impl Operation {
 
     /// Whether the operation reads or changes the account's stored messages.
     pub(crate) fn uses_archive(&self) -> bool {
-        let uses_archive = |change: &Change| {
-            matches!(change, Change::Log(_) | Change::LogReplace { .. } | Change::LogWait(_) | Change::LogSettle { .. })
-        };
         match self {
-            Operation::Change(changes) => changes.iter().any(uses_archive),
+            Operation::Change(changes) => changes.iter().any(is_archive_change),
             Operation::ReadMessageStoreState(_) => true,
             _ => false,
+        }
+    }
+
+    /// Whether the operation uses no data other than the account's stored messages.
+    pub(crate) fn uses_only_archive(&self) -> bool {
+        match self {
+            Operation::Change(changes) => changes.iter().all(is_archive_change),
+            _ => self.uses_archive(),
         }
     }
 

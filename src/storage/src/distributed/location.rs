@@ -29,6 +29,10 @@ pub(crate) static SELECT_LOCATIONS: LazyLock<BulkStatement> = LazyLock::new(|| {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct WorkerId(pub(crate) i64);
 
+impl WorkerId {
+    pub(super) const COORDINATOR: Self = Self(0);
+}
+
 /// Where one account's messages are stored.
 #[derive(Clone, Copy)]
 pub(crate) struct Location {

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use vesta_engine::StoreError;
 
-use super::location::{Locations, WorkerHints};
+use super::fences::{self, FenceLock, SharedFences};
+use super::location::{Locations, WorkerHints, WorkerId};
 use super::worker::WorkerTransaction;
 use super::{search_index, settings};
 use crate::database::Connection;
 use crate::fault::DatabaseFault;
-use crate::fence::{self, SharedFences};
 use crate::message_store::append::PendingEntries;
 use crate::queue::{QueuedWrite, WriteOutcome};
 
@@ -29,7 +29,8 @@ pub(super) async fn execute(
     hints: &WorkerHints,
     has_search_index: bool,
 ) -> Result<Executed, DatabaseFault> {
-    let fences = begin(connection, writes).await?;
+    let lock = fence_lock_for(writes, hints);
+    let fences = begin(connection, writes, lock).await?;
     let archive_writes: Vec<_> =
         writes.iter().filter(|it| it.operation.uses_archive() && fences.compare(it.fence).is_eq()).collect();
     let accounts: Vec<_> = archive_writes.iter().map(|write| &write.account).collect();
@@ -47,15 +48,30 @@ pub(super) async fn execute(
     if let Some(transaction) = on_worker {
         transaction.check_placements(connection, &locations).await?;
     }
+    if lock == FenceLock::Bypassable && SharedFences::lock(connection, &shards_of(writes), lock).await? != fences {
+        return Err(DatabaseFault::Contended("a shard's leader has changed during the transaction".into()));
+    }
     Ok(Executed::Applied { outcomes, on_worker })
+}
+
+/// Only the fences protect the coordinator's data. That includes the messages until their copy to the workers is complete.
+fn fence_lock_for(writes: &[QueuedWrite], hints: &WorkerHints) -> FenceLock {
+    let uses_only_worker = |write: &QueuedWrite| {
+        write.operation.uses_only_archive() && hints.get(&write.account).is_some_and(|it| it != WorkerId::COORDINATOR)
+    };
+    if writes.iter().all(uses_only_worker) { FenceLock::Bypassable } else { FenceLock::Strict }
 }
 
 /// Begins a transaction in which no write's fence is newer than the stored one. A new leader's fence is committed beforehand, so that its
 /// exclusive lock never waits for a worker.
-async fn begin(connection: &mut Connection, writes: &[QueuedWrite]) -> Result<SharedFences, DatabaseFault> {
+async fn begin(
+    connection: &mut Connection,
+    writes: &[QueuedWrite],
+    lock: FenceLock,
+) -> Result<SharedFences, DatabaseFault> {
     loop {
         connection.begin_with(&settings::for_workers(&settings::WRITE)).await?;
-        let stored = SharedFences::lock(connection, &shards_of(writes)).await?;
+        let stored = SharedFences::lock(connection, &shards_of(writes), lock).await?;
         let mut newer: Vec<_> =
             writes.iter().map(|write| write.fence).filter(|it| stored.compare(*it).is_gt()).collect();
         if newer.is_empty() {
@@ -63,9 +79,7 @@ async fn begin(connection: &mut Connection, writes: &[QueuedWrite]) -> Result<Sh
         }
         connection.rollback().await?;
         newer.dedup();
-        for fence in newer {
-            fence::advance(connection, fence).await?;
-        }
+        fences::advance(connection, &newer).await?;
     }
 }
 

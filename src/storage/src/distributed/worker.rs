@@ -20,7 +20,7 @@ impl WorkerTransaction {
     /// Locks the routers' `shards` on the location's worker until the transaction ends there.
     ///
     /// If the coordinator fails during a commit, its locks on the fences are gone while the worker may still be committing. The locks on
-    /// the worker make the next leader wait for that commit.
+    /// the worker make the next leader wait for that commit, and for one that it has [bypassed](super::fences).
     pub(super) async fn begin(
         connection: &mut Connection,
         location: Location,
@@ -59,7 +59,7 @@ impl WorkerTransaction {
     }
 }
 
-fn array_literal(numbers: impl IntoIterator<Item = impl ToString>) -> String {
+pub(super) fn array_literal(numbers: impl IntoIterator<Item = impl ToString>) -> String {
     let numbers: Vec<_> = numbers.into_iter().map(|number| number.to_string()).collect();
     format!("{{{}}}", numbers.join(","))
 }

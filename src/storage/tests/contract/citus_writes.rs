@@ -89,6 +89,17 @@ impl Cluster {
         self.run(&format!("BEGIN; SELECT lock_shard_metadata(7, ARRAY[{}])", self.shard_of(account).await)).await
     }
 
+    /// Makes commits of messages hang on the first account's worker, until the connection is dropped.
+    async fn block_commits_on_first_worker(&self) -> PgConnection {
+        let function = "CREATE FUNCTION hang() RETURNS trigger SET lock_timeout = 0 LANGUAGE plpgsql \
+                        AS 'BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NULL; END'";
+        let triggers = "SELECT run_command_on_shards('log_entries', 'CREATE CONSTRAINT TRIGGER hang AFTER INSERT ON %s \
+                        INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION ' || current_schema() || '.hang()')";
+        self.run(function).await;
+        self.run(triggers).await;
+        self.run("BEGIN; SELECT COUNT(*), pg_advisory_xact_lock(1) FROM log_entries WHERE owner = 1").await
+    }
+
     async fn wait_for_blocked_statements(&self, count: i64) {
         let sql = "SELECT SUM(result::bigint) FROM run_command_on_all_nodes('SELECT COUNT(*) FROM pg_locks WHERE NOT granted')";
         while self.number(sql).await < count {
@@ -239,6 +250,41 @@ async fn new_leader_waits_for_a_worker_transaction_that_has_outlived_its_fence_l
         late.execute("COMMIT").await.expect("commits");
     });
     assert_eq!(state.map(|it| (it.last, it.waiting)), Ok((id(2), 2)));
+    cluster.remove().await;
+}
+
+#[tokio::test]
+#[ignore = "needs Citus"]
+async fn hung_commit_delays_a_new_leader_only_on_its_worker() {
+    let cluster = Cluster::distributed().await;
+    let successor = cluster.database.open().await;
+    let (blocked, other) = cluster.accounts_apart().await;
+    let lock = cluster.block_commits_on_first_worker().await;
+    let in_flight = cluster.submit(LEADER_FENCE, blocked, message(2));
+    cluster.wait_for_blocked_statements(1).await;
+    assert_eq!(successor.write(leader_fence(1, 2), other, vec![message(2)]).await, Ok(()));
+    let (state, ()) = tokio::join!(successor.log_state(leader_fence(1, 2), blocked, 0), async {
+        cluster.wait_for_blocked_statements(2).await;
+        drop(lock);
+    });
+    assert_eq!(state.map(|it| it.last), Ok(id(2)));
+    assert!(in_flight.await.is_ok());
+    successor.close().await;
+    cluster.remove().await;
+}
+
+#[tokio::test]
+#[ignore = "needs Citus"]
+async fn transaction_that_is_bypassed_before_its_commit_is_fenced() {
+    let cluster = Cluster::distributed().await;
+    let account = &cluster.accounts[0];
+    let lock = cluster.block_shard_of(account).await;
+    let in_flight = cluster.submit(LEADER_FENCE, account, message(2));
+    cluster.wait_for_blocked_statements(1).await;
+    cluster.run("UPDATE fences SET term = term + 1").await;
+    drop(lock);
+    assert_eq!(in_flight.await, Ok(Err(StoreError::Fenced)));
+    assert_eq!(cluster.store.log_count(account, &ARCHIVE_QUERY).await, Ok(1));
     cluster.remove().await;
 }
 
