@@ -71,10 +71,12 @@ fn print_lines(lines: &[StatusLine]) -> Result<(), Failure> {
     for line in lines {
         output::print_line(format_args!("{}: {}", line.subject, line.text));
     }
-    match lines.iter().find(|line| line.is_problem) {
-        Some(line) => Err(Failure::Unreachable(format!("the database needs attention; see `{}` above", line.subject))),
-        None => Ok(()),
+    let mut subjects: Vec<_> = lines.iter().filter(|line| line.is_problem).map(|line| line.subject).collect();
+    subjects.dedup();
+    if subjects.is_empty() {
+        return Ok(());
     }
+    Err(Failure::Unreachable(format!("the database needs attention; see `{}` above", subjects.join("` and `"))))
 }
 
 fn maintain(RunArguments { data, config }: &RunArguments) -> Result<(), Failure> {

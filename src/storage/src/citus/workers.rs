@@ -16,8 +16,10 @@ pub(crate) struct Worker {
 }
 
 impl Worker {
+    /// Waits 5 s for a worker that hangs, instead of Citus's 30 s.
     pub(crate) async fn list(connection: &mut PgConnection) -> sqlx::Result<Vec<Self>> {
-        let sql = "SELECT nodename || ':' || nodeport AS address, shouldhaveshards, success, result, \
+        let sql = "DO 'BEGIN SET LOCAL citus.node_connection_timeout = 5000; END'; \
+            SELECT nodename || ':' || nodeport AS address, shouldhaveshards, success, result, \
                 (SELECT count(*) FROM pg_dist_placement p JOIN pg_dist_shard USING (shardid) \
                  WHERE p.groupid = n.groupid AND logicalrelid = to_regclass('log_entries')) AS shards \
             FROM pg_dist_node n JOIN run_command_on_workers('SELECT pg_size_pretty(pg_database_size(current_database()))') \

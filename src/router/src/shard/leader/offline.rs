@@ -53,15 +53,13 @@ impl ShardLeader {
 
     /// Handles a failed flush. If the database is unavailable, the flush continues when it recovers.
     pub fn on_offline_flush_failed(self: &Arc<Self>, account: &BareJid, error: &StoreError) {
-        let (is_first, is_new) = match error {
-            StoreError::Unavailable(_) => {
-                let mut deferred = self.deferred_flushes.awaiting_store.lock();
-                (deferred.is_empty(), deferred.insert(account.clone()))
-            }
-            _ => (false, true),
+        let is_outage = matches!(error, StoreError::Unavailable(_));
+        let is_first = is_outage && {
+            let mut deferred = self.deferred_flushes.awaiting_store.lock();
+            deferred.insert(account.clone()) && deferred.len() == 1
         };
-        // Each new message to the account retries the flush.
-        if is_new {
+        // While a Citus worker is down, all its accounts fail again in each round of retries.
+        if is_first || !is_outage {
             tracing::warn!(%account, %error, "offline message delivery failed; will retry");
         }
         // One task waits for the database on behalf of all deferred accounts.
