@@ -1,6 +1,7 @@
 //! Injects faults one at a time, in an order derived from a seed, and verifies that each took effect.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use tokio::process::Command;
 use tokio::time::Instant;
@@ -21,7 +22,7 @@ pub enum Fault {
     KillLeader,
     /// The connection manager with the most clients and the router that leads the most shards are killed at once (fault F3).
     KillManagerAndLeader,
-    /// All routers but the one that leads the most shards are killed, and restart once every client has noticed (fault F4).
+    /// All routers but the one that leads the most shards are killed, and restart once clients have noticed (fault F4).
     KillMajority,
     /// The database crashes (fault F11).
     CrashDatabase,
@@ -232,16 +233,21 @@ impl Testbed {
         self.cluster.routers[router].restart();
     }
 
+    /// Managers disconnect only the killed routers' clients. The survivor's clients stay until they give up themselves, which depends on how
+    /// fast they send, so the run is valid without them.
     async fn kill_majority(&mut self) {
+        const REMAINING_CLIENTS_TIMEOUT: Duration = Duration::from_secs(30);
         let survivor = self.busiest_router().await;
         let before = self.clients.disconnections();
         for router in self.other_routers(survivor) {
             router.process.kill().await;
         }
-        wait_for_required_event("every client was disconnected", async || {
-            (self.clients.disconnections() >= before + self.clients.online_count()).then_some(())
-        })
-        .await;
+        let disconnected = || self.clients.disconnections() - before;
+        wait_for_required_event("a client was disconnected", async || (disconnected() > 0).then_some(())).await;
+        let started = Instant::now();
+        while disconnected() < self.clients.online_count() && started.elapsed() < REMAINING_CLIENTS_TIMEOUT {
+            tokio::time::sleep(crate::POLL_INTERVAL).await;
+        }
         self.other_routers(survivor).for_each(Node::restart);
     }
 
