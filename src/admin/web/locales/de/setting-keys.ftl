@@ -851,6 +851,7 @@ key-storage-url_file = Datei mit der Datenbank-URL
 key-storage-password_file = Datei mit dem Datenbankpasswort
     .help = Hält das Geheimnis aus der Konfigurationsdatei heraus.
 key-storage-pool_mode = Modus des Verbindungspoolers
+    .help = Hinter PgBouncer im Transaktionsmodus ist „transaction“ nötig.
 key-storage-replica_url = URL der Lesereplikate
     .help = Standby-Server für Archivsuche, Statistiken und Exporte.
 key-storage-replica_url_file = Datei mit der URL der Lesereplikate

@@ -849,6 +849,7 @@ key-storage-url_file = File with the database URL
 key-storage-password_file = File with the database password
     .help = Keeps the secret out of the configuration file.
 key-storage-pool_mode = Mode of the connection pooler
+    .help = Choose “transaction” behind PgBouncer in transaction mode.
 key-storage-replica_url = URL of the read replicas
     .help = Standbys that serve archive searches, analytics and exports.
 key-storage-replica_url_file = File with the URL of the read replicas

@@ -851,6 +851,7 @@ key-storage-url_file = Archivo con la URL de la base de datos
 key-storage-password_file = Archivo con la contraseña de la base de datos
     .help = Mantiene el secreto fuera del archivo de configuración.
 key-storage-pool_mode = Modo del agrupador de conexiones
+    .help = Detrás de PgBouncer en modo de transacción se necesita «transaction».
 key-storage-replica_url = URL de las réplicas de lectura
     .help = Réplicas que atienden búsquedas en el archivo, estadísticas y exportaciones.
 key-storage-replica_url_file = Archivo con la URL de las réplicas de lectura
