@@ -1,5 +1,7 @@
 """Writes a one-layer image as an archive that is both an OCI image layout and in the format of `docker save`."""
 
+from __future__ import annotations
+
 import gzip
 import hashlib
 import io
@@ -7,6 +9,7 @@ import json
 import re
 import tarfile
 import time
+from pathlib import Path
 
 MEDIA_TYPE = "application/vnd.oci.image."
 REGISTRY = r"[A-Za-z0-9]+([.-]+[A-Za-z0-9]+)*(:[0-9]+)?"
@@ -15,7 +18,7 @@ TAG = r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}"
 NAME_LENGTH_MAX = 255
 
 
-def full_name(name, default_tag):
+def full_name(name: str, default_tag: str) -> str:
     """Expands a name as container runtimes do: `vesta:1` is `docker.io/library/vesta:1`. Raises ValueError if it is invalid."""
     registry, slash, rest = name.partition("/")
     if not slash or not re.search(r"[.:]|^localhost$", registry):
@@ -31,30 +34,30 @@ def full_name(name, default_tag):
     return f"{repository}:{tag}"
 
 
-def digest(content):
+def digest(content: bytes) -> str:
     return "sha256:" + hashlib.sha256(content).hexdigest()
 
 
-def blob_path(content):
+def blob_path(content: bytes) -> str:
     return "blobs/" + digest(content).replace(":", "/")
 
 
-def descriptor(kind, content):
+def descriptor(kind: str, content: bytes) -> dict[str, object]:
     return {"mediaType": MEDIA_TYPE + kind, "digest": digest(content), "size": len(content)}
 
 
-def encode(document):
+def encode(document: object) -> bytes:
     return json.dumps(document, sort_keys=True, separators=(",", ":")).encode()
 
 
-def compress(content):
+def compress(content: bytes) -> bytes:
     compressed = io.BytesIO()
     with gzip.GzipFile(fileobj=compressed, mode="wb", compresslevel=6, mtime=0) as file:
         file.write(content)
     return compressed.getvalue()
 
 
-def add_file(archive, name, content, mode=0o644, timestamp=0):
+def add_file(archive: tarfile.TarFile, name: str, content: bytes, mode: int = 0o644, timestamp: int = 0) -> None:
     entry = tarfile.TarInfo(name)
     entry.size = len(content)
     entry.mode = mode
@@ -62,7 +65,7 @@ def add_file(archive, name, content, mode=0o644, timestamp=0):
     archive.addfile(entry, io.BytesIO(content))
 
 
-def add_directory(archive, name, mode=0o755, owner=0, timestamp=0):
+def add_directory(archive: tarfile.TarFile, name: str, mode: int = 0o755, owner: int = 0, timestamp: int = 0) -> None:
     entry = tarfile.TarInfo(name)
     entry.type = tarfile.DIRTYPE
     entry.mode = mode
@@ -74,7 +77,7 @@ def add_directory(archive, name, mode=0o755, owner=0, timestamp=0):
 class Image:
     """`layer` is an uncompressed tar archive, and `runtime` the user, command and other defaults of a container."""
 
-    def __init__(self, layer, runtime, architecture, timestamp):
+    def __init__(self, layer: bytes, runtime: object, architecture: str, timestamp: int) -> None:
         created = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(timestamp))
         self.platform = {"os": "linux", "architecture": architecture}
         self.layer = compress(layer)
@@ -96,12 +99,12 @@ class Image:
             }
         )
 
-    def index_entry(self, name):
+    def index_entry(self, name: str) -> dict[str, object]:
         # containerd reads the first annotation, and Podman and skopeo the second.
         annotations = {"io.containerd.image.name": name, "org.opencontainers.image.ref.name": name}
         return {**descriptor("manifest.v1+json", self.manifest), "platform": self.platform, "annotations": annotations}
 
-    def write(self, path, names):
+    def write(self, path: Path, names: list[str]) -> None:
         documents = {
             "oci-layout": {"imageLayoutVersion": "1.0.0"},
             "index.json": {

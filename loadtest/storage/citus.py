@@ -6,19 +6,20 @@ own on the coordinator and on as many of its workers as it needs. A message is a
 VESTA_BINARY and VESTA_LOADTEST_BINARY name the programs; default: those of target/dist.
 """
 
-import argparse
 import os
 import sys
+from argparse import ArgumentParser, Namespace
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from urllib.parse import urlsplit
 
 import harness
-from harness import sql
+from harness import Figures, sql
 
 DATABASE = f"vesta_benchmark_{os.getpid()}"
 
 
-def worker_urls(coordinator):
+def worker_urls(coordinator: str) -> list[str]:
     parts = urlsplit(coordinator)
     credentials, at, _ = parts.netloc.rpartition("@")
     addresses = sql(
@@ -30,7 +31,7 @@ def worker_urls(coordinator):
 
 
 @contextmanager
-def scratch_database(server):
+def scratch_database(server: str) -> Iterator[str]:
     sql(server, f"CREATE DATABASE {DATABASE} ENCODING 'UTF8' TEMPLATE template0")
     try:
         yield urlsplit(server)._replace(path=f"/{DATABASE}").geturl()
@@ -38,7 +39,7 @@ def scratch_database(server):
         sql(server, f"DROP DATABASE {DATABASE} WITH (FORCE)")
 
 
-def distribute(coordinator, workers, shards):
+def distribute(coordinator: str, workers: list[str], shards: int | None) -> None:
     for node in [coordinator, *workers]:
         sql(node, "CREATE EXTENSION citus")
         function = "citus_set_coordinator_host" if node == coordinator else "citus_add_node"
@@ -47,12 +48,12 @@ def distribute(coordinator, workers, shards):
     harness.database_command(coordinator, "distribute", "--block-writes", *([f"--shards={shards}"] if shards else []))
 
 
-def measure(workers, options):
+def measure(workers: list[str], options: Namespace) -> dict[str, object]:
     """Returns the table's row for these workers, or for plain PostgreSQL without any."""
     harness.progress(f"measuring with {len(workers)} workers")
     pids = {node: harness.postmaster_pid(node) for node in [options.url, *workers]}
 
-    def cpu_microseconds():
+    def cpu_microseconds() -> Figures:
         return {name: harness.cpu_seconds(pid) * 1e6 for name, pid in pids.items()}
 
     with ExitStack() as stack:
@@ -61,7 +62,7 @@ def measure(workers, options):
         if workers:
             distribute(url, databases, options.shards)
         server = stack.enter_context(harness.serve(url, options, options.search_index))
-        pids["vesta"] = server.facts["pids"]
+        pids["vesta"] = int(server.facts["pids"])
         rounds = [server.chat_cost(url, cpu_microseconds) for _ in range(options.rounds)]
     figures = harness.medians([cpu | {"p99": report["p99_ms"]} for report, cpu in rounds])
     return {
@@ -74,8 +75,8 @@ def measure(workers, options):
     }
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
+def main() -> None:
+    parser = ArgumentParser(description=__doc__)
     parser.add_argument("url", help="the coordinator's URL")
     parser.add_argument("workers", type=int, nargs="*", default=[1, 2, 4], help="numbers of workers (1 2 4)")
     parser.add_argument("--shards", type=int, help="Citus shards (the default of `vesta database distribute`)")

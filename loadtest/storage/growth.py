@@ -6,10 +6,11 @@ VESTA_BINARY and VESTA_LOADTEST_BINARY name the programs; default: those of targ
 the directory of PostgreSQL's programs.
 """
 
-import argparse
 import os
 import sys
 import time
+from argparse import ArgumentParser, Namespace
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
@@ -17,7 +18,7 @@ from statistics import mean, median
 from tempfile import TemporaryDirectory
 
 import harness
-from harness import progress, sql
+from harness import Figures, Server, progress, sql
 from readers import Administrator, Owner
 
 DAY = 86_400
@@ -34,7 +35,7 @@ LATENCIES = ["p50_ms", "p99_ms", "max_ms", "acknowledged_p99_ms"]
 
 
 @contextmanager
-def postgres(options):
+def postgres(options: Namespace) -> Iterator[str]:
     with TemporaryDirectory() as parent:
         os.chmod(parent, 0o755)
         script = harness.ROOT / "tests/postgres"
@@ -52,7 +53,7 @@ def postgres(options):
             harness.run(script, "stop", **variables)
 
 
-def fill(url, rows, options):
+def fill(url: str, rows: int, options: Namespace) -> list[int]:
     with harness.serve(url, options, search_index=True):
         progress(f"filling an archive with {rows:,} messages")
     now = int(time.time())
@@ -74,12 +75,12 @@ def fill(url, rows, options):
 class Counters:
     """PostgreSQL's whole CPU time, and the time and the buffers of its statements on the archive."""
 
-    def __init__(self, url):
+    def __init__(self, url: str) -> None:
         self.url = url
         self.pid = harness.postmaster_pid(url)
-        self.own_cpu = 0
+        self.own_cpu = 0.0
 
-    def sample(self):
+    def sample(self) -> Figures:
         cpu = harness.cpu_seconds(self.pid) - self.own_cpu
         milliseconds, buffers = sql(
             self.url,
@@ -90,7 +91,7 @@ class Counters:
         return {"PostgreSQL CPU, µs": cpu * 1e6, "SQL time, µs": float(milliseconds) * 1000, "buffers": int(buffers)}
 
 
-def measure_query(query, count, counters):
+def measure_query(query: Callable[[int], int], count: int, counters: Counters) -> Figures:
     latencies, results = [], []
     before = counters.sample()
     for number in range(count):
@@ -103,7 +104,7 @@ def measure_query(query, count, counters):
     return {"median latency, ms": median(latencies), **cost, "messages": mean(results)}
 
 
-def measure_reads(server, counters, options):
+def measure_reads(server: Server, counters: Counters, options: Namespace) -> dict[str, Figures]:
     administrator = Administrator(server)
     middle = time.strftime("%FT%TZ", time.gmtime(time.time() - SPAN_DAYS / 2 * DAY))
     with ExitStack() as stack:
@@ -123,7 +124,7 @@ def measure_reads(server, counters, options):
         return costs
 
 
-def measure_writes(server, counters, options):
+def measure_writes(server: Server, counters: Counters, options: Namespace) -> tuple[Figures, Figures]:
     """Returns the cost of a chat message, which is archived twice, and delivery's latencies."""
     progress("sending messages")
     rounds = [server.chat_cost(counters.url, counters.sample) for _ in range(options.rounds)]
@@ -132,14 +133,14 @@ def measure_writes(server, counters, options):
     return {"median latency, ms": latencies["p50_ms"], **cost, "messages": 2}, latencies
 
 
-def drop_expired_partition(url):
+def drop_expired_partition(url: str) -> float:
     started = time.monotonic()
     sql(url, "UPDATE archive_maintenance SET leased_until = now()")
     harness.database_command(url, "maintain")
     return time.monotonic() - started
 
 
-def measure_expiry(server, url, bound):
+def measure_expiry(server: Server, url: str, bound: int) -> tuple[Figures, float]:
     """Expires the messages before `bound` under load. Returns the worst run's latencies, and the expiry's seconds."""
     progress("waiting for the router to adopt a retention")
     # This lease keeps the router from dropping the partition before the load runs.
@@ -162,7 +163,7 @@ def measure_expiry(server, url, bound):
     return {name: max(report[name] for report in reports) for name in LATENCIES}, seconds
 
 
-def wait_for_row(url, query):
+def wait_for_row(url: str, query: str) -> None:
     for _ in range(300):
         if sql(url, query):
             return
@@ -170,11 +171,11 @@ def wait_for_row(url, query):
     sys.exit(f"No row after five minutes: {query}")
 
 
-def compare(before, after):
+def compare(before: Figures, after: Figures) -> list[str]:
     return [f"{before[name]:.2f} → {after[name]:.2f} (×{after[name] / before[name]:.2f})" for name in before]
 
 
-def measure(rows, options):
+def measure(rows: int, options: Namespace) -> dict[str, Figures]:
     """Prints the effect of the expiry, and returns the cost of each operation."""
     with postgres(options) as url:
         bounds = fill(url, rows, options)
@@ -189,8 +190,8 @@ def measure(rows, options):
     return costs
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
+def main() -> None:
+    parser = ArgumentParser(description=__doc__)
     parser.add_argument("small", type=int, nargs="?", default=2_000_000, help="archived messages (%(default)s)")
     parser.add_argument("large", type=int, nargs="?", default=20_000_000, help="archived messages (%(default)s)")
     parser.add_argument("--owners", type=int, default=10_000, help="accounts at both sizes (%(default)s)")

@@ -7,12 +7,16 @@ import shlex
 import subprocess
 import sys
 import time
+from argparse import ArgumentParser, Namespace
 from collections import Counter
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
+
+Figures = dict[str, float]
 
 ROOT = Path(__file__).resolve().parents[2]
 VESTA = Path(os.environ.get("VESTA_BINARY", ROOT / "target/dist/vesta")).resolve()
@@ -21,7 +25,7 @@ LOADTEST = Path(os.environ.get("VESTA_LOADTEST_BINARY", ROOT / "target/dist/vest
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("VESTA_")}
 
 
-def run(*command, stdin="", **variables):
+def run(*command: object, stdin: str = "", **variables: str) -> str:
     """Returns a command's output, and exits if it fails."""
     words = [str(word) for word in command]
     environment = ENVIRONMENT | variables
@@ -31,23 +35,23 @@ def run(*command, stdin="", **variables):
     return result.stdout.strip()
 
 
-def sql(url, text, **variables):
+def sql(url: str, text: str, **variables: object) -> str:
     options = [f"--set={name}={value}" for name, value in variables.items()]
     return run("psql", "-XqAt", "--set=ON_ERROR_STOP=1", *options, url, stdin=text)
 
 
-def progress(text):
+def progress(text: str) -> None:
     print(time.strftime("%T"), text, file=sys.stderr, flush=True)
 
 
-def print_table(header, rows):
+def print_table(header: list[str], rows: Iterable[Iterable[object]]) -> None:
     """Prints a Markdown table."""
     for row in [header, ["---"] * len(header), *rows]:
         print("|", " | ".join(f"{cell:.2f}" if isinstance(cell, float) else str(cell) for cell in row), "|")
     print(flush=True)
 
 
-def postmaster_pid(url):
+def postmaster_pid(url: str) -> int:
     pid = int(sql(url, "SELECT pg_read_file('postmaster.pid')").split()[0])
     name = Path(f"/proc/{pid}/comm")
     if not name.exists() or name.read_text().strip() not in ("postgres", "postmaster"):
@@ -55,26 +59,26 @@ def postmaster_pid(url):
     return pid
 
 
-def cpu_seconds(pid):
+def cpu_seconds(pid: int) -> float:
     """The CPU time of a process, and of its running and ended children."""
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     ended_children = (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
-    running = 0
+    running = 0.0
     for thread in Path(f"/proc/{pid}/task").iterdir():
         with suppress(FileNotFoundError, ProcessLookupError):
             running += int((thread / "schedstat").read_text().split()[0]) / 1e9
     for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
         with suppress(FileNotFoundError, ProcessLookupError):
-            running += cpu_seconds(child)
+            running += cpu_seconds(int(child))
     return running + ended_children
 
 
-def database_command(url, *arguments):
+def database_command(url: str, *arguments: object) -> str:
     with TemporaryDirectory() as data:
         return run(VESTA, "database", *arguments, "--data", data, VESTA_STORAGE_URL=url)
 
 
-def add_load_options(parser, rate):
+def add_load_options(parser: ArgumentParser, rate: int) -> None:
     parser.add_argument("--rate", type=int, default=rate, help="messages per second (%(default)s)")
     parser.add_argument("--pairs", type=int, default=200, help="pairs of chatting accounts (%(default)s)")
     parser.add_argument("--seconds", type=int, default=20, help="length of one run of chat (%(default)s)")
@@ -84,20 +88,20 @@ def add_load_options(parser, rate):
 class Server:
     """A running `vesta serve`, with the accounts load0, load1 and so on."""
 
-    def __init__(self, directory, facts, options):
+    def __init__(self, directory: Path, facts: str, options: Namespace) -> None:
         self.facts = dict(word.split("=", 1) for word in shlex.split(facts))
         self.data = directory / "data"
         self.accounts = directory / "accounts.tsv"
         self.options = options
         self.load("accounts", f"--count={2 * options.pairs}", f"--out={self.accounts}")
 
-    def load(self, *arguments):
+    def load(self, *arguments: object) -> str:
         return run(LOADTEST, *arguments, "--server", self.facts["starttls"], "--security=clear")
 
-    def ctl(self, *arguments):
+    def ctl(self, *arguments: object) -> str:
         return run(VESTA, "ctl", "--data", self.data, "--json", "--yes", *arguments)
 
-    def chat(self):
+    def chat(self) -> Figures:
         """Sends messages at a fixed rate, and returns the load generator's report."""
         options = [f"--{name}={getattr(self.options, name)}" for name in ("rate", "pairs", "seconds")]
         report = json.loads(self.load("chat", "--acknowledge", f"--accounts={self.accounts}", *options))
@@ -106,7 +110,7 @@ class Server:
             sys.exit(f"The run is invalid: {failures}. Lower --rate if the machine is overloaded.")
         return report
 
-    def wait_for_chat(self, chat, url):
+    def wait_for_chat(self, chat: Future[Figures], url: str) -> None:
         """Waits until the future `chat` has logged in its clients and warmed up."""
         newest = "SELECT max(id) FROM log_entries WHERE owner = :owner"
         owner = sql(url, "SELECT number FROM logs WHERE account = 'load0@localhost'")
@@ -115,7 +119,7 @@ class Server:
             time.sleep(0.2)
         time.sleep(self.options.seconds / 5)
 
-    def chat_cost(self, url, sample):
+    def chat_cost(self, url: str, sample: Callable[[], Figures]) -> tuple[Figures, Figures]:
         """Returns the report of a chat, and the growth per message of the counters in `sample()`, without logins."""
         with ThreadPoolExecutor() as executor:
             chat = executor.submit(self.chat)
@@ -129,16 +133,16 @@ class Server:
         return report, cost_per_event(before, after, (ended - started) * self.options.rate)
 
 
-def cost_per_event(before, after, events):
+def cost_per_event(before: Figures, after: Figures, events: float) -> Figures:
     return {name: (after[name] - before[name]) / events for name in before}
 
 
-def medians(rounds):
+def medians(rounds: list[Figures]) -> Figures:
     return {name: median(figures[name] for figures in rounds) for name in rounds[0]}
 
 
 @contextmanager
-def serve(url, options, search_index):
+def serve(url: str, options: Namespace, search_index: bool) -> Iterator[Server]:
     script = ROOT / "loadtest/peers/vesta"
     variables = {"VESTA_BINARY": str(VESTA), "STORAGE_URL": url, "SEARCH_INDEX": "1" if search_index else ""}
     with TemporaryDirectory() as directory:

@@ -10,6 +10,8 @@ from contextlib import closing
 from http.client import HTTPConnection
 from urllib.parse import urlsplit
 
+from harness import Server
+
 PAGE_SIZE = 50
 STREAM = (
     "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='localhost' version='1.0'>"
@@ -19,8 +21,9 @@ STREAM = (
 class Owner:
     """An account that queries its own archive (XEP-0313)."""
 
-    def __init__(self, server, number):
-        self.socket = socket.create_connection(server.facts["starttls"].split(":"), timeout=60)
+    def __init__(self, server: Server, number: int) -> None:
+        host, port = server.facts["starttls"].split(":")
+        self.socket = socket.create_connection((host, int(port)), timeout=60)
         self.exchange(STREAM, "</stream:features>")
         self.exchange("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>", "<proceed[^>]*>")
         context = ssl.create_default_context(cafile=server.data.parent / "clients.pem")
@@ -31,7 +34,7 @@ class Owner:
         self.exchange(STREAM, "</stream:features>")
         self.exchange("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>", "</bind></iq>")
 
-    def exchange(self, request, end):
+    def exchange(self, request: str, end: str) -> str:
         self.socket.sendall(request.encode())
         response = ""
         while not re.search(end, response):
@@ -41,7 +44,7 @@ class Owner:
                 sys.exit(f"{request} failed: {response}")
         return response
 
-    def last_page(self, filters):
+    def last_page(self, filters: dict[str, str]) -> int:
         fields = {"FORM_TYPE": "urn:xmpp:mam:2"} | filters
         form = "".join(f"<field var='{name}'><value>{value}</value></field>" for name, value in fields.items())
         request = (
@@ -50,22 +53,22 @@ class Owner:
         )
         return self.exchange(request, "<fin .*</iq>").count("<forwarded")
 
-    def search(self, text):
+    def search(self, text: str) -> int:
         return self.last_page({"{urn:xmpp:fulltext:0}fulltext": text})
 
-    def close(self):
+    def close(self) -> None:
         self.socket.close()
 
 
 class Administrator:
     """Searches the whole domain through the REST API, which also writes an audit entry."""
 
-    def __init__(self, server):
+    def __init__(self, server: Server) -> None:
         token = json.loads(server.ctl("token", "create", "benchmark", "administrator"))["token"]
         self.headers = {"Authorization": f"Bearer {token}"}
         self.address = urlsplit(server.facts["console"]).netloc
 
-    def search(self, text):
+    def search(self, text: str) -> int:
         with closing(HTTPConnection(self.address)) as connection:
             path = f"/api/v1/archive?domain=localhost&reason=benchmark&limit={PAGE_SIZE}&text={text}"
             connection.request("GET", path, headers=self.headers)
