@@ -115,6 +115,8 @@ async fn check_archive_commands(api: &ApiClient, romeo: &mut TestClient, juliet:
     assert!(trace.contains("<body>…</body>") && !trace.contains("East"), "{trace}");
     let search =
         async |query: &str| api.get_field_values(&format!("/archive?reason=a+complaint&{query}"), "body").await;
+    // Neither delivery nor a ping waits for the sender's copy.
+    poll_until("both copies", async || (search("text=arise").await.len() == 2).then_some(())).await;
     assert_eq!(
         search(&format!("account={ROMEO}&with={JULIET}&text=sun")).await,
         ["Arise, fair SUN: light", "and Juliet is the sun"]
