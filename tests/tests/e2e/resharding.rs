@@ -248,6 +248,26 @@ fn slow_backlog_survives_the_death_of_all_routers() {
     });
 }
 
+#[test]
+#[ignore = "slow: tests/run --full faults"]
+fn slow_late_ack_prevents_a_second_delivery() {
+    run_async_test(async {
+        let (url, jid) = (postgres::create_database().await, account_jid("juliet"));
+        let cluster = Cluster::start_on_database(&Options::default(), &url).await;
+        cluster.endpoints.add_user(&jid).await;
+        let mut juliet = TestClient::new_online("juliet", cluster.endpoints.client_config(&jid, 0)).await;
+        juliet.send("<enable xmlns='urn:xmpp:sm:3' resume='true'/>").await;
+        juliet.wait_for("stream management", |it| it.name() == "enabled").await;
+        juliet.send(&format!("<message type='chat' to='{jid}'><body>Once</body></message>")).await;
+        juliet.wait_for("the message", |it| it.name() == "message").await;
+        begin(&cluster.routers[0], 3).await;
+        tokio::time::sleep(Duration::from_millis(3_500)).await;
+        juliet.try_send("<a xmlns='urn:xmpp:sm:3' h='1'/>").await;
+        wait_for_shards(&cluster.routers[0], 3).await;
+        assert_eq!(postgres::execute_sql(&url, "SELECT count(*) FROM log_entries WHERE waiting").await.trim(), "0");
+    });
+}
+
 /// Makes writes to `table` fail as after a lock timeout, until the function `refuse` is dropped.
 async fn refuse_writes(url: &str, table: &str) {
     let sql = format!(

@@ -97,6 +97,14 @@ impl ShardDelivery {
         self.read_mailbox(key, |mailbox| mailbox.inbox.is_some() && !mailbox.outbox.is_incomplete())
     }
 
+    /// Whether a connected client has yet to ack a stanza that would be rerouted if its session ended.
+    pub fn awaits_client_acks(&self) -> bool {
+        let mailboxes = self.mailboxes.lock();
+        let mut connected =
+            mailboxes.iter().flat_map(|all| all.values()).filter(|it| it.link.is_some() && !it.is_detached);
+        connected.any(|it| it.outbox.sent_stanzas().any(|stanza| super::outbox::is_rerouted_on_session_end(stanza)))
+    }
+
     /// Whether a later resumption request has been granted.
     pub fn is_attempt_superseded(&self, key: SessionKey, attempt: u64) -> bool {
         self.read_mailbox(key, |mailbox| mailbox.resume_attempt > attempt)

@@ -25,9 +25,10 @@ use crate::shard::delivery::UnconfirmedStanza;
 use crate::shard::failover::{FailoverEvent, quorum_recovery};
 use crate::shard::state::{Command, ShardState};
 
-/// The time for stanzas in flight to arrive, and then again for clients to ack them. A client gets a message that it has not acked once
-/// more in its next session.
+/// The time for stanzas in flight to arrive, and between two requests for acks.
 const SETTLE_TIME: Duration = Duration::from_secs(1);
+/// A client that has not acked a message after this many requests gets it once more in its next session.
+const ACK_REQUESTS_MAX: u32 = 5;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const STORE_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How many of a shard's accounts are drained at a time.
@@ -93,12 +94,7 @@ impl ShardLeader {
             sleep(RETRY_DELAY).await;
         }
         sleep(SETTLE_TIME).await;
-        for link in
-            self.router.managers.links().iter().filter(|it| it.protocol_version >= FIRST_VERSION_WITH_RESHARDING)
-        {
-            link.send(ToManager::RequestAcks(self.shard));
-        }
-        sleep(SETTLE_TIME).await;
+        self.collect_acks().await;
         // The store logs its own outages.
         while self.router.store.ping().await.is_err() {
             sleep(RETRY_DELAY).await;
@@ -106,6 +102,20 @@ impl ShardLeader {
         self.drain.hides_sessions.store(true, Ordering::Relaxed);
         let accounts: BTreeSet<_> = self.state.read(|state| state.connected_accounts().cloned().collect());
         stream::iter(accounts).for_each_concurrent(CONCURRENT_ACCOUNTS, |account| self.drain_account(account)).await;
+    }
+
+    async fn collect_acks(&self) {
+        for _ in 0..ACK_REQUESTS_MAX {
+            for link in
+                self.router.managers.links().iter().filter(|it| it.protocol_version >= FIRST_VERSION_WITH_RESHARDING)
+            {
+                link.send(ToManager::RequestAcks(self.shard));
+            }
+            sleep(SETTLE_TIME).await;
+            if !self.delivery.awaits_client_acks() {
+                return;
+            }
+        }
     }
 
     async fn drain_account(self: &Arc<Self>, account: BareJid) {
