@@ -115,7 +115,11 @@ impl OfflineMessages {
         if let Some(sender) = sender.filter(|_| per_sender_quota > 0 && offline_count - self.messages_max < reserve) {
             let count = match counts.get(&sender) {
                 Some(count) => *count,
-                None => context.offline_message_count_from(&sender).await?,
+                None => match context.offline_message_count_from(&sender).await {
+                    // The message may be acked already, and its write is retried. The reserve still bounds the total.
+                    Err(StoreError::Unavailable(_)) => return Ok(true),
+                    count => count?,
+                },
             };
             has_capacity = count < per_sender_quota;
             counts.insert(sender, count + u64::from(has_capacity));

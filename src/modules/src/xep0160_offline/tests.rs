@@ -202,6 +202,21 @@ fn sender_gets_wait_error_while_store_is_unavailable() {
     );
 }
 
+#[test]
+fn failed_count_of_a_senders_messages_does_not_bounce_the_message() {
+    let world = world(10);
+    let (romeo, nurse) =
+        (world.connect_available("romeo@example.net/orchard"), world.connect_available("nurse@example.com/a"));
+    (0..10).for_each(|_| romeo.sends(&message("juliet@example.com", "<body>Hello</body>")));
+    world.store().pause_writes();
+    world.store().set_unavailable(true);
+    nurse.sends(&message("juliet@example.com", "<body>Madam</body>"));
+    world.store().set_unavailable(false);
+    world.store().resume_writes();
+    assert!(world.store().take_calls().contains(&"log_count"));
+    assert_eq!(world.store().stored_messages(&BareJid::parse("juliet@example.com").expect("a JID")).len(), 11);
+}
+
 fn world_with_archive() -> World {
     let world = World::new(vec![
         Arc::new(Archive::new(&xep0313_archive::Config::default())),
