@@ -91,7 +91,11 @@ fn maintain(RunArguments { data, config }: &RunArguments) -> Result<(), Failure>
         store.close().await;
         let report = outcome.map_err(|error| Failure::Io {
             what: "cannot maintain the archive".into(),
-            reason: std::io::Error::other(error),
+            reason: match error {
+                // The database may have answered, with a refusal or a lock timeout.
+                vesta_engine::StoreError::Unavailable(reason) => std::io::Error::other(reason),
+                error => std::io::Error::other(error),
+            },
         })?;
         output::print_line(format_args!("Partitions: {} created, {} dropped.", report.created, report.dropped));
         Ok(())

@@ -20,9 +20,14 @@ use vesta_common::text::escape_as_json;
 
 use crate::config::settings::LogFormat;
 
-/// Library modules that are silent unless `telemetry.log` names them. They log an error for each call that meets a Raft group as it stops,
-/// which is routine. The router itself reports a group that has failed.
-const SILENT_MODULES: [&str; 2] = ["openraft::core::heartbeat::worker", "openraft::raft::raft_inner"];
+/// Library modules that are silent unless `telemetry.log` names them.
+const SILENT_MODULES: [&str; 3] = [
+    // These log an error for each call that meets a Raft group as it stops, which is routine. The router reports a group that has failed.
+    "openraft::core::heartbeat::worker",
+    "openraft::raft::raft_inner",
+    // This warns about each connection that an outage breaks. The store reports the outage once.
+    "sqlx_core::pool::connection",
+];
 
 /// Builds the log filter from `telemetry.log`. The filter silences the OTLP exporter's own logs, which would report every failed attempt,
 /// whereas [`super::signal`] reports the problem once.
@@ -132,6 +137,7 @@ mod tests {
             let _entered = tracing::info_span!("stream", peer = %INJECTED_NAME).entered();
             tracing::info!(jid = %INJECTED_NAME, count = 7, name = INJECTED_NAME, "refused {INJECTED_NAME}");
             tracing::error!(target: "opentelemetry-otlp", "an attempt failed");
+            tracing::warn!(target: "sqlx_core::pool::connection", "a connection is broken");
         });
         lines.text()
     }
