@@ -98,14 +98,14 @@ async fn wait_while_deferrable(queue: &mut mpsc::Receiver<QueuedWrite>, batch: &
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use vesta_engine::Fence;
     use vesta_xmpp::BareJid;
 
     use super::*;
     use crate::operation::Operation;
 
-    fn write_for_shard(shard: u32) -> QueuedWrite {
+    pub(crate) fn write_for_shard(shard: u32) -> QueuedWrite {
         let account = BareJid::parse("romeo@montague.example").expect("a JID");
         let fence = Fence { shard, generation: 1, term: 1 };
         QueuedWrite::without_reply(fence, account, Operation::Change(Vec::new()))

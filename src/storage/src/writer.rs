@@ -354,12 +354,7 @@ pub(crate) fn fail_writes(sub_batch: Vec<QueuedWrite>, fault: DatabaseFault) {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn write_for_shard(shard: u32) -> QueuedWrite {
-        let account = BareJid::parse("romeo@montague.example").expect("a JID");
-        let fence = Fence { shard, generation: 1, term: 1 };
-        QueuedWrite::without_reply(fence, account, Operation::Change(Vec::new()))
-    }
+    use crate::batches::tests::write_for_shard;
 
     fn shards_per_batch(parts: &[Vec<QueuedWrite>]) -> Vec<Vec<u32>> {
         parts.iter().map(|sub_batch| sub_batch.iter().map(|write| write.fence.shard).collect()).collect()
