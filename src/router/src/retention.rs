@@ -17,6 +17,14 @@ const PRUNE_BATCH_SIZE: u32 = 500;
 /// The pause between batches.
 const BATCH_PAUSE: Duration = Duration::from_millis(200);
 
+/// Whose retention a batch applies.
+#[derive(Clone, Copy)]
+enum Retention {
+    Domain,
+    /// That of each room or other service entity that has its own.
+    Entities,
+}
+
 /// Periodically prunes the archives of every host and service until shutdown.
 pub async fn run(router: Arc<Router>) {
     router.wait_until_bootstrapped().await;
@@ -25,16 +33,18 @@ pub async fn run(router: Arc<Router>) {
     loop {
         tick.tick().await;
         let routes = router.engine().routes().clone();
-        let domains = routes.domains(DomainKind::Host).chain(routes.domains(DomainKind::Service)).collect();
-        prune_round_robin(domains, |domain| prune_batch(&router, domain)).await;
+        let domains = routes.domains(DomainKind::Host).chain(routes.domains(DomainKind::Service));
+        let mut jobs = VecDeque::from_iter(domains.map(|domain| (domain, Retention::Domain)));
+        jobs.extend(routes.domains(DomainKind::Service).map(|service| (service, Retention::Entities)));
+        prune_round_robin(jobs, |(domain, retention)| prune_batch(&router, domain, retention)).await;
     }
 }
 
 /// Prunes one batch of each domain, and further ones until the next pass is due. A batch also tells the store the domain's cutoff, by
 /// which it hides expired messages and drops partitions, so one domain's backlog must not delay the others.
-async fn prune_round_robin<'a, F: Future<Output = bool>>(
-    mut domains: VecDeque<&'a str>,
-    mut prune_batch: impl FnMut(&'a str) -> F,
+async fn prune_round_robin<D: Copy, F: Future<Output = bool>>(
+    mut domains: VecDeque<D>,
+    mut prune_batch: impl FnMut(D) -> F,
 ) {
     let next_pass = Instant::now() + PRUNE_INTERVAL;
     while let Some(domain) = domains.pop_front() {
@@ -48,11 +58,15 @@ async fn prune_round_robin<'a, F: Future<Output = bool>>(
 }
 
 /// Returns whether this router has more to prune in the domain.
-async fn prune_batch(router: &Router, domain: &str) -> bool {
+async fn prune_batch(router: &Router, domain: &str, retention: Retention) -> bool {
     if router.active_shard_leader(shard_of(domain, router.shard_count())).is_none() {
         return false;
     }
-    match router.engine().prune(domain, &*router.store, clock::now(), PRUNE_BATCH_SIZE).await {
+    let outcome = match retention {
+        Retention::Domain => router.engine().prune(domain, &*router.store, clock::now(), PRUNE_BATCH_SIZE).await,
+        Retention::Entities => router.store.prune_entities(domain, clock::now(), PRUNE_BATCH_SIZE).await,
+    };
+    match outcome {
         Ok(deleted) => {
             router.metrics.count_pruned_entries(deleted);
             deleted >= u64::from(PRUNE_BATCH_SIZE)

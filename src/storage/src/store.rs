@@ -19,6 +19,7 @@ use crate::SqlStore;
 use crate::database::{Row, Value};
 use crate::fault::DatabaseFault;
 use crate::message_store::offline;
+use crate::message_store::prune::Expiry;
 use crate::operation::{Operation, OperationOutput};
 use crate::queue::Callback;
 
@@ -178,6 +179,10 @@ impl Store for SqlStore {
     async fn log_prune(&self, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError> {
         let before = self.cutoffs.publish(&self.reader, host, before).await?;
         self.pruner.prune_batch(&self.reader, host, before, limit).await
+    }
+
+    async fn prune_entities(&self, service: &str, now: Timestamp, limit: u32) -> Result<u64, StoreError> {
+        self.pruner.prune_expired(&self.reader, service, Expiry::PerEntity(now), limit.into()).await
     }
 
     async fn data(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {

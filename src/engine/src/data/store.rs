@@ -15,6 +15,19 @@ use super::rename::{PendingRename, Rename};
 use super::roster::RosterItem;
 use super::time::Timestamp;
 
+/// The data key of a service entity, such as a room, whose messages expire sooner than its domain's. The value is a number of days.
+pub const RETENTION_DAYS_KEY: &str = "retention-days";
+
+/// Parses a value of [`RETENTION_DAYS_KEY`].
+pub fn parse_retention_days(value: &[u8]) -> Option<u32> {
+    str::from_utf8(value).ok()?.parse().ok()
+}
+
+/// The time before which messages with a retention of `days` have expired. With 0 days, none expires.
+pub fn retention_cutoff(days: u32, now: Timestamp) -> Timestamp {
+    Timestamp(if days == 0 { 0 } else { now.0.saturating_sub(u64::from(days) * 86_400_000) })
+}
+
 /// The fencing token that accompanies every write of a shard's leader. A write fails if a newer generation or term has written for the
 /// shard, so a paused leader can do no harm when it resumes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -318,6 +331,11 @@ pub trait Store: Send + Sync + 'static {
     /// Deletes at most `limit` of a host's stored messages: those older than `before` that are not offline messages, and those left by
     /// removed accounts. Returns the number deleted; fewer than `limit` means that none remain.
     async fn log_prune(&self, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError>;
+
+    /// Like [`Store::log_prune`], for the messages of a service's entities that have expired by their [`RETENTION_DAYS_KEY`].
+    async fn prune_entities(&self, _service: &str, _now: Timestamp, _limit: u32) -> Result<u64, StoreError> {
+        Ok(0)
+    }
 
     /// The ids of the archived messages that contain all words of `text`, within the bounds, peer, direction and limit of `query`.
     /// `None` if the store has no search index.

@@ -15,8 +15,8 @@ use crate::login::{AccountAccess, CredentialGeneration};
 use crate::message_store::{MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery, View};
 use crate::roster::RosterItem;
 use crate::store::{
-    ALL_POSITIONS, AccessChange, AccountRecord, Change, Credentials, Fence, Grant, ItemEntry, Store, StoreError,
-    StoredRoster, Verifier,
+    ALL_POSITIONS, AccessChange, AccountRecord, Change, Credentials, Fence, Grant, ItemEntry, RETENTION_DAYS_KEY,
+    Store, StoreError, StoredRoster, Verifier, parse_retention_days, retention_cutoff,
 };
 
 /// A [`Store`] for tests that keeps all data in memory.
@@ -206,6 +206,21 @@ impl MemoryStore {
 }
 
 impl StoreState {
+    /// Deletes expired messages. `cutoff` gets an account's own retention in days.
+    fn prune(&mut self, host: &str, limit: u32, cutoff: impl Fn(u32) -> StoredId) -> u64 {
+        let mut pruned = 0;
+        for (_, row) in self.accounts.iter_mut().filter(|(account, _)| account.domain() == host) {
+            let before =
+                cutoff(row.values.get(RETENTION_DAYS_KEY).and_then(|it| parse_retention_days(it)).unwrap_or(0));
+            row.messages.retain(|id, entry| {
+                let is_kept = *id >= before || entry.waiting || pruned == u64::from(limit);
+                pruned += u64::from(!is_kept);
+                is_kept
+            });
+        }
+        pruned
+    }
+
     /// Checks the fence: only the newest leader of a shard may write.
     fn check_fence(&mut self, fence: Fence) -> Result<(), StoreError> {
         let newest = self.fences.entry(fence.shard).or_default();
@@ -488,16 +503,12 @@ impl Store for MemoryStore {
     }
 
     async fn log_prune(&self, host: &str, before: StoredId, limit: u32) -> Result<u64, StoreError> {
-        let mut data = self.begin_call("log_prune")?;
-        let mut pruned = 0;
-        for (_, row) in data.accounts.iter_mut().filter(|(account, _)| account.domain() == host) {
-            row.messages.retain(|id, entry| {
-                let is_kept = *id >= before || entry.waiting || pruned == u64::from(limit);
-                pruned += u64::from(!is_kept);
-                is_kept
-            });
-        }
-        Ok(pruned)
+        Ok(self.begin_call("log_prune")?.prune(host, limit, |_| before))
+    }
+
+    async fn prune_entities(&self, service: &str, now: Timestamp, limit: u32) -> Result<u64, StoreError> {
+        let cutoff = |days| StoredId::first_at_or_after(retention_cutoff(days, now));
+        Ok(self.begin_call("prune_entities")?.prune(service, limit, cutoff))
     }
 
     async fn data(&self, account: &BareJid, key: &str) -> Result<Option<Bytes>, StoreError> {

@@ -278,7 +278,9 @@ impl World {
 
     /// Runs [`Engine::prune`] on `host`, and returns the number of messages removed.
     pub fn prune(&self, host: &str, limit: u32) -> u64 {
-        expect_ready(self.ports.engine.prune(host, self.store(), self.ports.now(), limit)).expect("the store works")
+        let (store, now) = (self.store(), self.ports.now());
+        let deleted = expect_ready(self.ports.engine.prune(host, store, now, limit)).expect("the store works");
+        deleted + expect_ready(store.prune_entities(host, now, limit - deleted as u32)).expect("the store works")
     }
 
     /// Runs an administrator's command.

@@ -3,13 +3,14 @@
 //! A host's entries are found account by account, because an index by time would slow every write for the sake of an occasional job. The
 //! position of the pass over a host's accounts is kept between calls. On PostgreSQL, [`crate::partitions`] drops most entries instead.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use parking_lot::Mutex;
-use vesta_engine::StoreError;
 use vesta_engine::message_store::StoredId;
+use vesta_engine::store::{RETENTION_DAYS_KEY, parse_retention_days, retention_cutoff};
+use vesta_engine::{StoreError, Timestamp};
 
-use crate::database::{Row, Value};
+use crate::database::{Database, Row, Value};
 use crate::reader::Reader;
 
 /// The number of accounts that one statement examines.
@@ -20,6 +21,16 @@ const ACCOUNTS_PER_STATEMENT: i64 = 256;
 pub(crate) struct Pruner {
     /// The last account that the pass has reached, for each host with a pass in progress.
     cursors: Mutex<HashMap<String, String>>,
+    /// The same for the passes over entities with their own retention.
+    entity_cursors: Mutex<HashMap<String, String>>,
+}
+
+/// Which entries of a host have expired.
+#[derive(Clone, Copy)]
+pub(crate) enum Expiry {
+    Before(StoredId),
+    /// Those that their owner's [`RETENTION_DAYS_KEY`] no longer covers at this time.
+    PerEntity(Timestamp),
 }
 
 impl Pruner {
@@ -36,33 +47,35 @@ impl Pruner {
         if before == StoredId(0) {
             return Ok(deleted);
         }
-        Ok(deleted + self.prune_expired(reader, host, before, limit - deleted).await?)
+        Ok(deleted + self.prune_expired(reader, host, Expiry::Before(before), limit - deleted).await?)
     }
 
-    async fn prune_expired(
+    pub(crate) async fn prune_expired(
         &self,
         reader: &Reader,
         host: &str,
-        before: StoredId,
+        expiry: Expiry,
         limit: u64,
     ) -> Result<u64, StoreError> {
-        let mut cursor = self.cursors.lock().get(host).cloned().unwrap_or_default();
+        let cursors = if let Expiry::PerEntity(_) = expiry { &self.entity_cursors } else { &self.cursors };
+        let mut cursor = cursors.lock().get(host).cloned().unwrap_or_default();
         let mut deleted = 0;
         let is_distributed = reader.is_archive_distributed().await?;
         while deleted < limit {
-            let page = AccountPage { reader, host, after: &cursor, before };
-            let progress = match is_distributed {
-                true => page.prune_distributed(limit - deleted).await?,
-                false => page.prune_local(limit - deleted).await?,
+            let page = AccountPage { reader, host, after: &cursor };
+            let progress = match expiry {
+                Expiry::Before(id) if is_distributed => page.prune_distributed(id, limit - deleted).await?,
+                Expiry::Before(id) => page.prune_local(id, limit - deleted).await?,
+                Expiry::PerEntity(now) => page.prune_entities(now, limit - deleted).await?,
             };
             deleted += progress.deleted;
             if progress.is_last_page && deleted < limit {
-                self.cursors.lock().remove(host);
+                cursors.lock().remove(host);
                 return Ok(deleted);
             }
             cursor = progress.finished_account.unwrap_or(cursor);
         }
-        self.cursors.lock().insert(host.to_owned(), cursor);
+        cursors.lock().insert(host.to_owned(), cursor);
         Ok(deleted)
     }
 }
@@ -72,7 +85,6 @@ struct AccountPage<'a> {
     reader: &'a Reader,
     host: &'a str,
     after: &'a str,
-    before: StoredId,
 }
 
 struct Progress {
@@ -89,19 +101,19 @@ impl Progress {
 }
 
 impl AccountPage<'_> {
-    async fn prune_local(&self, limit: u64) -> Result<Progress, StoreError> {
+    async fn prune_local(&self, before: StoredId, limit: u64) -> Result<Progress, StoreError> {
         let sql = "SELECT a.account, CAST(COALESCE(l.number, 0) AS BIGINT) AS number, \
                    EXISTS (SELECT 1 FROM log_entries e WHERE e.owner = l.number AND e.id < $3 AND NOT e.waiting) AS aged \
                    FROM (SELECT account FROM accounts WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $4) a \
                    LEFT JOIN logs l ON l.account = a.account ORDER BY a.account";
-        let before = Value::from_u64(self.before.0);
-        let values = [Value::Text(self.host), Value::Text(self.after), before, Value::Integer(ACCOUNTS_PER_STATEMENT)];
+        let cutoff = Value::from_u64(before.0);
+        let values = [Value::Text(self.host), Value::Text(self.after), cutoff, Value::Integer(ACCOUNTS_PER_STATEMENT)];
         let accounts = self.reader.fetch_rows(sql, &values).await?;
         let mut progress = Progress::new(accounts.len());
         for row in accounts {
             if row.get("aged")? {
                 let remaining = limit - progress.deleted;
-                progress.deleted += delete_expired(self.reader, row.get_u64("number")?, self.before, remaining).await?;
+                progress.deleted += delete_expired(self.reader, row.get_u64("number")?, before, remaining).await?;
                 if progress.deleted == limit {
                     break;
                 }
@@ -112,26 +124,72 @@ impl AccountPage<'_> {
     }
 
     /// Citus cannot join accounts with their entries, so the workers are asked for some expired entries of all these owners.
-    async fn prune_distributed(&self, limit: u64) -> Result<Progress, StoreError> {
+    async fn prune_distributed(&self, before: StoredId, limit: u64) -> Result<Progress, StoreError> {
         let sql = "SELECT a.account, CAST(COALESCE((SELECT number FROM logs l WHERE l.account = a.account), 0) AS TEXT) AS number \
                    FROM accounts a WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $3";
         let values = [Value::Text(self.host), Value::Text(self.after), Value::Integer(ACCOUNTS_PER_STATEMENT)];
         let accounts = self.reader.fetch_rows(sql, &values).await?;
-        let owners = accounts.iter().map(|row| row.get("number")).collect::<Result<Vec<String>, _>>()?.join(",");
-        let sql = "SELECT CAST(owner AS BIGINT) AS number FROM log_entries \
-                   WHERE owner = ANY (string_to_array($1, ',')::integer[]) AND id < $2 AND NOT waiting LIMIT $3";
-        let values = [Value::Text(&owners), Value::from_u64(self.before.0), Value::from_u64(limit)];
-        let entries = self.reader.fetch_archive_rows(sql, &values).await?;
+        self.prune_by_cutoff(&accounts, |_| Ok(before), limit).await
+    }
+
+    async fn prune_entities(&self, now: Timestamp, limit: u64) -> Result<Progress, StoreError> {
+        let sql = "SELECT d.account, d.value, CAST(COALESCE((SELECT number FROM logs l WHERE l.account = d.account), 0) AS TEXT) AS number \
+                   FROM account_data d CROSS JOIN accounts a \
+                   WHERE d.key = $2 AND d.account > $3 AND a.account = d.account AND a.domain = $1 ORDER BY d.account LIMIT $4 + 0";
+        let [host, key, after] = [self.host, RETENTION_DAYS_KEY, self.after].map(Value::Text);
+        let entities = self.reader.fetch_rows(sql, &[host, key, after, Value::Integer(ACCOUNTS_PER_STATEMENT)]).await?;
+        let cutoff = |row: &Row| {
+            let days = parse_retention_days(&row.get::<Vec<u8>>("value")?).unwrap_or(0);
+            Ok(StoredId::first_at_or_after(retention_cutoff(days, now)))
+        };
+        self.prune_by_cutoff(&entities, cutoff, limit).await
+    }
+
+    /// Finds the accounts with expired entries by one statement for each distinct cutoff, and prunes them.
+    async fn prune_by_cutoff(
+        &self,
+        accounts: &[Row],
+        cutoff: impl Fn(&Row) -> Result<StoredId, StoreError>,
+        limit: u64,
+    ) -> Result<Progress, StoreError> {
+        let mut groups = BTreeMap::<_, Vec<String>>::new();
+        for row in accounts {
+            groups.entry(cutoff(row)?).or_default().push(row.get("number")?);
+        }
         let mut progress = Progress::new(accounts.len());
-        for number in entries.iter().map(|row| row.get_u64("number")).collect::<Result<BTreeSet<_>, _>>()? {
-            progress.deleted += delete_expired(self.reader, number, self.before, limit - progress.deleted).await?;
-            if progress.deleted == limit {
-                return Ok(progress);
+        for (before, owners) in groups {
+            for number in owners_with_expired(self.reader, &owners.join(","), before, limit).await? {
+                progress.deleted += delete_expired(self.reader, number, before, limit - progress.deleted).await?;
+                if progress.deleted == limit {
+                    return Ok(progress);
+                }
             }
         }
         progress.finished_account = accounts.last().map(|row| row.get("account")).transpose()?;
         Ok(progress)
     }
+}
+
+/// The owners of up to `limit` expired entries, among these comma-separated ones.
+async fn owners_with_expired(
+    reader: &Reader,
+    owners: &str,
+    before: StoredId,
+    limit: u64,
+) -> Result<BTreeSet<u64>, StoreError> {
+    let sql = match reader.ready_database()? {
+        Database::Postgres(_) => {
+            "SELECT CAST(owner AS BIGINT) AS number FROM log_entries \
+             WHERE owner = ANY (string_to_array($1, ',')::integer[]) AND id < $2 AND NOT waiting LIMIT $3"
+        }
+        Database::Sqlite { .. } => {
+            "SELECT e.owner AS number FROM json_each('[' || $1 || ']') k CROSS JOIN log_entries e \
+             WHERE e.owner = k.value AND e.id < $2 AND NOT e.waiting LIMIT $3 + 0"
+        }
+    };
+    let values = [Value::Text(owners), Value::from_u64(before.0), Value::from_u64(limit)];
+    let entries = reader.fetch_archive_rows(sql, &values).await?;
+    Ok(entries.iter().map(|row| row.get_u64("number")).collect::<Result<_, _>>()?)
 }
 
 /// Deletes up to `limit` of an account's oldest expired entries.

@@ -3,7 +3,7 @@
 use vesta_engine::message_store::{
     DedupHash, MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery, View,
 };
-use vesta_engine::store::Change;
+use vesta_engine::store::{Change, RETENTION_DAYS_KEY};
 use vesta_engine::{Store, StoreError, Timestamp};
 use vesta_storage::SqlStore;
 use vesta_xmpp::BareJid;
@@ -366,6 +366,33 @@ pub async fn expired_messages_are_pruned_in_batches_unless_undelivered(database:
     mark_delivered(&store, &accounts[50], id(2)).await;
     assert_eq!(store.log_prune("montague.example", id(10), 100).await, Ok(8));
     assert_eq!(query_entry_numbers(&store, &accounts[50], &ARCHIVE_QUERY).await, NO_ENTRIES);
+    store.close().await;
+}
+
+pub async fn rooms_are_pruned_by_their_own_retention(database: &TestDatabase) {
+    const DAY: u64 = 86_400_000;
+    let store = database.open().await;
+    let all = [1, DAY, 2 * DAY];
+    let cases: [(_, _, &[u64]); 6] = [
+        ("a@rooms.example", Some("1"), &all[2..]),
+        ("b@rooms.example", Some("2"), &all[1..]),
+        ("c@rooms.example", Some("1"), &all[2..]),
+        ("d@rooms.example", Some("4294967295"), &all),
+        ("e@rooms.example", None, &all),
+        ("a@other.example", Some("1"), &all),
+    ];
+    for (name, days, _) in cases {
+        let room = create_account(&store, name).await;
+        let retention = days.map(|days| Change::DataPut { key: RETENTION_DAYS_KEY.into(), value: days.into() });
+        let changes = all.into_iter().map(|age| Change::Log(entry(age, JULIET))).chain(retention).collect();
+        assert_eq!(store.write(LEADER_FENCE, &room, changes).await, Ok(()));
+    }
+    for deleted in [2, 2, 1, 0] {
+        assert_eq!(store.prune_entities("rooms.example", Timestamp(NOW.0 + 3 * DAY), 2).await, Ok(deleted));
+    }
+    for (name, _, kept) in cases {
+        assert_eq!(query_entry_numbers(&store, &jid(name), &ARCHIVE_QUERY).await, kept, "{name}");
+    }
     store.close().await;
 }
 
