@@ -63,6 +63,7 @@ impl MucService {
                 reply_with(room.list_admin_items(from, &admin::Query::parse(&payload)?)?.to_element())
             }
             (admin_requests::NAMESPACE, false) if is_from_service && payload.name() == "join-history" => {
+                room.expire_history(context.now());
                 reply_with(room.join_history())
             }
             (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == "clear-history" => {

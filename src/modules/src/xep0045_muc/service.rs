@@ -284,6 +284,7 @@ impl MucService {
             limits: self.config.limits,
             engine_limits: context.limits(),
             archive_ids,
+            retention_days: self.retention_days,
         })
     }
 

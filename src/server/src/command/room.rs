@@ -12,11 +12,12 @@ use super::request::{call_command, format_setting, list_all_pages, parse_address
 use super::{Failure, output};
 
 /// The defaults of the settings that release 0.1.1 lacks. Piped output omits these lines, so that it stays the same for scripts.
-const NEWER_DEFAULTS: [&str; 4] = [
+const NEWER_DEFAULTS: [&str; 5] = [
     "x-muc#roomconfig_registration=1",
     "x-muc#roomconfig_canchangenick=1",
     "x-muc#roomconfig_reservednick=0",
     "x-muc#roomconfig_announcements=0",
+    "x-muc#roomconfig_retention_days=0",
 ];
 
 /// The subcommands of `vesta ctl room`.

@@ -44,6 +44,8 @@ pub(crate) struct RoomConfig {
     pub(crate) is_logged: bool,
     /// Whether messages are stored in the archive (XEP-0313).
     pub(crate) is_archived: bool,
+    /// Days after which messages are deleted, unless the domain's retention is shorter. With 0, only the domain's applies.
+    pub(crate) retention_days: u32,
     /// The maximum number of history messages sent to a joining user.
     pub(crate) history_messages_max: u32,
     /// Whether participants may change the subject, and not only moderators.
@@ -85,6 +87,7 @@ impl Default for RoomConfig {
             secret: String::new(),
             is_logged: true,
             is_archived: true,
+            retention_days: 0,
             history_messages_max: HISTORY_MESSAGES_MAX as u32,
             participants_may_change_subject: false,
             members_may_invite: false,
@@ -152,6 +155,7 @@ const FIELDS: &[(&str, &str, FieldAccessor)] = &[
     ("x-muc#roomconfig_reservednick",        "Users must use their reserved nicknames",          Flag(|it| &mut it.requires_reserved_nick)),
     // In XEP-0045, the members of a moderated room always have voice.
     ("x-muc#roomconfig_announcements",       "Only owners and administrators can speak",         Flag(|it| &mut it.is_for_announcements)),
+    ("x-muc#roomconfig_retention_days",      "Days after which messages are deleted (0: the server's limit)", Count(|it| &mut it.retention_days)),
 ];
 
 impl RoomConfig {

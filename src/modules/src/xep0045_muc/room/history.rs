@@ -6,6 +6,7 @@ use std::sync::Arc;
 use vesta_engine::Timestamp;
 use vesta_engine::admin_requests::NAMESPACE;
 use vesta_engine::message_store::StoredId;
+use vesta_engine::store::retention_cutoff;
 use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::delay::Delay;
 use vesta_xmpp::payload::muc::join::HistoryRequest;
@@ -104,6 +105,13 @@ impl History {
 }
 
 impl Room {
+    /// Drops the messages that have expired by the room's or the domain's retention.
+    pub(in super::super) fn expire_history(&mut self, now: Timestamp) {
+        let [own, domain] =
+            [self.config.retention_days, self.domain_retention_days].map(|days| retention_cutoff(days, now).0);
+        self.history.0.retain(|(at, _)| at.0 >= own.max(domain));
+    }
+
     /// Drops the history, except for the messages that were archived after `newest`.
     pub(in super::super) fn clear_history(&mut self, newest: StoredId) {
         self.history.erase(|message| message.stored_id() <= newest.0);

@@ -97,6 +97,7 @@ pub(super) struct Room {
     nicks_by_session: HashMap<Jid, String>,
     subject: Option<Envelope>,
     history: History,
+    domain_retention_days: u32,
     rate_limiter: RateLimiter,
     /// The maximum number of occupants whose presence a joining user receives.
     occupant_list_max: usize,
@@ -119,6 +120,8 @@ pub(super) struct RoomEnvironment {
     pub(super) engine_limits: vesta_engine::engine::Limits,
     /// Converts between archive entries and the ids that clients see.
     pub(super) archive_ids: ArchiveIds,
+    /// The domain's retention. 0 keeps messages forever.
+    pub(super) retention_days: u32,
 }
 
 /// The persistent data that a room has about a user.
@@ -247,6 +250,7 @@ impl Room {
             nicks_by_session: HashMap::default(),
             subject: None,
             history: History::default(),
+            domain_retention_days: environment.retention_days,
             rate_limiter,
             occupant_list_max: environment.limits.occupant_list_max as usize,
             omitted_nicks: BTreeSet::new(),

@@ -129,6 +129,7 @@ impl Room {
             ..PresenceUpdate::available(&occupant)
         };
         self.broadcast_presence(&occupant, &update, &mut effects);
+        self.expire_history(*now);
         for message in self.history.select(&join.history, self.config.history_messages_max, &self.jid, *now) {
             effects.send_to(session, message);
         }

@@ -11,9 +11,10 @@
 //! | store | [`DIRECTORY_KEY`] | the disco listing of a public room |
 //! | store | [`creator_key`] | the listing of any room, keyed by its creator |
 //! | store | [`REMOVE_WHEN_EMPTY_KEY`] | marks the room as temporary |
+//! | store | [`RETENTION_DAYS_KEY`] | the room's own retention, by which the store prunes |
 //! | shard | the nick | an occupant: account, role, sessions with their presence |
 //!
-//! All values are XML, so that a newer version can add content that an older one ignores.
+//! Structured values are XML, so that a newer version can add content that an older one ignores.
 
 use std::sync::Arc;
 
@@ -21,7 +22,7 @@ use bytes::Bytes;
 use vesta_engine::Timestamp;
 use vesta_engine::message_store::StoredMessage;
 use vesta_engine::service::{REMOVE_WHEN_EMPTY_KEY, RecordChange};
-use vesta_engine::store::Change;
+use vesta_engine::store::{Change, RETENTION_DAYS_KEY, parse_retention_days};
 use vesta_xmpp::payload::data_form::{Form, FormKind};
 use vesta_xmpp::payload::muc::{Affiliation, Item, Role};
 use vesta_xmpp::sasl::{Hash, decode_base64};
@@ -108,7 +109,9 @@ impl Room {
         let value = |key| data.iter().find(|(name, _)| name == key).map(|(_, value)| value);
         let stored = Element::parse(value(ROOM_KEY)?).ok()?;
         let config = Form::parse(stored.child(ns::DATA_FORMS, "x")?).ok()?;
-        let config = RoomConfig::default().with_form(&config).ok()?;
+        let mut config = RoomConfig::default().with_form(&config).ok()?;
+        // An earlier release drops the field from the stored form, but leaves the key.
+        config.retention_days = value(RETENTION_DAYS_KEY).and_then(|it| parse_retention_days(it)).unwrap_or(0);
         let engine_limits = environment.engine_limits;
         let mut room = Self::empty(jid.clone(), config, stored.attribute("secret")?.to_owned(), environment);
         room.is_locked = stored.attribute("locked").is_some();
@@ -172,6 +175,9 @@ impl Room {
             true => Change::DataPut { key: DIRECTORY_KEY.into(), value: listing.to_bytes() },
             false => Change::DataRemove { key: DIRECTORY_KEY.into() },
         });
+        effects
+            .store_changes
+            .push(retention_record(&self.config).unwrap_or(Change::DataRemove { key: RETENTION_DAYS_KEY.into() }));
         effects.store_changes.push(match self.persists_when_empty() {
             true => Change::DataRemove { key: REMOVE_WHEN_EMPTY_KEY.into() },
             false => Change::DataPut { key: REMOVE_WHEN_EMPTY_KEY.into(), value: Bytes::from_static(b"true") },
@@ -248,6 +254,12 @@ impl Room {
 pub(super) fn room_record(secret: &str, config: &RoomConfig) -> Element {
     let room = Element::new("", "room").with("secret", secret).with("name", &config.name);
     room.with_child(config.to_form(FormKind::Submit).to_element())
+}
+
+/// The change that stores a room's own retention, if it has one.
+pub(super) fn retention_record(config: &RoomConfig) -> Option<Change> {
+    let days = config.retention_days;
+    (days > 0).then(|| Change::DataPut { key: RETENTION_DAYS_KEY.into(), value: days.to_string().into() })
 }
 
 fn read_hat(stored: &Element) -> Option<(String, Hat)> {

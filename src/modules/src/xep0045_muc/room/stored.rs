@@ -12,7 +12,7 @@ use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 use super::broadcast::occupant_id;
 use super::history::with_delay;
 use super::messages::without_muc_user;
-use super::records::{SUBJECT_KEY, room_record};
+use super::records::{SUBJECT_KEY, retention_record, room_record};
 use super::{Affiliate, DIRECTORY_KEY, DirectoryEntry, ROOM_KEY, RoomConfig, affiliation_key};
 
 pub(super) fn occupant_id_of(secret: &str, account: &BareJid) -> String {
@@ -79,7 +79,7 @@ impl StoredRoom {
         };
         let listed =
             self.config.is_public.then(|| Change::DataPut { key: DIRECTORY_KEY.into(), value: listing.to_bytes() });
-        std::iter::once(room).chain(listed)
+        std::iter::once(room).chain(listed).chain(retention_record(&self.config))
     }
 
     /// Converts a message to the form in which the room archives it. `from` is the occupant JID, and `sender` the real JID.

@@ -151,6 +151,36 @@ fn room_messages_expire_after_the_retention_period() {
     assert_eq!(world.prune("rooms.example.com", 100), 1);
     let received = query_archive(&hag);
     assert!(!received.contains("brinded cat") && received.contains("Harpier"), "{received}");
+    assert_eq!(join_history(&world), ["Harpier cries"]);
+}
+
+#[test]
+fn room_expires_messages_by_its_own_retention() {
+    for (settings, kept) in [([7, 1], &["new"][..]), ([1, 0], &["old", "new"])] {
+        let world = world();
+        let (crone, []) = room_with_occupants(&world, &[], []);
+        send_groupchat(&crone, "old");
+        for days in settings {
+            crone.sends(&format!(
+                "<iq type='set' id='c' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'>\
+                 <field var='x-muc#roomconfig_retention_days'><value>{days}</value></field></x></query></iq>"
+            ));
+        }
+        world.advance(2 * 86_400_000);
+        world.forget_caches();
+        send_groupchat(&crone, "new");
+        assert_eq!(join_history(&world), kept);
+        assert_eq!(world.prune("rooms.example.com", 100), 2 - kept.len() as u64);
+    }
+}
+
+/// The bodies that a newcomer receives.
+fn join_history(world: &World) -> Vec<String> {
+    let newcomer = world.connect_available(SECOND_WITCH.0);
+    join(&newcomer, SECOND_WITCH.1);
+    let received = Vec::from_iter(std::iter::from_fn(|| newcomer.take_received()));
+    world.forget_received();
+    received.iter().filter_map(|it| Some(it.to_element().ok()?.child("jabber:client", "body")?.text())).collect()
 }
 
 /// XEP-0486: an owner sets the room's avatar, and everybody can discover its hash.
