@@ -293,6 +293,8 @@ async fn reshard_with_failing_database(has_new_leaders: bool) {
         log.contains("resharding waits for the database") || log.contains("completed a phase of resharding")
     };
     poll_until("an attempt to store the messages", async || cluster.routers.iter().any(has_tried).then_some(())).await;
+    // Time for a sweep, which restores the previous leader's copy of the session.
+    tokio::time::sleep(Duration::from_secs(2)).await;
     postgres::execute_sql(&url, "DROP FUNCTION refuse CASCADE").await;
     wait_for_shards(&cluster.routers[0], 3).await;
     assert_eq!(postgres::execute_sql(&url, "SELECT count(*) FROM log_entries").await.trim(), "3");

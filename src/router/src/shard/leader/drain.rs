@@ -11,13 +11,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
 use tokio::time::sleep;
 use vesta_engine::store::Change;
 use vesta_engine::{Account, Session, SessionKey, StoreError};
 use vesta_wire::attach::{FIRST_VERSION_WITH_RESHARDING, ToManager};
 use vesta_wire::cluster::DrainReply;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, StreamError};
+use vesta_xmpp::{BareJid, DedupKey, Envelope, Jid, StreamError};
 
 use super::events::RETRY_DELAY;
 use super::{AccountEvent, ShardLeader, ShardPorts};
@@ -45,9 +46,29 @@ pub(super) struct Drain {
     has_started: AtomicBool,
     hides_sessions: AtomicBool,
     has_warned: AtomicBool,
+    /// The unarchived messages that have been stored, with their recipients. Bounded by the shard's outboxes.
+    stored_messages: Mutex<HashSet<(Jid, DedupKey)>>,
 }
 
 impl Drain {
+    /// Whether draining has stored this message already. A session outlives its mailbox here, so its manager, a checkpoint or the previous
+    /// leader's copy can supply the same messages again.
+    pub(super) fn has_stored(&self, stanza: &Envelope) -> bool {
+        self.message_key(stanza).is_some_and(|key| self.stored_messages.lock().contains(&key))
+    }
+
+    pub(super) fn record_stored(&self, stanza: &Envelope) {
+        if let Some(key) = self.message_key(stanza) {
+            self.stored_messages.lock().insert(key);
+        }
+    }
+
+    /// An archived message needs no key, because it keeps its id.
+    fn message_key(&self, stanza: &Envelope) -> Option<(Jid, DedupKey)> {
+        let key = stanza.unstored_dedup_key().filter(|_| self.hides_sessions())?;
+        Some((stanza.to.as_ref().or(stanza.from.as_ref())?.clone(), key))
+    }
+
     /// Whether the engine is to treat all accounts as offline, and so store their messages.
     pub(super) fn hides_sessions(&self) -> bool {
         self.hides_sessions.load(Ordering::Relaxed)

@@ -423,12 +423,19 @@ async fn reroute_undelivered(
     undelivered: Vec<UnconfirmedStanza>,
 ) {
     for UnconfirmedStanza { stanza, guard, other_recipient_count: other_holders } in undelivered {
+        if leader.drain.has_stored(&stanza) {
+            guard.mark_done();
+            continue;
+        }
         let ports = ShardPorts::for_stanza(leader, &guard, None);
         // Flag the stanza as a possible duplicate, because a partitioned earlier leader may forward it too.
         let returned = Undelivered { stanza: with_duplicate_flag(stanza.clone()), is_only: other_holders == 0 };
         leader.router.engine().handle_undelivered(account, returned, &ports).await;
         match ports.finish() {
-            true => guard.mark_done(),
+            true => {
+                leader.drain.record_stored(&stanza);
+                guard.mark_done();
+            }
             false => {
                 let undelivered = vec![UnconfirmedStanza { stanza, guard, other_recipient_count: other_holders }];
                 leader.forward_to_next_leader(AccountEvent::SessionDeparted { session: session.clone(), undelivered });
