@@ -18,8 +18,8 @@ use vesta_xmpp::{BareJid, Secret};
 use crate::SqlStore;
 use crate::database::{Row, Value};
 use crate::fault::DatabaseFault;
-use crate::message_store::offline;
 use crate::message_store::prune::Expiry;
+use crate::message_store::{offline, state};
 use crate::operation::{Operation, OperationOutput};
 use crate::queue::Callback;
 
@@ -152,6 +152,16 @@ impl Store for SqlStore {
             OperationOutput::MessageStoreState(state) => Ok(state),
             OperationOutput::Done(_) => Err(StoreError::Broken("the message store's state was not loaded".into())),
         }
+    }
+
+    async fn dedup_keys_since(
+        &self,
+        _: Fence,
+        account: &BareJid,
+        since: StoredId,
+        limit: u32,
+    ) -> Result<Vec<state::EntryDedupKeys>, StoreError> {
+        state::dedup_keys_since(&self.reader, account, since, limit).await
     }
 
     async fn log_page(&self, account: &BareJid, query: &StoredQuery) -> Result<Vec<StoredMessage>, StoreError> {

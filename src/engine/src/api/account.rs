@@ -10,6 +10,7 @@ use super::groups::Groups;
 use super::hooks::{Direction, RuleSet};
 use super::stored_keys::StoredKeys;
 use super::timers::Timers;
+use crate::data::message_store::StoredId;
 use crate::data::ports::Ports;
 use crate::data::roster::Roster;
 use crate::data::store::{Change, StoreError, UNFINISHED_IMPORT_KEY};
@@ -265,8 +266,9 @@ impl Account {
             let (messages, since) = (ports.recent().for_account(&self.jid), ports.remembers_since());
             // The few entries loaded so far nearly always cover the deduplication window. Load more only if all of them lie inside it.
             if state.recent.len() == INITIAL_DEDUP_ENTRIES as usize && messages.all_in_window(&state.recent, since) {
-                state = ports
-                    .yield_if_fenced(ports.store().log_state(ports.fence(), &self.jid, DEDUP_ENTRIES_MAX).await)?;
+                let first_id = StoredId::first_at_or_after(since);
+                let keys = ports.store().dedup_keys_since(ports.fence(), &self.jid, first_id, DEDUP_ENTRIES_MAX).await;
+                state.recent = ports.yield_if_fenced(keys)?;
             }
             messages.insert_from_previous_leader(&state.recent, since);
             self.message_store.set_loaded(&state);

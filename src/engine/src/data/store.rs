@@ -10,7 +10,7 @@ use vesta_xmpp::sasl::scram::Keys;
 use vesta_xmpp::{BareJid, Jid, Secret};
 
 use super::access::{AccountAccess, CredentialGeneration};
-use super::message_store::{MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery};
+use super::message_store::{DedupHash, MessageEntry, MessageStoreState, StoredId, StoredMessage, StoredQuery};
 use super::rename::{PendingRename, Rename};
 use super::roster::RosterItem;
 use super::time::Timestamp;
@@ -318,6 +318,20 @@ pub trait Store: Send + Sync + 'static {
     /// The state that a leader needs before it appends to an account's message store, with the deduplication keys of the newest `recent`
     /// entries. The read is fenced: no write of an older leader can commit after it.
     async fn log_state(&self, fence: Fence, account: &BareJid, recent: u32) -> Result<MessageStoreState, StoreError>;
+
+    /// The newest `limit` entries of [`MessageStoreState::recent`] from the id `since` on. Call [`Store::log_state`] first, which fences
+    /// earlier leaders.
+    async fn dedup_keys_since(
+        &self,
+        fence: Fence,
+        account: &BareJid,
+        since: StoredId,
+        limit: u32,
+    ) -> Result<Vec<(StoredId, Option<DedupHash>, Option<DedupHash>)>, StoreError> {
+        let mut recent = self.log_state(fence, account, limit).await?.recent;
+        recent.retain(|(id, ..)| *id >= since);
+        Ok(recent)
+    }
 
     /// The stored messages that match `query`, in id order. The cost does not depend on their position in the message store.
     async fn log_page(&self, account: &BareJid, query: &StoredQuery) -> Result<Vec<StoredMessage>, StoreError>;

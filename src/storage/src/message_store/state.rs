@@ -1,11 +1,13 @@
 //! Creates an account's message store, and loads the state that the account needs before writing.
 
+use vesta_engine::StoreError;
 use vesta_engine::message_store::{DedupHash, MessageStoreState, StoredId};
 use vesta_xmpp::BareJid;
 
 use super::owners::{NO_OWNER, Owner};
 use crate::database::{Connection, Row, Value};
 use crate::fault::DatabaseFault;
+use crate::reader::Reader;
 
 /// Creates an account's message store. Accounts created by a node of an older version have none yet.
 pub(crate) async fn create_store(
@@ -88,6 +90,21 @@ async fn load_from_worker(
     logs.first().map(|log| read_state(log, &entries)).transpose()
 }
 
+/// Uses the read pool, so that reloading many busy accounts delays no write.
+pub(crate) async fn dedup_keys_since(
+    reader: &Reader,
+    account: &BareJid,
+    since: StoredId,
+    limit: u32,
+) -> Result<Vec<EntryDedupKeys>, StoreError> {
+    let sql = "SELECT id, ingress, origin FROM log_entries WHERE owner = (SELECT number FROM logs WHERE account = $1) \
+               AND id >= $2 ORDER BY id DESC LIMIT $3 + 0";
+    let rows = reader
+        .fetch_owner_rows(sql, &[Value::Jid(account), Value::from_u64(since.0), Value::Integer(limit.into())])
+        .await?;
+    Ok(rows.iter().filter_map(|row| read_dedup_keys(row).transpose()).collect::<Result<_, _>>()?)
+}
+
 fn read_state(log: &Row, entries: &[Row]) -> Result<MessageStoreState, DatabaseFault> {
     Ok(MessageStoreState {
         last: StoredId(log.get_u64("last_id")?),
@@ -97,7 +114,7 @@ fn read_state(log: &Row, entries: &[Row]) -> Result<MessageStoreState, DatabaseF
 }
 
 /// An entry's id and deduplication keys, as in [`MessageStoreState::recent`].
-type EntryDedupKeys = (StoredId, Option<DedupHash>, Option<DedupHash>);
+pub(crate) type EntryDedupKeys = (StoredId, Option<DedupHash>, Option<DedupHash>);
 
 /// Reads an entry's id and deduplication keys. Returns `None` for the single all-NULL row that an empty message store yields.
 fn read_dedup_keys(row: &Row) -> Result<Option<EntryDedupKeys>, DatabaseFault> {

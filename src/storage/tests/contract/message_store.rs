@@ -116,6 +116,10 @@ pub async fn new_leader_reads_last_id_offline_state_and_newest_deduplication_key
     assert_eq!(store.log_state(leader_fence(1, 2), &romeo, 0).await, Ok(none));
     let all = MessageStoreState { last: id(3), waiting: 2, recent: vec![dedup_keys(3), dedup_keys(2), dedup_keys(1)] };
     assert_eq!(store.log_state(leader_fence(1, 2), &romeo, 9).await, Ok(all));
+    for (since, limit) in [(id(2), 9), (id(1), 2)] {
+        let keys = store.dedup_keys_since(leader_fence(1, 2), &romeo, since, limit).await;
+        assert_eq!(keys, Ok(vec![dedup_keys(3), dedup_keys(2)]));
+    }
     assert_eq!(
         store.log_state(leader_fence(1, 2), &jid("nobody@montague.example"), 9).await,
         Ok(MessageStoreState::default())
