@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vesta_engine::Session;
+use vesta_storage::ArchiveSample;
 use vesta_xmpp::{BareJid, Jid};
 
 use crate::Admin;
@@ -16,6 +17,8 @@ const FLUSH_INTERVAL: Duration = Duration::from_secs(10);
 const ROLL_UP_INTERVAL_SECONDS: u64 = 300;
 /// The pause between the SQL queries that measure storage use.
 const STORAGE_SCAN_PAUSE: Duration = Duration::from_millis(20);
+/// How much of a large archive is read to estimate its size by domain.
+const ARCHIVE_SAMPLE_BYTES: u64 = 64 << 20;
 
 pub(crate) async fn run(admin: Arc<Admin>) {
     let log_failure = |outcome: Result<()>| {
@@ -62,9 +65,7 @@ async fn roll_up_and_prune(admin: &Admin) -> Result<()> {
     admin.store.delete_tokens_before(cutoff).await?;
     admin.store.delete_bans_before(cutoff).await?;
     if admin.increment_counter(&format!("storage {}", now() / DAY_MS), DAY_MS / 1000).await? == 1 {
-        for host in admin.hosts() {
-            measure_storage(admin, &host).await?;
-        }
+        measure_storage(admin, &admin.hosts()).await?;
     }
     Ok(())
 }
@@ -120,9 +121,18 @@ pub(crate) async fn roll_up(admin: &Admin, host: &str) -> Result<()> {
     Ok(admin.store.roll_up_statistics(host, now() / DAY_MS).await?)
 }
 
+/// Records today's storage use of these virtual hosts.
+pub(crate) async fn measure_storage(admin: &Admin, hosts: &[String]) -> Result<()> {
+    let sample = admin.store.sample_archive(ARCHIVE_SAMPLE_BYTES).await?;
+    for host in hosts {
+        measure_host(admin, host, sample.as_ref()).await?;
+    }
+    Ok(())
+}
+
 /// Sums the size of the stored messages, key-value data (such as vCards) and pubsub items of a virtual host and its services, a few
 /// accounts at a time.
-pub(crate) async fn measure_storage(admin: &Admin, host: &str) -> Result<()> {
+async fn measure_host(admin: &Admin, host: &str, sample: Option<&ArchiveSample>) -> Result<()> {
     let services: BTreeSet<_> =
         admin.router.engine().routes().domains(vesta_engine::DomainKind::Service).map(str::to_owned).collect();
     let mut bytes = 0;
@@ -134,7 +144,7 @@ pub(crate) async fn measure_storage(admin: &Admin, host: &str) -> Result<()> {
         .collect::<Vec<_>>()
     {
         let mut after = String::new();
-        while let Some((last, sum)) = admin.store.stored_bytes_after(domain, &after).await? {
+        while let Some((last, sum)) = admin.store.estimated_bytes_after(domain, &after, sample).await? {
             (after, bytes) = (last, bytes + sum);
             tokio::time::sleep(STORAGE_SCAN_PAUSE).await;
         }

@@ -115,6 +115,7 @@ use fault::DatabaseFault;
 pub use fault::OpenError;
 use message_store::prune::Pruner;
 pub use partitions::MaintenanceReport;
+pub use partitions::sample::ArchiveSample;
 use queue::{ByteBudget, WriteQueue};
 use reader::Reader;
 use retry::RetryPolicy;

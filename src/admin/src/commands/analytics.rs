@@ -124,7 +124,7 @@ async fn refresh_statistics(call: Call, OneDomain { domain }: OneDomain) -> Resu
     if call.increment_counter(&format!("storage of {domain}"), 600).await? == 1 {
         let admin = call.admin.clone();
         call.router.spawn(async move {
-            if let Err(error) = statistics::measure_storage(&admin, domain.as_str()).await {
+            if let Err(error) = statistics::measure_storage(&admin, &[domain.as_str().into()]).await {
                 tracing::warn!(%domain, %error, "cannot measure the domain's storage");
             }
         });

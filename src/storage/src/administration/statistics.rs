@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use serde_json::json;
 use vesta_engine::StoreError;
 
-use crate::SqlStore;
 use crate::database::{Row, Value};
 use crate::fault::DatabaseFault;
 use crate::sql::number_list;
+use crate::{ArchiveSample, SqlStore};
 
 const DAY_MS: u64 = 86_400_000;
 /// The maximum number of rows that one statement writes.
@@ -76,6 +76,16 @@ impl SqlStore {
     /// Sums the sizes of the messages, key-value data and collection items of a domain's next 100 accounts after `after`. Returns the last
     /// account's JID and the total bytes, or `None` if no account follows.
     pub async fn stored_bytes_after(&self, domain: &str, after: &str) -> Result<Option<(String, u64)>, StoreError> {
+        self.estimated_bytes_after(domain, after, None).await
+    }
+
+    /// Like [`SqlStore::stored_bytes_after`], but takes the messages' size from the sample, if there is one.
+    pub async fn estimated_bytes_after(
+        &self,
+        domain: &str,
+        after: &str,
+        sample: Option<&ArchiveSample>,
+    ) -> Result<Option<(String, u64)>, StoreError> {
         let sql = "SELECT a.account, CAST(COALESCE((SELECT number FROM logs WHERE account = a.account), 0) AS BIGINT) AS owner, CAST( \
         COALESCE((SELECT SUM(length(value)) FROM account_data WHERE account = a.account), 0) \
         + COALESCE((SELECT SUM(length(value)) FROM collection_items WHERE account = a.account), 0) AS BIGINT) AS bytes \
@@ -83,8 +93,12 @@ impl SqlStore {
         let rows = self.query_replica(sql, &[domain.into(), after.into()]).await?;
         let bytes = rows.iter().map(|row| row.number("bytes")).sum::<Result<u64, _>>()?;
         let Some(last) = rows.last() else { return Ok(None) };
-        let owners = rows.iter().map(|row| row.number("owner")).collect::<Result<_, _>>()?;
-        Ok(Some((last.text("account")?, bytes + self.message_bytes(owners).await?)))
+        let owners = rows.iter().map(|row| row.number("owner")).collect::<Result<Vec<_>, _>>()?;
+        let message_bytes = match sample {
+            Some(sample) => sample.bytes_of(&owners),
+            None => self.message_bytes(owners).await?,
+        };
+        Ok(Some((last.text("account")?, bytes + message_bytes)))
     }
 
     /// Measures small archives together, and large ones separately.

@@ -17,6 +17,7 @@ mod cutoffs;
 mod maintenance;
 mod plan;
 mod report;
+pub(crate) mod sample;
 mod unexpired;
 
 pub(crate) use cutoffs::Cutoffs;

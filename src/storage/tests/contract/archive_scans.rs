@@ -105,4 +105,10 @@ pub async fn statistics_count_each_message_once_across_batches(database: &TestDa
     }
     let bytes = 4_001 * message_from(1, NURSE).stanza.len() as u64;
     assert_eq!(store.stored_bytes_after(HOST, "").await, Ok(Some((TYBALT.into(), bytes))));
+
+    assert!(store.sample_archive(64 << 20).await.expect("reads").is_none());
+    let sample = store.sample_archive(128 << 10).await.expect("reads");
+    assert_eq!(sample.is_some(), matches!(database, TestDatabase::Postgres { .. }));
+    let (_, estimate) = store.estimated_bytes_after(HOST, "", sample.as_ref()).await.expect("reads").expect("accounts");
+    assert!((bytes / 2..bytes * 2).contains(&estimate), "{estimate} of {bytes}");
 }

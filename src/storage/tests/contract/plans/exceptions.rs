@@ -24,6 +24,7 @@ pub const UNPLANNED_FILES: &[(&str, &str)] = &[
     ("storage/src/copy.rs", "copies whole tables"),
     ("storage/src/database/migrations/", "changes the schema"),
     ("storage/src/distributed/location.rs", "needs the catalog of Citus"),
+    ("storage/src/partitions/sample.rs", "reads a fixed number of random pages"),
 ];
 
 /// Assembled statements that the workload cannot make a store send, written out.
