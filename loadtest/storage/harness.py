@@ -63,12 +63,11 @@ def cpu_seconds(pid: int) -> float:
     """The CPU time of a process, and of its running and ended children."""
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     ended_children = (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
-    running = 0.0
-    for thread in Path(f"/proc/{pid}/task").iterdir():
-        with suppress(FileNotFoundError, ProcessLookupError):
-            running += int((thread / "schedstat").read_text().split()[0]) / 1e9
+    # The id of the process's CPU clock, as clock_getcpuclockid computes it. It includes threads that have ended.
+    running = time.clock_gettime(~pid << 3 | 2)
     for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
-        with suppress(FileNotFoundError, ProcessLookupError):
+        # The child may have ended.
+        with suppress(OSError):
             running += cpu_seconds(int(child))
     return running + ended_children
 
