@@ -23,6 +23,13 @@ pub(super) fn periods(window: &Range<u64>) -> Option<RangeInclusive<u64>> {
     candidates.into_iter().find(|periods| periods.end() - periods.start() <= PERIODS_MAX)
 }
 
+/// Widens a window by up to four times if the next length of periods then covers it. Each period costs a lookup in each partition, which
+/// is most of the cost of a window without matches.
+fn round_to_longer_period(width: u64) -> u64 {
+    let thresholds = PERIOD_SHIFTS.map(|shift| (PERIODS_MAX + 2) << shift);
+    thresholds.into_iter().find(|threshold| (threshold / 4..*threshold).contains(&width)).unwrap_or(width)
+}
+
 /// The number of matches at which a window counts as crowded.
 pub(super) fn capacity(window: &Range<u64>) -> u64 {
     if window.end - window.start == 1 { u64::MAX } else { MATCHES_MAX }
@@ -79,7 +86,7 @@ impl Windows {
     pub(super) fn advance(&mut self, width: u64, matches: usize) {
         self.skip(width);
         if matches == 0 {
-            self.width = width.saturating_mul(GROWTH).max(1 << PERIOD_SHIFTS[0]);
+            self.width = round_to_longer_period(width.saturating_mul(GROWTH).max(1 << PERIOD_SHIFTS[0]));
             self.crowded_at = self.crowded_at.filter(|id| self.remaining.contains(id));
         } else {
             self.width = width.saturating_mul(self.target) / matches as u64;
