@@ -147,6 +147,8 @@ def measure_expiry(server: Server, url: str, bound: int) -> tuple[Figures, float
     sql(url, "UPDATE archive_maintenance SET leased_until = now() + interval '1 hour', runner = 0")
     server.ctl("setting", "set", "modules.archive.retention_days", SPAN_DAYS - PARTITION_DAYS)
     wait_for_row(url, "SELECT 1 FROM archive_cutoffs WHERE domain = 'localhost'")
+    # The changed setting has emptied the router's caches, which is not a cost of the expiry.
+    server.chat()
     select_expired = f"SELECT 1 FROM log_entries WHERE id < {bound} AND NOT waiting LIMIT 1"
     if not sql(url, select_expired):
         sys.exit("The messages have expired before the measurement.")
