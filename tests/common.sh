@@ -55,6 +55,14 @@ nextest() {
     "$(tests/tool cargo-nextest)" nextest run --config-file tests/nextest.toml --workspace --locked "$@"
 }
 
+# parallel_pytest SUITE ARGUMENT…: runs tests/SUITE/run on two workers. The tests of one file share a worker, and so their fixtures.
+parallel_pytest() {
+    local directory
+    # pytest's own directory would make the paths of the servers' Unix sockets too long. This one stays if a test fails.
+    directory=$(mktemp -d -t vesta.XXXX)
+    "tests/$1/run" --numprocesses 2 --dist loadfile --basetemp "$directory" "${@:2}" && rm -rf "$directory"
+}
+
 # python_environment NAME REQUIREMENTS…: prints the path of a cached virtual environment with those packages.
 python_environment() {
     local venv=${VESTA_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/vesta}/tools/$1

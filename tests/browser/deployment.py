@@ -14,7 +14,10 @@ ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.sta
 PASSWORD = "a rose by any other name"
 SECRET = "shared with scripts"
 # Below the ephemeral range, from which the kernel could give a port away before the server binds it.
-CANDIDATES = itertools.cycle(random.sample(range(20_000, 30_000), 10_000))
+# Each worker of pytest-xdist has its own share.
+WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
+PORTS = range(20_000 + WORKER, 30_000, int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))
+CANDIDATES = itertools.cycle(random.sample(PORTS, len(PORTS)))
 
 
 def is_free(port):

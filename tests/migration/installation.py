@@ -37,7 +37,10 @@ def new_database():
 
 
 # Below the ephemeral range, so that no other socket takes a port between its allocation and its use.
-PORTS = itertools.cycle(range(22_000 + os.getpid() % 10 * 1_000, 32_000))
+# Each worker of pytest-xdist has its own share.
+WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
+WORKERS = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
+PORTS = itertools.cycle(port for port in range(22_000 + os.getpid() % 10 * 1_000, 32_000) if port % WORKERS == WORKER)
 
 
 def free_port():

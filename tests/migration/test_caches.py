@@ -68,6 +68,7 @@ def test_enabling_a_filter_reaches_accounts_that_are_online(vesta):
 
 
 @pytest.mark.parametrize("database", ["sqlite", "postgres"])
+@pytest.mark.slow
 def test_phones_get_all_last_items_with_few_statements(tmp_path, database):
     vesta = Vesta(tmp_path / "vesta", new_database() if database == "postgres" else None)
     metrics = f"127.0.0.1:{free_port()}"

@@ -154,6 +154,7 @@ def test_existing_accounts_stay_unless_told_otherwise(either, home):
         check_everything(either)
 
 
+@pytest.mark.slow
 def test_a_killed_import_continues_without_duplicates(tmp_path):
     tables, count = openfire.tables(), 60_000
     tables["ofMessageArchive"][1].extend(

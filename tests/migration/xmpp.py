@@ -7,6 +7,8 @@ import xml.etree.ElementTree as ET
 import slixmpp
 
 TIMEOUT_S = 30
+# slixmpp would otherwise load the system's certificates for each client, which takes longer than a login.
+UNVERIFIED = ssl._create_unverified_context()
 PUBSUB = "http://jabber.org/protocol/pubsub"
 MUC = "http://jabber.org/protocol/muc"
 
@@ -36,8 +38,8 @@ def form(element):
 
 class Client:
     def __init__(self, port, jid, password, mechanism=None):
-        self.client, self.received, failures = slixmpp.ClientXMPP(jid, password, sasl_mech=mechanism), [], []
-        self.client.ssl_context.check_hostname, self.client.ssl_context.verify_mode = False, ssl.CERT_NONE
+        self.client = slixmpp.ClientXMPP(jid, password, sasl_mech=mechanism, ssl_context=UNVERIFIED)
+        self.received, failures = [], []
         self.client.auto_authorize, self.client.enable_direct_tls = None, False
         self.client.add_filter("in", lambda stanza: self.received.append(stanza.xml) or stanza)
         outcome = asyncio.Queue()
