@@ -19,10 +19,18 @@ const ACCOUNTS_PER_STATEMENT: i64 = 256;
 /// The progress of the pruning passes.
 #[derive(Default)]
 pub(crate) struct Pruner {
-    /// The last account that the pass has reached, for each host with a pass in progress.
-    cursors: Mutex<HashMap<String, String>>,
+    /// Each host's pass in progress.
+    passes: Mutex<HashMap<String, Pass>>,
     /// The same for the passes over entities with their own retention.
-    entity_cursors: Mutex<HashMap<String, String>>,
+    entity_passes: Mutex<HashMap<String, Pass>>,
+}
+
+#[derive(Clone, Default)]
+struct Pass {
+    /// The last account that the pass has finished.
+    cursor: String,
+    /// The message stores of entities that have filled a batch. They wait for the next pass, so that a backlog delays no other entity.
+    deferred: BTreeSet<u64>,
 }
 
 /// Which entries of a host have expired.
@@ -57,25 +65,31 @@ impl Pruner {
         expiry: Expiry,
         limit: u64,
     ) -> Result<u64, StoreError> {
-        let cursors = if let Expiry::PerEntity(_) = expiry { &self.entity_cursors } else { &self.cursors };
-        let mut cursor = cursors.lock().get(host).cloned().unwrap_or_default();
+        let passes = if let Expiry::PerEntity(_) = expiry { &self.entity_passes } else { &self.passes };
+        let mut pass = passes.lock().get(host).cloned().unwrap_or_default();
         let mut deleted = 0;
         let is_distributed = reader.is_archive_distributed().await?;
         while deleted < limit {
-            let page = AccountPage { reader, host, after: &cursor };
+            let page = AccountPage { reader, host, after: &pass.cursor, deferred: &pass.deferred };
             let progress = match expiry {
                 Expiry::Before(id) if is_distributed => page.prune_distributed(id, limit - deleted).await?,
                 Expiry::Before(id) => page.prune_local(id, limit - deleted).await?,
                 Expiry::PerEntity(now) => page.prune_entities(now, limit - deleted).await?,
             };
             deleted += progress.deleted;
-            if progress.is_last_page && deleted < limit {
-                cursors.lock().remove(host);
-                return Ok(deleted);
+            pass.cursor = progress.finished_account.unwrap_or(pass.cursor);
+            if let Expiry::PerEntity(_) = expiry {
+                pass.deferred.extend(progress.unfinished_store);
             }
-            cursor = progress.finished_account.unwrap_or(cursor);
+            if progress.is_last_page && deleted < limit {
+                if pass.deferred.is_empty() {
+                    passes.lock().remove(host);
+                    return Ok(deleted);
+                }
+                pass = Pass::default();
+            }
         }
-        cursors.lock().insert(host.to_owned(), cursor);
+        passes.lock().insert(host.to_owned(), pass);
         Ok(deleted)
     }
 }
@@ -85,18 +99,26 @@ struct AccountPage<'a> {
     reader: &'a Reader,
     host: &'a str,
     after: &'a str,
+    deferred: &'a BTreeSet<u64>,
 }
 
 struct Progress {
     deleted: u64,
     /// No account up to this one has expired entries left.
     finished_account: Option<String>,
+    /// The message store that has filled the batch.
+    unfinished_store: Option<u64>,
     is_last_page: bool,
 }
 
 impl Progress {
     fn new(accounts: usize) -> Self {
-        Self { deleted: 0, finished_account: None, is_last_page: accounts < ACCOUNTS_PER_STATEMENT as usize }
+        Self {
+            deleted: 0,
+            finished_account: None,
+            unfinished_store: None,
+            is_last_page: accounts < ACCOUNTS_PER_STATEMENT as usize,
+        }
     }
 }
 
@@ -125,7 +147,7 @@ impl AccountPage<'_> {
 
     /// Citus cannot join accounts with their entries, so the workers are asked for some expired entries of all these owners.
     async fn prune_distributed(&self, before: StoredId, limit: u64) -> Result<Progress, StoreError> {
-        let sql = "SELECT a.account, CAST(COALESCE((SELECT number FROM logs l WHERE l.account = a.account), 0) AS TEXT) AS number \
+        let sql = "SELECT a.account, CAST(COALESCE((SELECT number FROM logs l WHERE l.account = a.account), 0) AS BIGINT) AS number \
                    FROM accounts a WHERE domain = $1 AND account > $2 ORDER BY account LIMIT $3";
         let values = [Value::Text(self.host), Value::Text(self.after), Value::Integer(ACCOUNTS_PER_STATEMENT)];
         let accounts = self.reader.fetch_rows(sql, &values).await?;
@@ -133,7 +155,7 @@ impl AccountPage<'_> {
     }
 
     async fn prune_entities(&self, now: Timestamp, limit: u64) -> Result<Progress, StoreError> {
-        let sql = "SELECT d.account, d.value, CAST(COALESCE((SELECT number FROM logs l WHERE l.account = d.account), 0) AS TEXT) AS number \
+        let sql = "SELECT d.account, d.value, CAST(COALESCE((SELECT number FROM logs l WHERE l.account = d.account), 0) AS BIGINT) AS number \
                    FROM account_data d CROSS JOIN accounts a \
                    WHERE d.key = $2 AND d.account > $3 AND a.account = d.account AND a.domain = $1 ORDER BY d.account LIMIT $4 + 0";
         let [host, key, after] = [self.host, RETENTION_DAYS_KEY, self.after].map(Value::Text);
@@ -154,14 +176,17 @@ impl AccountPage<'_> {
     ) -> Result<Progress, StoreError> {
         let mut groups = BTreeMap::<_, Vec<String>>::new();
         for row in accounts {
-            groups.entry(cutoff(row)?).or_default().push(row.get("number")?);
+            let number = row.get_u64("number")?;
+            if !self.deferred.contains(&number) {
+                groups.entry(cutoff(row)?).or_default().push(number.to_string());
+            }
         }
         let mut progress = Progress::new(accounts.len());
         for (before, owners) in groups {
             for number in owners_with_expired(self.reader, &owners.join(","), before, limit).await? {
                 progress.deleted += delete_expired(self.reader, number, before, limit - progress.deleted).await?;
                 if progress.deleted == limit {
-                    return Ok(progress);
+                    return Ok(Progress { unfinished_store: Some(number), ..progress });
                 }
             }
         }

@@ -86,6 +86,7 @@ contract_tests! {
     message_store::messages_of_a_removed_account_are_unreadable_and_get_pruned,
     message_store::expired_messages_are_pruned_in_batches_unless_undelivered,
     message_store::rooms_are_pruned_by_their_own_retention,
+    message_store::backlog_of_one_room_does_not_delay_pruning_another,
     message_store::migration_moves_legacy_offline_messages_into_the_message_store,
     message_store::legacy_account_gets_a_message_store_when_its_state_is_read,
     search::search_finds_rare_and_common_words_in_order,

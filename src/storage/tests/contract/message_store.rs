@@ -400,6 +400,21 @@ pub async fn rooms_are_pruned_by_their_own_retention(database: &TestDatabase) {
     store.close().await;
 }
 
+pub async fn backlog_of_one_room_does_not_delay_pruning_another(database: &TestDatabase) {
+    let store = database.open().await;
+    for (name, count) in [("large@rooms.example", 10), ("small@rooms.example", 1)] {
+        let room = create_account(&store, name).await;
+        let retention = Change::DataPut { key: RETENTION_DAYS_KEY.into(), value: "1".into() };
+        let changes = (1..=count).map(|number| Change::Log(entry(number, JULIET))).chain([retention]).collect();
+        assert_eq!(store.write(LEADER_FENCE, &room, changes).await, Ok(()));
+    }
+    let prune = |limit| store.prune_entities("rooms.example", Timestamp(NOW.0 + 2 * 86_400_000), limit);
+    assert_eq!([prune(2).await, prune(2).await], [Ok(2), Ok(2)]);
+    assert!(query_entry_numbers(&store, &jid("small@rooms.example"), &ARCHIVE_QUERY).await.is_empty());
+    assert_eq!(prune(100).await, Ok(7));
+    store.close().await;
+}
+
 /// Tests a migration of tables that already hold data.
 pub async fn migration_moves_legacy_offline_messages_into_the_message_store(database: &TestDatabase) {
     database.migrate_to(1).await;
