@@ -89,3 +89,15 @@ def test_phones_get_all_last_items_with_few_statements(tmp_path, database):
             assert morning["statements_per_event"] <= statements
         day = generate("day", "--rate", "20", "--seconds", "1")
         assert (day["sent"], day["refused"]) == (20, 0)
+
+
+def test_occupied_room_follows_changes_of_the_service_administrators(vesta):
+    import_user(vesta, "romeo")
+    with vesta:
+        room, romeo = "garden@rooms.localhost", vesta.log_in("romeo", "a long password")
+        vesta.ctl("room", "create", room, "--owner", "juliet@localhost")
+        romeo.join(f"{room}/romeo")
+        vesta.ctl("setting", "set", "modules.muc.administrators", "romeo@localhost")
+        until(lambda: romeo.room_configuration(room))
+        vesta.ctl("setting", "set", "modules.muc.administrators", "juliet@localhost")
+        until(lambda: not romeo.room_configuration(room))

@@ -37,7 +37,7 @@ pub(super) fn register(registry: &mut Registry) {
         "analytics.refresh",
         "POST /domains/{domain}/analytics/refresh",
         Operator,
-        "Refresh. Updates today's figures now. Storage use is measured in the background.",
+        "Refresh. Updates today's figures now. Storage use is measured in the background, at most every 10 minutes.",
         refresh_statistics,
     );
 }

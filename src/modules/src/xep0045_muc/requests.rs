@@ -9,6 +9,7 @@ use vesta_engine::service::Outgoing;
 use vesta_engine::store::Change;
 use vesta_xmpp::payload::archive;
 use vesta_xmpp::payload::command::Command;
+use vesta_xmpp::payload::date_time::DateTime;
 use vesta_xmpp::payload::muc::status::Status;
 use vesta_xmpp::payload::muc::{admin, owner};
 use vesta_xmpp::payload::register::Register;
@@ -63,8 +64,7 @@ impl MucService {
                 reply_with(room.list_admin_items(from, &admin::Query::parse(&payload)?)?.to_element())
             }
             (admin_requests::NAMESPACE, false) if is_from_service && payload.name() == "join-history" => {
-                room.expire_history(context.now());
-                reply_with(room.join_history())
+                reply_with(room.join_history(context.now()))
             }
             (admin_requests::NAMESPACE, true) if is_from_service && payload.name() == "clear-history" => {
                 room.clear_history(StoredId(payload.text().parse().map_err(|_| Condition::BadRequest)?));
@@ -107,10 +107,12 @@ impl MucService {
         match (payload.name(), is_set) {
             ("query", false) => Ok((Effects::default(), Some(archive::Query::filter_form()))),
             ("query", true) => {
-                let (results, end) = self
-                    .archive_queries
-                    .run_query(context, &archive::Query::parse(payload)?, |message| room.redact_for(from, message))
-                    .await?;
+                // The store may still be deleting a backlog of expired messages.
+                let mut query = archive::Query::parse(payload)?;
+                let cutoff = room.expired_before(context.now()).0;
+                query.start = query.start.max((cutoff > 0).then_some(DateTime(cutoff.cast_signed())));
+                let (results, end) =
+                    self.archive_queries.run_query(context, &query, |message| room.redact_for(from, message)).await?;
                 let outgoing_stanzas = results.into_iter().map(|result| Outgoing::to(from.clone(), result)).collect();
                 Ok((Effects { outgoing_stanzas, ..Effects::default() }, Some(end.to_element())))
             }

@@ -313,7 +313,8 @@ impl MucService {
         context: &mut Context<'_>,
         request: &Arc<Envelope>,
     ) -> Result<Option<Room>, StanzaError> {
-        if let Some(room) = context.account.take_cached::<Room>() {
+        if let Some(mut room) = context.account.take_cached::<Room>() {
+            room.apply_service_settings(&self.administrators, self.config.limits, self.retention_days);
             return Ok(Some(room));
         }
         if !context.account_exists().await? {

@@ -57,7 +57,7 @@ typed_form!(Configuration {
     /// Whether only owners and administrators can speak.
     #[schemars(extend("x-column" = false))]
     announcements: bool = "x-muc#roomconfig_announcements",
-    /// Days after which messages are deleted, unless the domain's retention is shorter. With 0, only the domain's applies.
+    /// Days after which messages are deleted, including existing ones. The domain's retention applies if it is shorter, or with 0.
     #[schemars(extend("x-column" = false))]
     retention_days: u32 = "x-muc#roomconfig_retention_days",
 });

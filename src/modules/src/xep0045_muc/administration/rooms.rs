@@ -121,12 +121,12 @@ impl EditableFields {
         }
     }
 
-    /// Fails if the room is on an older router, which would ignore `announcements`.
+    /// Fails if the room is on an older router, which would ignore `announcements` or `retention_days`.
     fn check_supported(&self, current: &Configuration) -> Result<()> {
-        match (self.configuration.announcements, current.announcements) {
-            (Some(true), None) => Err(invalid_input(UPGRADE_PENDING)),
-            _ => Ok(()),
-        }
+        let wanted = &self.configuration;
+        let is_ignored = (wanted.announcements == Some(true) && current.announcements.is_none())
+            || (wanted.retention_days > Some(0) && current.retention_days.is_none());
+        if is_ignored { Err(invalid_input(UPGRADE_PENDING)) } else { Ok(()) }
     }
 }
 
@@ -226,9 +226,15 @@ async fn update(
         write_subject(&call, &room, subject).await?;
     }
     submit_configuration(&call, &room, form).await?;
+    let warning = match fields.configuration.retention_days {
+        days if days == old.configuration.retention_days => String::new(),
+        None | Some(0) => String::new(),
+        Some(1) => " Messages older than 1 day will be deleted.".into(),
+        Some(days) => format!(" Messages older than {days} days will be deleted."),
+    };
     match none_if_not_found(get(call, OneRoom { room: room.clone() }).await)? {
         None => saved_response(format!("Destroyed {room}, because it is empty and not persistent."), None),
-        details => saved_response(format!("Saved {room}."), details),
+        details => saved_response(format!("Saved {room}.{warning}"), details),
     }
 }
 

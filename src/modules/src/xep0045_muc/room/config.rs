@@ -155,7 +155,7 @@ const FIELDS: &[(&str, &str, FieldAccessor)] = &[
     ("x-muc#roomconfig_reservednick",        "Users must use their reserved nicknames",          Flag(|it| &mut it.requires_reserved_nick)),
     // In XEP-0045, the members of a moderated room always have voice.
     ("x-muc#roomconfig_announcements",       "Only owners and administrators can speak",         Flag(|it| &mut it.is_for_announcements)),
-    ("x-muc#roomconfig_retention_days",      "Days after which messages are deleted (0: the server's limit)", Count(|it| &mut it.retention_days)),
+    ("x-muc#roomconfig_retention_days",      "Days after which messages are deleted, including existing ones (0: the domain's retention)", Count(|it| &mut it.retention_days)),
 ];
 
 impl RoomConfig {

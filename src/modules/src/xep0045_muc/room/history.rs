@@ -74,14 +74,21 @@ impl History {
     }
 
     /// At most `limit` messages that match `request`, oldest first, each stamped with its original time.
-    pub(super) fn select(&self, request: &HistoryRequest, limit: u32, room: &BareJid, now: Timestamp) -> Vec<Envelope> {
+    fn select(
+        &self,
+        request: &HistoryRequest,
+        limit: u32,
+        room: &BareJid,
+        expired_before: Timestamp,
+        now: Timestamp,
+    ) -> Vec<Envelope> {
         // XEP-0045 §7.2.14: a client that gives a time wants all messages since then.
         let default_count =
             if *request == HistoryRequest::default() { DEFAULT_STANZA_COUNT } else { HISTORY_MESSAGES_MAX };
         let limit = request.max_stanzas.map_or(default_count, |wanted| wanted as usize).min(limit as usize);
         let age = request.seconds.map(|seconds| now.0.saturating_sub(seconds.saturating_mul(1_000)));
         let since = request.since.map(|since| u64::try_from(since.0).unwrap_or(0));
-        let earliest = age.max(since).unwrap_or(0);
+        let earliest = age.max(since).unwrap_or(0).max(expired_before.0);
         let mut characters = request.max_characters;
         let mut selected = Vec::new();
         // A joining user receives the subject separately.
@@ -105,11 +112,14 @@ impl History {
 }
 
 impl Room {
-    /// Drops the messages that have expired by the room's or the domain's retention.
-    pub(in super::super) fn expire_history(&mut self, now: Timestamp) {
-        let [own, domain] =
-            [self.config.retention_days, self.domain_retention_days].map(|days| retention_cutoff(days, now).0);
-        self.history.0.retain(|(at, _)| at.0 >= own.max(domain));
+    /// Messages before this time have expired by the room's or the domain's retention.
+    pub(in super::super) fn expired_before(&self, now: Timestamp) -> Timestamp {
+        retention_cutoff(self.config.retention_days, now).max(retention_cutoff(self.domain_retention_days, now))
+    }
+
+    /// The unexpired messages that a joining user has asked for.
+    pub(super) fn requested_history(&self, request: &HistoryRequest, now: Timestamp) -> Vec<Envelope> {
+        self.history.select(request, self.config.history_messages_max, &self.jid, self.expired_before(now), now)
     }
 
     /// Drops the history, except for the messages that were archived after `newest`.
@@ -118,8 +128,9 @@ impl Room {
     }
 
     /// Answers the admin request `join-history`: the messages with a body that a joining user can get, newest first.
-    pub(in super::super) fn join_history(&self) -> Element {
-        let messages = self.history.0.iter().rev().filter(|(_, message)| !sets_subject(message));
+    pub(in super::super) fn join_history(&self, now: Timestamp) -> Element {
+        let cutoff = self.expired_before(now);
+        let messages = self.history.0.iter().rev().filter(|(at, message)| *at >= cutoff && !sets_subject(message));
         let items = messages.take(self.config.history_messages_max as usize).filter_map(|(at, message)| {
             let message = message.to_element().ok()?;
             let item = Element::new(NAMESPACE, "item").with("time", at.0.to_string());
@@ -177,7 +188,7 @@ mod tests {
             history.push(Arc::new(message), Timestamp(second * 1_000));
         }
         let room = BareJid::parse("coven@rooms.example.com").expect("a JID");
-        let wanted = history.select(&request, 50, &room, Timestamp(60_000));
+        let wanted = history.select(&request, 50, &room, Timestamp(0), Timestamp(60_000));
         wanted.iter().map(|message| message.id.as_deref().unwrap_or_default().to_owned()).collect()
     }
 

@@ -258,6 +258,21 @@ impl Room {
         }
     }
 
+    /// Adopts the service's settings, which can change while the room is cached.
+    pub(super) fn apply_service_settings(
+        &mut self,
+        administrators: &Arc<[BareJid]>,
+        limits: Limits,
+        retention_days: u32,
+    ) {
+        if !Arc::ptr_eq(&self.administrators, administrators) {
+            self.administrators = administrators.clone();
+        }
+        self.rate_limiter.set_limits(limits);
+        self.occupant_list_max = limits.occupant_list_max as usize;
+        self.domain_retention_days = retention_days;
+    }
+
     /// A user's effective affiliation.
     pub(super) fn affiliation(&self, user: &Jid) -> Affiliation {
         if self.is_administrator(user) {

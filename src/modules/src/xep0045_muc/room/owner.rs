@@ -67,6 +67,10 @@ impl Room {
             false => self.apply_changes(requester, &admin::Query { items })?,
         };
         let before = std::mem::replace(&mut self.config, config);
+        let (old_days, new_days) = (before.retention_days, self.config.retention_days);
+        if old_days != new_days {
+            tracing::info!(room = %self.jid, by = requester.bare_str(), old_days, new_days, "a room's retention changes");
+        }
         let was_locked = std::mem::replace(&mut self.is_locked, false);
         self.store_config(&mut effects);
         if before.broadcast_roles != self.config.broadcast_roles {

@@ -129,8 +129,7 @@ impl Room {
             ..PresenceUpdate::available(&occupant)
         };
         self.broadcast_presence(&occupant, &update, &mut effects);
-        self.expire_history(*now);
-        for message in self.history.select(&join.history, self.config.history_messages_max, &self.jid, *now) {
+        for message in self.requested_history(&join.history, *now) {
             effects.send_to(session, message);
         }
         effects.send_to(session, self.subject_for_newcomers());

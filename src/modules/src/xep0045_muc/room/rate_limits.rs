@@ -108,6 +108,10 @@ impl RateLimiter {
         }
     }
 
+    pub(super) fn set_limits(&mut self, limits: Limits) {
+        self.limits = limits;
+    }
+
     /// The buckets of an account's domain. `None` for an account of the room's own host.
     fn domain_buckets(&mut self, account: &BareJid) -> Option<&mut SenderBuckets> {
         if self.buckets_by_domain.len() >= TRACKED_SENDERS_MAX {

@@ -170,6 +170,7 @@ fn room_expires_messages_by_its_own_retention() {
         world.forget_caches();
         send_groupchat(&crone, "new");
         assert_eq!(join_history(&world), kept);
+        assert_eq!(query_archive(&crone).contains(">old<"), kept.contains(&"old"), "also before pruning");
         assert_eq!(world.prune("rooms.example.com", 100), 2 - kept.len() as u64);
     }
 }
