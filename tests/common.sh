@@ -2,6 +2,7 @@
 # Functions for tests/run, tests/full and .ci/run, which source this file in the repository's root.
 
 timings=()
+failed_stages=()
 
 # stage NAME COMMAND…: runs the command and records its duration. The caller's `set -e` ends the script if it fails.
 stage() {
@@ -10,6 +11,27 @@ stage() {
     echo "== $name"
     "$@"
     timings+=("$(printf '%6d s  %s' $((SECONDS - start)) "$name")")
+}
+
+# independent_stage NAME COMMAND…: like `stage`, but in a subshell. A failure ends only that, and adds NAME to `failed_stages`.
+independent_stage() {
+    local name=$1 start=$SECONDS status result=passed
+    shift
+    echo "== $name"
+    # In the condition of an `if` or before `||`, Bash would ignore the subshell's `set -e`.
+    set +e
+    (
+        set -e
+        "$@"
+    )
+    status=$?
+    set -e
+    if [[ $status != 0 ]]; then
+        result=FAILED
+        failed_stages+=("$name")
+    fi
+    timings+=("$(printf '%6d s  %s: %s' $((SECONDS - start)) "$name" "$result")")
+    echo "== $name: $result after $((SECONDS - start)) s"
 }
 
 summary() {
@@ -29,6 +51,20 @@ prepare() {
 build_workspace() {
     # Always the whole workspace with its tests: any other selection changes the dependencies' features and compiles them again.
     cargo build --workspace --bins --tests --examples --locked --quiet
+}
+
+# unoptimised_cargo ARGUMENT…: for builds of other sources than the checkout, such as a release. They override the sources' profiles, so
+# that they compile quickly and share their dependencies, and they do not replace the binary that the other tests use.
+unoptimised_cargo() {
+    local package settings=()
+    for package in '"*"' aws-lc-sys libsqlite3-sys; do
+        settings+=("--config=profile.dev.package.$package."{opt-level=0,debug=false,codegen-units=1})
+    done
+    CARGO_TARGET_DIR=$(unoptimised_target) CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0 cargo "$@" "${settings[@]}"
+}
+
+unoptimised_target() {
+    realpath -m "${CARGO_TARGET_DIR:-target}/unoptimised"
 }
 
 install_test_tools() {
