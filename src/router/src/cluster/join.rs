@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use vesta_engine::{Store, StoreError};
 use vesta_wire::NodeId;
@@ -77,7 +77,12 @@ type NodeIdentity = (ClusterId, NodeId);
 ///
 /// # Errors
 /// See [`JoinError`]; all of them need an operator.
-pub async fn join(router: Arc<Router>, host: RaftHost) -> Result<(), JoinError> {
+pub fn join(router: Arc<Router>, host: RaftHost) -> BoxFuture<'static, Result<(), JoinError>> {
+    // Unboxed, Raft and the shards would be compiled with the calling crate, which the `release` profile does not optimise.
+    Box::pin(join_and_start_tasks(router, host))
+}
+
+async fn join_and_start_tasks(router: Arc<Router>, host: RaftHost) -> Result<(), JoinError> {
     let stored_member = load_node_identity(&router, &host)?;
     if let Some((_, node)) = stored_member
         && host.read_identity(shards::NODE_REMOVED_KEY)?.is_some()

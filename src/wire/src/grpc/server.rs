@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt};
 use tokio::net::TcpListener;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -63,12 +64,12 @@ pub struct ServeError(#[from] tonic::transport::Error);
 ///
 /// # Errors
 /// Only if the HTTP/2 server fails as a whole. An error on one connection closes only that connection.
-pub async fn serve(
+pub fn serve(
     listener: TcpListener,
     security: Security,
     services: Services,
     shutdown: CancellationToken,
-) -> Result<(), ServeError> {
+) -> BoxFuture<'static, Result<(), ServeError>> {
     if matches!(security, Security::PlainText) {
         tracing::warn!(
             "the cluster port has no TLS, so anyone who reaches it has full control; configure cluster certificates"
@@ -76,8 +77,11 @@ pub async fn serve(
     }
     let state = ListenerState::new(shutdown.child_token());
     let (accepted, connections) = mpsc::channel(1);
-    state.tasks.spawn(accept(listener, security, accepted, state.clone()));
-    state.serve(services, ReceiverStream::new(connections)).await
+    // Unboxed, HTTP/2 and TLS would be compiled with the calling crate, which the `release` profile does not optimise.
+    Box::pin(async move {
+        state.tasks.spawn(accept(listener, security, accepted, state.clone()));
+        state.serve(services, ReceiverStream::new(connections)).await
+    })
 }
 
 /// State shared by the connections of one listener.

@@ -7,6 +7,7 @@ use std::os::unix::net::UnixStream as BlockingStream;
 use std::path::Path;
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use socket2::{Domain, SockAddr, Socket, Type};
 use tokio::net::{UnixListener, UnixStream};
 use tokio_util::sync::CancellationToken;
@@ -46,18 +47,18 @@ pub fn bind_socket(path: &Path) -> io::Result<UnixListener> {
 ///
 /// # Errors
 /// As [`serve`](super::serve).
-pub async fn serve_socket(
+pub fn serve_socket(
     listener: UnixListener,
     administration: Arc<dyn Administration>,
     shutdown: CancellationToken,
-) -> Result<(), ServeError> {
+) -> BoxFuture<'static, Result<(), ServeError>> {
     let state = ListenerState::new(shutdown.child_token());
     let connections = futures_util::stream::unfold((listener, state.clone()), |(listener, state)| async {
         let permit = state.acquire_permit().await;
         let stream = next_connection(&listener).await;
         Some((Connection::new(stream, Peer::LocalUser, permit), (listener, state)))
     });
-    state.serve(Services { administration: Some(administration), ..Services::default() }, connections).await
+    Box::pin(state.serve(Services { administration: Some(administration), ..Services::default() }, connections))
 }
 
 async fn next_connection(listener: &UnixListener) -> UnixStream {
