@@ -31,7 +31,8 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
         return tracing::debug!(%node, "refused a router's link, because only one side has applied a resharding");
     }
     tracing::info!(%node, ?peer, version, "router linked");
-    let replies = ForwardReplies::new(router.core.clone());
+    let core = router.core.clone();
+    let replies = ForwardReplies::new(move |shard| core.leader(shard));
     let writer = async {
         loop {
             for answer in replies.next_batch().await {

@@ -76,6 +76,9 @@ pub trait FrameOwner: Send + Sync {
 }
 
 /// The source of a frame, which is notified when the frame is done.
+///
+/// The variants reach the router only through trait objects. The router holds ack guards, so its types would otherwise be recursive, and
+/// the compiler would take minutes to prove that futures are `Send`.
 enum FrameOrigin {
     /// A client's session. The reference is weak, so that a frame in flight does not keep an ended leadership alive.
     Session {

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use vesta_wire::ShardId;
+use vesta_wire::attach::Leader;
 use vesta_wire::forward::FromOwner;
 use vesta_xmpp::hash::HashSet;
 
-use super::RouterCore;
 use super::lanes::PENDING_STANZAS_MAX;
 
 /// A link counts as congested when more of its stanzas than this are unanswered: a 64th of [`PENDING_STANZAS_MAX`].
@@ -16,7 +16,7 @@ const CONGESTION_THRESHOLD: usize = PENDING_STANZAS_MAX / 64;
 
 /// The replies queued for one link. Their number is bounded by the capacity of the other router's forwarding queues.
 pub struct ForwardReplies {
-    router: Arc<RouterCore>,
+    leader_of: Box<dyn Fn(ShardId) -> Leader + Send + Sync>,
     state: Mutex<ReplyQueue>,
     wake: Notify,
 }
@@ -42,8 +42,8 @@ impl ReplyQueue {
 }
 
 impl ForwardReplies {
-    pub fn new(router: Arc<RouterCore>) -> Arc<Self> {
-        Arc::new(Self { router, state: Mutex::default(), wake: Notify::new() })
+    pub fn new(leader_of: impl Fn(ShardId) -> Leader + Send + Sync + 'static) -> Arc<Self> {
+        Arc::new(Self { leader_of: Box::new(leader_of), state: Mutex::default(), wake: Notify::new() })
     }
 
     /// Whether too many frames are unanswered. Each one's guard holds a reference to `self`, so the reference count gives their number.
@@ -57,7 +57,7 @@ impl ForwardReplies {
 
     /// Refuses a frame, and all later frames for its shard until the sending router starts to retransmit.
     pub fn refuse(&self, request_number: u64, shard: ShardId) {
-        let leader = self.router.leader(shard);
+        let leader = (self.leader_of)(shard);
         self.state.lock().refused_shards.insert(shard);
         self.send(FromOwner::NotLeader { request_number, leader });
     }

@@ -220,6 +220,14 @@ impl Lanes {
         self.pending_total.load(Ordering::Relaxed)
     }
 
+    fn update_and_wake<R>(&self, shard: ShardId, update: impl FnOnce(&mut Lane<QueuedForward>) -> R) -> R {
+        let (result, has_queued) = self.with_lane(shard, |lane| (update(lane), lane.has_queued()));
+        if has_queued {
+            self.wake_shard(shard);
+        }
+        result
+    }
+
     /// Wakes the forwarding task to send a shard's queued stanzas.
     pub fn wake_shard(&self, shard: ShardId) {
         let mut ready = self.ready_shards.lock();
@@ -235,11 +243,32 @@ fn local_destination(leader: &dyn LocalLeader) -> Destination {
     Destination { node: None, term: leader.shard_and_term().1 }
 }
 
+impl TicketIssuer for Lanes {
+    fn mark_non_blocking(&self, shard: ShardId, frame_number: u64) {
+        self.update_and_wake(shard, |lane| lane.mark_non_blocking(frame_number));
+    }
+
+    fn complete(&self, shard: ShardId, frame_number: u64) -> Option<QueuedForward> {
+        self.update_and_wake(shard, |lane| lane.complete(frame_number))
+    }
+
+    fn refuse(&self, shard: ShardId, frame_number: u64) {
+        self.mark_refused(shard, frame_number);
+    }
+}
+
+/// The operations of [`Lanes`] that a [`LaneTicket`] uses.
+trait TicketIssuer: Send + Sync {
+    fn mark_non_blocking(&self, shard: ShardId, frame_number: u64);
+    fn complete(&self, shard: ShardId, frame_number: u64) -> Option<QueuedForward>;
+    fn refuse(&self, shard: ShardId, frame_number: u64);
+}
+
 /// Identifies a stanza in its forwarding queue (lane) while a leader on this router processes it.
 #[derive(Debug)]
 pub struct LaneTicket {
     /// Weak to avoid a reference cycle: the forwarding queues may hold the stanzas that this stanza causes.
-    lanes: Weak<Lanes>,
+    lanes: Weak<dyn TicketIssuer>,
     pub shard: ShardId,
     frame_number: u64,
     is_non_blocking: AtomicBool,
@@ -248,37 +277,33 @@ pub struct LaneTicket {
 impl LaneTicket {
     /// Stops the stanza from blocking its forwarding queue, because it now waits only for the stanzas that it has caused.
     pub fn mark_non_blocking(&self) {
-        if !self.is_non_blocking.swap(true, Ordering::Relaxed) {
-            self.update_lane(|lane| lane.mark_non_blocking(self.frame_number));
+        if !self.is_non_blocking.swap(true, Ordering::Relaxed)
+            && let Some(lanes) = self.lanes.upgrade()
+        {
+            lanes.mark_non_blocking(self.shard, self.frame_number);
         }
     }
 
     pub fn mark_done(&self) {
-        if let Some(Some(pending)) = self.update_lane(|lane| lane.complete(self.frame_number)) {
+        if let Some(pending) = self.complete() {
             pending.forward.mark_done();
         }
     }
 
     /// Removes the stanza from its forwarding queue, and returns the ack guard that it was queued with.
     pub fn take_original_guard(&self) -> AckGuard {
-        let pending = self.update_lane(|lane| lane.complete(self.frame_number)).flatten();
-        pending.map(|pending| pending.forward.into_guard()).unwrap_or_default()
+        self.complete().map(|pending| pending.forward.into_guard()).unwrap_or_default()
     }
 
     /// Requeues the stanza, which is retransmitted at the next tick or to the next leader.
     pub fn refuse(&self) {
         if let Some(lanes) = self.lanes.upgrade() {
-            lanes.mark_refused(self.shard, self.frame_number);
+            lanes.refuse(self.shard, self.frame_number);
         }
     }
 
-    fn update_lane<R>(&self, update: impl FnOnce(&mut Lane<QueuedForward>) -> R) -> Option<R> {
-        let lanes = self.lanes.upgrade()?;
-        let (result, has_queued) = lanes.with_lane(self.shard, |lane| (update(lane), lane.has_queued()));
-        if has_queued {
-            lanes.wake_shard(self.shard);
-        }
-        Some(result)
+    fn complete(&self) -> Option<QueuedForward> {
+        self.lanes.upgrade()?.complete(self.shard, self.frame_number)
     }
 }
 
