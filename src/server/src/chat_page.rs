@@ -37,7 +37,7 @@ impl Release {
             }
             Ok::<_, reqwest::Error>(archive)
         };
-        fetch.await.map_err(io::Error::other)
+        fetch.await.map_err(|error| io::Error::other(vesta_common::http::format_error_chain(&error)))
     }
 
     pub fn read_archive(path: &Path) -> io::Result<Vec<u8>> {
@@ -79,4 +79,18 @@ fn install_path(entry: &Path) -> Option<PathBuf> {
     let name = path.to_str().filter(|_| path.components().all(|part| matches!(part, Component::Normal(_))))?;
     let is_unused = [".map", ".ts", "/converse.js", "/converse.css"].iter().any(|end| name.ends_with(end));
     (matches!(name, "LICENSE" | "COPYRIGHT") || (name.starts_with("dist/") && !is_unused)).then(|| path.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn failed_download_names_its_cause() {
+        let closed = tokio::net::TcpSocket::new_v4().expect("a socket");
+        closed.bind(([127, 0, 0, 1], 0).into()).expect("a free port");
+        let url = format!("http://{}/", closed.local_addr().expect("the socket is bound"));
+        let error = Release { url, ..Release::pinned() }.download().await.expect_err("nothing listens");
+        assert!(error.to_string().contains("Connection refused"), "{error}");
+    }
 }

@@ -489,6 +489,13 @@ mod tests {
     }
 
     #[test]
+    fn variables_of_the_tests_are_ignored() {
+        let variables = [("VESTA_TEST_POSTGRES", "postgres://localhost/test"), ("VESTA_CACHE", "/var/cache/vesta")];
+        assert_eq!(load_text("", &variables).ok(), Some(Settings::default()));
+        assert!(load_text("", &[("VESTA_CACHE_SIZE", "1 GiB")]).is_err());
+    }
+
+    #[test]
     fn kubernetes_service_link_variables_are_ignored() {
         let links = [
             ("VESTA_PORT", "tcp://10.0.0.7:5222"),

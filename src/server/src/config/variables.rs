@@ -20,7 +20,7 @@ pub(super) fn apply_environment(
     environment: impl IntoIterator<Item = (String, String)>,
 ) -> Result<(), ConfigError> {
     let is_override = |(name, value): &(String, String)| {
-        name.starts_with(VARIABLE_PREFIX) && !is_kubernetes_service_variable(name, value)
+        name.starts_with(VARIABLE_PREFIX) && !is_kubernetes_service_variable(name, value) && !is_test_variable(name)
     };
     let mut variables: Vec<_> = environment.into_iter().filter(is_override).collect();
     variables.sort_by_cached_key(|(name, _)| (renamed_variable(name).is_none(), name.clone()));
@@ -39,6 +39,11 @@ fn renamed_variable(name: &str) -> Option<String> {
     let (table, _, new) =
         RENAMED_KEYS.iter().find(|(table, old, _)| variable_name(&format!("{table}.{old}")) == name)?;
     Some(variable_name(&format!("{table}.{new}")))
+}
+
+/// Whether a contributor may have exported this variable for the tests.
+fn is_test_variable(name: &str) -> bool {
+    name.starts_with("VESTA_TEST_") || name == "VESTA_CACHE"
 }
 
 /// Whether Kubernetes has set this variable for a Service whose name begins with `vesta`.
