@@ -193,9 +193,10 @@ fn check_federation(server: fn(&Path, &Certificate, &str, bool) -> Process, is_d
 
         let check =
             run_vesta(&["check", "dns", "--config", &format!("{}/vesta.toml", verona.directory().display())], "").await;
+        let port = site.address.port();
         let lines = [
-            "ok\t_xmpp-server._tcp.rooms.verona.example\txmpp.example",
-            "missing\t_xmpp-server._tcp.pubsub.verona.example\tadd: SRV 0 0 5269 xmpp.example.",
+            format!("ok\t_xmpp-server._tcp.rooms.verona.example\txmpp.example:{port}"),
+            format!("missing\t_xmpp-server._tcp.pubsub.verona.example\tadd: SRV 0 0 {port} xmpp.example."),
         ];
         assert!(check.code == Some(1) && lines.iter().all(|line| check.stdout.contains(line)), "{check:?}");
     });
