@@ -145,6 +145,15 @@ def test_upgrade_restarts_the_server_and_keeps_data_and_configuration(server, bu
     assert (server.property("ActiveState"), server.property("UnitFileState")) == ("inactive", "enabled")
 
 
+def test_restart_and_upgrade_report_a_server_that_cannot_start(server):
+    server.follow("Debian package")
+    server.start()
+    server.run(f"echo 'unknown = 1' | sudo tee -a {CONFIGURATION}")
+    assert "Job for vesta.service failed" in server.run("sudo apt reinstall ./*.deb")
+    assert server.terminal.attempt("sudo systemctl restart vesta")[0] != 0
+    assert server.property("ActiveState") == "failed"
+
+
 def test_data_survives_remove_and_purge(server):
     server.follow("Debian package", "Start the server")
     server.send_offline_message()
