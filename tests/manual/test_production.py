@@ -17,6 +17,9 @@ pytestmark = pytest.mark.slow
 def server(tmp_path_factory, packages):
     with new_server(tmp_path_factory.mktemp("production"), packages, ["ufw", "coturn"]) as server:
         server.internet.start_prosody("romeo", PASSWORD)
+        # A reader who comes from the install page has a running server.
+        server.terminal.run("sudo apt install ./vesta_*.deb")
+        server.follow("docs/operators/install.md", "Start the server")
         replacing = fetch_chat_page(server.machine) | {"ARCHIVE": "$(sudo ls /var/backups/vesta)"}
         headings = {block.heading for block in blocks(PRODUCTION)} - {"Upgrade"}
         server.follow(PRODUCTION, *headings, replacing=replacing)
@@ -68,6 +71,12 @@ def test_turn_accepts_credentials_from_vesta_but_no_private_peer(server):
     for transport in ([], ["-t"]):
         assert "tot_send_msgs=10, tot_recv_msgs=10" in server.internet.run(*client, *transport, "-y", host)
     assert "403" in server.internet.attempt(*client, "-e", PRIVATE_ADDRESS, host).stdout
+
+
+def test_turn_secret_is_not_empty_if_its_file_is_missing(server):
+    [block] = (block for block in blocks(PRODUCTION, "Set up calls") if "static-auth-secret" in block.text)
+    server.run_step(*block.steps(), {"/etc/vesta/turn-secret": "/missing", "/etc/turnserver.conf": "turn.conf"})
+    assert re.search("static-auth-secret=[0-9a-f]{64}", server.terminal.run("cat turn.conf"))
 
 
 def test_console_and_metrics_are_private(server):
