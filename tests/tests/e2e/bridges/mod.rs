@@ -81,15 +81,15 @@ async fn wait_for_row(access: &Endpoints, list: &str, fields: &[(&str, &str)]) {
     .await
 }
 
-/// Starts a server with the bridge of a manual page, and creates the room if the page does.
+/// Starts a server with the bridge of a manual page, and creates the room if the bridge links one.
 async fn start_server_as_in_manual(protocol: &str, replacements: &[(&str, &str)]) -> SingleServer {
     let page = format!("operators/{protocol}.md");
     let table = manual::adapted_code_block(&page, "[[bridges.", replacements).replace("localhost", DOMAIN);
     let options = format!("components.listen = ['{}']\n{table}", free_address(None));
     let single = SingleServer::start_with(&Options::with_overrides(&options)).await;
-    let steps = manual::code_block(&page, "vesta serve").replace("localhost", DOMAIN);
-    for command in steps.lines().filter_map(|it| it.strip_prefix("vesta ctl ")).filter(|it| it.starts_with("room")) {
-        run_ctl(&single.endpoints, command).await;
+    if table.contains(ROOM) {
+        let command = manual::adapted_code_block(&page, "room create", &[("vesta ctl ", ""), ("localhost", DOMAIN)]);
+        run_ctl(&single.endpoints, command.trim()).await;
     }
     single
 }
