@@ -461,6 +461,15 @@ impl FakeManager {
         }
     }
 
+    /// Fills the link from a shard's leader with pongs. It stays full until the manager processes frames again.
+    pub(super) async fn fill_link(&self, shard: ShardId) {
+        let link = self.link_to(shard).expect("a link");
+        for _ in 0..4 * vesta_wire::link::QUEUED_FRAMES_MAX {
+            link.send(ToRouter::Ping).await.expect("the router reads");
+        }
+        tokio::time::sleep(RETRY_INTERVAL).await;
+    }
+
     /// Makes the session's client stop confirming stanzas.
     pub(super) fn stop_reading(&mut self, id: SessionId) {
         self.stalled_sessions.insert(id);

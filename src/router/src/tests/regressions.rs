@@ -149,3 +149,18 @@ async fn iq_answer_survives_a_broken_link_followed_by_a_leader_change() {
     let answer = manager.receive_until(session, |it| it.id.as_deref() == Some("add")).await;
     assert!(!answer.kind.is_error(), "{}", to_xml(&answer));
 }
+
+/// An accepted request is never retransmitted, so a leader change would lose an answer that is still in the outbox.
+#[tokio::test(start_paused = true)]
+async fn iq_is_not_accepted_before_its_answer_on_a_full_link() {
+    let cluster = TestCluster::with_modules(Vec::new()).await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let session = manager.bind_available(&cluster.account_led_by(ROUTER_NAMES[0]).await, "pc").await;
+    manager.wait_all_accepted(session).await;
+    manager.fill_link(session.shard).await;
+    manager.send_xml(session, "<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>");
+    tokio::time::sleep(Duration::from_millis(100)).await;
+    manager.wait_all_accepted(session).await;
+    let received = manager.take_inbox(session);
+    assert!(received.iter().any(|it| it.id.as_deref() == Some("roster")), "{received:?}");
+}

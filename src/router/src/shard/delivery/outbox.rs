@@ -251,6 +251,14 @@ impl Outbox {
         self.stanzas.iter_mut().map(|it| &mut it.guard).rfind(|guard| guard.is_awaited())
     }
 
+    /// Attaches an ack guard to a stanza that has none. Does nothing if the stanza has been sent.
+    pub fn set_unsent_guard(&mut self, stanza: &Arc<Envelope>, guard: &AckGuard) {
+        if let Some(unsent) = self.stanzas.iter_mut().skip(self.sent_count).rfind(|it| Arc::ptr_eq(&it.stanza, stanza))
+        {
+            unsent.guard = guard.clone();
+        }
+    }
+
     /// Attaches an ack guard to a sent stanza that may not have arrived. Does nothing if the client has confirmed the stanza.
     pub fn set_sent_guard(&mut self, sequence: Sequence, stanza: &Arc<Envelope>, guard: &AckGuard) {
         let at = self.first_sequence.and_then(|first| usize::try_from(sequence.0.checked_sub(first)?).ok());

@@ -198,6 +198,16 @@ impl ShardDelivery {
         });
     }
 
+    /// Keeps `guard` pending until the manager has `stanza`, if that was delivered without a guard and is still unsent.
+    pub fn set_unsent_guard(&self, number: u64, stanza: &Arc<Envelope>, guard: &AckGuard) {
+        self.update_mailbox(number, |mailbox| {
+            // Without a link, a detached session's guard would stay pending until the client returns.
+            if mailbox.link.is_some() || (mailbox.inbox.is_some() && !mailbox.is_detached) {
+                mailbox.outbox.set_unsent_guard(stanza, guard);
+            }
+        });
+    }
+
     /// Sends a lagging session's next stanza and returns its guard. Returns `None` if the session has no more unsent stanzas.
     pub fn send_next(
         &self,

@@ -182,7 +182,14 @@ impl FrameOwner for ShardLeader {
                 self.deliver(&[key], &answer, &guard);
                 return guard.mark_done();
             }
+            // No guard: while the frame awaited the manager's receipt, a new leader would answer it a second time.
             self.deliver(&[key], &answer, &AckGuard::none());
+            // `Accepted` would overtake an answer that has found the link full.
+            if !self.delivery.can_deliver_now(key) {
+                let guard = AckGuard::for_session(&self, ingress, Trace::NONE);
+                self.delivery.set_unsent_guard(key.number, &answer, &guard);
+                return guard.mark_done();
+            }
         }
         self.delivery.finish_frame(key.number, ingress.epoch, ingress.sequence);
     }
