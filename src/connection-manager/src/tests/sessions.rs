@@ -218,6 +218,29 @@ fn p6_frames_of_an_older_term_or_another_epoch_are_refused() {
     });
 }
 
+#[test]
+fn request_is_retransmitted_if_its_answer_was_refused() {
+    run(async {
+        let world = Fixture::start();
+        let mut router = world.connect_router().await;
+        router.term = Term(2);
+        router.send(ToManager::Leaders(vec![leader(2, 1)])).await;
+        let mut juliet = world.connect_juliet(&mut router).await;
+        juliet.send("<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>").await;
+        assert_eq!(router.expect_inbound(7).await.0, 1);
+        router.deliver(7, 1, 1, chat_message("the former leader's answer")).await;
+        router.send_accepted(7, 1).await;
+        router.send(ToManager::Leaders(vec![leader(3, 1)])).await;
+        loop {
+            if let ToRouter::Announce { last_accepted, term: Term(3), .. } = router.next_frame().await {
+                break assert_eq!(last_accepted, Sequence(0));
+            }
+        }
+        answer_announcement(&router, session_continues_reply(3, 0)).await;
+        assert_eq!(router.expect_inbound(7).await.0, 1);
+    });
+}
+
 /// Reads receipts until `up_to`. Returns the last receipt number and the numbers of the refused frames.
 async fn read_receipts(router: &mut Router, up_to: u64) -> (u64, Vec<u64>) {
     let (mut last, mut refused) = (0, Vec::new());

@@ -127,6 +127,7 @@ impl Uplink {
         if term < known {
             self.metrics.frames_refused.inc_by(targets.len() as u64);
             tracing::debug!(%shard, node = %link.node, "refused a frame from a former shard leader");
+            self.leave_former_leader(link, shard, targets);
             return false;
         }
         if term > known {
@@ -156,6 +157,14 @@ impl Uplink {
             self.metrics.record_stanza_delivered(stanza, recipients, trace);
         }
         is_handled && !is_refused
+    }
+
+    /// Announces the targets of a refused stanza to the new leader. The task that has learnt the new term may not have reached them yet.
+    /// Until then the former leader could accept a request whose answer was refused, and nobody would answer it again.
+    fn leave_former_leader(&self, link: &Arc<RouterLink>, shard: ShardId, targets: &[DeliveryTarget]) {
+        let sessions =
+            targets.iter().filter_map(|it| self.sessions.find(SessionId { shard, number: it.session_number }));
+        sessions.filter(|session| session.is_attached_to(link)).for_each(|session| self.attach(&session, true));
     }
 
     fn deliver_to(

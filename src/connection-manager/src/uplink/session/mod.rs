@@ -119,6 +119,10 @@ impl Attachment {
         }
     }
 
+    fn is_attached_to(&self, link: &Arc<RouterLink>) -> bool {
+        matches!(self, Attachment::Attached(current) if Arc::ptr_eq(current, link))
+    }
+
     /// Whether to accept frames that the leader of `term` sends over `link`. A leader numbers its frames from the sequence number that the
     /// session reported to it, so frames still in flight from another leader would collide with those numbers.
     fn accepts_frames_from(&self, link: &Arc<RouterLink>, term: Term) -> bool {
@@ -302,8 +306,7 @@ impl Session {
         latency: &Histogram,
     ) -> bool {
         let mut state = self.state.lock();
-        let is_attached = matches!(&state.attachment, Attachment::Attached(current) if Arc::ptr_eq(current, link));
-        if epoch != self.epoch || !is_attached {
+        if epoch != self.epoch || !state.attachment.is_attached_to(link) {
             return false;
         }
         let was_full = !state.inbound_window.has_capacity();
@@ -391,6 +394,10 @@ impl Session {
             state.attachment = Attachment::PendingAnnouncement(Box::new((link, term)));
             state.send_pending(self);
         }
+    }
+
+    pub(super) fn is_attached_to(&self, link: &Arc<RouterLink>) -> bool {
+        self.state.lock().attachment.is_attached_to(link)
     }
 
     /// Sends pending frames while the link has capacity.
