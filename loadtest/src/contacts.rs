@@ -180,7 +180,8 @@ pub async fn send_initial_presence(stream: &mut Stream, jid: &FullJid) -> Result
 async fn await_subscriptions(stream: &mut Stream, jid: &FullJid, mut missing: HashSet<BareJid>) -> Result<(), Error> {
     let mut is_available = false;
     while !is_available || !missing.is_empty() {
-        let stanza = next_stanza(stream).await?;
+        let awaited = if is_available { "a mutual subscription" } else { "the echo of the initial presence" };
+        let stanza = next_stanza(stream, awaited).await?;
         match (stanza.kind, &stanza.from) {
             (StanzaType::Presence(PresenceType::Available), Some(from)) => {
                 is_available |= from.as_str() == jid.as_str();
@@ -203,19 +204,19 @@ async fn await_subscriptions(stream: &mut Stream, jid: &FullJid, mut missing: Ha
 async fn fetch_roster(stream: &mut Stream) -> Result<Roster, Error> {
     stream.send_raw(ROSTER_GET.as_bytes()).await?;
     loop {
-        let stanza = next_stanza(stream).await?;
+        let stanza = next_stanza(stream, "the roster").await?;
         if stanza.id.as_deref() == Some("roster") && stanza.kind == StanzaType::Iq(IqType::Result) {
             return Ok(parse_roster(&stanza));
         }
     }
 }
 
-/// Returns the next stanza, skipping all other items.
-async fn next_stanza(stream: &mut Stream) -> Result<Envelope, Error> {
+/// Returns the next stanza, skipping all other items. An error stanza is a failure, because what is `awaited` would never follow.
+async fn next_stanza(stream: &mut Stream, awaited: &'static str) -> Result<Envelope, Error> {
     loop {
-        let item =
-            timeout(READ_TIMEOUT, stream.next()).await.map_err(|_| Error::TimedOut("a stanza from the server"))??;
+        let item = timeout(READ_TIMEOUT, stream.next()).await.map_err(|_| Error::TimedOut(awaited))??;
         match item {
+            Item::Stanza(ref stanza) if stanza.kind.is_error() => return Err(Error::unexpected(awaited, &item)),
             Item::Stanza(stanza) => return Ok(stanza),
             Item::Close => return Err(vesta_client::Error::Closed.into()),
             _ => {}
