@@ -6,6 +6,7 @@ import shutil
 import socket
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from company import Company
@@ -184,6 +185,21 @@ def test_finish_the_checklist(company, console, tmp_path):
     expect(backup).to_contain_text("Last backup")
     console.run("Skip steps", {"DNS": False, "Certificate": False, "File upload": False}, "saved")
     assert not any(it["skipped"] for it in company.api("GET /checklist")["items"])
+
+
+def test_missed_daily_backup_is_a_problem(company, console):
+    def is_overdue_after(hours):
+        (company.data / "last-backup").write_text(f"{datetime.now(UTC) - timedelta(hours=hours):%FT%TZ}")
+        return "backup-overdue" in [it["kind"] for it in company.api("GET /cluster/problems")["items"]]
+
+    assert not is_overdue_after(25)
+    assert is_overdue_after(27)
+    console.go("Overview")
+    expect(console.main).to_contain_text("The last backup is over a day old")
+    console.run("Skip steps", {"Backup": True}, "saved")
+    assert not is_overdue_after(27)
+    console.run("Skip steps", {"Backup": False}, "saved")
+    (company.data / "last-backup").unlink()
 
 
 def test_check_dns_without_a_running_server(tmp_path):

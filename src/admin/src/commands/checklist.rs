@@ -4,6 +4,7 @@ use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use vesta_engine::StoreError;
 
 use crate::access::Role::{Administrator, Viewer};
 use crate::domains::certificates::Status;
@@ -94,22 +95,31 @@ async fn show_checklist(call: Call, _: Nothing) -> Result<Page<Item>> {
         (Step::Federation, done_if(call.router.engine().settings().peers.federation.is_some()), None),
         (Step::Backup, backup, backup_time),
     ];
-    let (_, entries) = call.settings.get().unwrap_or_default();
-    let row = entries.iter().find(|it| it.key == SKIPPED_KEY);
-    let skipped: Vec<Step> = row.and_then(|row| serde_json::from_str(&row.value).ok()).unwrap_or_default();
+    let skipped = skipped_steps(&call);
     let item = |(step, state, time)| Item { step, state, skipped: skipped.contains(&step), domain: host.clone(), time };
     Ok(steps.into_iter().map(item).collect())
 }
 
-/// With SQLite, a `record` that is missing or unreadable counts as no backup. PostgreSQL may have backups that the server cannot see.
+fn skipped_steps(call: &Call) -> Vec<Step> {
+    let (_, entries) = call.settings.get().unwrap_or_default();
+    let row = entries.iter().find(|it| it.key == SKIPPED_KEY);
+    row.and_then(|row| serde_json::from_str(&row.value).ok()).unwrap_or_default()
+}
+
+pub(super) fn is_backup_skipped(call: &Call) -> bool {
+    skipped_steps(call).contains(&Step::Backup)
+}
+
+/// With SQLite, a `record` that is missing or unreadable counts as no backup.
+pub(super) async fn last_backup(call: &Call, record: Option<&Path>) -> std::result::Result<Option<Time>, StoreError> {
+    let Some(record) = record else { return Ok(call.store.last_backup().await?.map(|at| Time(at.0))) };
+    let text = tokio::fs::read_to_string(record).await.unwrap_or_default();
+    Ok(serde_json::from_value(text.trim().into()).ok())
+}
+
+/// PostgreSQL may have backups that the server cannot see.
 async fn backup_state(call: &Call, record: Option<&Path>) -> Result<(State, Option<Time>)> {
-    let time = match record {
-        Some(record) => {
-            let text = tokio::fs::read_to_string(record).await.unwrap_or_default();
-            serde_json::from_value::<Time>(text.trim().into()).ok()
-        }
-        None => call.store.last_backup().await?.map(|at| Time(at.0)),
-    };
+    let time = last_backup(call, record).await?;
     let state = match &time {
         None if record.is_none() => State::Unknown,
         None => State::Open,

@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use vesta_engine::StoreError;
 
-use super::Nothing;
+use super::{Nothing, checklist};
 use crate::access::Role::Viewer;
 use crate::error::Result;
 use crate::registry::{Call, Registry, command, text_of};
@@ -22,6 +22,8 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(8);
 const RECENT_ERROR_MS: u64 = 3_600_000;
 /// How long a rollback of the database counts as a problem.
 const RECENT_ROLLBACK_MS: u64 = 24 * 3_600_000;
+/// The age at which a daily backup has been missed, as in the alert `VestaBackupOverdue`.
+const BACKUP_OVERDUE_MS: u64 = 26 * 3_600_000;
 
 pub(super) fn register(registry: &mut Registry) {
     let text = "Problems. Lists what needs attention, most urgent first.";
@@ -45,6 +47,7 @@ enum Kind {
     ManagerLost,
     CertificateExpiring,
     CertificateOrder,
+    BackupOverdue,
     DirectoryRemoval,
     DirectorySync,
     Federation,
@@ -60,7 +63,7 @@ struct Problem {
     kind: Kind,
     /// `critical` or `warning`.
     severity: &'static str,
-    /// The affected node, shard, domain, plug-in or webhook, the failed check, or the time of a rollback.
+    /// The affected node, shard, domain, plug-in or webhook, the failed check, or the time of a rollback or of the last backup.
     subject: String,
     /// The cause, if it is known.
     detail: String,
@@ -78,6 +81,7 @@ async fn list_problems(call: Call, _: Nothing) -> Result<Page<Problem>> {
     let checks = [
         ("cluster.health", check_cluster(&call).boxed()),
         ("cluster.health", check_rollback(&call).boxed()),
+        ("cluster.health", check_backup(&call).boxed()),
         ("cluster.warnings", check_log(&call).boxed()),
         ("ldap.status", check_directories(&call).boxed()),
         list("cluster.certificates", check_certificate),
@@ -137,6 +141,18 @@ async fn check_rollback(call: &Call) -> Result<Vec<Problem>> {
     };
     let time = rollback.map(|it| Time(it.recorded_at.0)).filter(|time| time.0 + RECENT_ROLLBACK_MS > now());
     Ok(Vec::from_iter(time.map(|time| Kind::DatabaseRolledBack.of(text_of(&json!(time)), ""))))
+}
+
+/// The first backup is a step of the checklist. Only later ones can be overdue.
+async fn check_backup(call: &Call) -> Result<Vec<Problem>> {
+    let Some(deployment) = call.configuration.deployment(&call.config.default_domain) else { return Ok(Vec::new()) };
+    let time = match checklist::last_backup(call, deployment.backup_record.as_deref()).await {
+        Err(StoreError::Unavailable(_)) => None,
+        outcome => outcome?,
+    };
+    let time =
+        time.filter(|time| now().saturating_sub(time.0) > BACKUP_OVERDUE_MS && !checklist::is_backup_skipped(call));
+    Ok(Vec::from_iter(time.map(|time| Kind::BackupOverdue.of(text_of(&json!(time)), ""))))
 }
 
 async fn check_log(call: &Call) -> Result<Vec<Problem>> {

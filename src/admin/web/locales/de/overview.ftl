@@ -27,6 +27,8 @@ problem-database = Die Datenbank ist nicht erreichbar
     .help = Anmeldungen und das Speichern von Nachrichten schlagen fehl. Prüfen Sie Datenbankserver und Netzwerk.
 problem-database-rolled-back = Die Datenbank wurde zurückgesetzt
     .help = Nach einer Wiederherstellung oder einem Failover fehlten die letzten Änderungen, und alle Sitzungen wurden beendet. Wiederholen Sie Sperren, Löschungen und Passwortänderungen. Dieser Hinweis bleibt einen Tag.
+problem-backup-overdue = Die letzte Sicherung ist über einen Tag alt
+    .help = Lesen Sie das Protokoll des Sicherungsauftrags. Wenn Sie nicht täglich sichern möchten, überspringen Sie den Schritt „Sicherung“ der Checkliste.
 problem-shard-without-leader = { $count ->
         [one] Ein Shard hat
        *[other] { $count } Shards haben

@@ -25,6 +25,8 @@ problem-database = The database is unreachable
     .help = Logins and stored messages fail. Check the database server and the network.
 problem-database-rolled-back = The database was rolled back
     .help = After a restore or a failover, recent changes were missing, and all sessions were ended. Repeat any locks, removals and password changes. This notice stays for one day.
+problem-backup-overdue = The last backup is over a day old
+    .help = Read the log of the backup job. If you do not want daily backups, skip the checklist’s backup step.
 problem-shard-without-leader = { $count ->
         [one] A shard has
        *[other] { $count } shards have

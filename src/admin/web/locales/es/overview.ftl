@@ -27,6 +27,8 @@ problem-database = La base de datos no responde
     .help = Fallan los accesos y el guardado de mensajes. Compruebe el servidor de base de datos y la red.
 problem-database-rolled-back = La base de datos volvió a un estado anterior
     .help = Tras una restauración o una conmutación por error faltaban los últimos cambios y se cerraron todas las sesiones. Repita los bloqueos, las eliminaciones y los cambios de contraseña. Este aviso dura un día.
+problem-backup-overdue = La última copia de seguridad tiene más de un día
+    .help = Lea el registro de la tarea de copia. Si no quiere copias diarias, omita ese paso de la lista de puesta en marcha.
 problem-shard-without-leader = { $count ->
         [one] Un fragmento
        *[other] { $count } fragmentos
