@@ -6,7 +6,7 @@ use vesta_wire::attach::{InboundEvent, ToRouter};
 use vesta_xmpp::ns;
 
 use super::router::chat_message;
-use super::{Fixture, run};
+use super::{Fixture, run, run_with_workers};
 
 /// Tests send at most three, because a session's window holds further joins back until the router acknowledges one.
 fn room_joins(ids: Range<u32>) -> String {
@@ -64,7 +64,8 @@ fn stanzas_queued_behind_throttled_presence_survive_a_disconnect() {
 #[test]
 fn user_message_or_stream_end_stops_the_wait() {
     for urgent in ["<message to='romeo@example.com'><body>Hello</body></message>", "</stream:stream>"] {
-        run(async {
+        // A second worker would read the other session whenever the first one is preempted.
+        run_with_workers(1, async {
             let fixture = Fixture::start_with_limits(|limits| limits.login_stanza_budget_per_thread = 0);
             let mut router = fixture.connect_router().await;
             let mut client = fixture.bound_client(&mut router, 1, "balcony").await;

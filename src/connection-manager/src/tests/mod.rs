@@ -91,7 +91,11 @@ impl Fixture {
 
 /// Runs a test with a 60-second timeout.
 fn run(test: impl Future<Output = ()>) {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
+    run_with_workers(2, test);
+}
+
+fn run_with_workers(count: usize, test: impl Future<Output = ()>) {
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(count).enable_all().build();
     runtime.expect("a runtime").block_on(async {
         tokio::time::timeout(Duration::from_secs(60), test).await.expect("the test hangs");
     });

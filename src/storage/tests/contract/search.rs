@@ -173,6 +173,12 @@ async fn search_reads_few_rows_of_a_large_archive_with_stale_statistics() {
         search_domains(&store, &["a.example", "rooms.a.example"], text, NEWEST).await;
     }
     store.close().await;
+    if crate::support::pooler_address().is_some() {
+        // The pooler keeps its backends, and on PostgreSQL 14 an idle one does not report. The database is this test's own.
+        let sql = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
+                   WHERE datname = current_database() AND pid <> pg_backend_pid()";
+        database.execute(sql).await;
+    }
     let mut connection = PgConnection::connect(&database.url()).await.expect("connects");
     let rows = tokio::time::timeout(Duration::from_secs(60), rows_read(&mut connection)).await.expect("statistics");
     assert!(rows < 5_000, "ten searches have read {rows} rows");
