@@ -2,6 +2,9 @@
 //!
 //! The server holds one request open, and a second request carries outgoing data. A failed request is retried once. If it fails again, the
 //! stream ends, and stream management can resume the session.
+//!
+//! Two requests use two connections, so the second can overtake the first. XEP-0124 §14.2 allows that, but ejabberd then leaves the second
+//! unprocessed until it has something to send, and a retransmission does not help. So requests are spaced out.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -10,9 +13,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
+use http_body_util::BodyExt;
 use hyper::Method;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, ReadBuf};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use url::Url;
 use vesta_xmpp::framing::{self, Part};
 use vesta_xmpp::{Element, ns};
@@ -26,6 +32,10 @@ const LONG_POLL_WAIT_SECONDS: u64 = 50;
 const PIPE_CAPACITY_BYTES: usize = 64 * 1024;
 /// No more stanzas are added to a request once it reaches this size.
 const REQUEST_BATCH_BYTES: usize = 8 * 1024;
+/// The least time between two requests, unless the first is known to have arrived.
+const REQUEST_INTERVAL_MIN: Duration = Duration::from_millis(100);
+/// The wait before an empty request, so that a reply to the last response can take its place.
+const POLL_DELAY: Duration = Duration::from_millis(10);
 
 struct Bosh {
     pipe: DuplexStream,
@@ -54,18 +64,24 @@ struct BoshEndpoint {
 }
 
 impl BoshEndpoint {
-    async fn post(&self, idle: Option<Connection>, request: Bytes) -> Result<(Connection, Bytes), Error> {
+    /// `sent_at` is when the current attempt began to write, or `None` before that.
+    async fn post(
+        &self,
+        idle: Option<Connection>,
+        request: Bytes,
+        sent_at: watch::Sender<Option<Instant>>,
+    ) -> Result<(Connection, Bytes), Error> {
         let attempt = async |idle: Option<Connection>| {
+            sent_at.send_replace(None);
             let mut connection =
                 if let Some(idle) = idle { idle } else { self.network.connect_http(&self.url).await?.0 };
-            let response = connection
-                .send(
-                    Method::POST,
-                    &self.url,
-                    &[("content-type", "text/xml; charset=utf-8")],
-                    http::body_from_bytes(request.clone()),
-                )
-                .await?;
+            let (sent_at, length) = (sent_at.clone(), request.len().to_string());
+            let body = http::body_from_bytes(request.clone()).map_frame(move |frame| {
+                sent_at.send_replace(Some(Instant::now()));
+                frame
+            });
+            let headers = [("content-type", "text/xml; charset=utf-8"), ("content-length", &length)];
+            let response = connection.send(Method::POST, &self.url, &headers, body.boxed_unsync()).await?;
             if !response.status().is_success() {
                 return Err(connect_error(&self.url, format!("HTTP {}", response.status())));
             }
@@ -90,22 +106,41 @@ impl Session {
     async fn run(mut self, target: &BoshEndpoint, first: Connection, pipe: DuplexStream) -> Result<(), Error> {
         let ((mut from_client, mut to_client), mut requests) = (tokio::io::split(pipe), FuturesOrdered::new());
         let (mut idle, mut output, mut input) = (vec![first], Vec::new(), Vec::new());
+        let (mut last_sent_at, mut has_last_arrived) = (watch::channel(None::<Instant>).1, false);
+        let mut poll_at = Instant::now();
         loop {
-            while requests.len() < 1 + usize::from(self.sid.is_some())
-                && let Some(request) = self.next_request(&mut output, &mut input, requests.is_empty())
-            {
-                requests.push_back(target.post(idle.pop(), request));
+            let now = Instant::now();
+            let send_at = match requests.len() {
+                0 => Some(now),
+                1 if has_last_arrived => Some(now),
+                1 if self.sid.is_some() => last_sent_at.borrow().map(|at| at + REQUEST_INTERVAL_MIN),
+                _ => None,
+            };
+            let (may_send, may_poll) = (send_at.is_some_and(|at| at <= now), requests.is_empty() && poll_at <= now);
+            if may_send && let Some(request) = self.next_request(&mut output, &mut input, may_poll) {
+                let sent_at = watch::Sender::new(None);
+                (last_sent_at, has_last_arrived) = (sent_at.subscribe(), false);
+                requests.push_back(target.post(idle.pop(), request, sent_at));
+                continue;
             }
+            let wake_at = if requests.is_empty() { poll_at } else { send_at.unwrap_or(now) };
+            output.reserve(REQUEST_BATCH_BYTES);
             tokio::select! {
-                read = from_client.read_buf(&mut output), if requests.len() < 2 => if read? == 0 { return Ok(()) },
+                () = tokio::time::sleep_until(wake_at), if wake_at > now => {}
+                Ok(()) = last_sent_at.changed() => {}
+                read = from_client.read_buf(&mut output), if may_send => if read? == 0 { return Ok(()) },
                 written = to_client.write(&input), if !input.is_empty() => drop(input.drain(..written?)),
                 Some(response) = requests.next(), if input.len() < PIPE_CAPACITY_BYTES => {
                     let (connection, body) = response?;
                     idle.push(connection);
+                    let input_bytes = input.len();
                     if let Some(outcome) = self.on_response(&target.url, &body, &mut input).transpose() {
                         to_client.write_all(&input).await?;
                         return outcome;
                     }
+                    // The server answers a held request with nothing when the next one arrives.
+                    has_last_arrived = input.len() == input_bytes;
+                    poll_at = Instant::now() + POLL_DELAY;
                 }
             }
         }

@@ -1,8 +1,11 @@
 //! Tests the client library over WebSocket and BOSH, through proxies, and with host-meta discovery.
 
+use std::time::Duration;
+
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
 use vesta_client::{Client, Config};
 use vesta_tests::deployment::{DOMAIN, Options, SingleServer, free_address};
 use vesta_tests::run_async_test;
@@ -34,6 +37,54 @@ pub async fn check_transports(server: &Server, romeo: &User) {
         )
         .await;
         assert!(Client::connect(Config { require_tls: true, ..server.config("juliet").with_url(url) }).await.is_err());
+    }
+    check_bosh_with_uneven_latency(server, romeo).await;
+}
+
+/// One of the two connections is slower, so a request on the other one could overtake its predecessor.
+async fn check_bosh_with_uneven_latency(server: &Server, romeo: &User) {
+    let mut url = url::Url::parse(&server.websocket_and_bosh_urls[1]).expect("a URL");
+    let upstream = url.authority().to_owned();
+    let listener = TcpListener::bind("127.0.0.1:0").await.and_then(TcpListener::into_std).expect("a free port");
+    url.set_host(Some("localhost")).expect("a host");
+    url.set_port(Some(listener.local_addr().expect("an address").port())).expect("a port");
+    let forward = async move {
+        let (listener, mut connections) = (TcpListener::from_std(listener).expect("a runtime"), JoinSet::new());
+        for delay in [Duration::from_millis(20), Duration::ZERO].into_iter().cycle() {
+            let (client, _) = listener.accept().await.expect("a connection");
+            let server = TcpStream::connect(&upstream).await.expect("the server listens");
+            connections.spawn(forward_with_delayed_requests(client, server, delay));
+        }
+    };
+    let stop = CancellationToken::new();
+    let running = stop.clone().drop_guard();
+    // On the clients' thread, their work would add to the delay.
+    let proxy = std::thread::spawn(move || {
+        run_async_test(async {
+            stop.run_until_cancelled(forward).await;
+        })
+    });
+    // Without stream management, the server has nothing to answer most requests with.
+    exchange_messages(Config { management: None, ..server.config("juliet").with_url(url) }, romeo).await;
+    drop(running);
+    proxy.join().expect("the proxy does not panic");
+}
+
+async fn forward_with_delayed_requests(client: TcpStream, server: TcpStream, delay: Duration) -> std::io::Result<()> {
+    let ((from_client, mut to_client), (mut from_server, mut to_server)) = (client.into_split(), server.into_split());
+    let mut from_client = BufReader::with_capacity(1 << 16, from_client);
+    let requests = async {
+        while let bytes @ [_, ..] = from_client.fill_buf().await? {
+            let length = bytes.len();
+            tokio::time::sleep(delay).await;
+            to_server.write_all(bytes).await?;
+            from_client.consume(length);
+        }
+        Ok(())
+    };
+    tokio::select! {
+        result = requests => result,
+        result = tokio::io::copy(&mut from_server, &mut to_client) => result.map(drop),
     }
 }
 
