@@ -38,6 +38,7 @@ mod start;
 mod sweep;
 #[cfg(test)]
 mod tests;
+mod time_slice;
 mod unreadable;
 pub mod views;
 

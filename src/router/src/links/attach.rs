@@ -1,6 +1,7 @@
 //! Serves connection managers' links: reads their frames, and writes the frames that were queued while a link was full.
 
 use std::cmp::Ordering;
+use std::pin::pin;
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
@@ -24,6 +25,7 @@ use crate::routing::managers::{ManagerHandle, NextToSend};
 use crate::shard::delivery::{AnnouncementReply, FrameArrival, SessionProgress};
 use crate::shard::failover::{FailoverEvent, ResumeRequest};
 use crate::shard::leader::{AccountEvent, ShardLeader};
+use crate::time_slice::TimeSlice;
 
 const FRAMES_PER_READ: usize = 256;
 
@@ -133,11 +135,12 @@ async fn write_frames(router: &Arc<Router>, handle: &Arc<ManagerHandle>) {
 }
 
 async fn read_frames(router: &Arc<Router>, handle: &Arc<ManagerHandle>, receiver: &mut mpsc::Receiver<ToRouter>) {
-    let mut frames = Vec::with_capacity(FRAMES_PER_READ);
-    while receiver.recv_many(&mut frames, FRAMES_PER_READ).await > 0 {
+    let (mut frames, mut slice) = (Vec::with_capacity(FRAMES_PER_READ), TimeSlice::default());
+    while slice.track(pin!(receiver.recv_many(&mut frames, FRAMES_PER_READ))).await > 0 {
         handle.begin_batch();
         for frame in frames.drain(..) {
             handle_frame(router, handle, frame);
+            slice.yield_if_expired().await;
         }
         handle.end_batch();
     }

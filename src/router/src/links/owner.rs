@@ -1,5 +1,6 @@
 //! Serves the links of routers that forward stanzas to this one.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use vesta_wire::attach::{Leader, OLDEST_SUPPORTED_VERSION};
@@ -15,6 +16,7 @@ use crate::routing::account_overloaded_error;
 use crate::routing::forward_replies::ForwardReplies;
 use crate::routing::{AckGuard, Broadcast, RoutedStanza};
 use crate::shard::leader::{AccountEvent, SubmitError};
+use crate::time_slice::TimeSlice;
 
 const FRAMES_PER_READ: usize = 256;
 
@@ -44,9 +46,15 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
     };
     let receiver = &mut link.receiver;
     let reader = async {
-        let mut frames = Vec::with_capacity(FRAMES_PER_READ);
-        while receiver.recv_many(&mut frames, FRAMES_PER_READ).await > 0 && layout == router.layout_generation() {
-            frames.drain(..).for_each(|frame| handle_frame(&router, &replies, node, frame));
+        let (mut frames, mut slice) = (Vec::with_capacity(FRAMES_PER_READ), TimeSlice::default());
+        while slice.track(pin!(receiver.recv_many(&mut frames, FRAMES_PER_READ))).await > 0 {
+            for frame in frames.drain(..) {
+                if layout != router.layout_generation() {
+                    return;
+                }
+                handle_frame(&router, &replies, node, frame);
+                slice.yield_if_expired().await;
+            }
         }
     };
     tokio::select! {

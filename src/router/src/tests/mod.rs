@@ -30,6 +30,7 @@ mod calls;
 mod delivery;
 mod detached_sessions;
 mod failover;
+mod fairness;
 mod feeds;
 mod forwarding;
 mod hibernation;

@@ -1,5 +1,6 @@
 //! Runs each account's queued events, such as stanzas and binds, and connects `delivery` and `failover` to the leader.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -20,6 +21,7 @@ use super::{AccountEvent, ShardLeader, catch_panic, run_inline};
 use crate::routing::{AckGuard, FrameOwner};
 use crate::shard::failover;
 use crate::shard::failover::FailoverEvent;
+use crate::time_slice::TimeSlice;
 
 /// Why an event was not queued. Each variant returns the event to the caller.
 pub enum SubmitError {
@@ -125,7 +127,7 @@ impl ShardLeader {
 /// Runs an account's events until its queue is empty.
 async fn run_account_events(leader: Arc<ShardLeader>, account: Box<Account>, mut first: Option<NextStep>) {
     let jid = account.jid.clone();
-    let mut account = Some(account);
+    let (mut account, mut slice) = (Some(account), TimeSlice::default());
     let keeps_caches = || leader.state.read(|state| state.is_connected(&jid) || state.entities().contains(&jid));
     while let Some(step) = first.take().or_else(|| leader.queues.next_step(&jid, &mut account, keeps_caches)) {
         match step {
@@ -133,7 +135,9 @@ async fn run_account_events(leader: Arc<ShardLeader>, account: Box<Account>, mut
             NextStep::Process(work) => {
                 let caches = account.get_or_insert_with(|| Box::new(Account::new(jid.clone())));
                 let stanza = work.stanza_and_guard();
-                match catch_panic("an account's event", process_event(&leader, caches, work)).await {
+                let outcome =
+                    slice.track(pin!(catch_panic("an account's event", process_event(&leader, caches, work)))).await;
+                match outcome {
                     Some(()) => {
                         if let Some((_, guard)) = stanza {
                             guard.mark_done();
@@ -150,6 +154,7 @@ async fn run_account_events(leader: Arc<ShardLeader>, account: Box<Account>, mut
                 }
             }
         }
+        slice.yield_if_expired().await;
     }
 }
 
