@@ -214,12 +214,16 @@ impl WorkloadClients {
         }
     }
 
-    /// Logs in an offline account with a client that reads nothing. Most messages then go to that account.
+    /// Logs in a new account with a client that reads nothing. Most messages then go to that account, which later counts as an offline one.
+    ///
+    /// An account with many offline messages would not do: new messages are stored behind them, so its outbox never overflows.
     ///
     /// # Panics
     /// The login fails.
-    pub async fn start_stalled_client(&self) -> StalledClient {
-        let number = self.workload.account_pairs * 2;
+    pub async fn start_stalled_client(&mut self, admin_access: &Endpoints) -> StalledClient {
+        let number = self.workload.account_pairs * 2 + self.workload.offline_accounts;
+        self.workload.offline_accounts += 1;
+        admin_access.add_user(account_jid(number).as_str()).await;
         let mut player = TestClient::new_logged_in("the stalled client", self.config(number)).await;
         player.send(&format!("<enable xmlns='{}'/><presence/>", ns::STREAM_MANAGEMENT)).await;
         self.stalled_account.store(number, Ordering::Relaxed);

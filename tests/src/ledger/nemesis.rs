@@ -294,9 +294,10 @@ impl Testbed {
         drop(stopped);
     }
 
-    async fn stall_client(&self) {
+    async fn stall_client(&mut self) {
         let before = self.outbox_overflows().await;
-        let (stalled, written) = (self.clients.start_stalled_client().await, self.clients.submitted_count());
+        let stalled = self.clients.start_stalled_client(&self.cluster.endpoints).await;
+        let written = self.clients.submitted_count();
         wait_for_required_event("many messages are sent to the stalled client", async || {
             (self.clients.submitted_count() > written + MESSAGES_BEFORE_OUTBOX_OVERFLOW).then_some(())
         })

@@ -81,13 +81,13 @@ async fn wait_for_row(access: &Endpoints, list: &str, fields: &[(&str, &str)]) {
     .await
 }
 
-/// Starts a server with the bridge of a manual page, and creates the room if the bridge links one.
+/// Starts a server with the bridge of a manual page, and creates the room if the page's example links one.
 async fn start_server_as_in_manual(protocol: &str, replacements: &[(&str, &str)]) -> SingleServer {
     let page = format!("operators/{protocol}.md");
     let table = manual::adapted_code_block(&page, "[[bridges.", replacements).replace("localhost", DOMAIN);
     let options = format!("components.listen = ['{}']\n{table}", free_address(None));
     let single = SingleServer::start_with(&Options::with_overrides(&options)).await;
-    if table.contains(ROOM) {
+    if manual::code_block(&page, "[[bridges.").contains("room = ") {
         let command = manual::adapted_code_block(&page, "room create", &[("vesta ctl ", ""), ("localhost", DOMAIN)]);
         run_ctl(&single.endpoints, command.trim()).await;
     }
