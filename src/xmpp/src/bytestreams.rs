@@ -31,4 +31,5 @@ pub fn parse_request(request: &[u8; REQUEST_BYTES]) -> Option<(String, [u8; REQU
 
 /// The former name of [`destination_address`].
 #[deprecated(note = "renamed to `destination_address`")]
+#[cfg(feature = "sasl")]
 pub use destination_address as address;

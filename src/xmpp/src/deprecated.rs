@@ -2,9 +2,11 @@
 
 #![allow(clippy::missing_errors_doc)]
 
+#[cfg(feature = "sasl")]
 use crate::negotiation::initiating::Initiating;
 #[cfg(feature = "sasl")]
 use crate::negotiation::initiating::Resumption;
+#[cfg(feature = "sasl")]
 use crate::negotiation::receiving::{Receiving, TlsProperties};
 use crate::payload::archive::{Metadata, Preferences, Query};
 use crate::payload::muc::user::User;
@@ -177,6 +179,7 @@ impl StanzaType {
     }
 }
 
+#[cfg(feature = "sasl")]
 impl Receiving {
     /// The former name of [`Self::set_tls_properties`].
     #[deprecated(note = "renamed to `set_tls_properties`")]
@@ -223,12 +226,14 @@ impl OriginId {
     }
 }
 
+#[cfg(feature = "sasl")]
 impl Mechanism {
     /// The former name of [`Self::ALL_SCRAM`].
     #[deprecated(note = "renamed to `ALL_SCRAM`")]
     pub const WITHOUT_PASSWORD: &[Mechanism] = Self::ALL_SCRAM;
 }
 
+#[cfg(feature = "sasl")]
 impl Hash {
     /// The former name of [`Self::compute_digest`].
     #[deprecated(note = "renamed to `compute_digest`")]
