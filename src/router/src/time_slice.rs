@@ -11,10 +11,13 @@ use crate::clock;
 
 const TIME_SLICE: Duration = Duration::from_millis(20);
 
-/// The time that a task has run without waiting, from the end of its first event.
+/// The time that a task may run without waiting. Most runs have one event, so the clock is first read after the second.
 #[derive(Default)]
-pub struct TimeSlice {
-    started_at: Option<Instant>,
+pub enum TimeSlice {
+    #[default]
+    New,
+    AfterFirstEvent,
+    EndsAt(Instant),
 }
 
 impl TimeSlice {
@@ -23,7 +26,7 @@ impl TimeSlice {
         poll_fn(move |context| {
             let poll = future.as_mut().poll(context);
             if poll.is_pending() {
-                self.started_at = None;
+                *self = Self::New;
             }
             poll
         })
@@ -31,12 +34,12 @@ impl TimeSlice {
 
     /// Call this after each event.
     pub async fn yield_if_expired(&mut self) {
-        let now = clock::monotonic_now();
-        match self.started_at {
-            None => self.started_at = Some(now),
-            Some(started_at) if now - started_at < TIME_SLICE => {}
-            Some(_) => {
-                self.started_at = None;
+        match *self {
+            Self::New => *self = Self::AfterFirstEvent,
+            Self::AfterFirstEvent => *self = Self::EndsAt(clock::monotonic_now() + TIME_SLICE),
+            Self::EndsAt(end) if clock::monotonic_now() < end => {}
+            Self::EndsAt(_) => {
+                *self = Self::New;
                 tokio::task::yield_now().await;
             }
         }
