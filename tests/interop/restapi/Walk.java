@@ -2,6 +2,8 @@ import java.util.Date;
 import java.util.List;
 import java.util.function.Supplier;
 import javax.ws.rs.core.Response;
+import javax.xml.bind.JAXBException;
+import org.eclipse.persistence.jaxb.JAXBContextFactory;
 import org.igniterealtime.restclient.RestApiClient;
 import org.igniterealtime.restclient.entity.*;
 import org.igniterealtime.restclient.enums.SupportedMediaType;
@@ -18,7 +20,9 @@ public class Walk {
         isXml = arguments[2].equals("XML");
         users();
         groups();
-        rooms();
+        if (isXml || supportsRoomsInJson()) {
+            rooms();
+        }
         sessionsAndProperties();
         expect(200, () -> api.deleteGroup("Verona"));
         expect(200, () -> api.deleteUser("romeo"));
@@ -55,6 +59,20 @@ public class Walk {
         expect(201, () -> api.addUserToGroup("romeo", "Verona"));
         expectInXml(List.of("Exiles", "Verona"), () -> api.getUserGroups("romeo").getGroupNames());
         expect(200, () -> api.deleteUserFromGroup("romeo", "Exiles"));
+    }
+
+    /**
+     * The client misspells three getters, such as getmemberGroups. Its JSON library rejects the class if reflection lists one of
+     * their setters first, and that order can differ between runs.
+     */
+    private static boolean supportsRoomsInJson() {
+        try {
+            JAXBContextFactory.createContext(new Class<?>[] {MUCRoomEntity.class}, null);
+            return true;
+        } catch (JAXBException error) {
+            System.err.println("Skipping rooms, because the client cannot map them to JSON: " + error);
+            return false;
+        }
     }
 
     private static void rooms() {
