@@ -13,8 +13,10 @@ expect.set_options(timeout=30_000)
 
 @pytest.fixture(scope="session")
 def browser():
+    # The headless shell has the same engine, but does not build a browser window for each context.
+    program = shutil.which("chromium-headless-shell") or shutil.which("chromium") or shutil.which("chromium-browser")
     with sync_playwright() as playwright:
-        yield playwright.chromium.launch(executable_path=shutil.which("chromium") or shutil.which("chromium-browser"))
+        yield playwright.chromium.launch(executable_path=program)
 
 
 @pytest.fixture
