@@ -39,6 +39,11 @@ summary() {
     printf '%s\n' "${timings[@]}"
 }
 
+# Huge pages in rustc's allocator, jemalloc, save almost a tenth of the time for large crates.
+cargo() {
+    MALLOC_CONF=${MALLOC_CONF-thp:always,metadata_thp:always} command cargo "$@"
+}
+
 # Installs, builds and starts everything that the Rust tests need.
 prepare() {
     stage install install_test_tools
