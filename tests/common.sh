@@ -100,6 +100,7 @@ nextest() {
 }
 
 # parallel_pytest SUITE ARGUMENT…: runs tests/SUITE/run on two workers. The tests of one file share a worker, and so their fixtures.
+# The arguments can override both.
 parallel_pytest() {
     local directory
     # pytest's own directory would make the paths of the servers' Unix sockets too long. This one stays if a test fails.
