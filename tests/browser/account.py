@@ -1,12 +1,10 @@
 """Drives the pages for users."""
 
-import os
 import re
-from pathlib import Path
 
 import requests
 from console import assert_accessible
-from deployment import PASSWORD
+from deployment import PASSWORD, SCREENSHOTS
 from playwright.sync_api import expect
 
 NEW_PASSWORD = "ünïcode & <more>"
@@ -37,7 +35,7 @@ def expect_error(scope, label, text):
 
 
 def check_page(page, name):
-    page.screenshot(path=Path(os.environ["SCREENSHOTS"]) / f"account-{name}.png", full_page=True)
+    page.screenshot(path=SCREENSHOTS / f"account-{name}.png", full_page=True)
     assert page.evaluate("document.documentElement.scrollWidth <= innerWidth")
     assert_accessible(page)
 

@@ -4,11 +4,10 @@ import base64
 import hashlib
 import hmac
 import itertools
-import subprocess
 import unicodedata
 
 import requests
-from deployment import BINARY, ENVIRONMENT, PASSWORD, Server
+from deployment import PASSWORD, Server
 
 GIVEN_NAMES = (
     "Anna Ben Carla David Elena Felix Greta Hugo Inés Jonas Karin Luis Marta Nils Olga Pablo Rita Sven Tina Uwe"
@@ -63,8 +62,7 @@ class Company(Server):
         self.ctl("domain", "add", "branch.localhost")
         users = self.data.parent / "users.xml"
         users.write_text(users_export(), encoding="utf-8")
-        command = [BINARY, "import", "xep0227", "--data", self.data, "--config", users.with_name("vesta.toml"), users]
-        subprocess.run(command, env=ENVIRONMENT, stdout=subprocess.DEVNULL, check=True)
+        self.run("import", "xep0227", users)
         for index, group in enumerate(["Engineering", "Sales", "Support"]):
             self.ctl("group", "create", "localhost", group)
             self.ctl("group", "add", "localhost", group, *map(user_name, NAMES[index::21]))

@@ -1,11 +1,10 @@
-import os
 import shutil
-from pathlib import Path
 
 import pytest
 from company import Company
 from console import Console
-from deployment import Server
+from deployment import SCREENSHOTS, Server
+from harness import install
 from playwright.sync_api import expect, sync_playwright
 
 expect.set_options(timeout=30_000)
@@ -13,6 +12,7 @@ expect.set_options(timeout=30_000)
 
 @pytest.fixture(scope="session")
 def browser():
+    install("Chromium")
     # The headless shell has the same engine, but does not build a browser window for each context.
     program = shutil.which("chromium-headless-shell") or shutil.which("chromium") or shutil.which("chromium-browser")
     with sync_playwright() as playwright:
@@ -58,4 +58,4 @@ def console(company, new_page):
 
 @pytest.fixture(scope="session")
 def screenshots():
-    return Path(os.environ["SCREENSHOTS"])
+    return SCREENSHOTS

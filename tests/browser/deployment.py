@@ -1,79 +1,33 @@
 """`vesta serve` on free loopback ports."""
 
 import base64
-import itertools
-import os
-import random
 import socket
 import ssl
-import subprocess
-import time
 
-BINARY = os.environ["VESTA_TEST_BINARY"]
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("VESTA_", "OTEL_"))}
+from harness import TARGET, free_port
+from vesta_process import Process
+
 PASSWORD = "a rose by any other name"
 SECRET = "shared with scripts"
-# Below the ephemeral range, from which the kernel could give a port away before the server binds it.
-# Each worker of pytest-xdist has its own share.
-WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
-PORTS = range(20_000 + WORKER, 30_000, int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))
-CANDIDATES = itertools.cycle(random.sample(PORTS, len(PORTS)))
+SCREENSHOTS = TARGET / "screenshots"
 
 
-def is_free(port):
-    try:
-        socket.create_server(("127.0.0.1", port)).close()
-    except OSError:
-        return False
-    return True
-
-
-def free_ports(count):
-    return list(itertools.islice(filter(is_free, CANDIDATES), count))
-
-
-class Server:
+class Server(Process):
     def __init__(self, directory, settings=""):
-        self.data, self.log = directory / "data", directory / "log"
-        web, https, console, self.starttls = free_ports(4)
+        web, console, self.starttls = free_port(), free_port(), free_port()
         self.console = f"http://localhost:{console}"
         self.web = f"http://localhost:{web}"
         (directory / "secret").write_text(SECRET)
-        (directory / "vesta.toml").write_text(
-            f"""
+        settings = f"""
             clients = {{ starttls = ["127.0.0.1:{self.starttls}"], direct_tls = [] }}
-            administration.http = "127.0.0.1:0"
             console.http = "127.0.0.1:{console}"
             console.openfire_secret_file = "{directory / "secret"}"
             web.http = ["127.0.0.1:{web}"]
-            web.https = ["127.0.0.1:{https}"]
-            web.chat_directory = "{os.environ["CHAT_PAGE"]}"
+            web.https = ["127.0.0.1:{free_port()}"]
+            web.chat_directory = "{directory / "chat"}"
             {settings}
             """
-        )
-        with self.log.open("w") as log:
-            command = [BINARY, "serve", "--data", self.data, "--config", directory / "vesta.toml"]
-            self.process = subprocess.Popen(command, env=ENVIRONMENT, stdout=log, stderr=log)
-
-    def __enter__(self):
-        deadline = time.monotonic() + 60
-        while "Chat in your browser" not in self.log.read_text():
-            if self.process.poll() is not None or time.monotonic() > deadline:
-                self.process.kill()
-                raise RuntimeError(self.log.read_text())
-            time.sleep(0.05)
-        return self
-
-    def __exit__(self, *_):
-        self.process.kill()
-        self.process.wait()
-        print(self.log.read_text())
-
-    def ctl(self, *arguments, text="", may_fail=False):
-        command = [BINARY, "ctl", "--data", self.data, *arguments]
-        result = subprocess.run(command, env=ENVIRONMENT, input=text, capture_output=True, text=True, check=False)
-        assert may_fail or result.returncode == 0, result.stderr
-        return result.stdout
+        super().__init__(directory, settings)
 
     def add_user(self, account):
         self.ctl("user", "add", account, text=f"{PASSWORD}\n")

@@ -7,29 +7,26 @@ import re
 import subprocess
 import time
 
-from deployment import free_ports
+from harness import background, free_port
 
 
 @contextlib.contextmanager
 def mail_server(directory, security="starttls"):
     """Yields the table [smtp] for a server in the same directory."""
-    (port,) = free_ports(1)
+    port = free_port()
     command = ["tests/mail/serve", str(port), directory, security]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
-        try:
-            assert any("listening" in line for line in process.stdout)
-            yield f"""
-                [smtp]
-                host = "127.0.0.1"
-                port = {port}
-                security = "{security}"
-                from = "Verona Chat <chat@example.com>"
-                username = "chat"
-                password_file = "{directory}/password"
-                ca = "{directory}/ca.pem"
-            """
-        finally:
-            process.kill()
+    with background(command, stdout=subprocess.PIPE, text=True) as process:
+        assert any("listening" in line for line in process.stdout)
+        yield f"""
+            [smtp]
+            host = "127.0.0.1"
+            port = {port}
+            security = "{security}"
+            from = "Verona Chat <chat@example.com>"
+            username = "chat"
+            password_file = "{directory}/password"
+            ca = "{directory}/ca.pem"
+        """
 
 
 def emails(server, user, at_least=1, domain="example.com"):

@@ -8,12 +8,15 @@ import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
+from harness import install
+
 
 def encode(data):
     return base64.urlsafe_b64encode(data).decode().rstrip("=")
 
 
 def openssl(*arguments, data=b""):
+    install("OpenSSL")
     return subprocess.run(["openssl", *arguments], input=data, capture_output=True, check=True).stdout
 
 

@@ -4,6 +4,8 @@ import socket
 import ssl
 import subprocess
 
+from harness import install
+
 EC_KEY = "ec -pkeyopt ec_paramgen_curve:P-256"
 
 
@@ -14,6 +16,7 @@ class Pki:
         self.request("Verona", EC_KEY, "-CA root.crt -CAkey root.key")
 
     def openssl(self, arguments):
+        install("OpenSSL")
         return subprocess.check_output(["openssl", *arguments.split()], cwd=self.directory)
 
     def request(self, name, key, options):

@@ -30,7 +30,7 @@ class SsoServer(Server):
         self.ctl("setting", "set", f"authentication.oidc.{key}", value)
 
     def diagnose(self, token):
-        return self.ctl("oidc", "test", "localhost", "--token", text=token, may_fail=True)
+        return self.ctl("oidc", "test", "localhost", "--token", text=token, succeeds=None)
 
     def log_in(self, token):
         """Returns "success", or the SASL error condition."""

@@ -9,7 +9,8 @@ import zipfile
 import pytest
 import requests
 from account import NEW_PASSWORD, PHONE, Session, check_page, expect_error, log_in, open_tab, post, status_of, submit
-from deployment import PASSWORD, Server, free_ports
+from deployment import PASSWORD, Server
+from harness import background, free_port
 from playwright.sync_api import expect
 
 MARKUP = '"><img src=x onerror=alert(1)>'
@@ -44,7 +45,7 @@ def post_as(page, form, **options):
     return post(page.url, {"_csrf": token, "password": PASSWORD} | form, cookies=cookies, **options).status_code
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_clients_see_the_edited_profile_and_a_scaled_photo(site, new_page):
     page, client = new_user(site, new_page(), "ann"), site.connect("ann@localhost")
     expect(page).to_have_title("Your account · Verona Chat")
@@ -122,7 +123,7 @@ def test_a_user_revokes_only_their_own_devices(site, new_page):
     assert "Monal" not in site.ctl("user", "clients", "carla@localhost")
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_a_user_exports_their_data_and_deletes_the_account(site, new_page):
     page, content = new_user(site, new_page(), "dan"), os.urandom(2_000_000)
     request = f"<request xmlns='urn:xmpp:http:upload:0' filename='film' size='{len(content)}'/>"
@@ -198,9 +199,9 @@ def test_a_session_serves_only_the_account_page(site, new_page):
     assert "eve@" not in requests.get(page.url, cookies={cookie["name"]: cookie["value"]}, timeout=60).text
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_a_single_sign_on_user_sees_what_applies_to_them(server, new_page):
-    (port,), page = free_ports(1), new_page()
+    port, page = free_port(), new_page()
     directory = subprocess.run(["tests/node/install"], capture_output=True, text=True, check=True).stdout.strip()
     settings = {
         "oidc.issuer": f"http://127.0.0.1:{port}",
@@ -211,20 +212,17 @@ def test_a_single_sign_on_user_sees_what_applies_to_them(server, new_page):
     for key, value in settings.items():
         server.ctl("setting", "set", f"authentication.{key}", value, "--domain", "localhost")
     command = ["node", f"{directory}/provider.js", str(port), f"{server.web}/account/sso-callback"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as provider:
-        try:
-            assert any("listening" in line for line in provider.stdout)
-            # The provider's own pages load a font from the Internet.
-            page.route(re.compile("^https://"), lambda route: route.abort())
-            page.goto(f"{server.web}/account/")
-            page.get_by_role("link", name="Single sign-on").click()
-            page.locator("[name=login]").fill("ben")
-            page.locator("[name=password]").fill("any")
-            page.get_by_role("button", name="Sign-in").click()
-            page.get_by_role("button", name="Continue").click()
-            expect(page.get_by_label("Full name")).to_have_value("ben of Verona")
-        finally:
-            provider.kill()
+    with background(command, stdout=subprocess.PIPE, text=True) as provider:
+        assert any("listening" in line for line in provider.stdout)
+        # The provider's own pages load a font from the Internet.
+        page.route(re.compile("^https://"), lambda route: route.abort())
+        page.goto(f"{server.web}/account/")
+        page.get_by_role("link", name="Single sign-on").click()
+        page.locator("[name=login]").fill("ben")
+        page.locator("[name=password]").fill("any")
+        page.get_by_role("button", name="Sign-in").click()
+        page.get_by_role("button", name="Continue").click()
+        expect(page.get_by_label("Full name")).to_have_value("ben of Verona")
     expect(page.get_by_label("Full name")).not_to_be_editable()
     assert post_as(page, {"_action": "profile", "name": "The Prince"}) == 400
     submit(page, "Save profile", {"Nickname": "Ben"})

@@ -24,7 +24,7 @@ def company(tmp_path_factory):
         assert not re.search("a translation is|reset.token", server.log.read_text())
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_an_administrator_invites_someone_who_registers_in_the_browser(company, console, new_page):
     company.ctl("setting", "set", "modules.invitations.accounts", "users")
     console.go("Users", "Invitations")
@@ -53,7 +53,7 @@ def test_an_administrator_invites_someone_who_registers_in_the_browser(company, 
     check_page(page, "used-link")
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_an_administrator_revokes_an_invitation_for_one_name(company, console):
     company.ctl("setting", "set", "modules.invitations.accounts", "users")
     console.go("Users", "Invitations")
@@ -84,7 +84,7 @@ def test_a_clients_invitation_has_a_landing_page_that_adds_the_contact(company, 
     client.send("", "xavi@localhost/Gajim.pc")
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_an_administrators_reset_link_works_once(company, console, new_page):
     console.go("Users")
     console.search("Carla Costa")
@@ -124,7 +124,7 @@ def test_a_reset_link_ends_with_the_access_that_it_was_made_for(company, console
     assert status_of(link) == 404
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_a_user_resets_a_forgotten_password_by_email(company, new_page):
     company.api("PATCH /users/elena.engel@localhost", email="greylisted@example.com")
     page = new_page(locale="de", **PHONE)

@@ -30,7 +30,7 @@ def recovery_email(site, name):
     return site.ctl("user", "recovery-email", f"{name}@localhost")
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_a_user_confirms_a_private_address(site, new_page):
     site.add_user("ann@localhost")
     page, phone = log_in(new_page(), site, "ann"), new_page(**PHONE)

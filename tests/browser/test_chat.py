@@ -2,7 +2,9 @@
 
 import pytest
 from deployment import PASSWORD
+from harness import run
 from playwright.sync_api import expect
+from vesta_process import BINARY
 
 
 def log_in(page, url, name):
@@ -25,7 +27,8 @@ def sees(page, text):
 
 @pytest.mark.parametrize("transport", ["websocket", "bosh"])
 def test_two_users_chat_join_a_room_and_send_a_picture(server, new_page, screenshots, transport):
-    assert f"{server.web}/chat/" in server.log.read_text()
+    server.wait_for_log(f"{server.web}/chat/")
+    run(BINARY, "chat-page", "install", "--directory", server.directory / "chat")
     url = f"{server.web}/?transport={transport}"
     romeo, juliet, sockets = new_page(), new_page(), []
     romeo.on("websocket", lambda socket: sockets.append(socket.url))

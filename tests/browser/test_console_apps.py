@@ -10,9 +10,10 @@ import pytest
 import requests
 from company import Company
 from console import assert_accessible
-from console_appearance import OVERFLOWS
 from crawl import TEXT, crawl, kind_of
+from harness import background
 from playwright.sync_api import expect
+from test_console_appearance import OVERFLOWS
 
 ANNA, BEN, ROOM = "anna.adler@localhost", "ben.braun@localhost", "dev@rooms.localhost"
 KEY = "a shared key of more than 32 bytes"
@@ -24,11 +25,8 @@ def providers(tmp_path_factory):
     """The mock providers' control URL and configuration."""
     directory = tmp_path_factory.mktemp("providers")
     scripts = subprocess.check_output(["tests/node/install"], text=True).strip()
-    with subprocess.Popen(["node", f"{scripts}/push-providers.js", directory], stdout=subprocess.PIPE, text=True) as process:
-        try:
-            yield process.stdout.readline().split()[-1], (directory / "push.toml").read_text()
-        finally:
-            process.kill()
+    with background(["node", f"{scripts}/push-providers.js", directory], stdout=subprocess.PIPE, text=True) as process:
+        yield process.stdout.readline().split()[-1], (directory / "push.toml").read_text()
 
 
 @pytest.fixture(scope="module")
@@ -86,7 +84,7 @@ def test_a_push_device_is_tested_and_removed(company, console, providers):
     assert company.api("GET /users/olga.ito@localhost/push-devices")["items"] == []
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_messages_sent_from_the_console_reach_a_subscribers_inbox(company, console):
     console.open(f"/room?room={ROOM}&tab=subscribers")
     console.run("Add subscriber", {"User": ["ben.braun"], "Nickname": "Ben"}, "Subscribed")
@@ -104,7 +102,7 @@ def test_messages_sent_from_the_console_reach_a_subscribers_inbox(company, conso
     console.run(f"Unsubscribe: {ROOM}", notice="no longer subscribed")
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_a_subscription_is_edited_and_ends_with_the_rooms_option(company, console):
     room = "lobby@rooms.localhost"
     for member in [ANNA, "uwe.wolf@localhost"]:
@@ -122,7 +120,7 @@ def test_a_subscription_is_edited_and_ends_with_the_rooms_option(company, consol
     expect(console.main).to_contain_text("Nobody is subscribed")
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_a_user_is_subscribed_with_the_defaults_and_removed_in_bulk(company, console):
     company.api("POST /rooms", room="help@rooms.localhost")
     console.open("/user?account=tina.park@localhost&tab=groups")
@@ -135,7 +133,7 @@ def test_a_user_is_subscribed_with_the_defaults_and_removed_in_bulk(company, con
     assert company.api("GET /rooms/help@rooms.localhost/subscribers")["items"] == []
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_app_tokens_are_set_up_checked_and_revoked(console):
     console.go("Login and access", "App tokens (JWT)")
     console.submit({"Log in with the app's tokens": True, "Shared key": "short"}, "32 bytes")
@@ -153,7 +151,7 @@ def test_app_tokens_are_set_up_checked_and_revoked(console):
         assert not any(secret in console.page.content() for secret in [KEY, token, "PRIVATE KEY"])
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_a_back_end_gets_its_token_and_webhook(company, console, providers):
     console.go("Integrations", "Chat in apps")
     console.run("Create token", {"Name": "Shop"})
@@ -164,7 +162,7 @@ def test_a_back_end_gets_its_token_and_webhook(company, console, providers):
     assert company.api("GET /webhooks")["items"][0]["events"] == ["message.direct", "message.room"]
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_the_overview_shows_a_failing_provider(company, console, providers):
     register_device(company, "rita.ito@localhost", "ritas-token")
     script = {"token": "ritas-token", "responses": [{"status": 503}] * 20}
@@ -187,7 +185,7 @@ def filled(company):
     return company
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 @pytest.mark.parametrize(("role", "language"), [("viewer", "es"), ("administrator --domain localhost", "de")])
 def test_lesser_roles_get_only_links_that_work(filled, role, language):
     filled.ctl("role", "grant", "uwe.horn@localhost", *role.split())
@@ -196,7 +194,7 @@ def test_lesser_roles_get_only_links_that_work(filled, role, language):
     assert any("Has my order shipped?" in it.text for it in pages.values()) == (role != "viewer")
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 @pytest.mark.parametrize("width", [1366, 390])
 def test_pages_are_accessible_and_fit_the_screen(filled, console, screenshots, width):
     console.page.set_viewport_size({"width": width, "height": 850})

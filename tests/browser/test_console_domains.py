@@ -2,7 +2,6 @@
 
 import base64
 import contextlib
-import shutil
 import socket
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -11,11 +10,12 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from company import Company
 from console import Console
-from deployment import BINARY, ENVIRONMENT, free_ports
+from harness import background, free_port, install
 from pki import Pki
 from playwright.sync_api import expect
+from vesta_process import BINARY, ENVIRONMENT
 
-DNS_PORT, CLOSED_PORT, FEDERATION_PORT = free_ports(3)
+DNS_PORT, CLOSED_PORT, FEDERATION_PORT = free_port(), free_port(), free_port()
 SETTINGS = f"""
 administration.dns_servers = ["127.0.0.1:{DNS_PORT}"]
 federation.starttls = ["127.0.0.1:{FEDERATION_PORT}"]
@@ -39,14 +39,12 @@ def pki(tmp_path):
 
 @contextlib.contextmanager
 def dns_server(*records):
+    install("dnsmasq")
     options = f"-d -C /dev/null -p {DNS_PORT} -a 127.0.0.1 --bind-interfaces --no-resolv --no-hosts --local=/test/"
-    command = [shutil.which("dnsmasq") or "/usr/sbin/dnsmasq", *options.split(), *records]
-    with subprocess.Popen(command, stderr=subprocess.PIPE) as process:
-        try:
-            assert b"started" in process.stderr.readline()
-            yield
-        finally:
-            process.kill()
+    command = ["dnsmasq", *options.split(), *records]
+    with background(command, stderr=subprocess.PIPE) as process:
+        assert b"started" in process.stderr.readline()
+        yield
 
 
 def upload(console, files, notice):
@@ -56,7 +54,7 @@ def upload(console, files, notice):
     console.submit(notice=notice)
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_add_and_remove_a_domain(company, console):
     console.go("Domains")
     console.run("Add domain", {"Domain name": "rooms.localhost"})
@@ -68,7 +66,7 @@ def test_add_and_remove_a_domain(company, console):
     assert company.api("GET /domains?search=shop")["total"] == 0
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_replace_the_self_signed_certificate_and_return_to_it(company, console, pki):
     pki.issue("leaf", "branch.localhost")
     console.go("Domains", "branch.localhost", "Upload certificate")
@@ -99,7 +97,7 @@ def test_learn_why_a_file_is_refused(console, pki):
         expect(console.error_of(label)).to_be_visible()
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_upload_files_in_each_format(company, pki):
     pki.issue("ec", "*.formats.localhost")
     pki.issue("rsa", "*.formats.localhost", "rsa:2048")
@@ -129,7 +127,7 @@ def test_upload_files_in_each_format(company, pki):
         list(pool.map(check, domains, cases))
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_see_why_acme_fails(console):
     console.go("Domains", "localhost")
     expect(console.main).to_contain_text("Order failed")
@@ -141,7 +139,7 @@ def test_see_why_acme_fails(console):
     console.run("Retry now: rooms.localhost", {}, notice="Contacting the CA for rooms.localhost")
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_find_and_add_the_missing_dns_records(company, console):
     records = [
         "--host-record=xmpp.capulet.test,192.0.2.7",
@@ -213,7 +211,7 @@ def test_check_dns_without_a_running_server(tmp_path):
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_overview_reports_a_wrong_name_and_a_failed_order(tmp_path, new_page):
     Pki(tmp_path).issue("other", "other.test")
     files = f'certificate = "{tmp_path}/other.crt", key = "{tmp_path}/other.key"'

@@ -6,7 +6,7 @@ from playwright.sync_api import expect
 GROUPS, BOOKMARKS = "/domains/localhost/groups", "/domains/localhost/bookmarks"
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_create_a_group_and_change_its_members(company, console):
     console.go("Groups")
     console.run("Create group", {"Name": "Sales", "Description": "Contracts and patents"})
@@ -28,7 +28,7 @@ def test_share_a_group_with_another(company, console):
     company.connect("anna.braun@localhost").send(request, "<group>Support</group>")
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_edits_keep_a_groups_sharing_and_description(company, console):
     company.api(f"POST {GROUPS}", name="Patients", shared_with="nobody", description="Ward 1\nWard 2")
     console.go("Groups", "Patients", "Properties")

@@ -1,15 +1,11 @@
 """Tests the console's LDAP page against OpenLDAP."""
 
-import time
 
 from console import Console, assert_accessible
 from deployment import PASSWORD, Server
+from harness import until
 from playwright.sync_api import expect
 from slapd import BASE, Slapd
-
-
-def person(name):
-    return f"dn: uid={name},{BASE}\nobjectClass: inetOrgPerson\ncn: {name}\nsn: {name}\nuserPassword: {PASSWORD}\n\n"
 
 
 def settings(slapd):
@@ -19,20 +15,13 @@ def settings(slapd):
         """
 
 
-def wait_for_first_synchronization(server):
-    deadline = time.monotonic() + 60
-    while "users\t0" in server.ctl("ldap", "status", "localhost"):
-        assert time.monotonic() < deadline
-        time.sleep(0.1)
-
-
 def test_only_the_mass_removal_in_the_dialog_is_confirmed(new_page, tmp_path):
     names = ["ann", "ben", "cleo", "dan", "eve"]
-    with Slapd(tmp_path / "slapd", "".join(map(person, names))) as slapd, Server(tmp_path, settings(slapd)) as server:
+    with Slapd().running(tmp_path / "slapd", names, PASSWORD) as slapd, Server(tmp_path, settings(slapd)) as server:
         server.add_user("admin@localhost")
         server.ctl("role", "grant", "admin@localhost", "administrator")
         console = Console(server, new_page())
-        wait_for_first_synchronization(server)
+        until(lambda: "users\t0" not in server.ctl("ldap", "status", "localhost"))
         clients = {name: server.connect(f"{name}@localhost") for name in names}
         slapd.delete_users("ann", "ben", "cleo")
         server.ctl("ldap", "sync", "localhost")

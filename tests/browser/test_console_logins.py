@@ -2,7 +2,6 @@
 
 import io
 import sqlite3
-import time
 import zipfile
 from contextlib import closing
 from http.client import HTTPConnection
@@ -12,18 +11,12 @@ import pytest
 import requests
 from company import user_name
 from deployment import PASSWORD, Server
+from harness import until
 from playwright.sync_api import expect
 
 
-def wait_until(condition):
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.1)
-
-
 def wait_for_result(company, account, result):
-    wait_until(lambda: result in [it["result"] for it in company.api(f"GET /users/{account}/logins")["items"]])
+    until(lambda: result in [it["result"] for it in company.api(f"GET /users/{account}/logins")["items"]])
 
 
 def try_console(server, account, password, source="127.0.0.1"):
@@ -39,7 +32,7 @@ def open_user(console, name):
     console.follow(console.row(user_name(name)).get_by_role("link").first)
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_find_a_lock_and_lift_it(company, console):
     account = "greta.horn@localhost"
     company.api(f"PUT /users/{account}/lock")
@@ -72,7 +65,7 @@ def test_find_a_banned_address_and_lift_the_ban(company, console):
     try_console(company, account, PASSWORD, source="127.0.0.7")
     wait_for_result(company, account, "no-role")
     company.api("POST /bans", network="127.0.0.7")
-    wait_until(lambda: company.api(f"GET /users/{account}/login-diagnosis")["items"][0]["cause"] == "banned")
+    until(lambda: company.api(f"GET /users/{account}/login-diagnosis")["items"][0]["cause"] == "banned")
     open_user(console, "Olga Park")
     expect(console.main).to_contain_text("has no role")
     console.run("Lift the ban")
@@ -99,7 +92,7 @@ def test_shorter_retention_deletes_the_history(tmp_path, retention, cause):
         server.add_user("ann@localhost")
         for name in ("nobody", "ann"):
             try_console(server, name, "forgotten")
-        wait_until(lambda: stored() == [("ann@localhost",)])
+        until(lambda: stored() == [("ann@localhost",)])
     with Server(tmp_path, f'administration.login_history_retention = "{retention}"') as server:
-        wait_until(lambda: stored() == [])
+        until(lambda: stored() == [])
         assert cause in server.ctl("user", "diagnose", "ann@localhost")

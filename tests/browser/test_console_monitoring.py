@@ -56,7 +56,7 @@ def test_find_and_disconnect_a_session(company, console):
     busy.send("", "</stream:stream>")
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_page_through_the_newest_sessions(company, console):
     _clients = [company.connect(f"{user_name(name)}@localhost") for name in NAMES[:52]]
     console.go("Sessions", "Connected", "Connected", "Next")

@@ -92,7 +92,7 @@ SAVE_UNCHANGED = """async (isForced) => {
 }"""
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_saving_any_form_unchanged_changes_nothing(company, pages, console):
     def state():
         settings = company.api("GET /settings?limit=1000&domain=localhost")["items"]
@@ -111,7 +111,7 @@ def test_saving_any_form_unchanged_changes_nothing(company, pages, console):
     assert state() == before
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_the_menu_fits_a_laptop_and_its_pages_are_accessible(pages, console):
     console.page.set_viewport_size({"width": 1366, "height": 625})
     console.open("/")

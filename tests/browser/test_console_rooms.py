@@ -33,7 +33,7 @@ def test_create_a_private_room_for_a_group(company, console):
     console.run("Remove: rita.wolf@localhost", notice="Add another owner first")
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_members_cannot_post_announcements(company, console):
     room = open_new_room(company, console, "news")
     console.click("Members")
@@ -51,7 +51,7 @@ def test_members_cannot_post_announcements(company, console):
     assert len(company.api(f"GET /rooms/{room}/join-history")["messages"]) == 2
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_find_a_room_then_kick_and_ban_an_occupant(company, console):
     room = "lobby@rooms.localhost"
     client, _ = join(company, "hugo.wolf", room)
@@ -99,7 +99,7 @@ def test_read_and_clear_the_history(company, console):
     late.send("", "Fresh start")
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_a_new_service_gives_its_defaults_to_rooms_of_clients(company, console):
     console.go("Rooms", "Services and defaults")
     console.run("Add service", {"Subdomain": "teams", "Description": "Projects"}, "Added")
@@ -128,7 +128,7 @@ def test_defaults_are_removed_with_their_domain(company):
     assert not company.api("GET /domains/old.localhost/room-services/rooms/defaults")["members_only"]
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_a_mistyped_user_name_is_refused(company, console):
     room = open_new_room(company, console, "typos")
     console.click("Bans")

@@ -41,7 +41,7 @@ def test_let_only_one_user_create_rooms(company, console):
     assert stored(company, "modules.muc.") == {"creation": "nobody", "administrators": "greta.horn@localhost"}
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_give_one_domain_its_own_retention_and_reset_it(company, console):
     label = "Delete archived messages after"
     console.go("Settings", "Archiving")
@@ -90,7 +90,7 @@ def test_find_a_user_a_room_and_a_group(console):
         expect(console.main.get_by_role("heading", level=1)).to_contain_text(name)
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_administrator_of_one_domain_sets_its_message_of_the_day(company, new_page):
     company.add_user("boss@branch.localhost")
     company.ctl("role", "grant", "boss@branch.localhost", "administrator", "--domain", "branch.localhost")

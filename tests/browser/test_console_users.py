@@ -54,7 +54,7 @@ def test_change_a_users_name_after_a_marriage(company, console):
     assert company.api("GET /users/rita.weiss@localhost")["email"] == "rita.vogel@example.com"
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_lock_several_users_then_unlock_one_and_delete_another(company, console):
     console.go("Users")
     console.search("Novak")
@@ -73,7 +73,7 @@ def test_lock_several_users_then_unlock_one_and_delete_another(company, console)
     assert company.api("GET /users?domain=localhost&search=novak")["total"] == 19
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_add_selected_users_to_a_group_and_remove_one_again(company, console):
     console.go("Users")
     console.search("Nils Ito")
@@ -98,7 +98,7 @@ def test_add_edit_and_remove_a_contact(company, console):
     assert roster() == []
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_trace_a_users_client_and_disconnect_it(company, console):
     client = company.connect("hugo.wolf@localhost")
     open_user(console, "Hugo Wolf", "Trace")
@@ -110,7 +110,7 @@ def test_trace_a_users_client_and_disconnect_it(company, console):
     client.send("", "</stream:stream>")
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_a_viewer_of_one_domain_sees_roles_and_groups_but_no_actions(company, new_page):
     company.api("PUT /roles/anna.braun@localhost", role="viewer", domain="localhost")
     console = Console(company, new_page(), "anna.braun@localhost")
@@ -122,7 +122,7 @@ def test_a_viewer_of_one_domain_sees_roles_and_groups_but_no_actions(company, ne
         expect(console.main.locator("[href^='/run/'], .error")).to_have_count(0)
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_import_export_and_erase_users(company, console):
     def upload(content):
         file = {"name": "users.csv", "mimeType": "text/csv", "buffer": content.encode("utf-16")}

@@ -5,7 +5,7 @@ import os
 import pty
 import subprocess
 
-from deployment import BINARY, ENVIRONMENT
+from vesta_process import BINARY, ENVIRONMENT
 
 QUESTION = "Continue? [y/N]"
 

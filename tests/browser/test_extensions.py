@@ -62,7 +62,7 @@ def test_add_and_test_a_webhook(company, console, refusing_url):
     console.run("Send test event", notice="private address")
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_set_up_a_news_node(company, console):
     console.go("Rooms", "Pubsub nodes")
     console.run("Create node", {"Name": "news", "Title": "News", "Who may read": "Users with permission"}, "Created")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_no_request_gives_a_server_error_or_an_undocumented_response(server, tmp_path):
     token = server.ctl("token", "create", "fuzzer", "administrator").split()[-1]
     server.add_user("romeo@localhost")

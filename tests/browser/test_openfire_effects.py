@@ -106,7 +106,7 @@ def test_ambiguous_ban_covers_the_domain_and_the_user(api: Api) -> None:
     assert api.get("chatrooms/ward/outcasts") == {"outcasts": []}
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_room_change_that_hits_a_limit_is_undone(api: Api) -> None:
     def long_addresses(prefix: str) -> list[str]:
         return [f"{prefix}{number:01000}@far.example" for number in range(900)]

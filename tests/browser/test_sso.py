@@ -5,19 +5,18 @@ import subprocess
 
 import pytest
 from console import Console, assert_accessible
-from deployment import free_ports
+from harness import background, free_port
 from playwright.sync_api import expect
 
 
 @pytest.fixture
 def issuer(server):
-    (port,) = free_ports(1)
+    port = free_port()
     directory = subprocess.run(["tests/node/install"], capture_output=True, text=True, check=True).stdout.strip()
     command = ["node", f"{directory}/provider.js", str(port), f"{server.console}/login/oidc/callback"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as provider:
+    with background(command, stdout=subprocess.PIPE, text=True) as provider:
         assert any("listening" in line for line in provider.stdout)
         yield f"http://127.0.0.1:{port}"
-        provider.kill()
 
 
 def sign_on(page, url, user):

@@ -45,7 +45,7 @@ def is_logged_in(page, server):
 
 
 @pytest.mark.parametrize("introspect", ["false", "true"])
-@pytest.mark.slow
+@pytest.mark.extended
 def test_only_access_tokens_log_in(tmp_path, provider, introspect):
     def issue(claims, **header):
         token = provider.sign({name: value for name, value in claims.items() if value is not None}, **header)

@@ -8,8 +8,9 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
-from deployment import BINARY, ENVIRONMENT, free_ports
+from harness import free_port, install
 from playwright.sync_api import Page, expect
+from vesta_process import BINARY, ENVIRONMENT
 
 TUTORIAL = Path(__file__).parents[2] / "docs/apps/tutorial.md"
 # The commands that keep running, and what they print when they are ready.
@@ -35,8 +36,9 @@ def running(command: str, ready: str, directory: Path, environment: dict[str, st
 
 @pytest.fixture
 def app_url(tmp_path: Path) -> Iterator[str]:
-    ports = dict(zip(["3000", "5222", "7070", "9090"], map(str, free_ports(4)), strict=True))
-    (tmp_path / "vesta").symlink_to(Path(BINARY).resolve())
+    install("npm", "OpenSSL")
+    ports = {shown: str(free_port()) for shown in ["3000", "5222", "7070", "9090"]}
+    (tmp_path / "vesta").symlink_to(BINARY)
     environment = ENVIRONMENT | {
         "PATH": f"{tmp_path}:{ENVIRONMENT['PATH']}",
         "npm_config_prefer_offline": "true",
@@ -76,7 +78,7 @@ def log_in(page: Page, name: str) -> None:
     expect(page.get_by_role("status")).to_have_text(f"Logged in as {name}")
 
 
-@pytest.mark.slow
+@pytest.mark.extended
 def test_customers_and_agent_chat(app_url: str, new_page: Callable[..., Page], screenshots: Path) -> None:
     ann, ben, agent = pages = [new_page(viewport={"width": 820, "height": 520}) for _ in range(3)]
     for page in pages:

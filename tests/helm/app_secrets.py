@@ -2,11 +2,13 @@
 
 import functools
 import json
-import subprocess
+
+from harness import install, run
 
 
 def openssl(command):
-    return subprocess.run(["openssl", *command.split()], capture_output=True, text=True, check=True).stdout
+    install("OpenSSL")
+    return run("openssl", *command.split())
 
 
 @functools.cache

@@ -6,6 +6,7 @@ import subprocess
 from pathlib import Path
 
 import yaml
+from harness import tool
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "helm/vesta"
@@ -17,7 +18,7 @@ EXAMPLES = {"trial": TRIAL, "cluster": CLUSTER} | {
 
 
 def helm(*arguments, values):
-    command = [os.environ["HELM"], *arguments, str(CHART), "--values", "-"]
+    command = [tool("helm"), *arguments, str(CHART), "--values", "-"]
     return subprocess.run(command, input=json.dumps(values), capture_output=True, text=True, check=False)
 
 

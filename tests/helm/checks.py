@@ -1,11 +1,11 @@
 """Checks rendered objects against Kubernetes's schemas, and their configuration files with `vesta config check`."""
 
-import os
 import re
-import subprocess
 
 import kubernetes_validate
 from app_secrets import app_secrets
+from harness import run
+from vesta_process import BINARY
 
 CUSTOM_GROUPS = ("cert-manager.io", "gateway.networking.k8s.io", "keda.sh", "monitoring.coreos.com", "postgresql.cnpg.io", "barmancloud.cnpg.io")
 
@@ -17,9 +17,8 @@ def assert_kubernetes_accepts(objects, version):
 
 
 def assert_server_accepts(objects, tmp_path):
-    binary = os.environ["VESTA_TEST_BINARY"]
     for arguments in (["ca"], ["issue", "--role", "session-router"]):
-        subprocess.run([binary, "certificates", *arguments], cwd=tmp_path, check=True, capture_output=True, executable=os.path.abspath(binary))
+        run(BINARY, "certificates", *arguments, cwd=tmp_path)
     (tmp_path / "secret").write_text("name=a value that is long enough for a signing key")
     (tmp_path / "url").write_text("postgres://vesta@localhost/vesta")
     stand_ins = {"ca.crt": "authority.pem", "tls.crt": "session-router.pem", "tls.key": "session-router.key"}
@@ -33,5 +32,4 @@ def assert_server_accepts(objects, tmp_path):
         (tmp_path / "vesta.toml").write_text(local)
         # Without a role, the check demands the keys of app tokens, which only routers have.
         role = ["--role=connection-manager"] if name.endswith("-manager") and '"jwt"' in text else []
-        result = subprocess.run([binary, "config", "check", *role, tmp_path / "vesta.toml"], env={}, capture_output=True, text=True, check=False)
-        assert result.returncode == 0, result.stderr
+        run(BINARY, "config", "check", *role, tmp_path / "vesta.toml", env={})

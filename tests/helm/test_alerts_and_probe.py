@@ -7,6 +7,7 @@ import subprocess
 import pytest
 import tomllib
 from chart import CLUSTER, TRIAL, refusal, render
+from harness import install
 
 
 def with_rules(interval="30s", **rules):
@@ -36,6 +37,7 @@ def test_every_alert_can_be_tuned(defaults, tmp_path):
             "annotations": before["annotations"] | {"summary": text},
         }
     (tmp_path / "rules.yaml").write_text(json.dumps(objects["PrometheusRule/vesta"]["spec"]))
+    install("Prometheus")
     subprocess.run(["promtool", "check", "rules", tmp_path / "rules.yaml"], check=True)
 
 

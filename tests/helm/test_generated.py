@@ -1,12 +1,12 @@
 """Generates values.schema.json, the file of defaults and the tables of values from the comments in values.yaml."""
 
 import json
-import os
 import re
 import subprocess
 
 import yaml
 from chart import CHART, ROOT, assert_current
+from vesta_process import BINARY
 
 TYPES = {bool: "boolean", int: "integer", float: "number", str: "string", list: "array", dict: "object"}
 NUMBER = r"^-?([0-9]+[.]?[0-9]*|[.][0-9]+)([eE][-+]?[0-9]+)?$"
@@ -71,7 +71,7 @@ def test_defaults_are_current():
 
 
 def test_configuration_keys_are_current():
-    keys = subprocess.check_output([os.environ["VESTA_TEST_BINARY"], "config", "print-keys"], text=True)
+    keys = subprocess.check_output([BINARY, "config", "print-keys"], text=True)
     assert_current(CHART / "files/config-keys.yaml", NOTICE + keys)
 
 

@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from harness import install
 
 ROOT = Path(__file__).resolve().parents[2]
 VERSION = yaml.safe_load((ROOT / "helm/vesta/Chart.yaml").read_text())["appVersion"]
@@ -101,6 +102,7 @@ class Machine:
 @pytest.fixture(scope="module")
 def server(tmp_path_factory):
     path = tmp_path_factory.mktemp("target") / "vesta"
+    install("cc")
     subprocess.run(["cc", "-x", "c", "-o", path, "-"], input=SERVER, text=True, check=True)
     return path
 

@@ -1,6 +1,5 @@
 """Runs the containers of the preflight Job as processes, with their volumes as directories."""
 
-import os
 import re
 import subprocess
 
@@ -8,6 +7,7 @@ import pytest
 import yaml
 from app_secrets import app_secrets
 from chart import CLUSTER, EXAMPLES, ROOT, TRIAL, render
+from vesta_process import BINARY
 
 DATABASE = {"database": {"uri": "postgres://vesta@localhost/vesta"}}
 LDAP = {"urls": ["ldaps://dc.example.com"], "bind_dn": "cn=vesta", "base_dn": "dc=example"}
@@ -60,7 +60,7 @@ def errors(tmp_path_factory):
             for name, text in volumes[mount["name"]].items():
                 (directory / name).write_text(local(text))
         environment = {it["name"]: local(it["value"]) for it in container["env"] if "value" in it}
-        command = [os.environ["VESTA_TEST_BINARY"], *map(local, container["args"])]
+        command = [BINARY, *map(local, container["args"])]
         result = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
         return f"{container['name']}: {result.stderr}" if result.returncode else ""
 

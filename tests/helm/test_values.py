@@ -6,6 +6,7 @@ import subprocess
 import pytest
 import tomllib
 from chart import CLUSTER, ROOT, TRIAL, helm, pods, refusal, render, secret_holders, server_pods
+from harness import install
 
 ROUTERS = "StatefulSet/vesta-router"
 
@@ -77,6 +78,7 @@ def test_alerts_are_scoped_to_the_release_and_dashboards_arrive_unchanged(tmp_pa
     spec = objects["PrometheusRule/vesta"]["spec"]
     assert all('{namespace="default"' in rule["expr"] for rule in spec["groups"][0]["rules"])
     (tmp_path / "rules.yaml").write_text(json.dumps(spec))
+    install("Prometheus")
     subprocess.run(["promtool", "check", "rules", tmp_path / "rules.yaml"], check=True)
     dashboards = {f"vesta-{path.name}": path.read_text() for path in (ROOT / "deploy/monitoring/dashboards").iterdir()}
     assert objects["ConfigMap/vesta-dashboards"]["data"] == dashboards

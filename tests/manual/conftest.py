@@ -3,6 +3,8 @@ import subprocess
 
 import pytest
 from code_blocks import ROOT
+from harness import install
+from vesta_process import BINARY
 
 
 @pytest.fixture(scope="session")
@@ -19,11 +21,10 @@ def build_packages(tmp_path_factory):
         subprocess.run([ROOT / "deploy/package", "--binary", binary, "--output", output], env=environment, check=True)
         return output
 
-    if subprocess.run(["dpkg-checkbuilddeps", "-I", ROOT / "deploy/debian/control"], check=False).returncode != 0:
-        subprocess.run([ROOT / "tests/install", "debhelper"], check=True)
+    install("build-essential", "debhelper")
     return build
 
 
 @pytest.fixture(scope="session")
 def packages(build_packages):
-    return build_packages(os.environ["VESTA_TEST_BINARY"])
+    return build_packages(BINARY)

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from debian_machine import CONTAINER, Machine
+from harness import install
 
 SERVER_ADDRESS = "192.0.2.10"
 CLIENT_ADDRESS = "192.0.2.1"
@@ -141,6 +142,7 @@ class Internet:
 
     def start_prosody(self, user: str, password: str) -> None:
         """Serves `example.net` with one account. It accepts only servers with a valid certificate."""
+        install("Prosody")
         config = self.directory / "prosody.cfg.lua"
         config.write_text(f"""run_as_root = true
             data_path = "{self.directory}"
@@ -159,6 +161,7 @@ class Internet:
 @contextmanager
 def connect(machine: Machine, directory: Path, zone: str) -> Iterator[Internet]:
     """Gives the machine `SERVER_ADDRESS`, and publishes the zone's A and SRV records."""
+    install("iproute2", "curl", "dnsmasq", "OpenSSL", "Pebble")
     with ExitStack() as cleanup:
         internet = Internet(directory, cleanup)
         internet.link(machine)

@@ -9,6 +9,8 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from vesta_process import BINARY
+
 ROOT = Path(__file__).resolve().parents[2]
 FENCED_BLOCK = re.compile(r"^ *```(\S*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 CODE_SPAN = re.compile(r"(?<!`)(`+)(?!`)(.+?)(?<!`)\1(?!`)", re.DOTALL)
@@ -61,7 +63,7 @@ def assert_no_problems(check: Callable[[Page], Iterable[str]], skip: tuple[str, 
 
 def run_vesta(*arguments: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
     """Runs the binary without the caller's `VESTA_…` and `OTEL_…` variables."""
-    command = [os.environ["VESTA_TEST_BINARY"], *arguments]
+    command = [BINARY, *arguments]
     return subprocess.run(command, input=stdin, env={}, capture_output=True, text=True, timeout=60, check=False)
 
 

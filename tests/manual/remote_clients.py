@@ -10,6 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from xml.sax.saxutils import unescape
 
+from harness import install
 from internet import TIMEOUT_SECONDS, Internet
 from terminal import PASSWORD
 
@@ -105,6 +106,7 @@ class TcpClient(PipedClient):
 
 class WebSocketClient(PipedClient):
     def __init__(self, internet: Internet, account: str, host: str, header: str = "Accept: */*") -> None:
+        install("python3-websocket")
         options = ["--raw", "--origin", f"https://{host}", "--headers", header, "--subprotocols", "xmpp"]
         super().__init__(internet, account, ["wsdump", f"wss://{host}/ws", *options])
 

@@ -10,20 +10,13 @@ from pathlib import Path
 import tomllib
 from code_blocks import ROOT, Step, blocks
 from debian_machine import Machine, boot
+from harness import install
 from internet import Internet, connect, eventually
 from terminal import Terminal, assert_shows
 
 PRODUCTION = "docs/operators/production.md"
 # The pages tell the reader to wait for the output of these commands, or show them right after a restart.
 REPEATED_COMMANDS = ("certificate list", "checklist show", "find /var/lib/caddy", "smoke-test")
-PACKAGES_BY_PROGRAM = {
-    "/usr/sbin/dnsmasq": "dnsmasq-base",
-    "npm": "npm",
-    "pebble": "pebble",
-    "prosody": "prosody",
-    "turnutils_uclient": "coturn",
-    "wsdump": "python3-websocket",
-}
 
 
 @dataclass
@@ -52,13 +45,9 @@ class Server:
             run()
 
 
-def install_missing_programs() -> None:
-    if missing := [package for program, package in PACKAGES_BY_PROGRAM.items() if not shutil.which(program)]:
-        subprocess.run([ROOT / "tests/install", *missing], check=True)
-
-
 def fetch_chat_page(machine: Machine) -> dict[str, str]:
     """Puts Converse.js on the machine. Returns the replacement that makes `vesta chat-page install` use that copy."""
+    install("npm")
     version = tomllib.loads((ROOT / "src/server/converse.lock").read_text())["version"]
     subprocess.run(["npm", "pack", "--silent", f"converse.js@{version}"], cwd=machine.root / "srv", check=True)
     return {"chat-page install": f"chat-page install --archive /srv/converse.js-{version}.tgz"}
@@ -67,7 +56,6 @@ def fetch_chat_page(machine: Machine) -> dict[str, str]:
 @contextmanager
 def new_server(directory: Path, packages: Path, downloads: list[str], extra_records: str = "") -> Iterator[Server]:
     """A machine with Vesta's package in the home directory, and the production guide's records in DNS."""
-    install_missing_programs()
     [zone] = (block.text for block in blocks(PRODUCTION, "Publish the DNS records") if block.language == "text")
     with (
         boot(directory / "machine", *downloads) as machine,

@@ -1,11 +1,12 @@
 """Runs the commands of the pages about administration, as they are written, against a server on its default ports."""
 
 import os
-from pathlib import Path
 
 import pytest
 from code_blocks import blocks
+from harness import install
 from terminal import Terminal, assert_shows
+from vesta_process import BINARY
 
 CONFIGURATION = """
 storage.search_index = true
@@ -36,12 +37,13 @@ NEEDS_AN_OCCUPANT = "vesta ctl room kick"
 @pytest.fixture
 def terminal(tmp_path):
     """A shell in a network namespace of its own, in which `vesta serve` runs."""
-    (tmp_path / "vesta").symlink_to(Path(os.environ["VESTA_TEST_BINARY"]).resolve())
+    install("ss", "curl", "jq")
+    (tmp_path / "vesta").symlink_to(BINARY)
     (tmp_path / "vesta.toml").write_text(CONFIGURATION)
     shell = Terminal(["unshare", "--map-root-user", "--net"], {"PATH": f"{tmp_path}:{os.environ['PATH']}"}, tmp_path)
     try:
         shell.run("ip link set lo up; vesta serve --config vesta.toml &> log & server=$!")
-        shell.run("until grep -qs 'Chat in your browser' log; do kill -0 $server || break; sleep 0.05; done")
+        shell.run("until curl -sf 127.0.0.1:5281/readyz; do kill -0 $server || break; sleep 0.05; done")
         # With a pipe as its output, `vesta ctl` asks for no confirmation.
         shell.run('vesta() { command vesta "$@" | cat; }')
         shell.run('curl() { command curl --silent --show-error --fail-with-body "$@"; }')

@@ -8,8 +8,9 @@ import pytest
 from code_blocks import ROOT, blocks
 from debian_machine import boot
 from terminal import PASSWORD
+from vesta_process import BINARY
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.debian
 
 PAGE = "docs/operators/install.md"
 RELEASED_UNIT = "9ea2409:deploy/vesta.service"
@@ -86,7 +87,7 @@ def server(tmp_path, packages):
 
 @pytest.fixture
 def current():
-    return os.environ["VESTA_TEST_BINARY"]
+    return BINARY
 
 
 @pytest.fixture

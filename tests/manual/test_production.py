@@ -5,12 +5,13 @@ import subprocess
 
 import pytest
 from code_blocks import blocks
+from harness import install
 from internet import PRIVATE_ADDRESS, eventually
 from remote_clients import TcpClient, WebSocketClient
 from server_guides import PRODUCTION, fetch_chat_page, new_server
 from terminal import PASSWORD
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.manual
 
 
 @pytest.fixture(scope="module")
@@ -64,6 +65,7 @@ def test_prosody_user_chats_and_joins_a_room(server):
 
 
 def test_turn_accepts_credentials_from_vesta_but_no_private_peer(server):
+    install("coturn")
     juliet = TcpClient(server.internet, "juliet@example.com")
     services = juliet.request("get", "<services xmlns='urn:xmpp:extdisco:2' type='turn'/>", "example.com")
     user, password, host = (re.search(f" {name}='(.*?)'", services)[1] for name in ("username", "password", "host"))

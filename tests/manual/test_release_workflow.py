@@ -8,6 +8,7 @@ import pytest
 import tomllib
 import yaml
 from code_blocks import ROOT
+from harness import run, tool
 
 WORKFLOW = ROOT / ".github/workflows/release.yml"
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
@@ -69,8 +70,6 @@ def test_published_chart_uses_the_published_image(checkout):
     assert values["image"]["repository"] == "registry.example/owner/vesta"
 
 
-@pytest.mark.slow
+@pytest.mark.debian
 def test_actionlint_finds_no_fault():
-    actionlint = subprocess.check_output([ROOT / "tests/tool", "actionlint"], text=True).strip()
-    result = subprocess.run([actionlint, WORKFLOW], capture_output=True, text=True, check=False)
-    assert result.returncode == 0, result.stdout + result.stderr
+    run(tool("actionlint"), WORKFLOW)

@@ -14,7 +14,7 @@ from remote_clients import BoshClient, TcpClient, WebSocketClient
 from server_guides import PRODUCTION, fetch_chat_page, new_server
 from terminal import PASSWORD
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.manual
 
 PAGE = "docs/operators/reverse-proxies.md"
 DOWNLOADS = {

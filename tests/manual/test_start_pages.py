@@ -8,7 +8,9 @@ from contextlib import ExitStack
 import pytest
 import tomllib
 from code_blocks import ROOT, blocks
+from harness import install
 from terminal import PASSWORD, Terminal, assert_shows
+from vesta_process import BINARY, ENVIRONMENT
 
 FIRST_RUN = "docs/start/first-run.md"
 CLIENTS = "docs/start/clients.md"
@@ -22,7 +24,7 @@ case "$*" in
 "build --locked --profile dist --package vesta-server") install -D "$BINARY" target/dist/vesta ;;
 *) echo "the test does not know: cargo $*" && exit 1 ;;
 esac
-""".replace("$BINARY", os.environ["VESTA_TEST_BINARY"])
+""".replace("$BINARY", BINARY)
 
 
 class Computer:
@@ -34,7 +36,6 @@ class Computer:
         programs.mkdir(parents=True)
         (programs / "cargo").write_text(CARGO)
         (programs / "cargo").chmod(0o755)
-        inherited = {name: value for name, value in os.environ.items() if not name.startswith(("VESTA_", "OTEL_"))}
         path = f"{programs}:{os.environ['PATH']}:/usr/sbin"
 
         def open_terminal(prefix, environment):
@@ -42,7 +43,7 @@ class Computer:
             cleanup.callback(terminal.close)
             return terminal
 
-        self.online = open_terminal([], inherited)
+        self.online = open_terminal([], ENVIRONMENT)
         self.first = open_terminal(["unshare", "--map-root-user", "--net"], {"HOME": str(home)})
         self.first.run("ip link set lo up")
         enter = ["nsenter", f"--target={self.first.process.pid}", "--user", "--net", "--preserve-credentials"]
@@ -73,6 +74,7 @@ class Computer:
 
 @pytest.fixture
 def computer(tmp_path):
+    install("ss")
     with ExitStack() as cleanup:
         yield Computer(tmp_path, cleanup)
 
@@ -107,13 +109,13 @@ def test_first_run_serves_the_chat_page_and_the_listed_ports(first_run):
     assert {line.split()[3] for line in sockets.splitlines()} == listed
 
 
-@pytest.mark.slow
+@pytest.mark.debian
 def test_script_sends_a_message(first_run):
     script, session = blocks(CLIENTS, "From a script")
     assert script.text == "{{#include hello.py}}\n"
     shutil.copy(ROOT / "docs/start/hello.py", first_run.directory)
-    install, run = session.steps()
-    first_run.online.run(install.command)
+    preparation, run = session.steps()
+    first_run.online.run(preparation.command)
     assert_shows(run.output, first_run.second.run(re.sub(r"\w+_PASSWORD", PASSWORD, run.command)))
 
 
@@ -142,7 +144,7 @@ def test_page_lists_the_modules_that_are_off_by_default(computer):
     assert set(re.findall(r"`(\w+)`", sentence)) == {name for name, module in modules.items() if not module["enabled"]}
 
 
-@pytest.mark.slow
+@pytest.mark.debian
 def test_build_from_source_collects_the_files_of_the_tarball(computer):
     (computer.directory / "deploy").symlink_to(ROOT / "deploy")
     computer.first.follow(*blocks("docs/operators/install.md", "From source"))

@@ -4,25 +4,14 @@ import contextlib
 import json
 import re
 import sqlite3
-import time
 import urllib.error
 import urllib.parse
 import urllib.request
 
+from harness import HTTP
 from installation import psql
 
-from xmpp import TIMEOUT_S
-
-HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 PASSWORD = "a password"
-
-
-def until(is_done):
-    """For what sends no event."""
-    deadline = time.monotonic() + TIMEOUT_S
-    while not is_done():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
 
 
 def sql(vesta, statement):

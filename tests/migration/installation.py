@@ -1,83 +1,73 @@
 """A Vesta installation on free loopback ports."""
 
+import atexit
 import contextlib
+import functools
 import http.client
-import itertools
 import json
 import os
 import re
 import socket
 import sqlite3
 import ssl
-import subprocess
-import time
+import tempfile
 import urllib.parse
 import uuid
 
+from harness import TESTS, background, free_port, install, run
+from vesta_process import ENVIRONMENT, Process
+
 from xmpp import Client
-
-BINARY = os.environ["VESTA_TEST_BINARY"]
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("VESTA_", "OTEL_"))}
-
-
-def run(*command, succeeds=True, **options):
-    result = subprocess.run([str(word) for word in command], capture_output=True, text=True, check=False, **options)
-    assert (result.returncode == 0) == succeeds, result.stdout + result.stderr
-    return result.stdout if succeeds else result.stderr
 
 
 def psql(url, sql):
+    install("PostgreSQL")
     return run("psql", "--no-psqlrc", "-qAt", "-v", "ON_ERROR_STOP=1", url, input=sql).strip()
 
 
+def postgres(directory, *arguments):
+    """Runs tests/postgres for the server in that directory."""
+    install("PostgreSQL")
+    return run(TESTS / "postgres", *arguments, env=ENVIRONMENT | {"VESTA_POSTGRES_DIR": directory}).strip()
+
+
+@functools.cache
+def temporary_postgres():
+    directory = tempfile.mkdtemp(prefix="vesta-postgres-")
+    atexit.register(postgres, directory, "stop")
+    return postgres(directory, "start")
+
+
 def new_database():
-    server, name = os.environ["VESTA_TEST_POSTGRES"], f"migration_{uuid.uuid4().hex}"
+    server, name = os.environ.get("VESTA_TEST_POSTGRES") or temporary_postgres(), f"migration_{uuid.uuid4().hex}"
     psql(server, f"CREATE DATABASE {name}")
     return f"{server.rsplit('/', 1)[0]}/{name}"
 
 
-# Below the ephemeral range, so that no other socket takes a port between its allocation and its use.
-# Each worker of pytest-xdist has its own share.
-WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
-WORKERS = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
-PORTS = itertools.cycle(port for port in range(22_000 + os.getpid() % 10 * 1_000, 32_000) if port % WORKERS == WORKER)
+@contextlib.contextmanager
+def running_mariadb(home, *server_options):
+    """Yields the options for a client, the last of which is the port."""
+    install("mariadb-server")
+    client = ["--no-defaults", "--user=root", f"--socket={home}/socket", f"--port={free_port()}"]
+    run("mariadb-install-db", *client[:2], f"--datadir={home}/mysql", "--auth-root-authentication-method=normal")
+    with background(["mariadbd", *client, f"--datadir={home}/mysql", "--bind-address=127.0.0.1", *server_options]):
+        run("mariadb-admin", *client, "--wait=20", "ping")
+        yield client
 
 
-def free_port():
-    for port in itertools.islice(PORTS, 1_000):
-        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
-            return port
-    raise RuntimeError("no port is free")
-
-
-class Vesta:
-    def __init__(self, directory, database=None, settings=""):
-        directory.mkdir()
-        self.directory, self.data, self.config, self.database = (
-            directory,
-            directory / "data",
-            directory / "vesta.toml",
-            database,
-        )
-        self.port, self.web, console = free_port(), free_port(), free_port()
+class Vesta(Process):
+    def __init__(self, directory, database=None, settings="", role="serve"):
+        self.database, self.port, self.web, console = database, free_port(), free_port(), free_port()
         self.console = f"http://127.0.0.1:{console}"
-        self.config.write_text(
-            f"""
+        self.settings = f"""
             clients = {{ starttls = ["127.0.0.1:{self.port}"], direct_tls = [] }}
-            administration.http = "127.0.0.1:0"
             console.http = "127.0.0.1:{console}"
             web = {{ http = ["127.0.0.1:{self.web}"], public_url = "http://127.0.0.1:{self.web}" }}
             storage = {{ url = "{database or "sqlite"}", search_index = true }}
             limits.connections_per_second = 1000
             {settings}
             """
-        )
-
-    def command(self, *arguments):
-        return [BINARY, *arguments, "--data", self.data, "--config", self.config]
-
-    def run(self, *arguments, succeeds=True):
-        return run(*self.command(*arguments), succeeds=succeeds, env=ENVIRONMENT)
+        super().__init__(directory, self.settings, role)
 
     def load(self, *arguments):
         return Report(json.loads(self.run("import", *arguments, "--json")))
@@ -86,9 +76,6 @@ class Vesta:
         path = self.directory / uuid.uuid4().hex
         self.run("export", path, *arguments)
         return path
-
-    def ctl(self, *arguments, text="", succeeds=True):
-        return run(BINARY, "ctl", "--data", self.data, *arguments, input=text, succeeds=succeeds, env=ENVIRONMENT)
 
     def log_in(self, name, password, **options):
         return Client(self.port, f"{name}@localhost", password, **options)
@@ -131,23 +118,6 @@ class Vesta:
                 f"{name} {row}" for (name,) in tables.fetchall() for row in database.execute(f"SELECT * FROM {name}")
             )
             return "\n".join(rows)
-
-    def __enter__(self):
-        log = self.directory / "log"
-        with log.open("w") as output:
-            self.process = subprocess.Popen(self.command("serve"), env=ENVIRONMENT, stdout=output, stderr=output)
-        deadline = time.monotonic() + 60
-        while "vesta ctl" not in log.read_text() and "Chat in your browser" not in log.read_text():
-            if self.process.poll() is not None or time.monotonic() > deadline:
-                self.process.kill()
-                raise RuntimeError(log.read_text())
-            time.sleep(0.05)
-        return self
-
-    def __exit__(self, *_):
-        self.process.kill()
-        self.process.wait()
-        print((self.directory / "log").read_text())
 
 
 class Report:

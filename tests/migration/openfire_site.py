@@ -5,7 +5,8 @@ import hashlib
 
 import openfire
 import tomllib
-from installation import BINARY, ENVIRONMENT, run
+from harness import run
+from vesta_process import BINARY, ENVIRONMENT
 
 PASSWORD = "a password"
 TEAM = base64.b32hexencode(b"Team").decode().lower() + "@localhost/" + hashlib.md5(b"Team").hexdigest()

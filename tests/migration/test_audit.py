@@ -5,7 +5,8 @@ import re
 import time
 
 import pytest
-from administration import PASSWORD, Api, add_users, execute, sql, until
+from administration import PASSWORD, Api, add_users, execute, sql
+from harness import until
 from installation import Vesta, new_database
 
 PSEUDONYM = re.compile(r"erased:[0-9a-f]{16}@[a-z.]*[a-z]")
@@ -93,7 +94,7 @@ def test_entries_still_say_who_did_what_to_whom(either):
 
 
 @pytest.mark.parametrize("has_subjects", [True, False])
-@pytest.mark.slow
+@pytest.mark.migration
 def test_every_spelling_on_every_front_end_gets_the_pseudonym(either, tmp_path, has_subjects):
     either.config.write_text(either.config.read_text() + 'modules.invitations.accounts = "administrators"')
     with either:

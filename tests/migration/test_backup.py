@@ -5,16 +5,15 @@ import os
 import resource
 import shutil
 import signal
-import subprocess
 from pathlib import Path
 
 import pytest
-from administration import PASSWORD, add_users, sql, until
-from cluster import answers
-from installation import BINARY, ENVIRONMENT, Vesta, free_port, new_database, psql, run
+from administration import PASSWORD, add_users, sql
+from harness import TESTS, answers, background, free_port, run, tool, until
+from installation import Vesta, new_database, psql
 from test_own_data import download, upload
+from vesta_process import BINARY, ENVIRONMENT
 
-TESTS = Path(__file__).parents[1]
 RECORD = "recorded-configuration.toml"
 
 
@@ -96,7 +95,7 @@ def test_a_copied_directory_does_not_change_its_original(site, backup, tmp_path)
     assert not (production.data / "vesta.db").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_a_lost_upload_fails_the_backup_unless_that_is_accepted(site, vesta, tmp_path):
     only_file(site.uploads).unlink()
     assert "incomplete" in command("backup", tmp_path / "first", "--data", site.data, succeeds=False)
@@ -107,7 +106,7 @@ def test_a_lost_upload_fails_the_backup_unless_that_is_accepted(site, vesta, tmp
     assert users(vesta) == ["ann@localhost"]
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_any_directory_can_hold_a_backup(site, tmp_path):
     (site.data / "notes.txt").write_text("mine")
     (tmp_path / "empty").mkdir()
@@ -143,7 +142,7 @@ def limit_file_size():
     resource.setrlimit(resource.RLIMIT_FSIZE, (100_000, 100_000))
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_a_refused_or_failed_restore_loses_nothing(backup, either, tmp_path):
     before = contents(backup)
     with either:
@@ -172,7 +171,7 @@ def test_a_refused_or_failed_restore_loses_nothing(backup, either, tmp_path):
     assert contents(backup) == before
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_a_corrupt_database_is_replaced(site, backup):
     (site.data / "vesta.db").write_bytes(b"garbage" * 1_000)
     command("restore", backup, "--data", site.data, "--overwrite")
@@ -180,7 +179,7 @@ def test_a_corrupt_database_is_replaced(site, backup):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
-@pytest.mark.slow
+@pytest.mark.migration
 def test_root_gives_the_files_to_the_owner_of_the_data_directory(backup, tmp_path):
     vesta = Vesta(tmp_path / "vesta", settings=f"files.directory = '{tmp_path}/vesta/uploads'")
     vesta.data.mkdir()
@@ -190,7 +189,7 @@ def test_root_gives_the_files_to_the_owner_of_the_data_directory(backup, tmp_pat
     assert {(it.st_uid, it.st_gid) for it in created} == {(4321, 4322)}
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_a_backup_without_a_manifest_is_checked_and_restored(either, tmp_path):
     old = Vesta(tmp_path / "old")
     old.data.mkdir()
@@ -209,7 +208,7 @@ def test_a_backup_without_a_manifest_is_checked_and_restored(either, tmp_path):
     assert "newer release" in either.run("restore", old.data, "--overwrite", "--allow-missing-files", succeeds=False)
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_a_backup_does_not_migrate_postgres(vesta, tmp_path):
     old = Vesta(tmp_path / "old", new_database())
     psql(old.database, (TESTS / "released/9ea2409/postgres.sql").read_text())
@@ -230,19 +229,16 @@ def s3(tmp_path):
     address = f"127.0.0.1:{free_port()}"
     arguments = ["server", "--address", address, "--console-address", f"127.0.0.1:{free_port()}", tmp_path / "minio"]
     variables = {"MINIO_ROOT_USER": "vesta", "MINIO_ROOT_PASSWORD": "long-secret", "MINIO_UPDATE": "off"}
-    with subprocess.Popen([run(TESTS / "tool", "minio").strip(), *arguments], env=ENVIRONMENT | variables) as minio:
-        try:
-            until(lambda: answers(f"http://{address}/minio/health/cluster"))
-            yield f"""[files]
-                s3_endpoint = 'http://{address}'
-                s3_access_key_id = 'vesta'
-                s3_secret_file = '{tmp_path}/secret'
-                """
-        finally:
-            minio.kill()
+    with background([tool("minio"), *arguments], env=ENVIRONMENT | variables):
+        until(lambda: answers(f"http://{address}/minio/health/cluster"))
+        yield f"""[files]
+            s3_endpoint = 'http://{address}'
+            s3_access_key_id = 'vesta'
+            s3_secret_file = '{tmp_path}/secret'
+            """
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_uploads_in_s3(s3, tmp_path):
     old, new = (Vesta(tmp_path / name, settings=f"{s3}s3_bucket = '{name}'") for name in ("old", "new"))
     moved = Vesta(tmp_path / "moved", new_database(), f"{s3}s3_bucket = 'moved'")

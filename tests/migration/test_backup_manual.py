@@ -7,11 +7,13 @@ import sqlite3
 from pathlib import Path
 
 import pytest
-from administration import PASSWORD, Api, add_users, sql, until
+from administration import PASSWORD, Api, add_users, sql
 from cluster import Cluster
-from installation import BINARY, ENVIRONMENT, Vesta, free_port, run
+from harness import free_port, run, until
+from installation import Vesta
 from test_openfire import check_everything
 from test_own_data import download, upload
+from vesta_process import BINARY, ENVIRONMENT
 
 from xmpp import PUBSUB, Refused, text
 
@@ -123,9 +125,9 @@ def install(kind, directory):
     ("source_kind", "target_kind"),
     [
         (Vesta, Vesta),
-        pytest.param(Cluster, Cluster, marks=pytest.mark.slow),
-        pytest.param(Vesta, Cluster, marks=pytest.mark.slow),
-        pytest.param(Cluster, Vesta, marks=pytest.mark.slow),
+        pytest.param(Cluster, Cluster, marks=pytest.mark.migration),
+        pytest.param(Vesta, Cluster, marks=pytest.mark.migration),
+        pytest.param(Cluster, Vesta, marks=pytest.mark.migration),
     ],
 )
 def test_every_kind_of_data_is_restored(source_kind, target_kind, home, tmp_path):

@@ -8,9 +8,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from administration import PASSWORD, add_users, sql
 from cluster import Cluster
-from installation import BINARY, ENVIRONMENT, free_port, run
-from test_backup import RECORD, TESTS, command, contents
+from harness import TESTS, free_port, run
+from test_backup import RECORD, command, contents
 from test_own_data import upload
+from vesta_process import BINARY, ENVIRONMENT
 
 SERVER_USER = 4321
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
@@ -122,7 +123,7 @@ def test_root_follows_a_record_only_where_its_owner_could(released, private, tmp
         assert "no access" in command("restore", released.data, "--data", data, "--overwrite", succeeds=False)
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_a_full_disk_is_named_and_left_empty(released, tmp_path):
     if subprocess.run(["unshare", "--mount", "true"], check=False).returncode:
         pytest.skip("needs a mount namespace")
@@ -133,7 +134,7 @@ def test_a_full_disk_is_named_and_left_empty(released, tmp_path):
     assert "full" in error and str(disk) in error
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_backups_are_complete_while_uploads_come_and_go(either, tmp_path):
     either.config.write_text(either.config.read_text() + "modules.upload.keep_seconds = 5")
     done = threading.Event()
@@ -158,7 +159,7 @@ def test_backups_are_complete_while_uploads_come_and_go(either, tmp_path):
         load.result()
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_quorum_recovery_uses_the_record(tmp_path):
     with Cluster(tmp_path / "cluster") as cluster:
         cluster.ctl("--yes", "cluster", "recover", succeeds=False)

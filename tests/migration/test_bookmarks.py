@@ -4,7 +4,8 @@ from pathlib import Path
 
 import openfire
 import pytest
-from installation import Vesta, new_database, psql, run
+from harness import run
+from installation import Vesta, new_database, psql
 
 from xmpp import find_all, text
 

@@ -4,8 +4,10 @@ import json
 from pathlib import Path
 
 import pytest
-from administration import sql, until
-from installation import BINARY, Vesta, free_port, new_database, run
+from administration import sql
+from harness import run, until
+from installation import Vesta, new_database
+from vesta_process import BINARY
 
 from xmpp import PUBSUB
 
@@ -68,11 +70,10 @@ def test_enabling_a_filter_reaches_accounts_that_are_online(vesta):
 
 
 @pytest.mark.parametrize("database", ["sqlite", "postgres"])
-@pytest.mark.slow
+@pytest.mark.migration
 def test_phones_get_all_last_items_with_few_statements(tmp_path, database):
     vesta = Vesta(tmp_path / "vesta", new_database() if database == "postgres" else None)
-    metrics = f"127.0.0.1:{free_port()}"
-    vesta.config.write_text(vesta.config.read_text().replace('"127.0.0.1:0"', f'"{metrics}"'))
+    metrics = vesta.administration
     phones = ["--users", "60", "--contacts", "50", "--accounts", tmp_path / "accounts.tsv"]
     run(GENERATOR, "export-phones", *phones, "--out", tmp_path / "phones.xml")
     vesta.load("xep0227", tmp_path / "phones.xml")

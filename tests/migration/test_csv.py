@@ -7,7 +7,7 @@ import subprocess
 import openfire
 import pytest
 from administration import Api, add_users
-from installation import ENVIRONMENT
+from vesta_process import ENVIRONMENT
 
 from xmpp import Refused
 
@@ -156,7 +156,7 @@ def test_duplicates_and_unknown_settings_are_all_reported(vesta, tmp_path):
     assert "same id" in vesta.dump()
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_the_database_reports_a_distant_duplicate(either, tmp_path):
     tables = openfire.tables()
     contacts = [*(f"c{number}@example.net" for number in range(400_000)), "BEN@localhost"]

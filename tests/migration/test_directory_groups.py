@@ -8,8 +8,7 @@ from typing import Any
 import openfire
 import pytest
 import tomllib
-from administration import PASSWORD, add_users, sql, until
-from directory import BASE, Directory, running_directory
+from administration import PASSWORD, add_users, sql
 from groups import (
     DEN,
     contacts,
@@ -22,7 +21,9 @@ from groups import (
     share,
     sharing,
 )
+from harness import until
 from installation import Vesta
+from slapd import BASE, Slapd
 
 from xmpp import MUC
 
@@ -30,8 +31,9 @@ ROOM, OTHER_ROOM = "sales@rooms.localhost", "other@rooms.localhost"
 
 
 @pytest.fixture
-def directory(tmp_path: Path) -> Iterator[Directory]:
-    with running_directory(tmp_path / "slapd") as directory:
+def directory(tmp_path: Path) -> Iterator[Slapd]:
+    with Slapd().running(tmp_path / "slapd", ["ann", "ben", "cleo", "dan"], PASSWORD) as directory:
+        directory.apply(f"dn: ou=abroad,{BASE}\nobjectClass: organizationalUnit")
         directory.add_group("Sales", "ann ben")
         directory.add_group("Guests", "cleo")
         yield directory
@@ -42,7 +44,7 @@ def wait_for_first_synchronization(vesta: Vesta) -> None:
 
 
 @pytest.fixture
-def server(tmp_path: Path, directory: Directory) -> Iterator[Vesta]:
+def server(tmp_path: Path, directory: Slapd) -> Iterator[Vesta]:
     settings = f"""
         modules.groups.members_max = 3
         hosts = [{{ domain = "localhost" }}, {{ domain = "second.localhost" }}]
@@ -65,7 +67,7 @@ def synchronize(vesta: Vesta, **settings: list[str]) -> Any:
     return ctl_json(vesta, "ldap", "sync", "localhost")
 
 
-def test_openfires_directory_groups_work_after_the_first_synchronization(vesta: Vesta, directory: Directory) -> None:
+def test_openfires_directory_groups_work_after_the_first_synchronization(vesta: Vesta, directory: Slapd) -> None:
     directory.add_group("Barred", "dan Guests")
     directory.add_group("Heads", "ann")
     tables, ldap = empty_tables(), "org.jivesoftware.openfire.ldap.Ldap"
@@ -94,7 +96,7 @@ def test_openfires_directory_groups_work_after_the_first_synchronization(vesta: 
 
 
 @pytest.mark.parametrize("entry", ["Sales", f"cn=Sales,{BASE}", "*"])
-def test_settings_survive_a_missing_or_ambiguous_group(server: Vesta, directory: Directory, entry: str) -> None:
+def test_settings_survive_a_missing_or_ambiguous_group(server: Vesta, directory: Slapd, entry: str) -> None:
     synchronize(server, shared_groups=[entry], unshared_groups=["Guests"], room_members=[f"{ROOM}=sales"])
     server.ctl("group", "update", "localhost", "Sales", "--label", "Team", "--viewer-groups", "Guests")
     server.ctl("room", "group-affiliation", ROOM, "Sales", "admin")
@@ -126,7 +128,7 @@ def test_group_follows_the_configuration(server: Vesta) -> None:
     assert sharing(server) == {}
 
 
-def test_reference_replaces_copied_members_without_a_kick(server: Vesta, directory: Directory) -> None:
+def test_reference_replaces_copied_members_without_a_kick(server: Vesta, directory: Slapd) -> None:
     ann, boss = server.log_in("ann", PASSWORD), server.log_in("boss", PASSWORD)
     for name, nick in {"ann": "", "ben": "Benny", "dan": "", "friend": ""}.items():
         item = f"<item affiliation='member' jid='{name}@localhost' nick='{nick}'/>"
@@ -161,7 +163,7 @@ def test_local_namesake_is_left_alone(server: Vesta) -> None:
     assert "the directory decides" in server.ctl("group", "remove", "localhost", "Sales", "ann", succeeds=False)
 
 
-def test_namesakes_in_the_directory_stay_apart(server: Vesta, directory: Directory) -> None:
+def test_namesakes_in_the_directory_stay_apart(server: Vesta, directory: Slapd) -> None:
     directory.add_group("Sales,ou=abroad", "dan")
     synchronize(server, room_members=[f"{ROOM}=cn=Sales,{BASE}", f"{OTHER_ROOM}=cn=Sales,ou=abroad,{BASE}"])
     directory.delete_group("Sales")
@@ -170,7 +172,7 @@ def test_namesakes_in_the_directory_stay_apart(server: Vesta, directory: Directo
     assert [sorted(boss.affiliations(room)) for room in (ROOM, OTHER_ROOM)] == [["boss"], ["boss", "dan"]]
 
 
-def test_room_of_another_host_gets_personal_members(server: Vesta, directory: Directory) -> None:
+def test_room_of_another_host_gets_personal_members(server: Vesta, directory: Slapd) -> None:
     room = "far@rooms.second.localhost"
     server.ctl("room", "create", room, "--owner", "boss@localhost")
     server.ctl("group", "create", "second.localhost", "Sales")
@@ -180,7 +182,7 @@ def test_room_of_another_host_gets_personal_members(server: Vesta, directory: Di
     assert (room_groups(server, room), list(personal_affiliations(server, room))) == ({}, ["ann", "boss"])
 
 
-def test_oversized_group_fails_alone(server: Vesta, directory: Directory) -> None:
+def test_oversized_group_fails_alone(server: Vesta, directory: Slapd) -> None:
     directory.add_group("All", "ann ben cleo dan")
     (problem,) = synchronize(server, shared_groups=["*"], room_members=[f"{ROOM}=All"])["problems"]
     assert '"All", with 4 members' in problem and "members_max" in problem

@@ -4,13 +4,13 @@ import bz2
 import gzip
 import lzma
 import re
-import subprocess
 import uuid
 
 import exports
 import openfire
 import pytest
-from installation import Vesta, free_port, new_database, psql, run
+from harness import run
+from installation import Vesta, new_database, psql, running_mariadb
 
 DUMP = "parts of the dump"
 TABLES = openfire.tables()
@@ -24,7 +24,7 @@ UPGRADED_USERS = {
 
 
 def slow(*values):
-    return pytest.param(*values, marks=pytest.mark.slow)
+    return pytest.param(*values, marks=pytest.mark.migration)
 
 
 def in_postgres(sql):
@@ -231,7 +231,7 @@ def test_jdbc_urls(vesta, postgres):
         assert advice in message and "hush" not in message
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_unordered_items_that_exceed_the_buffer_reach_their_nodes(vesta, path):
     names, payload = [f"n{n}" for n in range(200)], f'<a xmlns="urn:x">{"x" * 40_000}</a>'
     tables = openfire.tables()
@@ -245,28 +245,18 @@ def test_unordered_items_that_exceed_the_buffer_reach_their_nodes(vesta, path):
 
 @pytest.fixture(scope="module")
 def mariadb(tmp_path_factory):
-    """The options for a client, the last of which is the port."""
-    home = tmp_path_factory.mktemp("mariadb")
-    client = ["--no-defaults", "--user=root", f"--socket={home}/socket", f"--port={free_port()}"]
-    run("mariadb-install-db", *client[:2], f"--datadir={home}/data", "--auth-root-authentication-method=normal")
-    with subprocess.Popen(
-        ["/usr/sbin/mariadbd", *client, f"--datadir={home}/data", "--bind-address=127.0.0.1", "-Cutf8mb4"]
-    ) as server:
-        try:
-            run("mariadb-admin", *client, "--wait=20", "ping")
-            script = f"""SET NAMES utf8mb4; CREATE DATABASE chat CHARACTER SET utf8mb4; USE chat;
-                GRANT SELECT ON chat.* TO reader@localhost IDENTIFIED BY 'hush';
-                SET sql_mode = 'NO_BACKSLASH_ESCAPES';
-                {SQL}
-                ALTER TABLE ofVCard MODIFY vcard BLOB;
-                CREATE TRIGGER clean AFTER DELETE ON ofGroup FOR EACH ROW DELETE FROM ofGroupUser;"""
-            run("mariadb", *client, input=script)
-            yield client
-        finally:
-            server.kill()
+    with running_mariadb(tmp_path_factory.mktemp("mariadb"), "-Cutf8mb4") as client:
+        script = f"""SET NAMES utf8mb4; CREATE DATABASE chat CHARACTER SET utf8mb4; USE chat;
+            GRANT SELECT ON chat.* TO reader@localhost IDENTIFIED BY 'hush';
+            SET sql_mode = 'NO_BACKSLASH_ESCAPES';
+            {SQL}
+            ALTER TABLE ofVCard MODIFY vcard BLOB;
+            CREATE TRIGGER clean AFTER DELETE ON ofGroup FOR EACH ROW DELETE FROM ofGroupUser;"""
+        run("mariadb", *client, input=script)
+        yield client
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 @pytest.mark.parametrize(
     "options",
     [
@@ -284,7 +274,7 @@ def test_mariadb_dump(check, path, mariadb, options):
     check(path)
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 @pytest.mark.parametrize("charset", ["latin1", "utf8"])
 def test_a_narrow_character_set_is_reported(vesta, path, mariadb, charset):
     run("mariadb-dump", *mariadb, f"--result-file={path}", f"--default-character-set={charset}", "chat")
@@ -292,7 +282,7 @@ def test_a_narrow_character_set_is_reported(vesta, path, mariadb, charset):
     assert "<FN>Cléo</FN>" in vesta.export().read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_a_jdbc_url_of_mariadb_has_the_login_in_its_parameters(vesta, check, mariadb):
     url = f"jdbc:mariadb://127.0.0.1:{mariadb[-1].split('=')[1]}/chat?serverTimezone=UTC&amp;user=reader&amp;password="
     check(url + "hush")

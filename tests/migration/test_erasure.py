@@ -5,8 +5,9 @@ import json
 import re
 
 import pytest
-from administration import PASSWORD, Api, add_users, execute, sql, submit, until
-from installation import Vesta, free_port, new_database
+from administration import PASSWORD, Api, add_users, execute, sql, submit
+from harness import free_port, until
+from installation import Vesta, new_database
 from test_own_data import upload
 
 from xmpp import MUC, PUBSUB, Client, find_all, text
@@ -216,7 +217,7 @@ def test_an_account_that_was_removed_earlier_is_erased(server):
     assert traces(server) == []
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_a_large_search_index_forgets_the_words(vesta):
     """Such an index is merged in steps instead of being rebuilt."""
     with vesta:

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import openfire
-from administration import PASSWORD, add_users, until
+from administration import PASSWORD, add_users
 from groups import (
     DEN,
     Tables,
@@ -16,6 +16,7 @@ from groups import (
     share,
     sharing,
 )
+from harness import until
 from installation import Report, Vesta
 
 

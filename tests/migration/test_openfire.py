@@ -5,8 +5,10 @@ import time
 import openfire
 import pytest
 import tomllib
-from installation import BINARY, ENVIRONMENT, Vesta, free_port, new_database, psql, run
+from harness import run
+from installation import Vesta, new_database, psql, running_mariadb
 from openfire import PASSWORDS
+from vesta_process import BINARY, ENVIRONMENT
 
 from xmpp import PUBSUB, Refused, find_all, text
 
@@ -95,7 +97,7 @@ def test_an_embedded_database(either, home):
 
 
 @pytest.mark.parametrize("form", ["live", "--column-inserts", "--no-owner"])
-@pytest.mark.slow
+@pytest.mark.migration
 def test_postgres_and_its_dumps(vesta, home, form):
     source = in_postgres(openfire.tables())
     if form != "live":
@@ -106,25 +108,14 @@ def test_postgres_and_its_dumps(vesta, home, form):
         check_everything(vesta)
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_mysql(vesta, home):
-    port, options = free_port(), ["--no-defaults", f"--datadir={home}/mysql", "--user=root"]
-    run("mariadb-install-db", *options, "--auth-root-authentication-method=normal")
-    with subprocess.Popen(
-        ["/usr/sbin/mariadbd", *options, f"--port={port}", "--bind-address=127.0.0.1", f"--socket={home}/socket"]
-    ) as server:
-        try:
-            client = ["--no-defaults", f"--socket={home}/socket", "--user=root", "--default-character-set=utf8mb4"]
-            run("mariadb-admin", *client, "--wait=20", "ping")
-            start = (
-                "CREATE DATABASE openfire CHARACTER SET utf8mb4; USE openfire; SET sql_mode = 'NO_BACKSLASH_ESCAPES';\n"
-            )
-            run("mariadb", *client, input=start + "\n".join(openfire.sql(openfire.tables())))
-            vesta.load(
-                "openfire", f"mysql://root@127.0.0.1:{port}/openfire", "--security-xml", home / "conf/security.xml"
-            )
-        finally:
-            server.kill()
+    with running_mariadb(home) as client:
+        start = "CREATE DATABASE openfire CHARACTER SET utf8mb4; USE openfire; SET sql_mode = 'NO_BACKSLASH_ESCAPES';"
+        script = "\n".join([start, *openfire.sql(openfire.tables())])
+        run("mariadb", *client, "--default-character-set=utf8mb4", input=script)
+        url = f"mysql://root@127.0.0.1:{client[-1].removeprefix('--port=')}/openfire"
+        vesta.load("openfire", url, "--security-xml", home / "conf/security.xml")
     with vesta:
         check_everything(vesta)
 
@@ -138,7 +129,7 @@ def test_a_dry_run_reports_the_same_and_writes_nothing(vesta, home):
     assert vesta.dump() == before
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_existing_accounts_stay_unless_told_otherwise(either, home):
     with either:
         either.ctl("user", "add", "ann@localhost", text="her own\n")
@@ -156,7 +147,7 @@ def test_existing_accounts_stay_unless_told_otherwise(either, home):
         check_everything(either)
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_a_killed_import_continues_without_duplicates(tmp_path):
     tables, count = openfire.tables(), 60_000
     tables["ofMessageArchive"][1].extend(

@@ -7,8 +7,10 @@ import openfire
 import pytest
 from administration import PASSWORD, add_users
 from groups import DEN, Tables, empty_tables, group_jid, members, personal_affiliations
-from installation import ENVIRONMENT, Report, Vesta, run
+from harness import run
+from installation import Report, Vesta
 from openfire import T, chat, date
+from vesta_process import ENVIRONMENT
 
 from xmpp import Refused, find_all, text
 
@@ -260,7 +262,7 @@ def test_histories_merge_message_by_message(vesta: Vesta) -> None:
         )
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_history_larger_than_the_sort_buffer(vesta: Vesta) -> None:
     tables, count = site(), 15_000
     for number in range(count):

@@ -91,7 +91,7 @@ def test_clients_that_openfire_refused_cannot_log_in(vesta, properties):
         vesta.log_in("ann", PASSWORD)
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_the_console_answers_only_allowed_networks(tmp_path):
     settings = 'console.allowed_networks = ["127.0.0.0/30"]\nconsole.blocked_networks = ["127.0.0.2"]'
     with Vesta(tmp_path / "vesta", settings=settings) as vesta:
@@ -102,7 +102,7 @@ def test_the_console_answers_only_allowed_networks(tmp_path):
                 assert (connection.getresponse().status != 403) == is_allowed
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_an_existing_installation_is_never_loosened(tmp_path):
     vesta = Vesta(tmp_path / "vesta", settings="modules.private.enabled = true")
     with vesta:
@@ -159,7 +159,7 @@ MAPPINGS = [
 ]  # fmt: skip
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 @pytest.mark.parametrize(("properties", "key", "expected"), MAPPINGS)
 def test_the_written_configuration_has_the_restriction(vesta, properties, key, expected):
     servers = [("example", "blocked"), ("friend.example", "allowed"), ("bad.friend.example", "blocked")]
@@ -197,7 +197,7 @@ def test_federation_is_closed_only_where_vesta_has_it_on(tmp_path, federates):
     assert report.count("changed", "properties", "no other server is reachable") == federates
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_blocked_servers_affect_neither_other_domains_nor_local_messages(tmp_path):
     vesta = Vesta(tmp_path / "vesta", settings="hosts = [{ domain = 'localhost' }, { domain = 'other.example' }]")
     servers = [("localhost", "blocked"), ("bad.example", "blocked"), ("worse.example", "blocked")]

@@ -55,7 +55,7 @@ def test_users_from_csv(tmp_path, is_online):
         assert "third one" not in vesta.dump()
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_a_backup_of_a_running_process_is_restored_and_moved_to_postgres(vesta, home, tmp_path):
     vesta.load("openfire", home)
     restored = Vesta(tmp_path / "restored")

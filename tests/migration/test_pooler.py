@@ -1,16 +1,15 @@
 """Backups, restores, imports and exports behind PgBouncer."""
 
 import os
-import socket
-import subprocess
 from urllib.parse import urlsplit
 
 import pytest
-from administration import add_users, until
-from installation import Vesta, free_port, new_database, psql
+from administration import add_users
+from harness import background, free_port, install, is_listening, until
+from installation import Vesta, new_database, psql
 from test_backup import command, users
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.migration
 
 SELECT_SESSION_STATE = """
     SELECT statement FROM pg_prepared_statements UNION ALL SELECT name FROM pg_settings WHERE source = 'session'
@@ -18,14 +17,10 @@ SELECT_SESSION_STATE = """
 """
 
 
-def is_listening(port):
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
-
-
 @pytest.fixture(params=[("session", 20), ("transaction", 1), ("transaction", 2)], ids=str)
 def pooled(request, tmp_path):
     """A server whose database is behind PgBouncer. It must leave no state on the pooler's connections."""
+    install("PgBouncer")
     mode, size = request.param
     database, port = urlsplit(new_database()), free_port()
     (tmp_path / "pgbouncer.ini").write_text(
@@ -36,13 +31,10 @@ def pooled(request, tmp_path):
     vesta = Vesta(tmp_path / "pooled", f"postgres://{database.username}@127.0.0.1:{port}{database.path}")
     vesta.config.write_text(vesta.config.read_text().replace("storage = {", f'storage = {{ pool_mode = "{mode}",'))
     user = ["--user", "nobody"] if os.geteuid() == 0 else []
-    with subprocess.Popen(["/usr/sbin/pgbouncer", "--quiet", *user, tmp_path / "pgbouncer.ini"]) as pooler:
-        try:
-            until(lambda: is_listening(port))
-            yield vesta
-            assert psql(vesta.database, SELECT_SESSION_STATE * size) == ""
-        finally:
-            pooler.kill()
+    with background(["pgbouncer", "--quiet", *user, tmp_path / "pgbouncer.ini"]):
+        until(lambda: is_listening(port))
+        yield vesta
+        assert psql(vesta.database, SELECT_SESSION_STATE * size) == ""
 
 
 def test_restore_is_refused_until_the_server_has_stopped(pooled, tmp_path):

@@ -1,7 +1,7 @@
 """Privacy lists (XEP-0016) become block lists that decide as they did."""
 
 import openfire
-from administration import until
+from harness import until
 from installation import Vesta
 from test_xep0227_exporters import PASSWORD, exported, load, user
 

@@ -9,17 +9,18 @@ import sqlite3
 import subprocess
 import tempfile
 import time
-import urllib.request
 from pathlib import Path
 
 import pytest
-from installation import BINARY, ENVIRONMENT, free_port, new_database, psql, run
+from harness import HTTP, free_port, run
+from installation import new_database, postgres, psql
+from vesta_process import Process
 
 from xmpp import MUC, PUBSUB, Client, Refused, find_all, text
 
 PASSWORD = "correct horse battery"
 ROOM = "hall@rooms.localhost"
-slow = pytest.mark.slow
+slow = pytest.mark.migration
 
 
 def eventually(check):
@@ -97,33 +98,17 @@ def test_no_id_is_used_again_after_a_restore(either, tmp_path):
             lost.append(ids)
 
 
-class Node:
+class Node(Process):
     def __init__(self, directory, role, settings):
-        directory.mkdir()
-        self.role, self.http, self.process = role, free_port(), None
-        self.data, self.config, self.log = directory / "data", directory / "vesta.toml", directory / "log"
-        common = f'name = "{directory.name}"\nthreads = 2\nadministration.http = "127.0.0.1:{self.http}"'
-        self.config.write_text(f'{common}\nconsole.http = "127.0.0.1:0"\nweb.http = []\n{settings}')
-
-    def start(self, binary=BINARY, **variables):
-        with self.log.open("a") as log:
-            command = [binary, self.role, "--data", self.data, "--config", self.config]
-            self.process = subprocess.Popen(command, env=ENVIRONMENT | variables, stdout=log, stderr=log)
-
-    def kill(self):
-        if self.process:
-            self.process.kill()
-            self.process.wait()
+        common = f'name = "{directory.name}"\nthreads = 2\nconsole.http = "127.0.0.1:0"\nweb.http = []'
+        super().__init__(directory, f"{common}\n{settings}", role)
 
     def get(self, path):
-        with urllib.request.urlopen(f"http://127.0.0.1:{self.http}/{path}", timeout=10) as response:
+        with HTTP.open(f"http://{self.administration}/{path}", timeout=10) as response:
             return response.read().decode()
 
     def rollbacks(self):
         return int(re.search(r"^vesta_database_rollbacks_total (\d+)", self.get("metrics"), re.MULTILINE)[1])
-
-    def wait_for_log(self, words):
-        eventually(lambda: words in self.log.read_text())
 
 
 class Site:
@@ -148,10 +133,10 @@ class Site:
         self.nodes = [*self.routers, Node(directory / "cm", "connection-manager", settings)]
 
     def ctl(self, *arguments, text=""):
-        return run(BINARY, "ctl", "--data", self.routers[0].data, *arguments, input=text, env=ENVIRONMENT)
+        return self.routers[0].ctl(*arguments, text=text)
 
     def wait_until_ready(self):
-        eventually(lambda: all(node.get("readyz") for node in self.nodes))
+        eventually(lambda: all(node.is_ready() for node in self.nodes))
         eventually(lambda: json.loads(self.ctl("cluster", "status", "--json"))["settled"])
 
     def add(self, name):
@@ -213,11 +198,10 @@ def start(tmp_path):
     yield start
     for node in (node for site in sites for node in site.nodes):
         node.kill()
-        print(node.log, node.log.read_text(), sep="\n")
 
 
 @pytest.mark.parametrize("routers, times", [(1, 1), pytest.param(0, 2, marks=slow), pytest.param(3, 2, marks=slow)])
-@pytest.mark.slow
+@pytest.mark.migration
 def test_restore_under_running_nodes(start, routers, times):
     site = start(routers)
     site.add("ann")
@@ -230,7 +214,7 @@ def test_restore_under_running_nodes(start, routers, times):
 
 
 @pytest.mark.parametrize("routers", [1, pytest.param(0, marks=slow), pytest.param(5, marks=slow)])
-@pytest.mark.slow
+@pytest.mark.migration
 def test_messages_for_detached_sessions_become_offline_messages(start, routers):
     site, names = start(routers), ["ann", "cy", "di", "ed"]
     bob = site.add("bob")
@@ -305,7 +289,7 @@ def test_empty_database_is_left_alone_until_the_operator_fills_it(start, remedy,
     if remedy == "restore":
         run("pg_restore", "--exit-on-error", "--dbname", site.database, site.dump)
     else:
-        run(BINARY, "migrate", "--data", router.data, "--config", router.config, env=ENVIRONMENT)
+        router.run("migrate")
     site.expect_recovery(ghost)
 
 
@@ -382,10 +366,6 @@ def test_crashes_and_a_database_outage_are_no_rollback(start):
 
 @slow
 def test_failover_to_a_lagging_standby(start, request):
-    def postgres(directory, *arguments):
-        script = Path(__file__).parents[1] / "postgres"
-        return run(script, *arguments, env=ENVIRONMENT | {"VESTA_POSTGRES_DIR": directory}).strip()
-
     primary, standby = tempfile.mkdtemp(), tempfile.mkdtemp()
     request.addfinalizer(lambda: [postgres(it, "stop") for it in (primary, standby)])
     site = start(3, postgres(primary, "start"))

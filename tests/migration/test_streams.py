@@ -13,10 +13,12 @@ import exports
 import openfire
 import pytest
 import test_backup
-from administration import PASSWORD, add_users, until
-from installation import BINARY, ENVIRONMENT, Vesta, new_database, run
+from administration import PASSWORD, add_users
+from harness import run, until
+from installation import Vesta, new_database
 from test_backup import contents, only_file, users
 from test_own_data import upload
+from vesta_process import BINARY, ENVIRONMENT
 
 s3 = test_backup.s3
 CSV = b"username,password\nbob,a long password\n"
@@ -160,7 +162,7 @@ def test_a_signal_leaves_no_spool(site, number):
     pipe(site, "import", "csv", "-", "--dry-run", data=CSV)
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_a_pipe_that_nobody_reads_ends_the_command(site):
     reader, writer = os.pipe()
     with open(reader), open(writer, "w") as output:
@@ -200,7 +202,7 @@ def test_a_series_is_pruned_only_after_a_complete_backup(site, uploaded, vesta):
     assert users(vesta) == users(site)
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_a_series_in_a_bucket(s3, tmp_path):
     old, new = (Vesta(tmp_path / name, settings=f"{s3}s3_bucket = '{name}'") for name in ("old", "new"))
     with old:
@@ -216,7 +218,7 @@ def test_a_series_in_a_bucket(s3, tmp_path):
     assert users(new) == users(old)
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_a_series_in_a_bucket_with_uploads_in_a_directory(s3, tmp_path):
     old, new = (Vesta(tmp_path / name, settings=s3) for name in ("old", "new"))
     with old:

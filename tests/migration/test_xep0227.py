@@ -3,7 +3,8 @@ import re
 from pathlib import Path
 
 import pytest
-from installation import Vesta, new_database, run
+from harness import run
+from installation import Vesta, new_database
 from openfire import PASSWORDS
 from test_openfire import check_everything
 
@@ -136,7 +137,7 @@ def in_ejabberd(directory, *calls):
     )
 
 
-@pytest.mark.slow
+@pytest.mark.migration
 def test_from_ejabberd_and_back(vesta, tmp_path):
     old, new = tmp_path / "old", tmp_path / "new"
     for directory in (old, new):

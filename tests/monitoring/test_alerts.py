@@ -1,11 +1,11 @@
 """Runs each alert through `promtool test rules`, once with healthy series and once with faulty ones."""
 
-import subprocess
 
 import pytest
 import yaml
 from alerts import ALERTS
 from generate import MONITORING, ROOT
+from harness import install, run
 
 # For each alert, its input series: one sample per minute, as (healthy, faulty) where they differ.
 CASES = {
@@ -71,8 +71,8 @@ CASES = {
 
 
 def promtool(*arguments):
-    result = subprocess.run(["promtool", *arguments], capture_output=True, text=True, check=False)
-    assert result.returncode == 0, result.stdout + result.stderr
+    install("Prometheus")
+    run("promtool", *arguments)
 
 
 @pytest.mark.parametrize("name", [alert.name for alert in ALERTS])

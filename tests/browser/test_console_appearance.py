@@ -1,4 +1,4 @@
-"""Checks every page and dialog with axe-core, and saves its screenshots: tests/run --full console."""
+"""Checks every page and dialog with axe-core, and saves its screenshots."""
 
 import pytest
 from console import serious_violations
@@ -21,6 +21,7 @@ def links(company):
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 @pytest.mark.parametrize("width", [1366, 390])
+@pytest.mark.console
 def test_every_page_and_dialog(links, console, screenshots, width, scheme):
     page, problems = console.page, []
     page.set_viewport_size({"width": width, "height": 850})

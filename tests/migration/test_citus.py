@@ -1,21 +1,23 @@
-"""Operates an archive on Citus: `tests/run --full citus`. `pg_dump` must be as new as the server."""
+"""Operates an archive on Citus. `pg_dump` must be as new as the server."""
 
 import contextlib
 import re
 import subprocess
-from pathlib import Path
 
 import pytest
 import test_backup
 import test_backup_manual
 import test_erasure
 import test_own_data
-from administration import PASSWORD, add_users, sql, until
-from installation import ENVIRONMENT, Vesta, psql, run
+from administration import PASSWORD, add_users, sql
+from harness import TESTS, install, run, until
+from installation import Vesta, psql
 from test_erasure import chat
 from test_openfire import check_everything
+from vesta_process import ENVIRONMENT
 
-TESTS = Path(__file__).parents[1]
+pytestmark = pytest.mark.citus
+
 FILL = """
     INSERT INTO accounts (account, domain, created_at) SELECT n || '@idle.test', 'idle.test', 1 FROM generate_series(1, 300) n;
     INSERT INTO logs (account) SELECT account FROM accounts WHERE domain = 'idle.test';
@@ -37,6 +39,7 @@ def as_role(url, role):
 
 @pytest.fixture
 def superuser():
+    install("PostgreSQL")
     return run(TESTS / "citus", "create").strip()
 
 

@@ -1,4 +1,4 @@
-"""Follows the manual's recipe against a stock Keycloak. `tests/run --full sso` runs this file."""
+"""Follows the manual's recipe against a stock Keycloak."""
 
 import json
 import os
@@ -10,7 +10,8 @@ from pathlib import Path
 from urllib.parse import parse_qs, urlencode, urlsplit
 
 import pytest
-from deployment import PASSWORD, free_ports
+from deployment import PASSWORD
+from harness import free_port, install, tool
 from playwright.sync_api import expect
 from sso import SsoServer, recipe
 
@@ -18,9 +19,9 @@ from sso import SsoServer, recipe
 @pytest.fixture
 def keycloak(tmp_path):
     """Starts a copy of the distribution, because Keycloak writes into it. Returns its URL."""
-    script = subprocess.check_output(["tests/tool", "kc.sh"], text=True).strip()
-    home, log, (port,) = tmp_path / "keycloak", tmp_path / "keycloak.log", free_ports(1)
-    shutil.copytree(Path(script).resolve().parent.parent, home)
+    install("Java")
+    home, log, port = tmp_path / "keycloak", tmp_path / "keycloak.log", free_port()
+    shutil.copytree(Path(tool("kc.sh")).resolve().parent.parent, home)
     command = [home / "bin/kc.sh", "start-dev", "--http-host=127.0.0.1", f"--http-port={port}"]
     environment = os.environ | {"KC_BOOTSTRAP_ADMIN_USERNAME": "admin", "KC_BOOTSTRAP_ADMIN_PASSWORD": "admin"}
     with log.open("w") as output:
@@ -84,6 +85,7 @@ def request_tokens(page, issuer, client, callback):
     return page.request.post(f"{issuer}/protocol/openid-connect/token", form=fields).json()
 
 
+@pytest.mark.sso
 def test_the_recipe_works_for_the_console_and_xmpp(tmp_path, keycloak, new_page):
     issuer = f"{keycloak}/realms/staff"
     # Any page can stand in for the chat application.
