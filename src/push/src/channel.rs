@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinSet;
@@ -110,12 +109,7 @@ impl Channel {
     }
 
     /// Sends the queued notifications. Never returns.
-    pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
-        // Unboxed, the loop would be compiled with the calling crate, which the `release` profile does not optimise.
-        self.send_queued().boxed()
-    }
-
-    async fn send_queued(self: Arc<Self>) {
+    pub async fn run(self: Arc<Self>) {
         let mut requests = JoinSet::new();
         loop {
             while let Some(entry) = self.start_next() {

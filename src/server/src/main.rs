@@ -1,6 +1,7 @@
 //! The entry point of the `vesta` binary.
 
-use vesta_allocator as _;
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
     vesta_server::Builder::default().run()

@@ -14,7 +14,6 @@ const ALLOWED_DEPENDENCIES: &[(&str, &str)] = &[
         "vesta-admin",
         "vesta-common vesta-dns vesta-engine vesta-identity vesta-management vesta-migration vesta-modules vesta-plugins vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
     ),
-    ("vesta-allocator", ""),
     ("vesta-bridges", "vesta-client vesta-common vesta-telemetry vesta-xmpp"),
     ("vesta-client", "vesta-dns vesta-xmpp"),
     ("vesta-common", ""),
@@ -35,30 +34,32 @@ const ALLOWED_DEPENDENCIES: &[(&str, &str)] = &[
     ),
     (
         "vesta-server",
-        "vesta-admin vesta-allocator vesta-bridges vesta-client vesta-common vesta-connection-manager vesta-engine vesta-identity vesta-management vesta-migration vesta-modules vesta-plugins vesta-push vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
+        "vesta-admin vesta-bridges vesta-client vesta-common vesta-connection-manager vesta-engine vesta-identity vesta-management vesta-migration vesta-modules vesta-plugins vesta-push vesta-router vesta-storage vesta-telemetry vesta-wire vesta-xmpp",
     ),
     ("vesta-storage", "vesta-engine vesta-management vesta-telemetry vesta-xmpp"),
     ("vesta-telemetry", ""),
-    // The harness runs the server as a separate process, and shares only the xmpp crate with it.
-    ("vesta-tests", "vesta-client vesta-xmpp"),
+    // The harness runs the server as a separate process. It lists the last three only for their features.
+    ("vesta-tests", "vesta-client vesta-xmpp vesta-connection-manager vesta-engine vesta-wire"),
     ("vesta-wire", "vesta-telemetry vesta-xmpp"),
     ("vesta-xmpp", ""),
 ];
 
-fn cargo_metadata() -> Value {
+fn run_cargo(arguments: &[&str]) -> String {
     let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".into());
     let output = std::process::Command::new(cargo)
-        .args(["metadata", "--format-version", "1", "--no-deps", "--offline"])
+        .args(arguments)
+.arg("--offline")
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .output()
         .expect("cargo runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    serde_json::from_slice(&output.stdout).expect("cargo writes JSON")
+    String::from_utf8(output.stdout).expect("cargo writes text")
 }
 
 /// Every workspace crate with two sets of dependencies: normal and build dependencies, and test-only dependencies.
 fn workspace_dependencies() -> BTreeMap<String, [BTreeSet<String>; 2]> {
-    let metadata = cargo_metadata();
+    let metadata = run_cargo(&["metadata", "--format-version", "1", "--no-deps"]);
+let metadata: Value = serde_json::from_str(&metadata).expect("cargo writes JSON");
     let packages = metadata["packages"].as_array().expect("a list").iter();
     packages
         .map(|package| {
@@ -100,11 +101,13 @@ fn only_binaries_bridges_and_tests_use_the_client_library() {
 }
 
 #[test]
-fn dist_profile_optimises_every_package_that_release_does_not() {
-    let manifest: toml::Table = include_str!("../../../Cargo.toml").parse().expect("valid TOML");
-    let overrides = |profile: &str| manifest["profile"][profile]["package"].as_table().expect("a table");
-    assert_eq!(Vec::from_iter(overrides("release").keys()), Vec::from_iter(overrides("dist").keys()));
-    assert!(overrides("dist").values().all(|it| it["opt-level"].as_integer() == Some(3)));
+fn tests_reuse_the_dependencies_that_cargo_run_has_built() {
+    let [run, test] = ["normal,build", "normal,build,dev"].map(|edges| {
+        let tree = run_cargo(&["tree", "--workspace", "--prefix=none", "--format={p} [{f}]", "--edges", edges]);
+        BTreeSet::from_iter(tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()))
+    });
+    let rebuilt = Vec::from_iter(run.difference(&test));
+    assert!(rebuilt.is_empty(), "a dev-dependency adds features to {rebuilt:?}: list it in tests/Cargo.toml too");
 }
 
 /// Whether a word is the id of a threat or a fault. Hexadecimal such as `F0` and `F900` is not.

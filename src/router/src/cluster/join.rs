@@ -78,7 +78,7 @@ type NodeIdentity = (ClusterId, NodeId);
 /// # Errors
 /// See [`JoinError`]; all of them need an operator.
 pub fn join(router: Arc<Router>, host: RaftHost) -> BoxFuture<'static, Result<(), JoinError>> {
-    // Unboxed, Raft and the shards would be compiled with the calling crate, which the `release` profile does not optimise.
+    // Unboxed, Raft and the shards would be compiled again with each build of the calling crate.
     Box::pin(join_and_start_tasks(router, host))
 }
 

@@ -77,7 +77,7 @@ pub fn serve(
     }
     let state = ListenerState::new(shutdown.child_token());
     let (accepted, connections) = mpsc::channel(1);
-    // Unboxed, HTTP/2 and TLS would be compiled with the calling crate, which the `release` profile does not optimise.
+    // Unboxed, HTTP/2 and TLS would be compiled again with each build of the calling crate.
     Box::pin(async move {
         state.tasks.spawn(accept(listener, security, accepted, state.clone()));
         state.serve(services, ReceiverStream::new(connections)).await
