@@ -3,7 +3,7 @@
 use std::io::IsTerminal;
 
 use clap::Subcommand;
-use serde_json::json;
+use serde_json::{Value, json};
 use vesta_admin::registry::text_of;
 use vesta_admin::{Error, ErrorKind};
 use vesta_wire::grpc::AdministrationClient;
@@ -116,8 +116,9 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
             output::print_line(format_args!("{} was made.", parse_address(room)?));
         }
         Action::Configure { room, settings } => {
-            call_command(server, "room.configure", json!({ "room": room, "settings": settings })).await?;
+            let answer = call_command(server, "room.configure", json!({ "room": room, "settings": settings })).await?;
             output::print_line(format_args!("{} was configured.", parse_address(room)?));
+            print_note(&answer);
         }
         Action::Affiliation { room, account, affiliation, reason } => {
             let (member, to) = (parse_address(account)?.to_string(), affiliation.to_ascii_lowercase());
@@ -128,9 +129,7 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
             )
             .await?;
             output::print_line(format_args!("{account} is {affiliation} of {room} from now on."));
-            if let Some((_, note)) = answer["message"].as_str().and_then(|message| message.split_once(". ")) {
-                output::print_error_line(note);
-            }
+            print_note(&answer);
         }
         Action::Kick { room, nick, reason } => {
             call_command(server, "room.kick", json!({ "room": room, "nick": nick, "reason": reason })).await?;
@@ -143,6 +142,13 @@ pub async fn run(server: &AdministrationClient, action: &Action) -> Result<(), F
         }
     }
     Ok(())
+}
+
+/// Prints the sentences after the first of the server's message to standard error.
+fn print_note(answer: &Value) {
+    if let Some((_, note)) = answer["message"].as_str().and_then(|message| message.split_once(". ")) {
+        output::print_error_line(note);
+    }
 }
 
 async fn show_room(server: &AdministrationClient, room: &str) -> Result<(), Failure> {

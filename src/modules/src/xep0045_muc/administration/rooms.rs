@@ -121,18 +121,17 @@ impl EditableFields {
             self.configuration.apply_preset(preset);
         }
     }
+}
 
-    /// Fails if the room is on an older router, which would ignore `announcements` or `retention_days`, or if it cannot have
-    /// subscriptions.
-    fn check_supported(&self, current: &Configuration) -> Result<()> {
-        let wanted = &self.configuration;
-        if wanted.subscriptions == Some(true) && current.subscriptions.is_none() {
-            return Err(invalid_input(super::subscriptions::DISABLED));
-        }
-        let is_ignored = (wanted.announcements == Some(true) && current.announcements.is_none())
-            || (wanted.retention_days > Some(0) && current.retention_days.is_none());
-        if is_ignored { Err(invalid_input(UPGRADE_PENDING)) } else { Ok(()) }
+/// Fails if the room is on an older router, which would ignore `announcements` or `retention_days`, or if it cannot have
+/// subscriptions.
+fn check_supported(wanted: &Configuration, current: &Configuration) -> Result<()> {
+    if wanted.subscriptions == Some(true) && current.subscriptions.is_none() {
+        return Err(invalid_input(super::subscriptions::DISABLED));
     }
+    let is_ignored = (wanted.announcements == Some(true) && current.announcements.is_none())
+        || (wanted.retention_days > Some(0) && current.retention_days.is_none());
+    if is_ignored { Err(invalid_input(UPGRADE_PENDING)) } else { Ok(()) }
 }
 
 /// Builds a configuration form from `NAME=VALUE` lines. [`SUBSCRIPTION_FIELD`] is the only name without a prefix.
@@ -142,6 +141,9 @@ fn parse_settings(lines: &[String]) -> Result<Form> {
         if name.strip_prefix(FIELD_PREFIX) == Some(SUBSCRIPTION_FIELD) {
             *name = SUBSCRIPTION_FIELD.into();
         }
+    }
+    if let Some(name) = RoomConfig::field_with_ignored_value(&form) {
+        return Err(invalid_input(format!("{} takes exactly one value", name.trim_start_matches(FIELD_PREFIX))));
     }
     Ok(form)
 }
@@ -188,24 +190,34 @@ async fn create(
     if none_if_not_found(read_configuration(&call, &room).await)?.is_some() {
         return Err(ErrorKind::Conflict.with_detail(format!("{room} exists already")));
     }
-    if fields.configuration.persistent.replace(true) == Some(false) {
+    let value_of = |setting: &str, name| setting.trim_start_matches(FIELD_PREFIX).strip_prefix(name).map(str::to_owned);
+    let is_persistent =
+        |setting: &str| value_of(setting, "persistentroom=").map(|it| crate::entity::parse_boolean(&it) == Some(true));
+    if fields.configuration.persistent.replace(true) == Some(false)
+        || settings.iter().any(|it| is_persistent(it) == Some(false))
+    {
         return Err(invalid_input("a new room is empty, so it must be persistent"));
     }
+    settings.retain(|setting| is_persistent(setting).is_none());
     fields.apply_preset();
-    let is_setting = |setting: &String, name| setting.trim_start_matches(FIELD_PREFIX).starts_with(name);
-    settings.retain(|setting| !is_setting(setting, "persistentroom="));
     // A `roomname` setting overrides the `title` field, for compatibility with release 0.1.1.
-    fields.configuration.title.take_if(|_| settings.iter().any(|setting| is_setting(setting, "roomname=")));
-    submit_configuration(&call, &room, build_form(&fields, Some(&owner), &settings)?).await?;
+    let note =
+        match fields.configuration.title.take_if(|_| settings.iter().any(|it| value_of(it, "roomname=").is_some())) {
+            Some(_) => " The setting roomname has replaced the title.",
+            None => "",
+        };
+    let form = build_form(&fields, Some(&owner), &settings)?;
+    fields.configuration = Configuration::read(&form);
+    submit_configuration(&call, &room, form).await?;
     if let Err(error) = finish_creation(&call, &room, fields).await {
         destroy_room(call, DestroyRoom { room, reason: None, alternate: None }).await?;
         return Err(error);
     }
-    saved_response(format!("Created {room}."), get(call, OneRoom { room }).await?)
+    saved_response(format!("Created {room}.{note}"), get(call, OneRoom { room }).await?)
 }
 
 async fn finish_creation(call: &CommandContext, room: &Room, fields: EditableFields) -> Result<()> {
-    fields.check_supported(&Configuration::read(&read_configuration(call, room).await?))?;
+    check_supported(&fields.configuration, &Configuration::read(&read_configuration(call, room).await?))?;
     match fields.subject.filter(|subject| !subject.is_empty()) {
         Some(subject) => write_subject(call, room, subject).await,
         None => Ok(()),
@@ -230,7 +242,7 @@ async fn update(
     let (old, old_form) =
         (get(call.clone(), OneRoom { room: room.clone() }).await?, read_configuration(&call, &room).await?);
     fields.apply_preset();
-    fields.check_supported(&old.configuration)?;
+    check_supported(&fields.configuration, &old.configuration)?;
     fields.configuration.keep_archiving(old.configuration.archived);
     // Ignore an empty owner list if the room already has no owner, as after its last owner's account was removed.
     let owner = owner.filter(|owner| !owner.is_empty() || !old.owner.is_empty());
@@ -283,9 +295,11 @@ struct Settings {
 
 async fn configure(call: CommandContext, Settings { room, settings }: Settings) -> Result<Done> {
     let form = parse_settings(&settings)?;
-    read_configuration(&call, &room).await?;
+    check_supported(&Configuration::read(&form), &Configuration::read(&read_configuration(&call, &room).await?))?;
     submit_configuration(&call, &room, form).await?;
-    done_response(format!("Configured {room}."))
+    let is_gone = none_if_not_found(read_configuration(&call, &room).await)?.is_none();
+    let note = if is_gone { " The room was destroyed, because it is empty and not persistent." } else { "" };
+    done_response(format!("Configured {room}.{note}"))
 }
 
 #[derive(Deserialize, JsonSchema)]

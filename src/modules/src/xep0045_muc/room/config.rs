@@ -216,6 +216,18 @@ impl RoomConfig {
         Ok(config)
     }
 
+    /// The first field of which [`Self::with_form`] would ignore a value: an empty one that cannot clear it, or a second one.
+    pub(crate) fn field_with_ignored_value(form: &Form) -> Option<&'static str> {
+        FIELDS.iter().find_map(|(name, _, accessor)| {
+            let mut values = form.field(name)?.values.iter().filter(|value| !value.is_empty());
+            let is_ignored = match values.next() {
+                None => !accessor.may_be_empty(),
+                Some(first) => !matches!(accessor, Roles(_)) && values.any(|value| value != first),
+            };
+            is_ignored.then_some(*name)
+        })
+    }
+
     /// Whether some users join as visitors.
     pub(crate) fn restricts_voice(&self) -> bool {
         self.is_moderated || self.is_for_announcements
