@@ -181,6 +181,11 @@ pub trait Configuration: Send + Sync {
         Default::default()
     }
 
+    /// The URL of a virtual host's chat page, if it has one.
+    fn chat_page_url(&self, _host: &str) -> Option<String> {
+        None
+    }
+
     /// The console listener's limits per client IP address, and its timeouts.
     fn listener_limits(&self) -> crate::listener::Limits {
         Default::default()

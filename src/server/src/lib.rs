@@ -20,6 +20,7 @@ mod deprecated;
 pub mod extension;
 mod kubernetes;
 pub mod probe;
+mod program;
 mod signals;
 pub mod telemetry;
 

@@ -65,3 +65,6 @@ pub struct PageResponse {
     #[prost(string, optional, tag = "4")]
     pub continuation: Option<String>,
 }
+
+/// A header that a connection manager adds to a [`PageRequest`] if it serves an installed chat page. A client cannot set it.
+pub const CHAT_PAGE_HEADER: &str = "vesta-chat-page";

@@ -161,6 +161,7 @@ impl Visit {
         let site = json!({
             "name": pages.operator_name(&self.domain),
             "has_logo": pages.config.logo.is_some(),
+            "has_chat": !self.header(vesta_wire::pages::CHAT_PAGE_HEADER).is_empty(),
             "domain": self.domain,
             "password_length_min": self.admin.router.engine().login_policy(&self.domain).map(|it| it.passwords.length_min),
             "nonce": nonce,

@@ -43,6 +43,7 @@ impl ConsoleRequest {
             ),
             ("menu", to_value(&navigation::menu(self))),
             ("sso_redirect_uri", super::redirect_uri(&self.admin).into()),
+            ("chat_url", self.admin.configuration.chat_page_url(&self.domain()).into()),
             ("csrf", self.csrf_token().into()),
             ("notice", self.notice.clone().into()),
             ("now", crate::types::Time(crate::types::now()).to_string().into()),

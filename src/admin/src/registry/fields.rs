@@ -106,7 +106,7 @@ impl Field {
     }
 
     /// The `format` of the items if the field is a list, and otherwise the field's own.
-    pub(crate) fn item_format(&self) -> &str {
+    pub fn item_format(&self) -> &str {
         self.schema["items"]["format"].as_str().unwrap_or(&self.format)
     }
 

@@ -14,9 +14,9 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use tokio::time::timeout;
 use vesta_common::pool::Permit;
-use vesta_wire::pages::{Header, Message, PageRequest, PageResponse};
+use vesta_wire::pages::{CHAT_PAGE_HEADER, Header, Message, PageRequest, PageResponse};
 
-use super::{HttpError, Request, Scheme, WebServer, caller};
+use super::{HttpError, Request, Scheme, WebServer, caller, chat};
 use crate::uplink::relay::PageRouter;
 
 pub(super) const PATH_PREFIX: &str = "/account/";
@@ -47,6 +47,9 @@ pub(super) async fn respond(
         has_tls: scheme == Scheme::Https,
         ..PageRequest::default()
     };
+    if web.config.chat.as_ref().is_some_and(|it| chat::is_installed(&it.directory)) {
+        forwarded.headers.push(Header { name: CHAT_PAGE_HEADER.into(), value: "1".into() });
+    }
     if forwarded.encoded_len() > HEAD_BYTES_MAX {
         let text = "The URL and the headers are larger than 16 KiB.";
         return Err(HttpError::new(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, text));

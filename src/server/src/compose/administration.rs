@@ -174,6 +174,10 @@ impl Configuration for RouterConfiguration {
         super::account_pages::host_policy(&effective, self.engine_builder.roles, host).unwrap_or_default()
     }
 
+    fn chat_page_url(&self, host: &str) -> Option<String> {
+        super::web::chat_page_url(&self.file_settings, self.engine_builder.roles, host)
+    }
+
     fn listener_limits(&self) -> vesta_admin::listener::Limits {
         self.limits.clone()
     }

@@ -9,6 +9,7 @@ use vesta_connection_manager::{AcmeConfig, HostCertificate};
 
 use super::Roles;
 use crate::config::{ConfigError, Settings, secrets};
+use crate::program::program;
 
 /// Where packages and the image install the chat page.
 const SYSTEM_CHAT_DIRECTORY: &str = "/usr/share/vesta/chat";
@@ -80,10 +81,20 @@ pub fn chat_page_config(settings: &Settings, data: &Path) -> Option<ChatConfig> 
     let system = || Some(PathBuf::from(SYSTEM_CHAT_DIRECTORY)).filter(|path| path.exists());
     let directory = settings.web.chat_directory.clone().or_else(system).unwrap_or_else(|| data.join("chat"));
     let install_command = match directory.to_string_lossy() {
-        _ if directory == Path::new(crate::chat_page::DEFAULT_DIRECTORY) => "vesta chat-page install".into(),
-        path => format!("vesta chat-page install --directory '{}'", path.replace('\'', r"'\''")),
+        _ if directory == Path::new(crate::chat_page::DEFAULT_DIRECTORY) => format!("{} chat-page install", program()),
+        path => format!("{} chat-page install --directory '{}'", program(), path.replace('\'', r"'\''")),
     };
     settings.web.chat.then_some(ChatConfig { directory, install_command })
+}
+
+/// The chat page's URL for the console's link. `None` if the page is disabled, or if the configuration does not tell its address.
+pub(super) fn chat_page_url(settings: &Settings, roles: Roles, domain: &str) -> Option<String> {
+    // Without a public URL, the console's user is on the server's machine.
+    let is_local = roles == Roles::All && settings.console.public_url.is_none();
+    let http = listen_addresses(settings, roles).0;
+    let local = http.first().filter(|_| is_local).map(|http| format!("http://localhost:{}", http.port()));
+    let listener = browser_url(settings, roles, domain).or(local).filter(|_| settings.web.chat)?;
+    Some(format!("{}/chat/", listener.trim_end_matches('/')))
 }
 
 fn has_upload_storage(settings: &Settings, roles: Roles) -> bool {

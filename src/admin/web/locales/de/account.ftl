@@ -97,6 +97,7 @@ account-apps = Chat-App installieren
     .others = Apps für andere Geräte
 account-welcome = Ihr Konto ist bereit
     .intro = Melden Sie sich in einer Chat-App mit dieser Adresse und Ihrem Passwort an.
+    .chat = In diesem Browser chatten
     .profile = Profil bearbeiten
 
 ## Outcomes

@@ -14,6 +14,7 @@ machine-translated = Diese Seite wurde maschinell übersetzt.
 shell-skip = Zum Inhalt springen
 shell-search = Benutzer, Räume, Gruppen und Einstellungen finden
 shell-menu = Menü
+shell-chat = Web-Chat
 shell-log-out = Abmelden
 shell-domain = Domain
 shell-more = Mehr

@@ -95,6 +95,7 @@ account-apps = Get a chat app
     .others = Apps for other devices
 account-welcome = Your account is ready
     .intro = Log in to a chat app with this address and your password.
+    .chat = Chat in this browser
     .profile = Edit your profile
 
 ## Outcomes

@@ -12,6 +12,7 @@ machine-translated = This page was machine-translated.
 shell-skip = Skip to the content
 shell-search = Find users, rooms, groups and settings
 shell-menu = Menu
+shell-chat = Web chat
 shell-log-out = Log out
 shell-domain = Domain
 shell-more = More

@@ -97,6 +97,7 @@ account-apps = Instale una aplicación de chat
     .others = Aplicaciones para otros dispositivos
 account-welcome = Su cuenta está lista
     .intro = Inicie sesión en una aplicación de chat con esta dirección y su contraseña.
+    .chat = Chatear en este navegador
     .profile = Editar su perfil
 
 ## Outcomes

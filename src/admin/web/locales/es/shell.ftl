@@ -14,6 +14,7 @@ machine-translated = Esta página se ha traducido automáticamente.
 shell-skip = Saltar al contenido
 shell-search = Buscar usuarios, salas, grupos y ajustes
 shell-menu = Menú
+shell-chat = Chat web
 shell-log-out = Cerrar sesión
 shell-domain = Dominio
 shell-more = Más

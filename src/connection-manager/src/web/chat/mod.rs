@@ -50,14 +50,17 @@ pub(super) async fn respond(web: &WebServer, mut request: Request) -> Result<Res
     }
 }
 
-/// The most specific virtual host that equals the requested host name or is a parent of it. Defaults to the first host.
+/// The virtual host in the query, or else the most specific one that equals the requested host name or is a parent of it, or else the first.
 fn domain(web: &WebServer, request: &Request) -> String {
     let requested = caller::authority(request).map(|it| format!(".{}", it.host().to_ascii_lowercase()));
     let hosts = &web.shared.feature_offer().hosts;
     let matching = hosts.iter().filter(|host| {
         requested.as_ref().is_some_and(|requested| requested.ends_with(&format!(".{}", server_name(host))))
     });
-    matching.max_by_key(|host| host.len()).unwrap_or(&hosts[0]).clone()
+    let mut query = url::form_urlencoded::parse(request.uri().query().unwrap_or_default().as_bytes());
+    let named =
+        query.find(|(name, _)| name == "domain").and_then(|(_, value)| hosts.iter().find(|host| **host == value));
+    named.or(matching.max_by_key(|host| host.len())).unwrap_or(&hosts[0]).clone()
 }
 
 fn escape_html(text: &str) -> String {

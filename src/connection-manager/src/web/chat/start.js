@@ -5,10 +5,22 @@ const { domain, registration } = document.documentElement.dataset;
 const url = (path) => new URL(path, location.href).href;
 const useBosh = new URLSearchParams(location.search).get("transport") === "bosh";
 
-// The login page's footer loads its sponsors' images from another site.
-converse.plugins.add("no-footer", {
+// Links to the page for a forgotten password, unless the account pages are disabled. That page's heading is in the visitor's language.
+class Footer extends HTMLElement {
+    async connectedCallback() {
+        const href = url(`../account/forgot?${new URLSearchParams({ domain })}`);
+        const response = await fetch(href, { credentials: "omit" });
+        if (!response.ok) return;
+        const { textContent } = new DOMParser().parseFromString(await response.text(), "text/html").querySelector("h1");
+        this.replaceChildren(Object.assign(document.createElement("a"), { href, textContent }));
+        this.style = "display: block; position: static; text-align: center";
+    }
+}
+
+// The stock footer of the login page loads its sponsors' images from another site.
+converse.plugins.add("footer", {
     initialize() {
-        this._converse.api.elements.define("converse-footer", class extends HTMLElement {});
+        this._converse.api.elements.define("converse-footer", Footer);
     },
 });
 
@@ -24,5 +36,5 @@ converse.initialize({
     registration_domain: domain,
     sounds_path: url("dist/sounds/"),
     view_mode: "fullscreen",
-    whitelisted_plugins: ["no-footer"],
+    whitelisted_plugins: ["footer"],
 });
