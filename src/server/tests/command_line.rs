@@ -56,13 +56,15 @@ fn config_check_takes_the_config_flag_and_reports_missing_certificate_files() {
 }
 
 #[test]
-fn ctl_asks_for_a_domain_when_an_account_has_none() {
-    for action in ["add", "passwd", "remove"] {
-        let refused = run_vesta(&["ctl", "user", action, "juliet"]);
-        let errors = to_text(&refused.stderr);
-        assert_eq!(refused.status.code(), Some(64), "{errors}");
-        assert!(errors.contains("user@domain"), "{errors}");
-    }
+fn ctl_help_sorts_the_commands_and_sets_the_connection_options_apart() {
+    let help = to_text(&run_vesta(&["ctl", "--help"]).stdout);
+    let commands = help.lines().skip_while(|line| *line != "Commands:").take_while(|line| !line.is_empty());
+    let names = commands.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    let names = Vec::from_iter(names.filter(|name| !["", "help"].contains(name)));
+    assert!(names.contains(&"status") && names.is_sorted(), "{help}");
+    let help = to_text(&run_vesta(&["ctl", "room", "create", "--help"]).stdout);
+    let (own, connection) = help.split_once("Connection options:").expect("a heading");
+    assert!(!own.contains("--data") && connection.contains("--data") && !connection.contains("--title"), "{help}");
 }
 
 #[test]

@@ -48,7 +48,7 @@ fn run_cargo(arguments: &[&str]) -> String {
     let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".into());
     let output = std::process::Command::new(cargo)
         .args(arguments)
-.arg("--offline")
+        .arg("--offline")
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .output()
         .expect("cargo runs");
@@ -59,7 +59,7 @@ fn run_cargo(arguments: &[&str]) -> String {
 /// Every workspace crate with two sets of dependencies: normal and build dependencies, and test-only dependencies.
 fn workspace_dependencies() -> BTreeMap<String, [BTreeSet<String>; 2]> {
     let metadata = run_cargo(&["metadata", "--format-version", "1", "--no-deps"]);
-let metadata: Value = serde_json::from_str(&metadata).expect("cargo writes JSON");
+    let metadata: Value = serde_json::from_str(&metadata).expect("cargo writes JSON");
     let packages = metadata["packages"].as_array().expect("a list").iter();
     packages
         .map(|package| {

@@ -5,7 +5,7 @@ use std::io::{IsTerminal, stdin, stdout};
 use clap::ArgMatches;
 use vesta_admin::registry::{Command, Effect, command};
 
-use super::registry::field_for_argument;
+use super::registry::{field_for_argument, values_of};
 use super::{Failure, output};
 
 /// Commands that are declared as changes, but may remove routers, credentials, rights or members.
@@ -21,8 +21,7 @@ pub(super) fn confirm(ctl: &ArgMatches) -> Result<(), Failure> {
     for id in arguments.ids().map(|id| id.as_str()) {
         if let Some(name) = field_for_argument(command, id).map(|it| it.name.as_str()).or((id == "file").then_some(id))
         {
-            let values = Vec::from_iter(arguments.get_raw(id).into_iter().flatten().map(|it| it.to_string_lossy()));
-            output::print_line(format_args!("  {name}: {}", values.join(", ")));
+            output::print_line(format_args!("  {name}: {}", values_of(arguments, id).join(", ")));
         }
     }
     let unreadable = |reason| Failure::Io { what: "the answer can't be read".into(), reason };

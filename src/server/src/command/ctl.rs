@@ -14,13 +14,18 @@ use super::ban::BanArguments;
 use super::smoke_test::SmokeTest;
 use super::{
     DEFAULT_DATA_DIRECTORY, Failure, build_runtime, cluster, group, invite, output, pubsub, recover, report, room,
+    status,
 };
+
+const CONNECTION_HEADING: &str = "Connection options";
 
 /// `vesta ctl`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Exit codes: 0 success, 1 the server refused or did not answer, 2 wrong command line, 64 invalid value, \
-                        78 invalid configuration."
+    after_help = "If the server has only one domain, you can omit it: `user list`, `user add juliet`, `room show garden`. \
+                  Verbs have their usual synonyms, such as `create` for `add` and `delete` for `remove`.\n\n\
+                  Exit codes: 0 success, 1 the server refused or did not answer, 2 wrong command line, 64 invalid value, \
+                  78 invalid configuration."
 )]
 pub struct Ctl {
     #[command(flatten)]
@@ -32,34 +37,36 @@ pub struct Ctl {
 // The options that all commands have.
 #[derive(Debug, Args)]
 pub(super) struct Options {
-    /// Data directory of a server on this machine, which holds its socket.
-    #[arg(long, default_value = DEFAULT_DATA_DIRECTORY, value_name = "DIR", global = true)]
-    data: PathBuf,
-    /// Address of a remote router (its `cluster.listen`). Needs --ca, --certificate and --key.
-    #[arg(long, value_name = "HOST:PORT", global = true)]
-    address: Option<String>,
-    /// PEM file with the cluster's CA certificate.
-    #[arg(long, visible_alias = "authority", value_name = "FILE", global = true)]
-    ca: Option<PathBuf>,
-    /// PEM file with an administrator certificate.
-    #[arg(long, value_name = "FILE", global = true)]
-    certificate: Option<PathBuf>,
-    /// PEM file with the certificate's private key.
-    #[arg(long, value_name = "FILE", global = true)]
-    key: Option<PathBuf>,
-    /// Connect to --address without TLS, for a cluster with `cluster.insecure_plain_text`.
-    #[arg(long, global = true)]
-    insecure_plain_text: bool,
     /// Print the result as JSON, as the REST API returns it.
-    #[arg(long, global = true)]
+    #[arg(long, global = true, help_heading = "General options")]
     pub(super) json: bool,
     /// Do not ask before a destructive command.
-    #[arg(long, short, global = true)]
+    #[arg(long, short, global = true, help_heading = "General options")]
     yes: bool,
+    /// Data directory of a server on this machine, which holds its socket.
+    #[arg(long, default_value = DEFAULT_DATA_DIRECTORY, value_name = "DIR", global = true, help_heading = CONNECTION_HEADING)]
+    data: PathBuf,
+    /// Address of a remote router (its `cluster.listen`). Needs --ca, --certificate and --key.
+    #[arg(long, value_name = "HOST:PORT", global = true, help_heading = CONNECTION_HEADING)]
+    address: Option<String>,
+    /// PEM file with the cluster's CA certificate.
+    #[arg(long, visible_alias = "authority", value_name = "FILE", global = true, help_heading = CONNECTION_HEADING)]
+    ca: Option<PathBuf>,
+    /// PEM file with an administrator certificate.
+    #[arg(long, value_name = "FILE", global = true, help_heading = CONNECTION_HEADING)]
+    certificate: Option<PathBuf>,
+    /// PEM file with the certificate's private key.
+    #[arg(long, value_name = "FILE", global = true, help_heading = CONNECTION_HEADING)]
+    key: Option<PathBuf>,
+    /// Connect to --address without TLS, for a cluster with `cluster.insecure_plain_text`.
+    #[arg(long, global = true, help_heading = CONNECTION_HEADING)]
+    insecure_plain_text: bool,
 }
 
 #[derive(Debug, Subcommand)]
 enum CtlCommand {
+    /// Show the server's health, domains, sessions and problems. Fails if it is degraded or a problem is critical.
+    Status,
     /// Manage accounts.
     #[command(subcommand)]
     User(UserAction),
@@ -143,6 +150,7 @@ impl Ctl {
         let Self { options, subject } = &self;
         build_runtime(1)?.block_on(async {
             match subject {
+                CtlCommand::Status => status::run(&options.connect().await?, options.json).await,
                 CtlCommand::User(action) => run_user_action(options, action).await,
                 CtlCommand::Session(action) => run_session_action(&options.connect().await?, action).await,
                 CtlCommand::Room(action) => room::run(&options.connect().await?, action).await,

@@ -42,9 +42,13 @@ mod restore;
 mod room;
 mod send;
 mod serve;
+mod short_names;
 mod smoke_test;
 mod spool;
+mod status;
 mod stdio;
+mod verbs;
+mod welcome;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -67,7 +71,13 @@ pub struct Command {
 #[derive(Debug, Subcommand)]
 enum Action {
     /// Run the whole server in one process, on SQLite unless PostgreSQL is configured.
-    Serve(RunArguments),
+    Serve {
+        /// The domain in users' addresses, if the configuration has no `hosts`. Can be repeated. Default: localhost.
+        #[arg(long, value_parser = serve::parse_domain)]
+        domain: Vec<String>,
+        #[command(flatten)]
+        arguments: RunArguments,
+    },
     /// Run a cluster's connection manager, which accepts clients.
     ConnectionManager(RunArguments),
     /// Run a cluster's session router, which routes stanzas and uses the database.
@@ -224,7 +234,9 @@ impl Failure {
 impl Command {
     /// The complete clap definition, including the `vesta ctl` subcommands generated from the registry of administration commands.
     pub fn clap_definition() -> clap::Command {
-        Self::command().name("vesta").mut_subcommand("ctl", registry::add_commands)
+        Self::command()
+            .name("vesta")
+            .mut_subcommand("ctl", |ctl| short_names::add_help(verbs::arrange(registry::add_commands(ctl))))
     }
 
     /// Parses the process's arguments and runs the command.
@@ -232,7 +244,7 @@ impl Command {
     /// # Errors
     /// See [`Failure`].
     pub fn run_from_arguments() -> Result<(), Failure> {
-        let matches = Self::clap_definition().get_matches();
+        let matches = short_names::parse_arguments(Self::clap_definition)?;
         let ctl = matches.subcommand_matches("ctl");
         let invocation = ctl.map(registry::parse_invocation).transpose()?.flatten();
         ctl.map_or(Ok(()), confirmation::confirm)?;
@@ -250,9 +262,9 @@ impl Command {
             crate::telemetry::print_database_warnings();
         }
         match self.action {
-            Action::Serve(arguments) => serve::run(&arguments, Roles::All),
-            Action::ConnectionManager(arguments) => serve::run(&arguments, Roles::ConnectionManager),
-            Action::SessionRouter(arguments) => serve::run(&arguments, Roles::SessionRouter),
+            Action::Serve { domain, arguments } => serve::run(&arguments, &domain, Roles::All),
+            Action::ConnectionManager(arguments) => serve::run(&arguments, &[], Roles::ConnectionManager),
+            Action::SessionRouter(arguments) => serve::run(&arguments, &[], Roles::SessionRouter),
             #[cfg(feature = "bridges")]
             Action::Bridge(arguments) => arguments.run(),
             #[cfg(not(feature = "bridges"))]

@@ -18,6 +18,8 @@ const GENERATED_COMMAND_FLAG: &str = "generated-command";
 /// Maps argument names of the hand-written subcommands to the registry's field names.
 const LEGACY_ARGUMENT_NAMES: [(&str, &str); 4] =
     [("jid", "session"), ("service", "domain"), ("account", "member"), ("lasts", "duration")];
+/// The ids of the arguments that take a domain.
+pub(super) const DOMAIN_IDS: [&str; 4] = ["domain", "input.domain", "service", "invited"];
 
 const COMMAND_GROUPS: [(&str, &str); 25] = [
     ("certificate", "Manage the domains' uploaded certificates"),
@@ -54,6 +56,14 @@ pub(super) fn field_for_argument<'a>(command: &'a Command, id: &str) -> Option<&
     }
     let legacy = || command.input(LEGACY_ARGUMENT_NAMES.iter().find(|(old, _)| *old == id)?.1);
     command.input(id.trim_start_matches(GENERATED_ID_PREFIX)).or_else(legacy)
+}
+
+/// An argument's values as text. Short names are whole addresses here.
+pub(super) fn values_of(matches: &ArgMatches, id: &str) -> Vec<String> {
+    match matches.try_get_many::<String>(id) {
+        Ok(values) => values.into_iter().flatten().cloned().collect(),
+        Err(_) => matches.get_raw(id).into_iter().flatten().map(|it| it.to_string_lossy().into_owned()).collect(),
+    }
 }
 
 fn argument_for_field(field: &Field) -> Arg {
@@ -132,12 +142,12 @@ pub(super) fn parse_invocation(ctl: &ArgMatches) -> Result<Option<CommandInvocat
     let Some((subject, matches)) = ctl.subcommand() else { return Ok(None) };
     let (verb, matches) = matches.subcommand().unwrap_or(("", matches));
     let Ok(command) = command(&format!("{subject}.{verb}")) else {
-        let has_json = !options.json || (subject, verb) == ("cluster", "status");
+        let has_json = !options.json || [subject, verb].contains(&"status");
         return if has_json { Ok(None) } else { Err(Failure::Usage("this command has no --json".into())) };
     };
-    let ids =
-        matches.ids().map(|id| id.as_str()).filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine));
-    let given: Vec<_> = ids.collect();
+    // An omitted domain is supplied as a default value.
+    let is_given = |id: &&str| matches.value_source(id) == Some(ValueSource::CommandLine) || DOMAIN_IDS.contains(id);
+    let given = Vec::from_iter(matches.ids().map(|id| id.as_str()).filter(is_given));
     let is_generated = matches.ids().any(|id| id == GENERATED_COMMAND_FLAG)
         || given.iter().any(|id| id.starts_with(GENERATED_ID_PREFIX));
     if !is_generated && !options.json {
@@ -148,7 +158,7 @@ pub(super) fn parse_invocation(ctl: &ArgMatches) -> Result<Option<CommandInvocat
     }
     let mut pairs = Vec::new();
     for (id, field) in given.iter().filter_map(|id| Some((id, field_for_argument(command, id)?))) {
-        pairs.extend(matches.get_raw(id).into_iter().flatten().map(|value| (&field.name, value.to_string_lossy())));
+        pairs.extend(values_of(matches, id).into_iter().map(|value| (&field.name, value)));
     }
     Ok(Some(CommandInvocation { options, command, input: command.input_from_text(pairs) }))
 }

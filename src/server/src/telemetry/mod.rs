@@ -51,6 +51,7 @@ use otlp::OtlpExporters;
 use process::ProcessCollector;
 use signal::ExportMetrics;
 pub use signal::QUEUES;
+pub(crate) use stderr::set_quiet;
 
 /// Why telemetry can't be started.
 #[derive(Debug, thiserror::Error)]
@@ -74,6 +75,9 @@ pub enum TelemetryError {
     #[error("telemetry.otlp: {0}")]
     Exporter(#[from] opentelemetry_otlp::ExporterBuildError),
 }
+
+/// The module that logs the progress of schema migrations.
+const MIGRATIONS_TARGET: &str = "vesta_storage::database::migrations";
 
 /// A type-erased tracing layer.
 type BoxedLayer = Box<dyn Layer<Spans> + Send + Sync>;
@@ -116,7 +120,7 @@ fn install(settings: &Settings, export: &ExportSettings, roles: Roles) -> Result
 pub(crate) fn print_database_warnings() {
     let filter = tracing_subscriber::filter::Targets::new()
         .with_target("vesta_storage::connector", tracing::Level::WARN)
-        .with_target("vesta_storage::database::migrations", tracing::Level::INFO);
+        .with_target(MIGRATIONS_TARGET, tracing::Level::INFO);
     let layer = logs::format_layer(crate::config::settings::LogFormat::Human, std::io::stderr, false);
     // The filter is global, because a per-layer filter drops the event that follows sqlx's check for its slow-statement log.
     // This fails only if a subscriber is installed, which then gets the warnings.

@@ -4,10 +4,10 @@
 //! links, so a dedicated thread writes the lines. Only errors are written synchronously, because the process may be about to exit.
 
 use std::io::{self, Write};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use prometheus_client::metrics::counter::Counter;
-use tracing::Level;
+use tracing::{Level, Metadata};
 use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::fmt::writer::MakeWriterExt;
@@ -15,12 +15,25 @@ use tracing_subscriber::fmt::writer::MakeWriterExt;
 /// The maximum number of queued lines (P7). Further lines are dropped and counted.
 const QUEUED_LINES_MAX: usize = 8_192;
 
+static IS_QUIET: AtomicBool = AtomicBool::new(false);
+
+/// While this is on, stderr gets only warnings, errors and the progress of migrations. The console and OTLP still get every line.
+pub(crate) fn set_quiet(is_quiet: bool) {
+    IS_QUIET.store(is_quiet, Ordering::Relaxed);
+}
+
+fn is_shown(event: &Metadata<'_>) -> bool {
+    !IS_QUIET.load(Ordering::Relaxed)
+        || *event.level() <= Level::WARN
+        || event.target().starts_with(super::MIGRATIONS_TARGET)
+}
+
 /// Returns the log writer, and a guard that flushes the remaining lines within about a second when it is dropped.
 pub(super) fn non_blocking_writer(
     dropped: Counter,
 ) -> (impl for<'writer> MakeWriter<'writer> + Send + Sync, WorkerGuard) {
     let (queue, guard) = QueuedWriter::new(io::stderr(), dropped);
-    (io::stderr.with_max_level(Level::ERROR).or_else(move || queue.clone()), guard)
+    (io::stderr.with_max_level(Level::ERROR).or_else(move || queue.clone()).with_filter(is_shown), guard)
 }
 
 #[derive(Clone)]

@@ -64,6 +64,8 @@ fn terminal_shows_the_setup_link() {
         let mut terminal =
             Process::start_program("script", &script, &["-qc", &serve, "/dev/null"], &log, &ProcessOptions::default());
         terminal.wait_for_log("/setup?token=").await;
+        let screen = terminal.read_log();
+        assert!(screen.split_once(" serves localhost").is_some_and(|(before, _)| !before.contains("INFO")), "{screen}");
     });
 }
 

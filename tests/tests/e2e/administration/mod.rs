@@ -7,6 +7,7 @@ mod certificates;
 mod commands;
 mod console;
 mod first_admin;
+mod first_steps;
 mod listener;
 mod monitoring;
 mod objects;
