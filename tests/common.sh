@@ -1,6 +1,9 @@
 # shellcheck shell=bash
 # Functions for tests/run, tests/full and .ci/run, which source this file in the repository's root.
 
+# shellcheck source=tests/tiers.sh
+source tests/tiers.sh
+
 timings=()
 failed_stages=()
 
@@ -44,18 +47,16 @@ cargo() {
     MALLOC_CONF=${MALLOC_CONF-thp:always,metadata_thp:always} command cargo "$@"
 }
 
-# Installs, builds and starts everything that the Rust tests need.
+# prepare [NEED…]: installs before it builds, so that sudo asks for a password at the start.
 prepare() {
-    stage install install_test_tools
+    type -P cargo >/dev/null || { echo "Rust is missing: see https://rustup.rs" >&2 && return 1; }
+    stage install tests/install cc "$@"
     stage build build_workspace
-    start_postgres
-    # Tests cannot ask for a password.
-    [[ $(id -u) == 0 ]] || sudo -v
 }
 
 build_workspace() {
-    # Always the whole workspace with its tests: any other selection changes the dependencies' features and compiles them again.
-    cargo build --workspace --bins --tests --examples --locked --quiet
+    # Always the whole workspace: any other selection changes the dependencies' features and compiles them again.
+    cargo build --bins --tests --examples --locked "$@"
 }
 
 # unoptimised_cargo ARGUMENT…: for builds of other sources than the checkout, such as a release. They override the sources' profiles, so
@@ -70,14 +71,6 @@ unoptimised_cargo() {
 
 unoptimised_target() {
     realpath -m "${CARGO_TARGET_DIR:-target}/unoptimised"
-}
-
-install_test_tools() {
-    tests/install
-    tests/slixmpp/install >/dev/null
-    tests/node/install >/dev/null
-    tests/plugins/install >/dev/null
-    tests/tool cargo-nextest >/dev/null
 }
 
 start_postgres() {
@@ -95,10 +88,6 @@ stop_postgres() {
     rm -rf "$postgres_parent"
 }
 
-nextest() {
-    "$(tests/tool cargo-nextest)" nextest run --config-file tests/nextest.toml --workspace --locked "$@"
-}
-
 # parallel_pytest SUITE ARGUMENT…: runs tests/SUITE/run on two workers. The tests of one file share a worker, and so their fixtures.
 # The arguments can override both.
 parallel_pytest() {
@@ -106,15 +95,4 @@ parallel_pytest() {
     # pytest's own directory would make the paths of the servers' Unix sockets too long. This one stays if a test fails.
     directory=$(mktemp -d -t vesta.XXXX)
     "tests/$1/run" --numprocesses 2 --dist loadfile --basetemp "$directory" "${@:2}" && rm -rf "$directory"
-}
-
-# python_environment NAME REQUIREMENTS…: prints the path of a cached virtual environment with those packages.
-python_environment() {
-    local venv=${VESTA_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/vesta}/tools/$1
-    if ! cat "${@:2}" | cmp --quiet - "$venv/requirements.txt"; then
-        python3 -m venv --clear "$venv" >&2 &&
-            "$venv/bin/pip" install --quiet --disable-pip-version-check --requirement "$2" >&2 || return
-        cat "${@:2}" >"$venv/requirements.txt"
-    fi
-    echo "$venv"
 }

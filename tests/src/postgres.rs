@@ -1,5 +1,4 @@
-//! Provides PostgreSQL databases for test clusters. One server, at the URL in `VESTA_TEST_POSTGRES`, serves a whole run. If the variable
-//! is unset, the script `tests/postgres` starts a server, which keeps running for later runs until `tests/postgres stop`.
+//! Provides PostgreSQL databases for test clusters. One server, at the URL in `VESTA_TEST_POSTGRES`, serves a whole run.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -7,12 +6,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
-use tokio::sync::OnceCell;
 
 use crate::network::Host;
-
-/// The URL of the run's shared server.
-static SHARED_SERVER_URL: OnceCell<String> = OnceCell::const_new();
 
 /// Creates a new, empty database and returns its URL.
 ///
@@ -20,12 +15,9 @@ static SHARED_SERVER_URL: OnceCell<String> = OnceCell::const_new();
 /// PostgreSQL is not available.
 pub async fn create_database() -> String {
     static NEXT_DATABASE_NUMBER: AtomicU32 = AtomicU32::new(0);
-    let server = SHARED_SERVER_URL.get_or_init(async || match std::env::var("VESTA_TEST_POSTGRES") {
-        Ok(url) if !url.is_empty() => url,
-        _ => run_script(&["start"], None).await,
-    });
+    let server = std::env::var("VESTA_TEST_POSTGRES").expect("VESTA_TEST_POSTGRES is set: use tests/run");
     let name = format!("e2e_{}_{}", std::process::id(), NEXT_DATABASE_NUMBER.fetch_add(1, Ordering::Relaxed));
-    create_database_on(server.await, &name).await
+    create_database_on(&server, &name).await
 }
 
 async fn create_database_on(server: &str, name: &str) -> String {
@@ -42,16 +34,15 @@ async fn create_database_on(server: &str, name: &str) -> String {
 }
 
 /// Calls the script `tests/postgres`.
-async fn run_script(arguments: &[&str], server: Option<&Server>) -> String {
+async fn run_script(arguments: &[&str], server: &Server) -> String {
     let mut command = script_command(server);
     let output = command.args(arguments).output().await.expect("tests/postgres runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
-fn script_command(server: Option<&Server>) -> Command {
+fn script_command(server: &Server) -> Command {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/postgres");
-    let Some(server) = server else { return Command::new(script) };
     let mut command = match &server.host {
         Some(host) => {
             let mut command = Command::from(host.command(script));
@@ -113,7 +104,7 @@ impl Server {
     pub async fn start_with_standby() -> (Self, Self, String) {
         let (primary, url) = Self::prepare(None, true).launch().await;
         let standby = Self::prepare(None, true);
-        run_script(&["follow", &run_script(&["url"], Some(&primary)).await], Some(&standby)).await;
+        run_script(&["follow", &run_script(&["url"], &primary).await], &standby).await;
         (primary, standby, url)
     }
 
@@ -126,7 +117,7 @@ impl Server {
     }
 
     async fn launch(self) -> (Self, String) {
-        let url = create_database_on(&run_script(&["start"], Some(&self)).await, "vesta_e2e").await;
+        let url = create_database_on(&run_script(&["start"], &self).await, "vesta_e2e").await;
         (self, url)
     }
 
@@ -139,7 +130,7 @@ impl Server {
     /// # Panics
     /// The server was never started.
     pub async fn address(&self) -> SocketAddr {
-        let url = run_script(&["url"], Some(self)).await;
+        let url = run_script(&["url"], self).await;
         url.split(['@', '/']).nth(3).and_then(|address| address.parse().ok()).expect("user@address:port")
     }
 
@@ -171,7 +162,7 @@ impl Server {
     /// # Panics
     /// The server is not a standby.
     pub async fn promote(&self) {
-        run_script(&["promote"], Some(self)).await;
+        run_script(&["promote"], self).await;
     }
 
     /// Stops the server immediately, as a crash would, and waits until it has exited. Its data is kept.
@@ -190,7 +181,7 @@ impl Server {
     /// # Panics
     /// The write is acknowledged.
     pub async fn assert_commit_blocks(&self) {
-        let url = run_script(&["url"], Some(self)).await;
+        let url = run_script(&["url"], self).await;
         let mut write = spawn_psql(&url, "CREATE TABLE lost ()");
         crate::poll_until("a commit to wait for a standby", async || {
             assert!(matches!(write.try_wait(), Ok(None)), "a server without its standby has acknowledged a commit");
@@ -246,7 +237,7 @@ impl Server {
     /// # Panics
     /// The server does not start.
     pub async fn restart(&self) {
-        run_script(&["start"], Some(self)).await;
+        run_script(&["start"], self).await;
     }
 }
 
@@ -304,6 +295,6 @@ fn spawn_psql(url: &str, sql: &str) -> Child {
 impl Drop for Server {
     fn drop(&mut self) {
         // The script removes the directory even if the server is down; nothing more can be done if it fails.
-        let _ = script_command(Some(self)).as_std_mut().arg("stop").status();
+        let _ = script_command(self).as_std_mut().arg("stop").status();
     }
 }

@@ -46,11 +46,7 @@ pub fn vesta_binary_path() -> PathBuf {
     // target/PROFILE/deps/e2e-HASH → target/PROFILE/vesta
     let test_binary = std::env::current_exe().expect("a test runs from a file");
     let path = test_binary.ancestors().nth(2).expect("cargo keeps tests in target/PROFILE/deps").join("vesta");
-    assert!(
-        path.exists(),
-        "there is no {}: build it with `cargo build -p vesta-server`, or run tests/run",
-        path.display()
-    );
+    assert!(path.exists(), "there is no {}: build it with `cargo build`, or run tests/run", path.display());
     path
 }
 

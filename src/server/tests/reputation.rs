@@ -144,6 +144,7 @@ async fn in_memory_reputation_tracks_failures_and_bans() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis: tests/run --ci"]
 async fn redis_reputation_tracks_failures_and_bans() {
     let redis = Redis::start();
     let reputation = redis.connect_reputation_store("cm-1", HOUR).await;
@@ -153,6 +154,7 @@ async fn redis_reputation_tracks_failures_and_bans() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis: tests/run --ci"]
 async fn connection_managers_share_reputation_through_redis() {
     let redis = Redis::start();
     let (one, two, three) = tokio::join!(
@@ -175,6 +177,7 @@ async fn connection_managers_share_reputation_through_redis() {
 
 /// A TCP proxy simulates a managed service's DNS name: new connections reach the current primary, and open ones stay at the old one.
 #[tokio::test]
+#[ignore = "needs Redis: tests/run --ci"]
 async fn reconnects_to_new_primary_after_demotion() {
     let (old, new) = Redis::primary_and_replica().await;
     let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
@@ -198,6 +201,7 @@ async fn reconnects_to_new_primary_after_demotion() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis: tests/run --ci"]
 async fn sentinel_finds_the_primary_before_and_after_failover() {
     let (old, new) = Redis::primary_and_replica().await;
     let config = format!("sentinel monitor main 127.0.0.1 {} 1\nsentinel down-after-milliseconds main 500", old.port);
@@ -217,6 +221,7 @@ async fn sentinel_finds_the_primary_before_and_after_failover() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis: tests/run --ci"]
 async fn redis_cluster_is_detected_and_survives_the_loss_of_the_listed_node() {
     let config = || {
         format!("cluster-enabled yes\ncluster-port {}\ncluster-node-timeout 1000\nrepl-diskless-sync no", free_port())

@@ -43,7 +43,7 @@ pub struct Cluster {
 /// Limits the number of concurrent clusters. Each has five processes, whose heartbeats must not be delayed.
 static CLUSTER_PERMITS: LazyLock<Semaphore> = LazyLock::new(|| {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    Semaphore::new((cores / 3).max(1))
+    Semaphore::new((cores / 2).max(2))
 });
 
 /// Waits for a permit to run another cluster. Dropping the permit releases it.

@@ -61,11 +61,13 @@ async fn assert_every_request_is_answered(access: &Endpoints) {
 }
 
 #[test]
+#[ignore = "slow: tests/run --full extended"]
 fn pipelined_requests_are_all_answered_by_one_process() {
     run_async_test(async { assert_every_request_is_answered(&SingleServer::start().await.endpoints).await });
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn pipelined_requests_are_all_answered_by_a_cluster() {
     run_async_test(async { assert_every_request_is_answered(&Cluster::start().await.endpoints).await });
 }

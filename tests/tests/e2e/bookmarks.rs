@@ -26,6 +26,7 @@ async fn expect_bookmark(clients: &mut [TestClient], name: Option<&str>) {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn shared_bookmark_follows_changes_on_all_routers_and_after_a_failover() {
     run_async_test(async {
         let mut cluster = Cluster::start().await;

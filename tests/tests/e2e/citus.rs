@@ -97,19 +97,19 @@ async fn assert_nothing_is_lost(changes: &[Change]) {
 }
 
 #[test]
-#[ignore = "needs Citus: tests/run --full citus"]
+#[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 fn online_distribution_and_rebalancing_lose_nothing() {
     run_async_test(assert_nothing_is_lost(&[Change::DistributeOnline, Change::RemoveWorker, Change::AddWorker]));
 }
 
 #[test]
-#[ignore = "needs Citus: tests/run --full citus"]
+#[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 fn distribution_under_a_lock_loses_nothing() {
     run_async_test(assert_nothing_is_lost(&[Change::DistributeUnderLock]));
 }
 
 #[test]
-#[ignore = "needs Citus: tests/run --full citus"]
+#[ignore = "uses Citus; needs PostgreSQL, root: tests/run --full citus"]
 fn failing_nodes_lose_nothing() {
     run_async_test(async {
         let url = create_database().await;

@@ -44,6 +44,7 @@ async fn assert_client_can_send(access: &Endpoints, client: impl Fn(bool, u16, &
 
 /// go-sendxmpp sends a line feed after every element.
 #[test]
+#[ignore = "needs go-sendxmpp: tests/run --ci"]
 fn go_sendxmpp_logs_in_and_sends() {
     run_async_test(async {
         let single = SingleServer::start().await;
@@ -63,6 +64,7 @@ fn go_sendxmpp_logs_in_and_sends() {
 }
 
 #[test]
+#[ignore = "needs libstrophe: tests/run --ci"]
 fn libstrophe_logs_in_and_sends() {
     run_async_test(async {
         let single = SingleServer::start().await;
@@ -89,6 +91,7 @@ fn libstrophe_logs_in_and_sends() {
 }
 
 #[test]
+#[ignore = "needs slixmpp: tests/run --ci"]
 fn slixmpp_logs_in_with_every_password_that_is_accepted() {
     run_async_test(async {
         let (single, python) = (SingleServer::start().await, crate::slixmpp::python_path().await);

@@ -20,6 +20,7 @@ fn user_name(index: usize) -> String {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn subscriptions_complete_while_routers_are_stopped_and_killed() {
     run_async_test(async {
         let mut cluster = Cluster::start().await;

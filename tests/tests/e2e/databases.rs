@@ -41,6 +41,7 @@ fn new_ca(name: &str) -> CertifiedIssuer<'static, KeyPair> {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn sslmode_and_sslrootcert_work_as_in_libpq() {
     run_async_test(async {
         let ((_database, url), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());
@@ -84,6 +85,7 @@ fn sslmode_and_sslrootcert_work_as_in_libpq() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn sslpassword_is_never_logged() {
     run_async_test(async {
         let url = postgres::create_database().await;
@@ -94,6 +96,7 @@ fn sslpassword_is_never_logged() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn latin1_database_is_refused_at_start_up() {
     run_async_test(async {
         let (_database, url) = postgres::Server::start().await;
@@ -104,6 +107,7 @@ fn latin1_database_is_refused_at_start_up() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn restricted_role_runs_on_a_migrated_schema_and_its_password_file_is_reloaded() {
     run_async_test(async {
         let ((_database, owner), directory) = (postgres::Server::start().await, tempfile::tempdir().unwrap());

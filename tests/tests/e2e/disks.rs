@@ -73,6 +73,7 @@ impl FsyncFaultInjector {
 /// Fault F13 and guarantee P7: only operations that must be stored wait for the database's disk. A router with a slow disk delays no
 /// client.
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn f13_slow_disks_delay_only_operations_that_write_to_them() {
     run_async_test(async {
         let (database_disk, raft_disk) = (FsyncFaultInjector::new().await, FsyncFaultInjector::new().await);
@@ -150,6 +151,7 @@ pub async fn log_in_until_router_exits(cluster: &mut Cluster) -> String {
 
 /// Covers a full disk (fault F14), and the disk errors (fault F15) that a read-only mount can simulate.
 #[test]
+#[ignore = "slow; needs PostgreSQL, root: tests/run --full extended"]
 fn f14_router_exits_on_a_full_disk_and_recovers_once_space_is_freed() {
     sandbox::run(async {
         let (_database, mut cluster, mut romeo, mut juliet) = start_cluster_with_users().await;
@@ -179,6 +181,7 @@ fn f14_router_exits_on_a_full_disk_and_recovers_once_space_is_freed() {
 
 /// Fault F15: after a failed fsync, the disk's contents are unknown.
 #[test]
+#[ignore = "slow; needs PostgreSQL, root: tests/run --full extended"]
 fn f15_router_exits_immediately_when_fsync_fails() {
     sandbox::run(async {
         let (_database, mut cluster, mut romeo, mut juliet) = start_cluster_with_users().await;
@@ -203,6 +206,7 @@ fn f15_router_exits_immediately_when_fsync_fails() {
 
 /// Fault F17: a router with a corrupt Raft log no longer votes or leads, and its error names the remedy.
 #[test]
+#[ignore = "slow; needs PostgreSQL, root: tests/run --full extended"]
 fn f17_router_with_a_corrupt_raft_log_refuses_to_start_and_others_continue() {
     sandbox::run(async {
         let (_database, mut cluster, mut romeo, mut juliet) = start_cluster_with_users().await;

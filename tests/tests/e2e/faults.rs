@@ -24,6 +24,7 @@ use crate::recovery::report_durations;
 const MANAGER_LOST_LOG_MESSAGE: &str = "connection manager lost";
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn f1_a_killed_connection_manager_ends_its_sessions_and_no_others() {
     run_async_test(async {
         let mut cluster = Cluster::start().await;
@@ -65,6 +66,7 @@ fn f1_a_killed_connection_manager_ends_its_sessions_and_no_others() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn f3_sessions_survive_killing_and_restarting_each_router() {
     run_async_test(async {
         let mut cluster = Cluster::start().await;
@@ -103,6 +105,7 @@ async fn ping_in_loop(mut player: TestClient, answers: Arc<AtomicUsize>) {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL, root: tests/run --full extended"]
 fn f6_partitioned_minority_stops_serving_and_the_majority_continues() {
     sandbox::run(partition_minority(1));
 }
@@ -161,6 +164,7 @@ pub async fn partition_minority(times: usize) {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn f9_cluster_tolerates_a_router_that_pauses_and_resumes() {
     run_async_test(async {
         let mut cluster = Cluster::start().await;
@@ -179,6 +183,7 @@ fn f9_cluster_tolerates_a_router_that_pauses_and_resumes() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn f11_cluster_returns_errors_during_a_database_outage_and_recovers() {
     run_async_test(async {
         let (database, url) = postgres::Server::start().await;
@@ -224,6 +229,7 @@ fn f11_cluster_returns_errors_during_a_database_outage_and_recovers() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn f11_requests_wait_out_a_short_database_outage() {
     run_async_test(async {
         let (database, url) = postgres::Server::start().await;
@@ -254,6 +260,7 @@ fn f11_requests_wait_out_a_short_database_outage() {
 /// Guarantee P7: an endless flood delays a message to another account only by what its senders have unacked. Links and write queues are
 /// first in, first out, so about that many flood messages are handled meanwhile. The test allows twice as many.
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn message_flood_to_one_account_does_not_block_other_accounts() {
     /// The number of clients that flood one account, and how many unacked messages each may have.
     const FLOOD_SENDERS: usize = 8;
@@ -311,6 +318,7 @@ async fn count_acks(mut events: Events, counted: Arc<AtomicUsize>) {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn every_role_shuts_down_gracefully_on_sigterm() {
     run_async_test(async {
         let mut cluster = Cluster::start().await;

@@ -105,6 +105,7 @@ fn no_series_first_appears_above_zero() {
 }
 
 #[test]
+#[ignore = "needs Prometheus: tests/run --ci"]
 fn prometheus_counts_the_events_before_its_first_scrape_of_each_process() {
     run_async_test(async {
         let mut server = SingleServer::start().await;

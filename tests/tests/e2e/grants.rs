@@ -58,6 +58,7 @@ async fn assert_removal_revokes_pep_grants(access: &Endpoints) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn account_removal_revokes_pep_access_and_keeps_bans() {
     run_async_test(async {
         assert_removal_revokes_pep_grants(&SingleServer::start().await.endpoints).await;

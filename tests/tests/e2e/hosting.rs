@@ -26,6 +26,7 @@ async fn open_stream(server: SocketAddr, host: u8, prefix: &str) -> Option<TcpSt
 }
 
 #[test]
+#[ignore = "needs HAProxy: tests/run --ci"]
 fn limits_apply_to_the_client_behind_haproxy() {
     run_async_test(async {
         let settings = "clients.trusted_proxies = ['127.0.0.1']\nlimits.connections_per_address = 2\nlimits.exempt = ['127.0.0.64/26']";

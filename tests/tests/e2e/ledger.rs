@@ -160,6 +160,7 @@ async fn record_history<F: Copy + Debug>(
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL, root: tests/run --full faults"]
 fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
     run_async_test(async {
         let faults = plan_faults(&Fault::ALL);
@@ -181,6 +182,7 @@ fn nothing_acknowledged_is_lost_when_processes_of_a_cluster_die() {
 
 /// A short version of `nothing_acknowledged_is_lost_when_processes_of_a_cluster_die`, for the default test run.
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn short_run_loses_no_message_when_nodes_are_killed() {
     run_async_test(async {
         let faults = plan_faults(&[Fault::KillLeader, Fault::KillManager]);
@@ -196,6 +198,7 @@ fn short_run_loses_no_message_when_nodes_are_killed() {
 /// Tests durability (guarantee P1) with the archive disabled: messages for online users are not stored, so two nodes hold each message in
 /// memory.
 #[test]
+#[ignore = "slow; needs PostgreSQL, root: tests/run --full faults"]
 fn nothing_acknowledged_is_lost_without_archives() {
     run_async_test(async {
         let faults = plan_faults(&[Fault::KillLeader, Fault::KillManager, Fault::PauseLeader, Fault::CutLinks]);
@@ -210,6 +213,7 @@ fn nothing_acknowledged_is_lost_without_archives() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL, root, Redis: tests/run --full faults"]
 fn nothing_acknowledged_is_lost_when_the_network_fails() {
     sandbox::run(async {
         let partitions = plan_faults(&Partition::ALL);
@@ -219,6 +223,7 @@ fn nothing_acknowledged_is_lost_when_the_network_fails() {
 
 /// A short version of `nothing_acknowledged_is_lost_when_the_network_fails`, for the default test run.
 #[test]
+#[ignore = "slow; needs PostgreSQL, root, Redis: tests/run --full extended"]
 fn short_run_loses_no_message_during_a_partition() {
     sandbox::run(run_with_partitions(3, &[Partition::Minority]));
 }
@@ -226,6 +231,7 @@ fn short_run_loses_no_message_during_a_partition() {
 /// Five routers in a ring reach only their neighbours (fault F7). Of any three that hold a shard, two can reach each other, so all clients
 /// are served.
 #[test]
+#[ignore = "slow; needs PostgreSQL, root, Redis: tests/run --full faults"]
 fn nothing_acknowledged_is_lost_when_routers_reach_only_their_neighbours() {
     sandbox::run(run_with_partitions(5, &[Partition::Ring]));
 }
@@ -249,13 +255,14 @@ async fn run_with_partitions(routers: usize, partitions: &[Partition]) {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn nothing_acknowledged_is_lost_when_the_database_fails_over() {
     run_async_test(async { assert_no_violations(&record_database_failover(true).await) });
 }
 
 /// Prints how much is lost in a database failover (fault F12) to an asynchronous standby, for which Vesta gives no guarantee (rule D4).
 #[test]
-#[ignore = "asserts nothing: run it by hand"]
+#[ignore = "asserts nothing; needs PostgreSQL: by hand"]
 fn failover_to_an_asynchronous_standby_reports_data_loss() {
     run_async_test(async {
         let violations = print_violations(&record_database_failover(false).await);
@@ -300,6 +307,7 @@ async fn record_database_failover(is_synchronous: bool) -> History {
 }
 
 #[test]
+#[ignore = "slow: tests/run --full faults"]
 fn nothing_acknowledged_is_lost_when_a_single_process_server_is_killed() {
     run_async_test(async {
         let kills = 3 * number_from_env("VESTA_LEDGER_ROUNDS", 1);
@@ -326,6 +334,7 @@ fn nothing_acknowledged_is_lost_when_a_single_process_server_is_killed() {
 
 /// Fault F19: connection managers are replaced one after the other, as by an upgrade.
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn every_session_survives_a_rolling_drain_of_connection_managers() {
     run_async_test(async {
         let options = Options::with_overrides("clients.drain = '12 s'\nclients.settle = '1 s'");

@@ -38,6 +38,7 @@ async fn restart_with_fake_clock(node: &mut Node, library: &Path) -> PathBuf {
 /// Fault F10. Every clock jumps by an hour, some forward and some back. Finally, some run 10% fast and some 10% slow. No client loses its
 /// connection, no leader changes, and archives keep growing.
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn f10_clock_jumps_and_drift_cause_no_disconnects_or_elections() {
     run_async_test(async {
         let (database, url) = postgres::Server::start().await;
@@ -92,6 +93,7 @@ fn starve_of_cpu(process: u32) -> Child {
 /// Fault F23. The router that leads the most shards gets a tenth of a core. It serves slowly or loses its leaderships, and every client
 /// makes progress. Leadership does not flap back to it.
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn f23_cpu_starved_router_does_not_block_clients_permanently() {
     /// Enough messages to last several leader leases.
     const MESSAGES_WHILE_STARVED: usize = 6 * MESSAGES_BETWEEN_FAULTS;
@@ -117,6 +119,7 @@ fn f23_cpu_starved_router_does_not_block_clients_permanently() {
 /// Fault F21. Many clients connect to one connection manager at once, as after the loss of another. All of them log in, and existing
 /// sessions keep working meanwhile. `VESTA_CROWD` sets the number of clients.
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn f21_login_storm_is_admitted_without_blocking_existing_sessions() {
     let client_count = number_from_env("VESTA_CROWD", 1_000) as usize;
     // The new clients need a multi-threaded runtime. Otherwise they would delay the existing clients within the test process itself.
@@ -174,6 +177,7 @@ async fn log_in_with_retries(config: Config, logged_in: Arc<AtomicUsize>) -> Tes
 /// Fault F22. A connection manager near its memory limit refuses new logins. Existing sessions continue, and new clients log in at another
 /// manager.
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn f22_low_memory_refuses_new_logins_and_keeps_existing_sessions() {
     /// Memory headroom, more than the first sessions need.
     const MEMORY_HEADROOM_BYTES: u64 = 4 * 1024 * 1024;
@@ -233,7 +237,7 @@ fn cap_memory_at_current_use(process: u32) -> PathBuf {
 
 /// Fault F22. A router that runs out of memory is killed, and the cluster continues as after any other crash (fault F2).
 #[test]
-#[ignore = "makes a control group on this machine: by hand"]
+#[ignore = "makes a control group on this machine; needs PostgreSQL, root: by hand"]
 fn f22_cluster_continues_after_a_router_runs_out_of_memory() {
     sandbox::run(async {
         let (_database, mut cluster, mut romeo, mut juliet) = start_cluster_with_users().await;
@@ -290,6 +294,7 @@ impl Disk {
 
 /// Fault F16. One router loses power, then all of them at once. Every acknowledged write is still on their disks.
 #[test]
+#[ignore = "slow; needs PostgreSQL, root: tests/run --full faults"]
 fn f16_nothing_acknowledged_is_lost_when_the_power_fails() {
     sandbox::run(async {
         let (database, url) = postgres::Server::start().await;

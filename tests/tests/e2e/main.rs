@@ -1,5 +1,5 @@
-//! The end-to-end tests, in one binary. `tests/run` provides the `vesta` binary and PostgreSQL, and `tests/nextest.toml` assigns each test
-//! to the default run or to `tests/run --full`.
+//! The end-to-end tests, in one binary. Plain `cargo test` runs those of a single process. The others are marked with what they need and
+//! the command that runs them, as `tests/tiers.sh` describes.
 
 mod administration;
 mod apps;

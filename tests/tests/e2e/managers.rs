@@ -22,6 +22,7 @@ async fn wait_for_shared_limits_state(node: &Node, is_shared: bool) {
 /// Fault F24 and threat T11: limits are shared while Redis is available, and each connection manager continues on its own while Redis is
 /// unavailable.
 #[test]
+#[ignore = "slow; needs PostgreSQL, Redis: tests/run --full extended"]
 fn f24_limits_are_shared_through_redis_and_managers_tolerate_its_outage() {
     run_async_test(async {
         let mut redis = Redis::start().await;
@@ -90,6 +91,7 @@ fn f24_limits_are_shared_through_redis_and_managers_tolerate_its_outage() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn a_second_signal_ends_a_connection_manager_at_once() {
     run_async_test(async {
         let mut cluster = Cluster::start_with(&Options::with_overrides("clients.drain = '1 h'")).await;

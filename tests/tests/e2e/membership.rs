@@ -36,6 +36,7 @@ async fn chat_across_managers(cluster: &Cluster, account: &str) {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn one_certificate_per_role_serves_all_nodes_and_managers_write_nothing() {
     run_async_test(async {
         let mut cluster = Cluster::start().await;
@@ -73,6 +74,7 @@ fn one_certificate_per_role_serves_all_nodes_and_managers_write_nothing() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn unreachable_router_is_not_ready_and_all_routers_can_change_address_at_once() {
     run_async_test(async {
         let mut cluster = Cluster::start().await;
@@ -105,6 +107,7 @@ fn unreachable_router_is_not_ready_and_all_routers_can_change_address_at_once() 
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn surplus_router_moves_its_shards_despite_sigterm_and_rejoins_only_if_configured() {
     run_async_test(async {
         let mut cluster = Cluster::start().await;
@@ -136,6 +139,7 @@ fn surplus_router_moves_its_shards_despite_sigterm_and_rejoins_only_if_configure
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn auto_recover_takes_over_a_database_only_after_its_cluster_is_gone() {
     run_async_test(async {
         let url = postgres::create_database().await;

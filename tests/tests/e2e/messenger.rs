@@ -48,6 +48,7 @@ fn assert_result(answer: &Element) {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn acknowledged_items_and_subscriptions_survive_the_kill_of_a_leader() {
     /// Enough pubsub nodes that every router leads the shard of at least one.
     const PUBSUB_NODE_COUNT: usize = 16;
@@ -92,6 +93,7 @@ fn acknowledged_items_and_subscriptions_survive_the_kill_of_a_leader() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn detached_session_is_notified_of_a_room_message_and_a_call() {
     run_async_test(async {
         let cluster = Cluster::start().await;
@@ -132,6 +134,7 @@ fn detached_session_is_notified_of_a_room_message_and_a_call() {
 }
 
 #[test]
+#[ignore = "needs coturn: tests/run --ci"]
 fn coturn_accepts_the_credentials_and_refuses_others() {
     run_async_test(async {
         let (directory, turn) = (tempfile::tempdir().unwrap(), free_address(None));
@@ -195,6 +198,7 @@ fn coturn_accepts_the_credentials_and_refuses_others() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn group_of_5000_takes_effect_on_all_nodes_without_roster_rows() {
     run_async_test(async {
         let database = postgres::create_database().await;
@@ -234,6 +238,7 @@ fn group_of_5000_takes_effect_on_all_nodes_without_roster_rows() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn public_group_and_its_room_follow_changes_on_all_routers_and_after_a_failover() {
     run_async_test(async {
         const ROOM: &str = "desk@rooms.vesta.example";
@@ -274,6 +279,7 @@ fn public_group_and_its_room_follow_changes_on_all_routers_and_after_a_failover(
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn invitation_registers_one_account() {
     run_async_test(async {
         let cluster =

@@ -115,6 +115,7 @@ fn assert_passes_promtool(metrics: &str) {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL, Prometheus: tests/run --full extended"]
 fn every_query_has_data_and_faults_raise_their_alerts() {
     run_async_test(async {
         let (receiver, (database, url)) = (Receiver::start().await, postgres::Server::start().await);
@@ -148,7 +149,7 @@ fn every_query_has_data_and_faults_raise_their_alerts() {
 }
 
 #[test]
-#[ignore = "needs the Collector: tests/run --full collector"]
+#[ignore = "uses the Collector; needs PostgreSQL, Prometheus: tests/run --full collector"]
 fn metrics_keep_their_names_through_the_collector() {
     run_async_test(async {
         let (receiver, directory) = (Receiver::start().await, tempfile::tempdir().unwrap());

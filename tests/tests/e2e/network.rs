@@ -41,6 +41,7 @@ fn can_connect(from: &Host, to: &Host) -> bool {
 }
 
 #[test]
+#[ignore = "needs root, Python: tests/run --ci"]
 fn hosts_reach_each_other_unless_partitioned() {
     sandbox::run(async {
         let mut network = Network::build();
@@ -66,6 +67,7 @@ fn hosts_reach_each_other_unless_partitioned() {
 }
 
 #[test]
+#[ignore = "needs root, Python: tests/run --ci"]
 fn a_connection_outlives_the_loss_of_large_packets() {
     sandbox::run(async {
         let mut network = Network::build();

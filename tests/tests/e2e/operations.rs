@@ -14,6 +14,7 @@ fn account_jid(name: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn every_role_serves_health_and_metrics_endpoints() {
     run_async_test(async {
         let cluster = Cluster::start().await;
@@ -169,6 +170,7 @@ async fn remote_ctl(cluster: &Cluster, name: &str, router: usize, arguments: &[&
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn t58_a_cluster_is_administered_over_mutual_tls_by_administrators_alone() {
     run_async_test(async {
         let cluster = Cluster::start().await;

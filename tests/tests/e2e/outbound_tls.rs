@@ -28,6 +28,7 @@ async fn version_1_acceptor(directory: &Path) -> TlsAcceptor {
 }
 
 #[test]
+#[ignore = "needs OpenSSL: tests/run --ci"]
 fn version_1_certificate_gets_its_remedy() {
     run_async_test(async {
         let (directory, listener) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());

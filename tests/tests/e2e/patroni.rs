@@ -26,7 +26,7 @@ async fn assert_recovered(cluster: &Cluster, clients: &mut WorkloadClients, prim
 }
 
 #[test]
-#[ignore = "needs Patroni and etcd: tests/run --full postgres"]
+#[ignore = "needs PostgreSQL, Patroni: tests/run --full postgres"]
 fn switchover_and_failover_lose_no_message_and_no_session() {
     run_async_test(Box::pin(async {
         let mut patroni = Patroni::start().await;

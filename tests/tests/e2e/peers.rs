@@ -151,6 +151,7 @@ fn numbered_bodies(numbers: std::ops::RangeInclusive<u32>) -> Vec<String> {
 
 /// XEP-0198: the connection is cut repeatedly while messages flow both ways. No message is lost, duplicated or reordered.
 #[test]
+#[ignore = "needs Prosody, OpenSSL: tests/run --ci"]
 fn prosody_resumes_sessions_whose_connections_were_cut() {
     run_async_test(async {
         let prosody = Prosody::start().await;
@@ -178,6 +179,7 @@ fn prosody_resumes_sessions_whose_connections_were_cut() {
 
 /// XEP-0198 §5: a restarted server has forgotten the session. The client starts a new one, and reports the stanzas that may be lost.
 #[test]
+#[ignore = "needs Prosody, OpenSSL: tests/run --ci"]
 fn prosody_forgets_sessions_when_it_is_restarted() {
     run_async_test(async {
         let prosody = Prosody::start().await;
@@ -207,6 +209,7 @@ fn prosody_forgets_sessions_when_it_is_restarted() {
 
 /// XEP-0313: pages through the archive forward, backward, from a given message, and filtered by one contact.
 #[test]
+#[ignore = "needs Prosody, OpenSSL: tests/run --ci"]
 fn client_pages_through_prosodys_archive() {
     run_async_test(async {
         let prosody = Prosody::start().await;
@@ -243,6 +246,7 @@ fn client_pages_through_prosodys_archive() {
 
 /// XEP-0280 and XEP-0184: carbon copies in both directions, and requested delivery receipts.
 #[test]
+#[ignore = "needs Prosody, OpenSSL: tests/run --ci"]
 fn prosody_sends_carbons_and_routes_receipts() {
     run_async_test(async {
         let prosody = Prosody::start().await;

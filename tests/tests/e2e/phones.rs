@@ -45,6 +45,7 @@ async fn send_and_expect_push(romeo: &mut TestClient, to: &str, kind: &str, body
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn sleeping_phone_stays_in_its_room_while_every_node_restarts() {
     run_async_test(async {
         let mut cluster = Cluster::start_with(&Options::with_overrides("clients.resume_timeout = '1 s'")).await;
@@ -97,6 +98,7 @@ fn messages_for_a_sleeping_phone_become_offline_messages_when_the_single_process
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn offline_message_is_delivered_once_to_a_bot_that_quits_immediately() {
     run_async_test(async {
         let cluster = Cluster::start().await;

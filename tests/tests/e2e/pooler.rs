@@ -21,6 +21,7 @@ async fn start_server(pooler: &PgBouncer, pool_mode: &str) -> SingleServer {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, PgBouncer: tests/run --ci"]
 fn unsuitable_pool_mode_is_refused_with_the_remedy() {
     run_async_test(async {
         let url = postgres::create_database().await;
@@ -35,6 +36,7 @@ fn unsuitable_pool_mode_is_refused_with_the_remedy() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, PgBouncer: tests/run --ci"]
 fn settings_apply_in_both_pool_modes_and_reach_no_other_client() {
     run_async_test(async {
         let url = postgres::create_database().await;
@@ -59,7 +61,7 @@ fn settings_apply_in_both_pool_modes_and_reach_no_other_client() {
 }
 
 #[test]
-#[ignore = "slow: tests/run --full postgres"]
+#[ignore = "slow; needs PostgreSQL, PgBouncer: tests/run --full postgres"]
 fn read_only_backend_is_noticed_although_the_connection_stays_open() {
     run_async_test(async {
         let (_database, url) = postgres::Server::start().await;
@@ -85,7 +87,7 @@ enum PoolerFault {
 }
 
 #[test]
-#[ignore = "slow: tests/run --full postgres"]
+#[ignore = "slow; needs PostgreSQL, PgBouncer: tests/run --full postgres"]
 fn no_acked_message_is_lost_when_a_transaction_pooler_pauses_or_restarts() {
     use PoolerFault::{Node, Pause, Reconnect, Restart};
     /// Longer than `storage.connect_timeout` and the timeout for idle transactions.

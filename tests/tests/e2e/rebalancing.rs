@@ -77,6 +77,7 @@ pub async fn assert_nothing_lost(mut workload: WorkloadClients) {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn resumable_sessions_move_to_a_new_manager_without_losing_a_message() {
     run_async_test(async {
         let mut scenario = Scenario::start().await;
@@ -102,7 +103,7 @@ fn resumable_sessions_move_to_a_new_manager_without_losing_a_message() {
 }
 
 #[test]
-#[ignore = "waits for a back-off: tests/run --full faults"]
+#[ignore = "waits for a back-off; needs PostgreSQL: tests/run --full faults"]
 fn moves_pause_while_clients_come_back_and_finish_once_the_balancer_spreads_them() {
     run_async_test(async {
         let mut scenario = Scenario::start().await;
@@ -118,7 +119,7 @@ fn moves_pause_while_clients_come_back_and_finish_once_the_balancer_spreads_them
 }
 
 #[test]
-#[ignore = "waits for clients that never resume: tests/run --full faults"]
+#[ignore = "waits for clients that never resume; needs PostgreSQL: tests/run --full faults"]
 fn moves_wait_for_a_missing_router_and_stop_when_clients_do_not_resume() {
     run_async_test(async {
         let mut scenario = Scenario::start().await;
@@ -142,7 +143,7 @@ fn moves_wait_for_a_missing_router_and_stop_when_clients_do_not_resume() {
 }
 
 #[test]
-#[ignore = "needs Java: tests/run --full smack"]
+#[ignore = "needs PostgreSQL, Java: tests/run --full smack"]
 fn smack_resumes_after_a_move_and_reconnects_after_a_drain() {
     run_async_test(async {
         let classpath = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/interop/classpath"), &[]).await;

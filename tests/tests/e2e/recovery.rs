@@ -24,7 +24,7 @@ pub fn report_durations(label: &str, mut times: Vec<Duration>, target: Duration)
 
 /// Kills the router that leads a third of the shards. All clients send continuously, so the slowest message measures the outage.
 #[test]
-#[ignore = "a benchmark: tests/run --full large"]
+#[ignore = "a benchmark; needs PostgreSQL: tests/run --full large"]
 fn messages_flow_again_after_a_leader_was_killed() {
     run_async_test(async {
         let (database, url) = postgres::Server::start().await;
@@ -49,7 +49,7 @@ fn messages_flow_again_after_a_leader_was_killed() {
 }
 
 #[test]
-#[ignore = "a benchmark: tests/run --full large"]
+#[ignore = "a benchmark; needs PostgreSQL, root: tests/run --full large"]
 fn partitioned_minority_stops_answering_clients() {
     sandbox::run(partition_minority(REPETITIONS));
 }

@@ -53,6 +53,7 @@ async fn assert_recreated_account_cannot_join(access: &Endpoints, name: &str) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn removal_revokes_affiliations_and_stores_no_unacked_message() {
     run_async_test(async {
         let cluster = Cluster::start_with(&Options::with_overrides("modules.registration.enabled = true")).await;
@@ -78,6 +79,7 @@ fn removal_revokes_affiliations_and_stores_no_unacked_message() {
 
 /// The SQL statements simulate the first step of a removal, as if its router had been killed right after that step.
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn an_interrupted_removal_is_finished_by_another_router() {
     run_async_test(async {
         let database = postgres::create_database().await;

@@ -111,6 +111,7 @@ async fn expect_queued_messages(cluster: &Cluster, count: usize) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn queued_messages_and_a_components_occupant_survive() {
     run_async_test(async {
         let (listen, url) = (free_address(None), postgres::create_database().await);
@@ -210,7 +211,7 @@ async fn run_ledger(archives: ArchiveMode, changes: &[(usize, Fault)]) {
 }
 
 #[test]
-#[ignore = "slow: tests/run --full faults"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn slow_ledger_holds_when_a_router_fails_in_any_phase() {
     const CHANGES: [(usize, Fault); 4] = [
         (13, Fault::KilledWhileSessionsEnd),
@@ -222,13 +223,13 @@ fn slow_ledger_holds_when_a_router_fails_in_any_phase() {
 }
 
 #[test]
-#[ignore = "slow: tests/run --full faults"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn slow_ledger_holds_without_archives() {
     run_async_test(run_ledger(ArchiveMode::None, &[(12, Fault::None), (5, Fault::KilledWhileSessionsEnd)]));
 }
 
 #[test]
-#[ignore = "slow: tests/run --full faults"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn slow_backlog_survives_the_death_of_all_routers() {
     /// More than an account may write at a time.
     const BACKLOG: usize = 1_100;
@@ -249,7 +250,7 @@ fn slow_backlog_survives_the_death_of_all_routers() {
 }
 
 #[test]
-#[ignore = "slow: tests/run --full faults"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn slow_late_ack_prevents_a_second_delivery() {
     run_async_test(async {
         let (url, jid) = (postgres::create_database().await, account_jid("juliet"));
@@ -302,13 +303,13 @@ async fn reshard_with_failing_database(has_new_leaders: bool) {
 }
 
 #[test]
-#[ignore = "slow: tests/run --full faults"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn slow_queued_messages_survive_failed_writes() {
     run_async_test(reshard_with_failing_database(false));
 }
 
 #[test]
-#[ignore = "slow: tests/run --full faults"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn slow_queued_messages_survive_failed_reads_of_a_new_leader() {
     run_async_test(reshard_with_failing_database(true));
 }
@@ -326,7 +327,7 @@ async fn restart_routers(cluster: &mut Cluster, shards: u32, auto_reshard: bool)
 }
 
 #[test]
-#[ignore = "slow: tests/run --full faults"]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn slow_configuration_reshards_only_when_it_changes() {
     run_async_test(async {
         let mut cluster = Cluster::start().await;
@@ -352,7 +353,7 @@ fn slow_configuration_reshards_only_when_it_changes() {
 }
 
 #[test]
-#[ignore = "needs an older build in VESTA_PREVIOUS_BINARY: tests/run --full upgrade"]
+#[ignore = "uses a release's binary; needs PostgreSQL: tests/run --full upgrade"]
 fn cluster_survives_a_rolling_upgrade_and_reshards_only_afterwards() {
     run_async_test(async {
         let previous = std::env::var_os("VESTA_PREVIOUS_BINARY").expect("VESTA_PREVIOUS_BINARY names an older build");

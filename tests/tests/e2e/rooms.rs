@@ -7,7 +7,7 @@
 //! | `VESTA_KILLS` | the number of routers killed, one after the other | 3 (all) |
 //!
 //! A debug build of the tests cannot keep up with more than about 200 occupants. For more, use release builds:
-//! `VESTA_ROOMS=50 VESTA_OCCUPANTS=100 tests/run --release --no-capture rooms_survive`.
+//! `VESTA_ROOMS=50 VESTA_OCCUPANTS=100 VESTA_TEST_BINARY=PATH tests/run --no-capture rooms_survive`.
 
 use std::time::Duration;
 
@@ -19,6 +19,7 @@ use vesta_tests::{postgres, run_async_test};
 /// Guarantee P5: no occupant leaves or rejoins, all occupants receive every message once and in the same order, and the archive has every
 /// message.
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn rooms_survive_the_loss_of_server_processes() {
     run_async_test(async {
         let (rooms, occupants) = (number_from_env("VESTA_ROOMS", 4), number_from_env("VESTA_OCCUPANTS", 8));

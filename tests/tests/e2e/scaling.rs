@@ -19,6 +19,7 @@ const MESSAGES_BETWEEN_CHANGES: usize = 100;
 
 /// No client is refused or loses its session. At most, a client is told to resume at another connection manager.
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn routers_and_connection_managers_scale_without_losing_a_session() {
     /// A delay that users would notice. The test asserts nothing about it, because machines differ.
     const NOTICEABLE_DELAY: Duration = Duration::from_secs(2);
@@ -92,6 +93,7 @@ fn routers_and_connection_managers_scale_without_losing_a_session() {
 
 /// A short version of the test above, for the default test run: scales from one router to three, then decommissions the first.
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn short_run_scales_up_and_decommissions_without_losing_a_session() {
     run_async_test(async {
         let mut cluster = Cluster::start_with_routers(1, &Options::default(), &postgres::create_database().await).await;
@@ -116,6 +118,7 @@ fn short_run_scales_up_and_decommissions_without_losing_a_session() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn a_router_that_lost_its_disk_rejoins_the_cluster() {
     run_async_test(async {
         let mut cluster = Cluster::start().await;
@@ -140,6 +143,7 @@ fn a_router_that_lost_its_disk_rejoins_the_cluster() {
 /// The other routers must use the address that a router announced at its latest start. Each shard's Raft membership still has the address
 /// with which that router joined.
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn routers_survive_a_rolling_change_of_addresses() {
     run_async_test(async {
         let mut cluster = Cluster::start().await;
@@ -164,6 +168,7 @@ fn routers_survive_a_rolling_change_of_addresses() {
 /// The metadata Raft group, `meta`, keeps its quorum, but some shards have only one voter left. Quorum recovery rebuilds those shards from
 /// that voter's state, and clients wait meanwhile.
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full faults"]
 fn two_of_five_routers_fail_permanently_and_sessions_survive() {
     run_async_test(async {
         let options = Options::with_overrides("cluster.reopen_after = '15 s'");
@@ -201,6 +206,7 @@ fn two_of_five_routers_fail_permanently_and_sessions_survive() {
 /// Fault F5. Without a quorum, the remaining routers neither acknowledge stanzas nor bootstrap a new cluster. After `vesta ctl cluster
 /// recover`, everything that was acknowledged is still there, and clients only have to log in again.
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
     const LOST_ROUTERS: [usize; 2] = [0, 2];
     const SURVIVING_ROUTER: usize = 1;
@@ -263,6 +269,7 @@ fn cluster_recovery_after_quorum_loss_keeps_all_stored_data() {
 
 /// As in Kubernetes: one DNS name resolves to all routers, which use the same port, and each router declares its zone.
 #[test]
+#[ignore = "slow; needs PostgreSQL, root: tests/run --full extended"]
 fn nodes_discover_peers_by_one_dns_name_and_replicas_span_zones() {
     const ROUTERS_DNS_NAME: &str = "routers.internal";
     const ZONES: [&str; 3] = ["east", "north", "west"];
@@ -297,7 +304,7 @@ fn nodes_discover_peers_by_one_dns_name_and_replicas_span_zones() {
 
 /// Scales from 1 router to 16 and back to 3, with as many shards as a large deployment has, and restarts every router in between.
 #[test]
-#[ignore = "eighteen processes of a release build: tests/run --full large"]
+#[ignore = "eighteen processes of a release build; needs PostgreSQL: tests/run --full large"]
 fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
     run_async_test(async {
         let options = Options::with_overrides("cluster.shards = 64");
@@ -354,7 +361,7 @@ fn sixteen_routers_hold_64_shards_and_are_restarted_one_after_the_other() {
 /// Fault F18 and guarantee P7: upgrades each node to the next release, routers first, while clients send messages. The first router and the
 /// first connection manager are rolled back once and then upgraded again.
 #[test]
-#[ignore = "needs an older build in VESTA_PREVIOUS_BINARY: tests/run --full upgrade"]
+#[ignore = "uses a release's binary; needs PostgreSQL: tests/run --full upgrade"]
 fn cluster_survives_a_rolling_upgrade_with_rollback() {
     run_async_test(async {
         let previous = PathBuf::from(

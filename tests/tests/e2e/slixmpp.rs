@@ -43,6 +43,7 @@ async fn run_script(script: &str, access: &Endpoints, mut drop_connection: impl 
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, slixmpp: tests/run --ci"]
 fn slixmpp_xep_conformance_checks_pass() {
     run_async_test(async {
         let no_drop = async || panic!("no connection is to be lost");
@@ -52,6 +53,7 @@ fn slixmpp_xep_conformance_checks_pass() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, slixmpp: tests/run --ci"]
 fn slixmpp_muc_conformance_checks_pass() {
     run_async_test(async {
         let no_drop = async || panic!("no connection is to be lost");
@@ -62,6 +64,7 @@ fn slixmpp_muc_conformance_checks_pass() {
 
 /// Runs each use case of XEP-0045.
 #[test]
+#[ignore = "slow; needs PostgreSQL, slixmpp: tests/run --full extended"]
 fn slixmpp_completes_every_muc_use_case() {
     run_async_test(async {
         let no_drop = async || panic!("no connection is to be lost");
@@ -72,6 +75,7 @@ fn slixmpp_completes_every_muc_use_case() {
 
 /// XEP-0050: ad-hoc commands on the MUC service.
 #[test]
+#[ignore = "slow; needs PostgreSQL, slixmpp: tests/run --full extended"]
 fn slixmpp_administers_rooms_with_ad_hoc_commands() {
     run_async_test(async {
         let no_drop = async || panic!("no connection is to be lost");
@@ -82,6 +86,7 @@ fn slixmpp_administers_rooms_with_ad_hoc_commands() {
 }
 
 #[test]
+#[ignore = "needs slixmpp: tests/run --ci"]
 fn slixmpp_chats_through_a_single_process_server() {
     run_async_test(async {
         let single = SingleServer::start().await;
@@ -95,6 +100,7 @@ fn slixmpp_chats_through_a_single_process_server() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL, slixmpp: tests/run --full extended"]
 fn slixmpp_chats_across_a_cluster_and_sees_a_killed_connection_manager() {
     run_async_test(async {
         let mut cluster = Cluster::start().await;
@@ -105,6 +111,7 @@ fn slixmpp_chats_across_a_cluster_and_sees_a_killed_connection_manager() {
 
 /// XEP-0198: resumes after a draining connection manager sent a stream error and closed the stream.
 #[test]
+#[ignore = "needs PostgreSQL, slixmpp: tests/run --ci"]
 fn slixmpp_resumes_after_its_connection_manager_drains() {
     run_async_test(async {
         let mut cluster = Cluster::start().await;
@@ -119,6 +126,7 @@ fn slixmpp_resumes_after_its_connection_manager_drains() {
 
 /// XEP-0198: resumes at the other connection manager after the first was killed.
 #[test]
+#[ignore = "needs PostgreSQL, slixmpp: tests/run --ci"]
 fn slixmpp_resumes_after_its_connection_manager_is_killed() {
     run_async_test(async {
         let mut cluster = Cluster::start().await;
@@ -128,6 +136,7 @@ fn slixmpp_resumes_after_its_connection_manager_is_killed() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, slixmpp: tests/run --ci"]
 fn exchanges_omemo_messages_and_uses_pep_pubsub_and_push() {
     run_async_test(async {
         let no_drop = async || panic!("no connection is to be lost");

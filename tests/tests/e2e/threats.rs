@@ -318,6 +318,7 @@ fn decode_base64(text: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn t17_t60_no_log_of_any_process_shows_a_password() {
     run_async_test(async {
         // Trace all of Vesta's own code and every library that sees requests. The per-frame traces of Raft and HTTP/2 would only slow the
@@ -348,6 +349,7 @@ fn t17_t60_no_log_of_any_process_shows_a_password() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn t20_password_change_or_account_deletion_closes_sessions_on_every_node() {
     run_async_test(async {
         let cluster = Cluster::start().await;
@@ -438,6 +440,7 @@ fn t9_direct_tls_supports_tls_1_2_and_1_3_with_xep0368_alpn() {
 }
 
 #[test]
+#[ignore = "slow: tests/run --full extended"]
 fn t61_a_client_that_does_not_read_is_bounded_and_others_are_served() {
     run_async_test(async {
         let options = Options::with_overrides("limits.outgoing = \"256 KiB\"");

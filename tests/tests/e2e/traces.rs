@@ -67,6 +67,7 @@ fn node_names(trace: &[Span]) -> BTreeSet<&str> {
 const MESSAGE_SPANS: [&str; 4] = ["sender's shard", "database write", "recipient's shard", "deliver"];
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn message_login_and_room_message_each_form_one_trace_across_processes() {
     run_async_test(async {
         let receiver = Receiver::start().await;
@@ -98,6 +99,7 @@ fn message_login_and_room_message_each_form_one_trace_across_processes() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn without_sampling_only_failed_and_requested_traces_are_exported() {
     run_async_test(async {
         let receiver = Receiver::start().await;
@@ -120,6 +122,7 @@ fn without_sampling_only_failed_and_requested_traces_are_exported() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn slow_message_is_traced_without_being_sampled() {
     run_async_test(async {
         let receiver = Receiver::start().await;

@@ -16,6 +16,7 @@ fn transcripts_pass_on_one_process() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn transcripts_pass_on_a_cluster() {
     run_async_test(async {
         let transcripts = selected_transcripts();

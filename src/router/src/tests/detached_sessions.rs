@@ -37,6 +37,7 @@ fn is_message(stanza: &Envelope) -> bool {
 
 /// P1: messages that only a detached session holds may never be read there. The next device gets them, in order.
 #[tokio::test(start_paused = true)]
+#[ignore = "slow: tests/run --full extended"]
 async fn messages_held_only_by_a_detached_session_also_go_to_the_next_device() {
     let (mut manager, juliet, sender_session, phone) = setup_unacked_phone(&["1"]).await;
     manager.lose_connection(phone);
@@ -55,6 +56,7 @@ async fn messages_held_only_by_a_detached_session_also_go_to_the_next_device() {
 
 /// P1: the phone was already gone when the laptop logged in, but the server had not noticed.
 #[tokio::test(start_paused = true)]
+#[ignore = "slow: tests/run --full extended"]
 async fn messages_held_only_by_an_expired_session_go_to_newer_sessions() {
     let (mut manager, juliet, _, phone) = setup_unacked_phone(&["1"]).await;
     let laptop = manager.bind_available(&juliet, "laptop").await;
@@ -79,6 +81,7 @@ async fn setup_two_devices() -> (FakeManager, BareJid, [SessionId; 2]) {
 
 /// P1, P2: the next device also gets a message that two detached sessions hold, since neither may ever resume.
 #[tokio::test(start_paused = true)]
+#[ignore = "slow: tests/run --full extended"]
 async fn message_held_by_two_detached_sessions_reaches_the_next_device_once() {
     let (mut manager, juliet, devices) = setup_two_devices().await;
     devices.into_iter().for_each(|device| manager.lose_connection(device));
@@ -93,6 +96,7 @@ async fn message_held_by_two_detached_sessions_reaches_the_next_device_once() {
 
 /// P1, P2: the next device also gets the message if it is already online when the two connections are lost.
 #[tokio::test(start_paused = true)]
+#[ignore = "slow: tests/run --full extended"]
 async fn message_held_by_two_expired_sessions_reaches_a_newer_session_once() {
     let (mut manager, juliet, devices) = setup_two_devices().await;
     let laptop = manager.bind_available(&juliet, "laptop").await;
@@ -106,6 +110,7 @@ async fn message_held_by_two_expired_sessions_reaches_a_newer_session_once() {
 /// A message to a vanished resource goes to all other sessions (RFC 6121 §8.5.3.2.1), and is neither lost nor duplicated when they end (P1,
 /// P2).
 #[tokio::test(start_paused = true)]
+#[ignore = "slow: tests/run --full extended"]
 async fn message_to_a_vanished_resource_reaches_each_other_device_once() {
     let (mut manager, juliet, sender_session, phone) = setup_unacked_phone(&[]).await;
     let tablet = manager.bind_available(&juliet, "tablet").await;
@@ -272,6 +277,7 @@ fn is_offline_message(stanza: &Envelope) -> bool {
 
 /// P1: the desktop's manager has a carbon that its client never receives. A new leader must not count that as delivery of the message.
 #[tokio::test(start_paused = true)]
+#[ignore = "slow: tests/run --full extended"]
 async fn message_with_only_an_unacked_carbon_returns_to_offline_storage() {
     let mut it = DetachedPhoneFixture::with_module(Arc::new(xep0280_carbons::Carbons)).await;
     replace_leader(&it.cluster, &mut it.manager, &it.juliet).await;

@@ -86,6 +86,7 @@ impl FeedFixture {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow: tests/run --full extended"]
 async fn every_device_gets_each_message_once_whichever_router_is_killed() {
     for router in ROUTER_NAMES {
         let mut it = FeedFixture::new().await;

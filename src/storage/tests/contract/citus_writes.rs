@@ -166,7 +166,7 @@ fn value() -> Change {
 
 /// Citus uses a two-phase commit for every transaction that changes two workers.
 #[tokio::test]
-#[ignore = "needs Citus"]
+#[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 async fn each_transaction_changes_one_worker_also_after_a_shard_move() {
     let cluster = Cluster::distributed().await;
     let (moved, other) = cluster.accounts_apart().await;
@@ -181,7 +181,7 @@ async fn each_transaction_changes_one_worker_also_after_a_shard_move() {
 }
 
 #[tokio::test]
-#[ignore = "needs Citus"]
+#[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 async fn running_store_follows_distribution_and_a_shard_move() {
     let cluster = Cluster::undistributed().await;
     let changes = async {
@@ -194,7 +194,7 @@ async fn running_store_follows_distribution_and_a_shard_move() {
 }
 
 #[tokio::test]
-#[ignore = "needs Citus"]
+#[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 async fn blocked_worker_delays_only_its_own_accounts_and_keeps_their_order() {
     let cluster = Cluster::distributed().await;
     let (blocked, other) = cluster.accounts_apart().await;
@@ -212,7 +212,7 @@ async fn blocked_worker_delays_only_its_own_accounts_and_keeps_their_order() {
 }
 
 #[tokio::test]
-#[ignore = "needs Citus"]
+#[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 async fn new_leader_waits_for_the_old_one_and_fences_it_on_every_worker() {
     let cluster = Cluster::distributed().await;
     let successor = cluster.database.open().await;
@@ -235,7 +235,7 @@ async fn new_leader_waits_for_the_old_one_and_fences_it_on_every_worker() {
 }
 
 #[tokio::test]
-#[ignore = "needs Citus"]
+#[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 async fn new_leader_waits_for_a_worker_transaction_that_has_outlived_its_fence_lock() {
     let cluster = Cluster::distributed().await;
     let sql = format!(
@@ -254,7 +254,7 @@ async fn new_leader_waits_for_a_worker_transaction_that_has_outlived_its_fence_l
 }
 
 #[tokio::test]
-#[ignore = "needs Citus"]
+#[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 async fn hung_commit_delays_a_new_leader_only_on_its_worker() {
     let cluster = Cluster::distributed().await;
     let successor = cluster.database.open().await;
@@ -274,7 +274,7 @@ async fn hung_commit_delays_a_new_leader_only_on_its_worker() {
 }
 
 #[tokio::test]
-#[ignore = "needs Citus"]
+#[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 async fn transaction_that_is_bypassed_before_its_commit_is_fenced() {
     let cluster = Cluster::distributed().await;
     let account = &cluster.accounts[0];
@@ -289,7 +289,7 @@ async fn transaction_that_is_bypassed_before_its_commit_is_fenced() {
 }
 
 #[tokio::test]
-#[ignore = "needs Citus"]
+#[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 async fn killed_worker_processes_fail_no_write_or_read() {
     let cluster = Cluster::distributed().await;
     let kill = "SELECT run_command_on_workers($$SELECT COUNT(pg_terminate_backend(pid)) FROM pg_stat_activity \
@@ -306,7 +306,7 @@ async fn killed_worker_processes_fail_no_write_or_read() {
 }
 
 #[tokio::test]
-#[ignore = "needs Citus"]
+#[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 async fn account_recreated_by_another_router_has_none_of_the_old_messages() {
     let cluster = Cluster::distributed().await;
     let (other_router, account) = (cluster.database.open().await, &cluster.accounts[0]);
@@ -321,7 +321,7 @@ async fn account_recreated_by_another_router_has_none_of_the_old_messages() {
 }
 
 #[tokio::test]
-#[ignore = "needs Citus"]
+#[ignore = "uses Citus; needs PostgreSQL: tests/run --full citus"]
 async fn coordinator_that_lost_accounts_does_not_give_their_messages_to_new_ones() {
     let cluster = Cluster::distributed().await;
     cluster.run("DELETE FROM logs; DELETE FROM accounts; ALTER TABLE logs ALTER number RESTART").await;

@@ -37,6 +37,7 @@ async fn reaches_standby(url: &str) -> Result<bool, OpenError> {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn hosts_are_chosen_as_by_libpq_and_the_store_follows_the_primary() {
     let primary = OwnServer::start();
     let standby = primary.start_standby();
@@ -115,6 +116,7 @@ async fn check_session_attributes(primary: &OwnServer, standby: &OwnServer) {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn silent_first_host_delays_only_the_first_connection() {
     let database = TestDatabase::postgres().await;
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");

@@ -45,6 +45,7 @@ impl Drop for PostgresServer {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn killed_postgres_loses_no_acked_writes_and_the_store_reconnects() {
     let directory = std::env::temp_dir().join(format!("vesta-postgres-killed-{}", std::process::id()));
     let server = PostgresServer { directory };

@@ -1,7 +1,7 @@
 //! Contract tests for the store. Each test is a function that runs on both SQLite and PostgreSQL.
 //!
 //! `VESTA_TEST_POSTGRES` holds the URL of the PostgreSQL server (`tests/postgres start` starts one), and each test gets its own schema
-//! there. Without the variable, the PostgreSQL tests fail.
+//! there.
 
 mod access;
 mod archive_scans;
@@ -35,7 +35,9 @@ macro_rules! contract_tests {
             })*
         }
         mod postgres {
-            $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)] async fn $promise() {
+            $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+            #[ignore = "needs PostgreSQL: tests/run"]
+            async fn $promise() {
                 let support = super::TestDatabase::postgres().await;
                 super::$module::$promise(&support).await;
                 support.remove().await;

@@ -103,6 +103,7 @@ async fn outcome<T>(task: AbortOnDropHandle<T>) -> T {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn logins_and_writes_continue_while_an_upgrade_waits_for_pg_dump() {
     for version in RELEASED_SCHEMAS {
         let mut old = OldDatabase::create("dump", version).await;
@@ -131,6 +132,7 @@ async fn logins_and_writes_continue_while_an_upgrade_waits_for_pg_dump() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn index_of_a_killed_build_is_rebuilt() {
     let mut old = OldDatabase::create("killed", 8).await;
     let snapshot = old.hold_snapshot().await;
@@ -148,6 +150,7 @@ async fn index_of_a_killed_build_is_rebuilt() {
 
 /// An index build may wait for the transaction that holds the migration lock, so that transaction must keep ending.
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn migration_lock_moves_to_new_transactions_without_a_gap() {
     const LOCK: &str =
         "pg_locks JOIN pg_stat_activity USING (pid) WHERE locktype = 'advisory' AND datname = current_database()";
@@ -168,6 +171,7 @@ async fn migration_lock_moves_to_new_transactions_without_a_gap() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn concurrent_migrators_take_over_from_a_killed_one() {
     let mut old = OldDatabase::create("concurrent", 3).await;
     let snapshot = old.hold_snapshot().await;
@@ -190,6 +194,7 @@ async fn concurrent_migrators_take_over_from_a_killed_one() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn every_migration_resumes_after_a_kill_in_its_last_step() {
     let mut old = OldDatabase::create("resumed", 3).await;
     old.count(
@@ -211,6 +216,7 @@ async fn every_migration_resumes_after_a_kill_in_its_last_step() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn no_step_scans_a_table_while_it_blocks_writes() {
     for version in RELEASED_SCHEMAS {
         let mut old = OldDatabase::create("scans", version).await;
@@ -225,7 +231,7 @@ async fn no_step_scans_a_table_while_it_blocks_writes() {
 }
 
 #[tokio::test]
-#[ignore = "waits longer than a store waits for its first connection"]
+#[ignore = "waits longer than a store waits for its first connection; needs PostgreSQL: tests/run --full stores"]
 async fn store_opens_only_after_a_long_migration_despite_the_time_limits_of_its_role() {
     let mut old = OldDatabase::create("long", 8).await;
     let snapshot = old.hold_snapshot().await;
@@ -246,6 +252,7 @@ async fn store_opens_only_after_a_long_migration_despite_the_time_limits_of_its_
 
 /// On Citus, this changes distributed tables, as a later release will.
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn index_is_built_on_every_partition() {
     let database = TestDatabase::postgres().await;
     database.open().await.close().await;

@@ -74,6 +74,7 @@ async fn wait_until_available(store: &SqlStore) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn store_opens_without_its_database_and_connects_later() {
     let database = TestDatabase::postgres().await;
     let (mut relay, url) = TcpProxy::for_database(&database).await;
@@ -92,6 +93,7 @@ async fn store_opens_without_its_database_and_connects_later() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn operations_fail_as_unavailable_during_an_outage_and_then_recover() {
     let database = TestDatabase::postgres().await;
     let (mut relay, url) = TcpProxy::for_database(&database).await;
@@ -119,6 +121,7 @@ async fn operations_fail_as_unavailable_during_an_outage_and_then_recover() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn writes_succeed_across_a_short_outage() {
     let database = TestDatabase::postgres().await;
     let (mut relay, url) = TcpProxy::for_database(&database).await;
@@ -137,6 +140,7 @@ async fn writes_succeed_across_a_short_outage() {
 
 /// Requests survive a database failover of a few seconds (F11).
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn requests_made_during_an_outage_complete_after_recovery() {
     let database = TestDatabase::postgres().await;
     let (mut relay, url) = TcpProxy::for_database(&database).await;
@@ -165,6 +169,7 @@ async fn requests_made_during_an_outage_complete_after_recovery() {
 /// After a failover, the database's address may lead to a standby that is not yet the primary and has not applied everything that it
 /// received (F12).
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn read_only_standby_is_treated_as_unavailable() {
     let database = TestDatabase::postgres().await;
     let role = "DO $$ BEGIN CREATE ROLE follower SUPERUSER LOGIN; \
@@ -201,6 +206,7 @@ async fn invalid_url_gives_a_readable_error() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn missing_database_gives_a_readable_error() {
     let database = TestDatabase::postgres().await;
     let url = database.url();

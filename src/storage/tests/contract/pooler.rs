@@ -36,6 +36,7 @@ async fn wait_for_row(connection: &mut PgConnection, sql: &'static str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn cancelled_statement_is_not_committed_by_the_next_one() {
     let database = TestDatabase::postgres().await;
     let store = open_with_one_reader(&database).await;
@@ -54,6 +55,7 @@ async fn cancelled_statement_is_not_committed_by_the_next_one() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn refused_statement_leaves_its_connection_usable() {
     let database = TestDatabase::postgres().await;
     let store = open_with_one_reader(&database).await;

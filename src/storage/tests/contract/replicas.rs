@@ -123,7 +123,7 @@ async fn uses_replica(read: impl Future) -> bool {
 
 /// One test, because the servers are slow to start and the metric belongs to the process.
 #[tokio::test]
-#[ignore = "starts three servers: tests/run --full postgres"]
+#[ignore = "starts three servers; needs PostgreSQL: tests/run --full postgres"]
 async fn replica_serves_only_current_data() {
     let servers = Box::pin(Replicated::start()).await;
     Box::pin(servers.only_expensive_reads_use_the_replica()).await;

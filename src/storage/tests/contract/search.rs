@@ -159,6 +159,7 @@ async fn rows_read(connection: &mut PgConnection) -> i64 {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn search_reads_few_rows_of_a_large_archive_with_stale_statistics() {
     if std::env::var_os("VESTA_TEST_DISTRIBUTE").is_some() {
         // A coordinator does not count the rows that its workers read.

@@ -8,6 +8,7 @@ use vesta_tests::run_async_test;
 use super::{ApiClient, new_user, server_options, wait_for_text};
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn conversations_are_found_and_audited_in_a_cluster() {
     run_async_test(async {
         let cluster = Cluster::start_with(&server_options("")).await;

@@ -54,6 +54,7 @@ impl Ca {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn uploaded_certificate_reaches_every_node_until_it_is_removed() {
     run_async_test(async {
         let options =

@@ -159,6 +159,7 @@ fn commands_work_in_a_single_process() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn commands_work_at_any_router_of_a_cluster() {
     run_async_test(async {
         let cluster = Cluster::start_with(&server_options("storage.search_index = true")).await;

@@ -76,6 +76,7 @@ fn pages_need_a_login_and_changes_need_csrf_token_and_origin() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn console_sessions_and_login_throttle_are_shared_by_all_routers() {
     run_async_test(async {
         let cluster = Cluster::start_with(&server_options("")).await;

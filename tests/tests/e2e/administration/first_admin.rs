@@ -114,6 +114,7 @@ fn existing_account_is_not_promoted() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn routers_create_and_audit_one_administrator() {
     run_async_test(async {
         let file = file_with("initial password");

@@ -245,6 +245,7 @@ fn https_serves_current_host_certificates_in_one_process() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn https_serves_current_host_certificates_on_a_router() {
     run_async_test(async {
         let cluster = Cluster::start_with(&https_options("")).await;
@@ -288,6 +289,7 @@ fn dedicated_https_certificate_gives_https_setup_link_and_secure_cookies() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn missing_host_certificate_error_names_the_setting_and_the_fix() {
     run_async_test(async {
         let mut cluster = Cluster::start_with(&https_options("")).await;

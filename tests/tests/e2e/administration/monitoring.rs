@@ -60,6 +60,7 @@ async fn check_session_queries(api: &ApiClient, second_manager: &str) {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn cluster_pages_show_sessions_nodes_drains_and_failures() {
     run_async_test(async {
         // The overview's checklist looks the domain up.
@@ -111,6 +112,7 @@ fn cluster_pages_show_sessions_nodes_drains_and_failures() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn cluster_page_shows_a_frozen_router() {
     run_async_test(async {
         let cluster = Cluster::start_with(&server_options("administration.admins = ['ann@vesta.example']")).await;

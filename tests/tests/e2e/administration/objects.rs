@@ -155,6 +155,7 @@ fn lists_support_totals_sorting_and_search_on_sqlite() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn lists_support_totals_sorting_and_search_on_postgres() {
     run_async_test(async {
         let cluster = Cluster::start_with(&server_options("")).await;

@@ -19,6 +19,7 @@ async fn send(api: &ApiClient, path: &str, body: Option<Value>) -> Value {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn routers_agree_on_nodes_sessions_and_a_new_room_service() {
     run_async_test(async {
         let cluster = Cluster::start_with(&server_options("")).await;

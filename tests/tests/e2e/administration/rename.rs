@@ -226,6 +226,7 @@ fn renamed_user_keeps_everything_on_sqlite() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn renamed_user_keeps_everything_in_a_cluster() {
     run_async_test(async { Box::pin(check_rename(&Cluster::start().await.endpoints)).await });
 }
@@ -318,6 +319,7 @@ fn rename_refuses_bad_names_and_gives_no_privileges() {
 
 /// A constraint makes the rename fail at the ban, after other steps have succeeded.
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn interrupted_rename_blocks_both_names_and_completes_by_itself() {
     run_async_test(async {
         let database = postgres::create_database().await;

@@ -34,6 +34,7 @@ async fn log_in(url: &str) -> (String, ApiClient) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn revoked_console_sessions_and_tokens_stay_invalid_after_access_is_restored() {
     run_async_test(async {
         let cluster = Cluster::start_with(&server_options("")).await;

@@ -9,6 +9,7 @@ use vesta_tests::{poll_until, run_async_test};
 use super::{ApiClient, new_user, server_options, wait_for_text};
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn a_domain_and_a_setting_from_one_router_reach_all_nodes() {
     run_async_test(async {
         let mut cluster = Cluster::start_with(&server_options("modules.announcements.welcome = ''")).await;

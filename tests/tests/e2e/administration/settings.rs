@@ -12,6 +12,7 @@ async fn detail(api: &ApiClient, query: &str, key: &str) -> Value {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn several_settings_are_stored_together_or_not_at_all() {
     run_async_test(async {
         let cluster = Cluster::start_with(&server_options("modules.announcements.welcome = ''")).await;

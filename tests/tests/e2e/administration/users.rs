@@ -79,6 +79,7 @@ fn users_are_searched_and_sorted_on_sqlite() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn users_are_searched_and_sorted_in_a_cluster() {
     run_async_test(async {
         let database = postgres::create_database().await;

@@ -371,6 +371,7 @@ fn webhook_gets_each_accepted_message_once_if_it_names_messages() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn slow_receiver_of_messages_delays_neither_chat_nor_other_events() {
     run_async_test(async {
         const MESSAGES: usize = 3_000;
@@ -404,6 +405,7 @@ fn slow_receiver_of_messages_delays_neither_chat_nor_other_events() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn slow_repeats_send_once_although_a_router_dies() {
     run_async_test(async {
         const MESSAGES: usize = 90;

@@ -91,6 +91,7 @@ fn offline_subscriber_gets_only_its_missed_messages_after_a_restart() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn slow_no_subscriber_misses_a_message_while_each_router_is_killed() {
     const MEMBERS: usize = 12;
     const ONLINE: usize = 8;

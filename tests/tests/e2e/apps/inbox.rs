@@ -126,6 +126,7 @@ fn inbox_survives_a_crash_and_follows_rename_and_erasure() {
 
 /// Each router dies once, so the leaders of both accounts and of the room change.
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn slow_inbox_counts_each_message_once_while_routers_die() {
     run_async_test(async {
         let mut cluster = Cluster::start_with(&Options::with_overrides(SETTINGS)).await;

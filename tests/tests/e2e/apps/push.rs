@@ -63,6 +63,7 @@ async fn wait_for_devices(access: &Endpoints, account: &str, count: usize) -> Ve
 }
 
 #[test]
+#[ignore = "needs Node.js: tests/run --ci"]
 fn offline_phone_gets_chats_groups_calls_and_badges_but_not_muted_chats() {
     run_async_test(async {
         let providers = Providers::start().await;
@@ -99,6 +100,7 @@ fn offline_phone_gets_chats_groups_calls_and_badges_but_not_muted_chats() {
 }
 
 #[test]
+#[ignore = "needs Node.js: tests/run --ci"]
 fn administrator_lists_tests_and_ends_registrations() {
     run_async_test(async {
         let providers = Providers::start().await;
@@ -149,6 +151,7 @@ fn mute_follows_a_renamed_stranger_and_ends_with_its_erasure() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL, Node.js: tests/run --full extended"]
 fn slow_device_moves_between_accounts_and_survives_a_router_failure() {
     run_async_test(async {
         let providers = Providers::start().await;

@@ -107,6 +107,7 @@ impl Fixture {
 }
 
 #[test]
+#[ignore = "needs Node.js: tests/run --ci"]
 fn requests_follow_each_providers_rules() {
     run_async_test(async {
         let mut test =
@@ -143,6 +144,7 @@ fn requests_follow_each_providers_rules() {
 }
 
 #[test]
+#[ignore = "needs Node.js: tests/run --ci"]
 fn token_that_dies_after_a_retry_is_removed_and_a_redirect_is_not_followed() {
     run_async_test(async {
         let mut test = Fixture::start(|config| config.replace("\"full\"", "\"none\"")).await;
@@ -166,6 +168,7 @@ fn token_that_dies_after_a_retry_is_removed_and_a_redirect_is_not_followed() {
 }
 
 #[test]
+#[ignore = "needs Node.js: tests/run --ci"]
 fn private_push_endpoint_is_refused_at_registration_and_at_connection() {
     run_async_test(async {
         let mut test = Fixture::start(|config| config.replace("[\"127.0.0.1\"]", "['127.0.0.1', '::1']")).await;
@@ -201,6 +204,7 @@ fn private_push_endpoint_is_refused_at_registration_and_at_connection() {
 }
 
 #[test]
+#[ignore = "needs Node.js: tests/run --ci"]
 fn check_accepts_the_manuals_example_and_names_a_wrong_key() {
     run_async_test(async {
         let providers = Providers::start().await;
@@ -233,6 +237,7 @@ fn check_accepts_the_manuals_example_and_names_a_wrong_key() {
 }
 
 #[test]
+#[ignore = "slow; needs Node.js: tests/run --full extended"]
 fn slow_rotated_key_refused_access_token_and_stalled_request_lose_nothing() {
     run_async_test(async {
         let mut test = Fixture::start(|config| config).await;
@@ -248,6 +253,7 @@ fn slow_rotated_key_refused_access_token_and_stalled_request_lose_nothing() {
 }
 
 #[test]
+#[ignore = "slow; needs Node.js: tests/run --full extended"]
 fn slow_shutdown_flushes_the_queue() {
     run_async_test(async {
         let mut test = Fixture::start(|config| config).await;
@@ -261,6 +267,7 @@ fn slow_shutdown_flushes_the_queue() {
 }
 
 #[test]
+#[ignore = "slow; needs Node.js: tests/run --full extended"]
 fn slow_outage_of_a_minute_leaves_chat_working_and_the_queue_bounded() {
     run_async_test(async {
         let mut test = Fixture::start(|config| config.replace("[push]", "[push]\nqueue_notifications = 10")).await;

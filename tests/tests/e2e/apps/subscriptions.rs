@@ -58,6 +58,7 @@ fn subscriptions_keep_a_temporary_room_across_a_crash() {
 }
 
 #[test]
+#[ignore = "slow; needs Python: tests/run --full extended"]
 fn slow_subscription_through_a_group_follows_a_rename_and_is_exported() {
     run_async_test(async {
         let server = start().await;
@@ -93,6 +94,7 @@ fn slow_subscription_through_a_group_follows_a_rename_and_is_exported() {
 }
 
 #[test]
+#[ignore = "slow: tests/run --full extended"]
 fn slow_subscription_commands_name_the_cause_of_a_refusal() {
     run_async_test(async {
         let server = SingleServer::start().await;
@@ -119,6 +121,7 @@ fn slow_subscription_commands_name_the_cause_of_a_refusal() {
 }
 
 #[test]
+#[ignore = "slow: tests/run --full extended"]
 fn slow_rules_against_joins_and_invitations_stop_subscriptions() {
     run_async_test(async {
         let settings = format!(

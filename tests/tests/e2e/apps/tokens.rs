@@ -86,6 +86,7 @@ async fn provider_of(access: &Endpoints, name: &str) -> Value {
 }
 
 #[test]
+#[ignore = "needs Node.js: tests/run --ci"]
 fn long_token_logs_in_on_every_transport_and_keys_rotate() {
     run_async_test(async {
         let (app, web) = (BackEnd::start().await, free_address(None));
@@ -130,6 +131,7 @@ fn long_token_logs_in_on_every_transport_and_keys_rotate() {
 }
 
 #[test]
+#[ignore = "needs Node.js: tests/run --ci"]
 fn tokens_follow_the_ownership_rules() {
     run_async_test(async {
         let (app, server) = (BackEnd::start().await, SingleServer::start().await);
@@ -169,6 +171,7 @@ fn tokens_follow_the_ownership_rules() {
 }
 
 #[test]
+#[ignore = "needs Node.js: tests/run --ci"]
 fn token_creates_no_administrator_and_is_revoked_without_iat() {
     run_async_test(async {
         let app = BackEnd::start().await;
@@ -193,6 +196,7 @@ fn token_creates_no_administrator_and_is_revoked_without_iat() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL, Node.js: tests/run --full extended"]
 fn slow_cluster_creates_accounts_ahead_and_revokes_their_logins() {
     run_async_test(async {
         let app = BackEnd::start().await;
@@ -228,6 +232,7 @@ fn slow_cluster_creates_accounts_ahead_and_revokes_their_logins() {
 }
 
 #[test]
+#[ignore = "slow; needs Node.js: tests/run --full extended"]
 fn slow_keys_come_from_a_file_or_a_url() {
     run_async_test(async {
         let (mut app, claims) = (BackEnd::start().await, || json!({ "jid": "ann@vesta.example", "aud": null }));
@@ -267,6 +272,7 @@ fn slow_keys_come_from_a_file_or_a_url() {
 }
 
 #[test]
+#[ignore = "slow; needs OpenLDAP, Node.js: tests/run --full extended"]
 fn slow_tokens_share_a_host_with_ldap_and_single_sign_on() {
     run_async_test(async {
         let (app, issuer) = (BackEnd::start().await, free_address(None));

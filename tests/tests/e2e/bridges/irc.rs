@@ -37,6 +37,7 @@ pub(super) async fn connect_irc_user(address: SocketAddr, nick: &str) -> RawConn
 }
 
 #[test]
+#[ignore = "needs ngIRCd: tests/run --ci"]
 fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
     run_async_test(async {
         let (directory, plain, tls) = (world_writable_directory(), free_address(None), free_address(None));
@@ -127,7 +128,7 @@ fn irc_bridge_relays_both_ways_and_recovers_from_restarts() {
 }
 
 #[test]
-#[ignore = "needs InspIRCd and Atheme: tests/run --full bridges"]
+#[ignore = "needs root, InspIRCd, Atheme: tests/run --full bridges"]
 fn the_bridge_logs_in_with_sasl() {
     run_async_test(async {
         let (directory, clients, link) = (world_writable_directory(), free_address(None), free_address(None));

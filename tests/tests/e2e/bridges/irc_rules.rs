@@ -14,7 +14,7 @@ use crate::federation::user::to_xml;
 use crate::plugins::online_users;
 
 #[test]
-#[ignore = "waits for flood limits: tests/run --full bridges"]
+#[ignore = "waits for flood limits; needs ngIRCd: tests/run --full bridges"]
 fn manual_works_with_stock_ngircd_and_senders_learn_of_refusals() {
     run_async_test(async {
         let (directory, address) = (world_writable_directory(), free_address(None));

@@ -173,16 +173,19 @@ async fn check_topic_mapping(version: &str) {
 }
 
 #[test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
 fn topics_are_bridged_both_ways_with_mqtt_5() {
     run_async_test(check_topic_mapping("5"));
 }
 
 #[test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
 fn topics_are_bridged_both_ways_with_mqtt_3() {
     run_async_test(check_topic_mapping("3.1.1"));
 }
 
 #[test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
 fn nothing_acknowledged_is_lost_when_any_side_restarts() {
     run_async_test(async {
         let mut broker = Broker::start("").await;

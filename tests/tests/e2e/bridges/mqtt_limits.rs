@@ -24,6 +24,7 @@ async fn start(url: &str, keys: &str) -> (SingleServer, Process, User) {
 }
 
 #[test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
 fn manual_works_with_stock_mosquitto() {
     run_async_test(async {
         let broker = Broker::start("").await;
@@ -45,7 +46,7 @@ fn manual_works_with_stock_mosquitto() {
 }
 
 #[test]
-#[ignore = "waits for reconnects: tests/run --full bridges"]
+#[ignore = "waits for reconnects; needs Mosquitto: tests/run --full bridges"]
 fn message_above_the_xmpp_servers_stanza_limit_is_dropped_alone() {
     run_async_test(async {
         let broker = Broker::start("").await;
@@ -85,6 +86,7 @@ async fn check_large_message(version: &str, limits: &str, cause: &str) {
 }
 
 #[test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
 fn message_above_the_maximum_packet_size_is_dropped_alone() {
     run_async_test(check_large_message(
         "5",
@@ -94,17 +96,19 @@ fn message_above_the_maximum_packet_size_is_dropped_alone() {
 }
 
 #[test]
+#[ignore = "slow; needs Mosquitto: tests/run --full extended"]
 fn message_above_an_unannounced_payload_limit_is_dropped_alone() {
     run_async_test(check_large_message("5", "message_size_limit 500", "too large"));
 }
 
 #[test]
-#[ignore = "waits for reconnects: tests/run --full bridges"]
+#[ignore = "waits for reconnects; needs Mosquitto: tests/run --full bridges"]
 fn message_that_ends_mqtt_3_connections_is_dropped_alone() {
     run_async_test(check_large_message("3.1.1", "max_packet_size 500\nmax_keepalive 10", "disconnects whenever"));
 }
 
 #[test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
 fn broker_without_qos_1_and_retained_messages_is_usable() {
     run_async_test(check_large_message(
         "5",
@@ -114,6 +118,7 @@ fn broker_without_qos_1_and_retained_messages_is_usable() {
 }
 
 #[test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
 fn forbidden_topic_fails_only_its_route() {
     run_async_test(async {
         let directory = world_writable_directory();
@@ -155,17 +160,19 @@ async fn check_overlapping_and_shared_routes(version: &str) {
 }
 
 #[test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
 fn overlapping_and_shared_routes_deliver_once_with_mqtt_5() {
     run_async_test(check_overlapping_and_shared_routes("5"));
 }
 
 #[test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
 fn overlapping_and_shared_routes_deliver_once_with_mqtt_3() {
     run_async_test(check_overlapping_and_shared_routes("3.1.1"));
 }
 
 #[test]
-#[ignore = "waits a minute for a node: tests/run --full bridges"]
+#[ignore = "waits a minute for a node; needs Mosquitto: tests/run --full bridges"]
 fn missing_node_does_not_stop_other_routes() {
     run_async_test(async {
         let broker = Broker::start("").await;

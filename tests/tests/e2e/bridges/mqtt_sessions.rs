@@ -54,6 +54,7 @@ impl Setup {
 }
 
 #[test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
 fn removed_route_is_unsubscribed() {
     run_async_test(async {
         for version in ["5", "3.1.1"] {
@@ -70,6 +71,7 @@ fn removed_route_is_unsubscribed() {
 }
 
 #[test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
 fn removed_shared_route_is_unsubscribed_by_name() {
     run_async_test(async {
         let mut setup = Setup::new("5").await;
@@ -81,7 +83,7 @@ fn removed_shared_route_is_unsubscribed_by_name() {
 }
 
 #[test]
-#[ignore = "relays more messages than the receive window holds: tests/run --full bridges"]
+#[ignore = "relays more messages than the receive window holds; needs Mosquitto: tests/run --full bridges"]
 fn backlog_survives_a_change_of_routes() {
     run_async_test(async {
         for filters in [&["a/#"][..], &["a/#", "a/+"]] {
@@ -95,6 +97,7 @@ fn backlog_survives_a_change_of_routes() {
 }
 
 #[test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
 fn backlog_of_overlapping_routes_is_not_doubled() {
     run_async_test(async {
         let mut setup = Setup::new("5").await;
@@ -110,6 +113,7 @@ fn backlog_of_overlapping_routes_is_not_doubled() {
 }
 
 #[test]
+#[ignore = "needs Mosquitto: tests/run --ci"]
 fn subscription_is_renewed_when_the_broker_restores_an_older_session() {
     run_async_test(async {
         let mut setup = Setup::new("5").await;
@@ -127,7 +131,7 @@ fn subscription_is_renewed_when_the_broker_restores_an_older_session() {
 }
 
 #[test]
-#[ignore = "waits for the check of the subscription: tests/run --full bridges"]
+#[ignore = "waits for the check of the subscription; needs Mosquitto: tests/run --full bridges"]
 fn silently_ended_node_subscription_is_reported_and_renewed() {
     run_async_test(async {
         let broker = Broker::start("").await;
@@ -193,13 +197,13 @@ async fn check_database_failure(is_crash: bool) {
 }
 
 #[test]
-#[ignore = "outlasts the limited retries: tests/run --full bridges"]
+#[ignore = "outlasts the limited retries; needs PostgreSQL, Mosquitto: tests/run --full bridges"]
 fn messages_wait_while_the_database_is_down() {
     run_async_test(check_database_failure(true));
 }
 
 #[test]
-#[ignore = "outlasts the limited retries: tests/run --full bridges"]
+#[ignore = "outlasts the limited retries; needs PostgreSQL, Mosquitto: tests/run --full bridges"]
 fn messages_wait_while_the_database_is_broken() {
     run_async_test(check_database_failure(false));
 }

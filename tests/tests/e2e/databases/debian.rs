@@ -60,7 +60,7 @@ impl Drop for DebianServer {
 }
 
 #[test]
-#[ignore = "needs root and Debian's packages: tests/run --full stores"]
+#[ignore = "needs PostgreSQL, root, PgBouncer, OpenSSL: tests/run --full stores"]
 fn manual_works_with_stock_postgresql_and_pgbouncer() {
     run_async_test(async {
         let database = DebianServer::start();

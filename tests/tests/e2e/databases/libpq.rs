@@ -89,6 +89,7 @@ impl TlsServer {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL, OpenSSL: tests/run --full extended"]
 fn version_1_certificate_encrypts_and_is_verified_once_reissued() {
     run_async_test(async {
         let database = TlsServer::start().await;
@@ -134,6 +135,7 @@ fn version_1_certificate_encrypts_and_is_verified_once_reissued() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, OpenSSL: tests/run --ci"]
 fn self_signed_certificates_client_certificates_and_url_forms_work() {
     run_async_test(async {
         let database = TlsServer::start().await;
@@ -172,6 +174,7 @@ fn self_signed_certificates_client_certificates_and_url_forms_work() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL, OpenSSL: tests/run --full extended"]
 fn required_channel_binding_is_enforced() {
     run_async_test(async {
         let database = TlsServer::start().await;
@@ -198,6 +201,7 @@ fn required_channel_binding_is_enforced() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, OpenSSL: tests/run --ci"]
 fn home_directory_supplies_only_the_password_and_ignored_parameters_are_reported() {
     run_async_test(async {
         let database = TlsServer::start().await;

@@ -16,6 +16,7 @@ const CREATE_CERTIFICATES: &str = r#"cd "$0"
     openssl $sign -in v1.csr -CA self.crt -CAkey self.key -out v1.crt"#;
 
 #[test]
+#[ignore = "needs OpenSSL: tests/run --ci"]
 fn version_1_and_self_signed_certificates_work_only_with_dialback_and_their_own_key() {
     run_async_test(async {
         let (ca, direct) = (TestCa::new("CA"), free_address(None));

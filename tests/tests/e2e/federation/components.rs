@@ -118,6 +118,7 @@ fn a_component_serves_its_own_domain_and_reconnects() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn senders_are_balanced_across_component_instances() {
     run_async_test(async {
         let listen = [free_address(None), free_address(None)];
@@ -256,6 +257,7 @@ fn component_gets_only_granted_privileges_and_delegations() {
 }
 
 #[test]
+#[ignore = "needs slixmpp: tests/run --ci"]
 fn a_slixmpp_component_echoes_and_uses_its_privileges() {
     run_async_test(async {
         let listen = free_address(None);

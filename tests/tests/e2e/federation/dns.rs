@@ -119,12 +119,13 @@ async fn check_lookups(name_servers: &str) {
 }
 
 #[test]
+#[ignore = "needs root, dnsmasq: tests/run --ci"]
 fn servers_are_found_behind_cnames_failed_queries_and_broken_targets() {
     sandbox::run(Box::pin(check_lookups("nameserver 127.0.0.1\n")));
 }
 
 #[test]
-#[ignore = "slow: tests/run --full federation"]
+#[ignore = "slow; needs root, dnsmasq: tests/run --full federation"]
 fn second_name_server_is_asked_when_the_first_refuses() {
     sandbox::run(Box::pin(check_lookups("nameserver 127.0.0.2\nnameserver 127.0.0.1\n")));
 }

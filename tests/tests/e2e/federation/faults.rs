@@ -28,7 +28,7 @@ async fn start_federated_cluster(
 }
 
 #[test]
-#[ignore = "two clusters and an outage of a minute: tests/run --full federation"]
+#[ignore = "two clusters and an outage of a minute; needs PostgreSQL: tests/run --full federation"]
 fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
     run_async_test(async {
         let ca = TestCa::new("CA");
@@ -111,7 +111,7 @@ fn no_message_between_two_clusters_is_lost_duplicated_or_reordered() {
 }
 
 #[test]
-#[ignore = "a cluster and a database outage: tests/run --full federation"]
+#[ignore = "a cluster and a database outage; needs PostgreSQL: tests/run --full federation"]
 fn remote_sender_gets_an_error_while_the_database_is_down() {
     run_async_test(async {
         let (ca, (database, url)) = (TestCa::new("CA"), postgres::Server::start().await);

@@ -203,31 +203,31 @@ fn check_federation(server: fn(&Path, &Certificate, &str, bool) -> Process, is_d
 }
 
 #[test]
-#[ignore = "needs dnsmasq: tests/run --full federation"]
+#[ignore = "needs root, Prosody, dnsmasq, lua-unbound: tests/run --full federation"]
 fn federates_with_prosody_by_certificate_and_direct_tls() {
     check_federation(start_prosody, false, true);
 }
 
 #[test]
-#[ignore = "needs dnsmasq: tests/run --full federation"]
+#[ignore = "needs root, Prosody, dnsmasq, lua-unbound: tests/run --full federation"]
 fn federates_with_prosody_by_dialback() {
     check_federation(start_prosody, true, false);
 }
 
 #[test]
-#[ignore = "needs ejabberd: tests/run --full federation"]
+#[ignore = "needs root, dnsmasq, ejabberd: tests/run --full federation"]
 fn federates_with_ejabberd_by_certificate() {
     check_federation(start_ejabberd, false, false);
 }
 
 #[test]
-#[ignore = "needs ejabberd: tests/run --full federation"]
+#[ignore = "needs root, dnsmasq, ejabberd: tests/run --full federation"]
 fn federates_with_ejabberd_by_dialback() {
     check_federation(start_ejabberd, true, false);
 }
 
 #[test]
-#[ignore = "needs biboumi and ngircd: tests/run --full federation"]
+#[ignore = "needs root, ngIRCd, biboumi: tests/run --full federation"]
 fn biboumi_bridges_a_room_to_irc() {
     sandbox::run(async {
         let listen = free_address(None);

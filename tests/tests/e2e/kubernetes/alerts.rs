@@ -69,7 +69,7 @@ async fn render_rules(release: &HelmRelease) -> String {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL, Prometheus: tests/run --full kubernetes"]
 fn alerts_are_silent_in_an_upgrade_and_fire_without_connection_managers() {
     run_async_test(async {
         let release = HelmRelease::create_namespace(NAMESPACE).await;

@@ -128,7 +128,7 @@ impl Operator {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn files_move_through_kubectl_exec() {
     run_async_test(async {
         let operator = Operator::install_trial("backups-files").await;
@@ -143,7 +143,7 @@ fn files_move_through_kubectl_exec() {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn trial_is_restored_also_after_losing_its_volume() {
     run_async_test(async {
         let operator = Operator::install_trial("backups-trial").await;
@@ -168,7 +168,7 @@ fn trial_is_restored_also_after_losing_its_volume() {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn trial_moves_to_a_cluster_that_is_backed_up_and_restored() {
     run_async_test(async {
         let operator = Operator::install_trial("backups-cluster").await;

@@ -14,7 +14,7 @@ use vesta_tests::player::TestClient;
 use vesta_tests::{http, run_async_test};
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn trial_install_needs_only_a_domain_and_keeps_accounts_across_an_upgrade() {
     run_async_test(async {
         let release = HelmRelease::create_namespace("trial").await;
@@ -109,7 +109,7 @@ async fn rotate_certificates(release: &HelmRelease, certificate: &Certificate) {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn cluster_is_scaled_upgraded_and_drained_without_losing_a_message() {
     run_async_test(async {
         let (release, directory) = (HelmRelease::create_namespace("cluster").await, tempfile::tempdir().unwrap());

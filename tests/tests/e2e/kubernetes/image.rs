@@ -16,7 +16,7 @@ fn readme_helm_arguments(verb: &str) -> String {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn readme_install_runs_the_default_image_with_its_chat_page() {
     run_async_test(async {
         let release = HelmRelease::create_namespace("image").await;

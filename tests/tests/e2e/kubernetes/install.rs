@@ -30,7 +30,7 @@ async fn wait_for_console_login(release: &HelmRelease, password: &str) {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn trial_logs_no_token_and_trusts_the_ingress_only_for_the_web() {
     run_async_test(async {
         let release = HelmRelease::create_namespace("install-trial").await;
@@ -59,7 +59,7 @@ fn trial_logs_no_token_and_trusts_the_ingress_only_for_the_web() {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn throwaway_cluster_keeps_its_data_and_first_administrator() {
     run_async_test(async {
         let release = HelmRelease::create_namespace("install-cluster").await;

@@ -53,7 +53,7 @@ async fn assert_bridge_is_monitored(prometheus: &Prometheus) {
 }
 
 #[test]
-#[ignore = "needs Kubernetes: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL, Prometheus: tests/run --full kubernetes"]
 fn first_events_of_each_pod_are_counted_and_bridges_are_monitored() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();

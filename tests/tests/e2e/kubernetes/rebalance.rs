@@ -16,7 +16,7 @@ pub(super) const VALUES: &str = "postgresql.throwaway.enabled=true,postgresql.th
                       managers.replicas=1,managers.autoscaling.enabled=false,managers.resources.requests.cpu=10m";
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn scaling_up_relieves_the_old_manager_without_losing_a_message() {
     run_async_test(async {
         let (release, directory) = (HelmRelease::create_namespace("rebalance").await, tempfile::tempdir().unwrap());

@@ -12,7 +12,7 @@ use super::rebalance::VALUES;
 use crate::resharding::{assert_all_delivered, has_shards};
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn the_value_raises_and_lowers_the_number_of_shards() {
     run_async_test(async {
         let (release, directory) = (HelmRelease::create_namespace("reshard").await, tempfile::tempdir().unwrap());

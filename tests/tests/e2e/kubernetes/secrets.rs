@@ -105,7 +105,7 @@ async fn replace_ca_with_an_interruption(release: &HelmRelease, before: &Secrets
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn applying_twice_and_replacing_the_ca_lose_no_message() {
     run_async_test(async {
         let release = HelmRelease::create_namespace("secrets-gitops").await;
@@ -149,7 +149,7 @@ fn applying_twice_and_replacing_the_ca_lose_no_message() {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn release_of_the_previous_chart_keeps_its_secrets() {
     run_async_test(async {
         let release = HelmRelease::create_namespace("secrets-released").await;
@@ -189,7 +189,7 @@ fn release_of_the_previous_chart_keeps_its_secrets() {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn secrets_of_the_previous_chart_survive_pruning() {
     run_async_test(async {
         let modes = [("secrets-selector", "-l app.kubernetes.io/instance=vesta"), ("secrets-set", "--applyset set")];
@@ -220,7 +220,7 @@ fn secrets_of_the_previous_chart_survive_pruning() {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn lost_secrets_are_replaced_and_a_reinstall_keeps_the_others() {
     run_async_test(async {
         let release = HelmRelease::create_namespace("secrets-lost").await;

@@ -22,7 +22,7 @@ async fn running(release: &HelmRelease, component: &str) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn a_wrong_setting_fails_the_upgrade_before_anything_changes() {
     run_async_test(async {
         let release = HelmRelease::create_namespace("upgrades-check").await;
@@ -45,7 +45,7 @@ fn a_wrong_setting_fails_the_upgrade_before_anything_changes() {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn a_new_volume_size_keeps_the_pod_and_expands_the_claim_if_its_class_can() {
     run_async_test(async {
         let release = HelmRelease::create_namespace("upgrades-size").await;
@@ -70,7 +70,7 @@ fn a_new_volume_size_keeps_the_pod_and_expands_the_claim_if_its_class_can() {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn upgrades_follow_kubectl_scale_and_the_autoscaler_stops_no_manager() {
     run_async_test(async {
         let release = HelmRelease::create_namespace("upgrades-scale").await;
@@ -93,7 +93,7 @@ fn upgrades_follow_kubectl_scale_and_the_autoscaler_stops_no_manager() {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn client_side_apply_keeps_the_managers_under_the_autoscaler() {
     run_async_test(async {
         let release = HelmRelease::create_namespace("upgrades-client").await;
@@ -120,7 +120,7 @@ fn client_side_apply_keeps_the_managers_under_the_autoscaler() {
 }
 
 #[test]
-#[ignore = "needs a cluster: tests/run --full kubernetes"]
+#[ignore = "runs in the Kubernetes lab; needs PostgreSQL: tests/run --full kubernetes"]
 fn helm_3_upgrades_the_chart_and_then_the_image_and_rolls_both_back() {
     run_async_test(async {
         let release = HelmRelease::create_namespace("upgrades-released").await;

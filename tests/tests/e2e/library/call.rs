@@ -33,6 +33,7 @@ try {
 </script>"#;
 
 #[test]
+#[ignore = "needs Chromium: tests/run --ci"]
 fn call_example_echoes_audio_back_to_chromium() {
     run_async_test(Box::pin(async {
         let server = Server::start_vesta("").await;

@@ -115,6 +115,7 @@ fn the_proxy_is_off_by_default_and_files_then_go_in_band() {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL, HAProxy: tests/run --full extended"]
 fn the_proxy_works_across_connection_managers() {
     run_async_test(Box::pin(async {
         let [public, first, second] = [(); 3].map(|()| free_address(None));

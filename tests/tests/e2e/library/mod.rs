@@ -31,12 +31,13 @@ fn works_with_vesta() {
 }
 
 #[test]
+#[ignore = "slow; needs Prosody, OpenSSL: tests/run --full extended"]
 fn works_with_prosody() {
     run_async_test(Box::pin(async { check_all_client_features(Server::start_third_party("prosody").await).await }));
 }
 
 #[test]
-#[ignore = "needs ejabberd: tests/run --full library"]
+#[ignore = "needs OpenSSL, ejabberd: tests/run --full library"]
 fn works_with_ejabberd() {
     run_async_test(Box::pin(async { check_all_client_features(Server::start_third_party("ejabberd").await).await }));
 }

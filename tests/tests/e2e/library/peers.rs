@@ -44,6 +44,7 @@ async fn check_file_round_trip(program: &Path, arguments: &[&str]) {
 }
 
 #[test]
+#[ignore = "needs slixmpp: tests/run --ci"]
 fn files_are_exchanged_with_slixmpp() {
     run_async_test(Box::pin(async {
         check_file_round_trip(
@@ -55,7 +56,7 @@ fn files_are_exchanged_with_slixmpp() {
 }
 
 #[test]
-#[ignore = "needs Java and Maven: tests/run --full library"]
+#[ignore = "needs Java: tests/run --full library"]
 fn files_are_exchanged_with_smack() {
     run_async_test(Box::pin(async {
         let classpath = run_program(concat!(env!("CARGO_MANIFEST_DIR"), "/interop/classpath"), &[]).await;

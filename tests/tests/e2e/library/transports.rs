@@ -89,6 +89,7 @@ async fn forward_with_delayed_requests(client: TcpStream, server: TcpStream, del
 }
 
 #[test]
+#[ignore = "needs microsocks, Tinyproxy: tests/run --ci"]
 fn every_transport_goes_through_socks5_and_http_proxies() {
     run_async_test(Box::pin(async {
         let (server, socks, http) = (Server::start_vesta("").await, free_address(None), free_address(None));

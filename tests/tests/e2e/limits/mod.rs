@@ -158,6 +158,7 @@ async fn exceed_limit(server: &SingleServer, listeners: [SocketAddr; 2], limit_n
 }
 
 #[test]
+#[ignore = "slow: tests/run --full extended"]
 fn each_exceeded_limit_returns_a_clear_error_while_other_clients_are_served() {
     run_async_test(async {
         let proxy = free_address(None);

@@ -7,6 +7,7 @@ use super::slapd::{BASE_DN, SERVICE_PASSWORD, Slapd, person_ldif};
 use crate::web::account::Browser;
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn a_directory_user_changes_only_what_the_directory_does_not_manage() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();

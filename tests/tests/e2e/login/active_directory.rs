@@ -17,7 +17,7 @@ const PASSWORD: &str = "Passw0rd of Verona";
 const HIDE_ACCOUNT_STATE: &str = "(OD;;RP;4c164200-20c0-11d0-a768-00aa006e0529;;AU)";
 
 #[test]
-#[ignore = "part of `tests/run --full directory`"]
+#[ignore = "slow; needs root, ActiveDirectory: tests/run --full directory"]
 fn users_nested_groups_and_disabled_accounts_work() {
     sandbox::run(async {
         let directory = tempfile::tempdir().unwrap();

@@ -117,6 +117,7 @@ fn a_token_is_refused_when_replayed_superseded_stolen_or_revoked() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn sasl2_binds_enables_features_and_resumes_inline() {
     run_async_test(async {
         let cluster = Cluster::start().await;
@@ -202,6 +203,7 @@ fn the_client_library_resumes_with_its_token_and_falls_back_to_the_password() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn an_account_with_only_sha1_gains_the_stronger_verifiers() {
     run_async_test(async {
         let database = postgres::create_database().await;
@@ -222,6 +224,7 @@ fn an_account_with_only_sha1_gains_the_stronger_verifiers() {
 }
 
 #[test]
+#[ignore = "needs Node.js: tests/run --ci"]
 fn xmpp_js_logs_in_with_sasl2_and_resumes_with_fast() {
     run_async_test(async {
         let server = SingleServer::start().await;

@@ -82,6 +82,7 @@ async fn check_bound_and_lifecycle(access: &Endpoints, console: &str) {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
 fn login_history_is_bounded_and_follows_its_account_in_a_cluster() {
     run_async_test(async {
         let cluster = Cluster::start_with(&Options::with_overrides("console.http = '127.0.0.1:0'")).await;
@@ -100,6 +101,7 @@ fn login_history_is_bounded_and_follows_its_account_on_sqlite() {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn directory_users_failures_are_diagnosed() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();

@@ -16,6 +16,7 @@ use super::slapd::{Slapd, person_ldif};
 use super::{ctl_json, login_outcome, open_tls_stream, to_xml, user_config};
 
 #[test]
+#[ignore = "needs Kerberos: tests/run --ci"]
 fn ticket_opens_only_its_users_account() {
     run_async_test(async {
         let kdc = Kdc::start_mit(&["ann", "Ann Lee", "İpek", "ann/admin"]).await;
@@ -63,6 +64,7 @@ fn ticket_opens_only_its_users_account() {
 }
 
 #[test]
+#[ignore = "needs Kerberos: tests/run --ci"]
 fn privileged_or_self_registered_account_needs_an_earlier_ticket_or_a_handover() {
     run_async_test(async {
         let kdc = Kdc::start_mit(&["ann", "ben", "boss"]).await;
@@ -91,6 +93,7 @@ fn privileged_or_self_registered_account_needs_an_earlier_ticket_or_a_handover()
 }
 
 #[test]
+#[ignore = "needs Kerberos: tests/run --ci"]
 fn kerberos_user_cannot_set_a_first_password() {
     run_async_test(async {
         let kdc = Kdc::start_mit(&["ann"]).await;
@@ -109,6 +112,7 @@ fn kerberos_user_cannot_set_a_first_password() {
 }
 
 #[test]
+#[ignore = "needs Kerberos: tests/run --ci"]
 fn imported_administrator_without_a_password_is_refused() {
     run_async_test(async {
         let kdc = Kdc::start_mit(&["ann", "boss"]).await;
@@ -126,6 +130,7 @@ fn imported_administrator_without_a_password_is_refused() {
 }
 
 #[test]
+#[ignore = "needs Kerberos: tests/run --ci"]
 fn stale_keytab_bans_no_address() {
     run_async_test(async {
         let kdc = Kdc::start_mit(&["ann"]).await;
@@ -155,6 +160,7 @@ fn malformed_realm_is_refused() {
 }
 
 #[test]
+#[ignore = "needs Kerberos: tests/run --ci"]
 fn keytab_changes_apply_at_once_and_failures_name_their_cause() {
     run_async_test(async {
         let kdc = Kdc::start_mit(&["ann", "ben"]).await;
@@ -203,6 +209,7 @@ fn keytab_changes_apply_at_once_and_failures_name_their_cause() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, OpenLDAP, Kerberos: tests/run --ci"]
 fn directory_decides_who_gets_in_and_no_manager_accepts_a_replay() {
     run_async_test(async {
         let (kdc, directory) = (Kdc::start_mit(&["ann", "stranger"]).await, tempfile::tempdir().unwrap());
@@ -228,7 +235,7 @@ fn directory_decides_who_gets_in_and_no_manager_accepts_a_replay() {
 }
 
 #[test]
-#[ignore = "part of `tests/run --full directory`"]
+#[ignore = "slow; needs Kerberos, Java: tests/run --full directory"]
 fn smack_logs_in_with_javas_kerberos() {
     run_async_test(async {
         let classpath = run_program(format!("{TESTS_DIRECTORY}/interop/classpath"), &[]).await;
@@ -243,7 +250,7 @@ fn smack_logs_in_with_javas_kerberos() {
 }
 
 #[test]
-#[ignore = "part of `tests/run --full directory`"]
+#[ignore = "slow; needs root, Kerberos, ActiveDirectory: tests/run --full directory"]
 fn active_directory_user_in_a_thousand_groups_logs_in() {
     sandbox::run(async {
         let kdc = Kdc::start_samba().await;

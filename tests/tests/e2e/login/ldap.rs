@@ -70,6 +70,7 @@ async fn fetch_roster(player: &mut TestClient) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn logins_fail_over_between_ldap_servers_and_fail_temporarily_when_all_are_down() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -141,6 +142,7 @@ fn logins_fail_over_between_ldap_servers_and_fail_temporarily_when_all_are_down(
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn ldap_server_with_an_untrusted_certificate_gets_no_password() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -155,6 +157,7 @@ fn ldap_server_with_an_untrusted_certificate_gets_no_password() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, OpenLDAP: tests/run --ci"]
 fn groups_roles_rooms_and_removals_follow_the_directory() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -215,6 +218,7 @@ fn groups_roles_rooms_and_removals_follow_the_directory() {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn ldap_is_configured_at_run_time_without_revealing_its_password() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -255,7 +259,7 @@ fn ldap_is_configured_at_run_time_without_revealing_its_password() {
 }
 
 #[test]
-#[ignore = "part of `tests/run --full directory`"]
+#[ignore = "slow; needs OpenLDAP: tests/run --full directory"]
 fn login_needs_only_two_ldap_requests_in_a_large_directory() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -293,7 +297,7 @@ fn login_needs_only_two_ldap_requests_in_a_large_directory() {
 }
 
 #[test]
-#[ignore = "needs an older build in VESTA_PREVIOUS_BINARY: tests/run --full upgrade"]
+#[ignore = "uses a release's binary; needs PostgreSQL, OpenLDAP: tests/run --full upgrade"]
 fn room_membership_survives_a_rolling_upgrade() {
     run_async_test(async {
         const ROOM: &str = "sales@rooms.vesta.example";

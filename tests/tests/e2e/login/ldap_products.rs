@@ -40,6 +40,7 @@ async fn replace_bind_results(listener: TcpListener, server: SocketAddr, code: A
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn refused_bind_does_not_affect_other_logins() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -63,6 +64,7 @@ fn refused_bind_does_not_affect_other_logins() {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn directory_names_are_escaped() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -95,6 +97,7 @@ fn directory_names_are_escaped() {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn compat_tree_primary_groups_and_expiry_are_understood() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -167,6 +170,7 @@ fn explicit_key_overrides_the_preset_even_with_its_default_value() {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn manual_makes_openldap_record_password_changes() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();

@@ -23,6 +23,7 @@ fn replace_members(name: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn manual_works_beyond_the_size_limit_of_stock_openldap() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -69,6 +70,7 @@ fn manual_works_beyond_the_size_limit_of_stock_openldap() {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn access_ends_if_the_server_refuses_every_listing() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -91,6 +93,7 @@ fn access_ends_if_the_server_refuses_every_listing() {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn mass_removal_waits_for_confirmation() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -158,6 +161,7 @@ fn mass_removal_waits_for_confirmation() {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn replica_without_groups_does_not_revoke_the_only_administrator() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -181,6 +185,7 @@ fn replica_without_groups_does_not_revoke_the_only_administrator() {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn role_is_revoked_while_a_mass_removal_waits() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -207,6 +212,7 @@ fn role_is_revoked_while_a_mass_removal_waits() {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn withheld_password_date_ends_no_session() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -235,6 +241,7 @@ fn withheld_password_date_ends_no_session() {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn names_with_irregular_lower_case_log_in() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();

@@ -26,6 +26,7 @@ pub fn bearer_token_config(access: &Endpoints, name: &str, token: &str) -> vesta
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, Node.js: tests/run --ci"]
 fn only_valid_tokens_of_the_provider_log_in() {
     run_async_test(async {
         let (directory, address) = (tempfile::tempdir().unwrap(), free_address(None));

@@ -22,6 +22,7 @@ async fn set_providers(access: &Endpoints, providers: &str) {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn stored_password_stops_working_when_ldap_takes_over_the_account() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -88,6 +89,7 @@ fn stored_password_stops_working_when_ldap_takes_over_the_account() {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn certificate_login_is_refused_once_the_user_is_deleted_from_ldap() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -120,6 +122,7 @@ pub(super) async fn register(access: &Endpoints, name: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, Node.js: tests/run --ci"]
 fn oidc_login_cannot_take_over_a_self_registered_or_privileged_account() {
     run_async_test(async {
         let (directory, issuer) = (tempfile::tempdir().unwrap(), free_address(None));
@@ -161,6 +164,7 @@ fn oidc_login_cannot_take_over_a_self_registered_or_privileged_account() {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn ldap_roles_are_revoked_when_the_provider_is_removed() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();

@@ -147,6 +147,7 @@ fn probe_is_left_out_of_analytics_webhooks_and_the_user_search() {
 }
 
 #[test]
+#[ignore = "needs Python: tests/run --ci"]
 fn previous_probe_account_is_removed_after_a_grace_period() {
     const BACKDATE: &str = "import sqlite3, sys\n\
         with sqlite3.connect(sys.argv[1]) as database: database.execute('UPDATE accounts SET created_at = 1')";
@@ -237,6 +238,7 @@ fn probe_follows_new_passwords_and_certificates_but_refuses_an_expired_one() {
 }
 
 #[test]
+#[ignore = "needs OpenLDAP: tests/run --ci"]
 fn probe_sends_a_directory_password_only_to_a_verified_server() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();
@@ -256,6 +258,7 @@ fn probe_sends_a_directory_password_only_to_a_verified_server() {
 }
 
 #[test]
+#[ignore = "needs Node.js: tests/run --ci"]
 fn probe_logs_in_with_client_credentials() {
     run_async_test(async {
         let (directory, address) = (tempfile::tempdir().unwrap(), free_address(None));

@@ -63,6 +63,7 @@ async fn assert_revoked_streams_cannot_bind(access: &Endpoints) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn stream_cannot_bind_after_its_access_is_revoked() {
     run_async_test(async {
         assert_revoked_streams_cannot_bind(&SingleServer::start().await.endpoints).await;

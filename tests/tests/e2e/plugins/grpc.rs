@@ -19,6 +19,7 @@ async fn send_until_received_as(from: &User, to: &mut User, word: &str, expected
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, grpcio: tests/run --ci"]
 fn the_word_filter_is_added_disabled_and_removed_on_all_routers() {
     run_async_test(async {
         let (cluster, listen) = (Cluster::start().await, free_address(None).to_string());
@@ -53,6 +54,7 @@ fn the_word_filter_is_added_disabled_and_removed_on_all_routers() {
 }
 
 #[test]
+#[ignore = "needs grpcio: tests/run --ci"]
 fn events_are_queued_until_the_plug_in_connects() {
     run_async_test(async {
         let (single, listen) = (SingleServer::start().await, free_address(None).to_string());
@@ -64,6 +66,7 @@ fn events_are_queued_until_the_plug_in_connects() {
 }
 
 #[test]
+#[ignore = "needs grpcio: tests/run --ci"]
 fn plugin_can_filter_stanzas_answer_requests_authenticate_and_send() {
     run_async_test(async {
         let (directory, listen) = (tempfile::tempdir().unwrap(), free_address(None).to_string());

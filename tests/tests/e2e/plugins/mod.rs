@@ -47,6 +47,7 @@ pub async fn run_ctl(access: &Endpoints, command: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs Python: tests/run --ci"]
 fn extension_adds_configuration_commands_jobs_routes_export_and_metrics() {
     run_async_test(async {
         let web = vesta_tests::deployment::free_address(None);

@@ -57,11 +57,13 @@ async fn assert_events_survive_a_crash_and_are_signed(storage: &str) {
 }
 
 #[test]
+#[ignore = "needs grpcio: tests/run --ci"]
 fn events_survive_a_crash_in_sqlite() {
     run_async_test(assert_events_survive_a_crash_and_are_signed("sqlite"));
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, grpcio: tests/run --ci"]
 fn events_survive_a_crash_in_postgresql() {
     run_async_test(async { assert_events_survive_a_crash_and_are_signed(&postgres::create_database().await).await });
 }

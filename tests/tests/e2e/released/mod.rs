@@ -98,6 +98,7 @@ fn server_reads_sqlite_data_backups_and_default_configurations_of_past_releases(
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn server_reads_postgres_and_raft_data_of_past_releases() {
     run_async_test(async {
         FIRST_RELEASE.verify_postgres_data().await;

@@ -30,7 +30,7 @@ async fn write_fixture_data(access: &Endpoints) -> PlaceholderValues {
 }
 
 #[test]
-#[ignore = "records a new release's files: set RELEASE, and name its binary in VESTA_TEST_BINARY"]
+#[ignore = "records the files of the release in VESTA_TEST_BINARY; needs PostgreSQL: by hand"]
 fn record_release_fixtures() {
     assert!(
         !RELEASE_TO_RECORD.file_path("raft.tar.gz").exists(),

@@ -88,6 +88,7 @@ async fn assert_recovery_email_follows_only_administrators(access: &Endpoints, a
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn every_manager_serves_an_account_from_invitation_to_deletion() {
     run_async_test(async {
         let settings = "console.enabled = false\nmodules.invitations.accounts = 'administrators'";

@@ -53,6 +53,7 @@ impl Client {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn session_works_behind_a_round_robin_load_balancer() {
     run_async_test(async {
         let mut cluster = Cluster::start_with(&server_options("")).await;
@@ -87,6 +88,7 @@ fn session_works_behind_a_round_robin_load_balancer() {
 
 /// The client's requests alternate between the session's manager and the other one.
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn large_requests_are_accepted_by_every_manager_after_login() {
     run_async_test(async {
         let mut cluster = Cluster::start_with(&server_options("")).await;
@@ -149,6 +151,7 @@ fn bad_requests_get_their_terminal_conditions() {
 
 /// The browser aborts a held request: in one round at the manager that owns the session, and in the next at the other manager.
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn message_sent_during_a_page_reload_is_delivered_afterwards() {
     run_async_test(async {
         let mut cluster = Cluster::start_with(&server_options("")).await;
@@ -175,6 +178,7 @@ fn message_sent_during_a_page_reload_is_delivered_afterwards() {
 
 /// Simulates a page that unloads: the server receives the request and the end of the connection together.
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn request_is_processed_although_its_connection_closes_immediately() {
     use std::io::Write;
     run_async_test(async {

@@ -251,6 +251,7 @@ async fn start_s3_server(directory: &Path) -> (Process, SocketAddr) {
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL, SeaweedFS: tests/run --full extended"]
 fn file_in_s3_is_served_by_any_manager_and_deleted_with_its_account() {
     run_async_test(async {
         let directory = tempfile::tempdir().unwrap();

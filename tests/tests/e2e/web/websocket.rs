@@ -89,6 +89,7 @@ async fn resume(stream: &mut Stream, id: &str, handled: usize) {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL: tests/run"]
 fn session_resumes_at_another_manager_and_over_tcp() {
     run_async_test(async {
         let mut cluster = Cluster::start_with(&server_options("")).await;

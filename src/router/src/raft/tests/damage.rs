@@ -116,6 +116,7 @@ async fn written_entries_survive_reopening_the_directory() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn bit_flips_in_durable_batches_never_lose_entries_silently() {
     let directory = filled_directory().await;
     let bytes = fs::read(journal_path(directory.path())).unwrap();
@@ -160,6 +161,7 @@ async fn missing_file_never_loses_entries_silently() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run --full extended"]
 async fn corrupt_table_files_never_lose_entries_silently() {
     let directory = flushed_directory().await;
     let tables: Vec<_> =

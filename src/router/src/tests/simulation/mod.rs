@@ -110,31 +110,31 @@ fn run_scenario<P: Future<Output = RunOutcome> + 'static>(scenario: impl FnOnce(
 }
 
 #[test]
-#[ignore = "the other tests start it, in a process for each seed"]
+#[ignore = "started in a process for each seed: by other tests"]
 fn one_seed() {
     run_scenario(|seed| accounts::run(seed, runs::bug_from_env(), ArchiveMode::Enabled));
 }
 
 #[test]
-#[ignore = "the other tests start it, in a process for each seed"]
+#[ignore = "started in a process for each seed: by other tests"]
 fn accounts_scenario_without_archives_runs_one_seed() {
     run_scenario(|seed| accounts::run(seed, runs::bug_from_env(), ArchiveMode::None));
 }
 
 #[test]
-#[ignore = "the other tests start it, in a process for each seed"]
+#[ignore = "started in a process for each seed: by other tests"]
 fn one_seed_in_rooms() {
     run_scenario(|seed| rooms::run(seed, runs::bug_from_env()));
 }
 
 #[test]
-#[ignore = "the other tests start it, in a process for each seed"]
+#[ignore = "started in a process for each seed: by other tests"]
 fn contacts_scenario_runs_one_seed() {
     run_scenario(|seed| contacts::run(seed, runs::bug_from_env()));
 }
 
 #[test]
-#[ignore = "the other tests start it, in a process for each seed"]
+#[ignore = "started in a process for each seed: by other tests"]
 fn one_seed_with_phones() {
     run_scenario(phones::run);
 }
@@ -170,12 +170,13 @@ fn delivery_invariants_hold_without_archives_across_seeds() {
 }
 
 #[test]
-#[ignore = "the other tests start it, in a process for each seed"]
+#[ignore = "started in a process for each seed: by other tests"]
 fn one_seed_with_subscribers() {
     run_scenario(subscribers::run);
 }
 
 #[test]
+#[ignore = "slow: tests/run --full simulation"]
 fn subscriber_invariants_hold_across_seeds() {
     assert_invariants(SUBSCRIBERS_TEST);
 }
@@ -206,6 +207,7 @@ fn assert_invariants_for(scenario: &str, regression_seeds: &[u64]) {
 
 /// Covers a leadership handover before a manager is linked, and a broken link just after a logout and a new login.
 #[test]
+#[ignore = "slow: tests/run --full simulation"]
 fn presence_invariants_hold_for_regression_seeds() {
     assert_invariants_for(CONTACTS_TEST, &[107, 171]);
 }
@@ -213,12 +215,14 @@ fn presence_invariants_hold_for_regression_seeds() {
 /// Covers a join response lost with a second leader, a retransmitted join with and without a preceding leave, and messages sent after a
 /// session has ended.
 #[test]
+#[ignore = "slow: tests/run --full simulation"]
 fn room_invariants_hold_for_regression_seeds() {
     assert_invariants_for(ROOMS_TEST, &[43, 259, 385, 381]);
 }
 
 /// Shows that the simulation can detect bugs. The search for each bug starts with the seed that last found it.
 #[test]
+#[ignore = "slow: tests/run --full simulation"]
 fn planted_bugs_are_found() {
     const SEARCH_SEEDS: Range<u64> = 0..80;
     for (bug, rule, last_finding_seed) in [
@@ -240,6 +244,7 @@ fn planted_bugs_are_found() {
 
 /// A failure can only be debugged if its run is reproducible.
 #[test]
+#[ignore = "slow: tests/run --full simulation"]
 fn a_seed_gives_the_same_run_each_time() {
     for scenario in [ACCOUNTS_TEST, ROOMS_TEST] {
         let [one, other] = [run_in_subprocess(scenario, 0, None), run_in_subprocess(scenario, 0, None)];

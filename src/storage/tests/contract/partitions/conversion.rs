@@ -26,6 +26,7 @@ async fn write_messages(router: &mut Operator, owner: i32) {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn every_write_works_after_every_step_and_the_table_is_not_copied() {
     let (database, mut router) = released_database().await;
     let files = "SELECT sum(pg_relation_filenode(indexrelid)::bigint + pg_relation_filenode(indrelid)::bigint)::bigint FROM pg_index";
@@ -49,6 +50,7 @@ async fn every_write_works_after_every_step_and_the_table_is_not_copied() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn view_is_named_and_existing_grants_suffice_for_maintenance() {
     let (database, mut operator) = released_database().await;
     let TestDatabase::Postgres { schema, .. } = &database else { unreachable!() };
@@ -82,6 +84,7 @@ async fn view_is_named_and_existing_grants_suffice_for_maintenance() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn role_that_may_create_objects_cannot_run_them_as_the_owner() {
     let database = TestDatabase::postgres().await;
     SqlStore::migrate_postgres(&database.url(), &PostgresOptions::default()).await.expect("migrates");

@@ -75,6 +75,7 @@ fn series(StoredId(first): StoredId, count: u64) -> impl Iterator<Item = Message
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn drop_keeps_offline_messages_longer_retentions_and_the_last_id() {
     let mut fixture = Fixture::new().await;
     let old = days_ago(130);
@@ -99,6 +100,7 @@ async fn drop_keeps_offline_messages_longer_retentions_and_the_last_id() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn expired_messages_are_hidden_unless_undelivered_and_deleted_when_overdue() {
     let fixture = Fixture::new().await;
     let [overdue, unarchived, waiting, expired, recent] = [150, 124, 123, 122, 118].map(days_ago);
@@ -119,6 +121,7 @@ async fn expired_messages_are_hidden_unless_undelivered_and_deleted_when_overdue
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn changes_after_the_copy_survive_a_swap_that_waits_for_a_backup() {
     let mut fixture = Fixture::new().await;
     let [delivered, returned, retracted, imported, expired] = [135, 134, 133, 132, 131].map(days_ago);
@@ -150,6 +153,7 @@ async fn changes_after_the_copy_survive_a_swap_that_waits_for_a_backup() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn raised_retention_or_restore_abandons_the_copy() {
     let mut fixture = Fixture::new().await;
     append(&fixture.store, &fixture.romeo, [archived(days_ago(131)), offline(days_ago(130))]).await;
@@ -168,6 +172,7 @@ async fn raised_retention_or_restore_abandons_the_copy() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn open_ended_partition_takes_all_writes_and_is_split_later() {
     let mut fixture = Fixture::new().await;
     // Without its last two partitions, the archive ends 115 days ago.

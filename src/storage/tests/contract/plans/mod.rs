@@ -104,6 +104,7 @@ async fn record(recorder: &Recorder, database: &TestDatabase) -> Recording {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: tests/run"]
 async fn no_statement_reads_a_whole_large_table() {
     let Some(recorder) = Recorder::in_own_process("plans::no_statement_reads_a_whole_large_table") else { return };
     let (server, file) = (TestDatabase::postgres().await, TestDatabase::sqlite());

@@ -47,7 +47,7 @@ impl Recorder {
             return Some(recorder);
         }
         let mut child = Command::new(std::env::current_exe().expect("the test binary"));
-        child.args(["--exact", test]).env(IS_OWN_PROCESS, "1");
+        child.args(["--include-ignored", "--exact", test]).env(IS_OWN_PROCESS, "1");
         child.env_remove("VESTA_TEST_POOLER").env_remove("VESTA_TEST_DISTRIBUTE");
         let output = child.output().expect("the test starts");
         let report = String::from_utf8_lossy(&output.stdout);

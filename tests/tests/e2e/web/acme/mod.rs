@@ -38,6 +38,7 @@ fn https_client(root: reqwest::Certificate, name: &str, address: SocketAddr) -> 
 }
 
 #[test]
+#[ignore = "slow; needs PostgreSQL, Pebble: tests/run --full extended"]
 fn one_manager_orders_the_acme_certificate_and_all_nodes_use_it() {
     run_async_test(async {
         let port_80 = free_address(None);
@@ -102,7 +103,7 @@ fn one_manager_orders_the_acme_certificate_and_all_nodes_use_it() {
 
 /// The server has the capabilities of the systemd unit, and a network namespace in which port 80 is free.
 #[test]
-#[ignore = "slow: tests/run --full acme"]
+#[ignore = "slow; needs root, Pebble: tests/run --full acme"]
 fn manuals_example_gets_a_certificate_with_account_binding_at_port_80() {
     sandbox::run(async {
         let pebble = Pebble::start(80, true).await;
@@ -154,7 +155,7 @@ async fn start_single(pebble: &Pebble, directory: SocketAddr, port_80: SocketAdd
 }
 
 #[test]
-#[ignore = "slow: tests/run --full acme"]
+#[ignore = "slow; needs Pebble: tests/run --full acme"]
 fn backoff_survives_a_restart_and_a_retry_replaces_a_lost_account() {
     run_async_test(async {
         let port_80 = free_address(None);
@@ -175,7 +176,7 @@ fn backoff_survives_a_restart_and_a_retry_replaces_a_lost_account() {
 }
 
 #[test]
-#[ignore = "slow: tests/run --full acme"]
+#[ignore = "slow; needs Pebble: tests/run --full acme"]
 fn renewal_information_causes_an_order_that_names_the_replaced_certificate() {
     run_async_test(async {
         let (port_80, mut tasks) = (free_address(None), tokio::task::JoinSet::new());
@@ -193,6 +194,7 @@ fn renewal_information_causes_an_order_that_names_the_replaced_certificate() {
 }
 
 #[test]
+#[ignore = "needs Pebble: tests/run --ci"]
 fn retry_after_delays_the_next_order_even_for_the_operator() {
     run_async_test(async {
         let (port_80, mut tasks) = (free_address(None), tokio::task::JoinSet::new());
@@ -212,7 +214,7 @@ fn retry_after_delays_the_next_order_even_for_the_operator() {
 }
 
 #[test]
-#[ignore = "slow: tests/run --full acme"]
+#[ignore = "slow; needs Pebble: tests/run --full acme"]
 fn changed_email_reaches_the_ca_and_a_refused_one_blocks_no_order() {
     run_async_test(async {
         let port_80 = free_address(None);
