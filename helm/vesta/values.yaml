@@ -684,4 +684,4 @@ overrides: {}
 # @schema {items: {type: object, required: [apiVersion, kind, metadata]}}
 extraObjects: []
 # -- Do not set this. It tells the chart which values `helm upgrade --reuse-values` lacks.
-valuesVersion: 0.1.2
+valuesVersion: 0.1.3

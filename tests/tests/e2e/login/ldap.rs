@@ -334,7 +334,9 @@ fn room_membership_survives_a_rolling_upgrade() {
         access
             .run_ctl_with_retry(&["room", "create", ROOM, "--owner", "boss@vesta.example", "membersonly=1"], "")
             .await;
-        synchronize_until([true, true]).await;
+        // From feature level 9 on, the room refers to the group, and its members have no personal affiliations.
+        let is_personal = ctl_json(access, "cluster status").await["feature_level"].as_u64() < Some(9);
+        synchronize_until([is_personal; 2]).await;
         let mut ben = TestClient::new_online("ben", ldap_user_config(access, "ben")).await;
         ben.send(&format!("<presence to='{ROOM}/Ben'><x xmlns='http://jabber.org/protocol/muc'/></presence>")).await;
         ben.wait_for("the subject", |it| to_xml(it).contains("<subject")).await;
@@ -346,7 +348,7 @@ fn room_membership_survives_a_rolling_upgrade() {
             router.process_options.program = None;
             router.restart();
             router.wait_until_ready().await;
-            synchronize_until([is_mixed, false]).await;
+            synchronize_until([is_personal && is_mixed, false]).await;
         }
         assert!(ctl_json(access, &format!("room occupants {ROOM}")).await.to_string().contains("ben@"));
     });

@@ -4,6 +4,7 @@
 //! start the current server on those files and perform the `read*.xmpp` transcripts. Recorded files never change.
 
 mod administration;
+mod apps;
 mod recording;
 
 use std::path::{Path, PathBuf};
@@ -14,14 +15,23 @@ use vesta_tests::process::{Process, run_vesta};
 use vesta_tests::transcript::{PlaceholderValues, Transcript, run_with_bindings};
 use vesta_tests::{postgres, run_async_test};
 
-/// A release, identified by its commit hash.
-#[derive(Clone, Copy, PartialEq)]
-struct Release(&'static str);
+/// A release: its commit and its SQL schema.
+#[derive(Clone, Copy)]
+struct Release(&'static str, u32);
 
-const FIRST_RELEASE: Release = Release("00025e8");
-const SECOND_RELEASE: Release = Release("9ea2409");
+const RELEASES: [Release; 3] = [Release("00025e8", 3), Release("9ea2409", 8), Release("0e77ce3", 20)];
 
 impl Release {
+    /// Whether the release has the console, uploads, backups and exports.
+    fn has_administration(self) -> bool {
+        self.1 >= 8
+    }
+
+    /// Whether the release has the features for apps, and backups for `vesta restore`.
+    fn has_apps(self) -> bool {
+        self.1 >= 20
+    }
+
     fn file_path(self, name: &str) -> PathBuf {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(self.0).join(name)
     }
@@ -47,7 +57,8 @@ impl Release {
         // The test harness sets `drain_timeout` by its original name, `drain`, which every release accepts. Use the same name in the base
         // configuration.
         let base_config = base_config.replace("\ndrain_timeout =", "\ndrain =");
-        let overrides = if self == FIRST_RELEASE { "" } else { administration::WEB_SETTINGS }.into();
+        let web = if self.has_administration() { administration::WEB_SETTINGS } else { "" };
+        let overrides = [web, if self.has_apps() { apps::SETTINGS } else { "" }].join("\n");
         Options { base_config, data_archive, overrides, ..Options::with_hosts([self.host()]) }
     }
 
@@ -59,9 +70,34 @@ impl Release {
     /// Reads back all durable data. `router` serves the console.
     async fn verify_stored_data(self, access: &Endpoints, router: &Process, ids: &str) {
         run_with_bindings(&self.transcript("read"), access, self.load_recorded_ids(ids)).await;
-        if self != FIRST_RELEASE {
+        if self.has_administration() {
             administration::verify_data(access, router, &self.host(), &self.load_recorded_ids(ids)).await;
             run_with_bindings(&self.transcript("read_features"), access, self.load_recorded_ids(ids)).await;
+        }
+        if self.has_apps() {
+            apps::verify_data(access, &self.host()).await;
+        }
+    }
+
+    /// Starts a server whose data directory `command` has filled from one of the release's files.
+    async fn start_after(self, command: &[&str], file: &str) -> SingleServer {
+        let mut single = SingleServer::start_with(&self.server_options(None)).await;
+        assert!(single.process.terminate().await.success());
+        let paths = [
+            self.file_path(file),
+            single.endpoints.admin_data_directory.clone(),
+            single.directory().join("vesta.toml"),
+        ];
+        let [file, data, config] = paths.each_ref().map(|path| path.to_str().expect("a plain path"));
+        run_vesta(&[command, &[file, "--data", data, "--config", config]].concat(), "").await.expect_success();
+        single.restart().await;
+        single
+    }
+
+    async fn verify_sqlite_data(self, mut single: SingleServer) {
+        self.verify_stored_data(&single.endpoints, &single.process, "sqlite-ids.json").await;
+        if self.has_administration() {
+            administration::download(&mut single.process, &self.load_recorded_ids("sqlite-ids.json")).await;
         }
     }
 
@@ -85,14 +121,22 @@ impl Release {
 #[test]
 fn server_reads_sqlite_data_backups_and_default_configurations_of_past_releases() {
     run_async_test(async {
-        for (release, data) in
-            [(FIRST_RELEASE, "sqlite.tar.gz"), (SECOND_RELEASE, "sqlite.tar.gz"), (SECOND_RELEASE, "backup.tar.gz")]
-        {
-            let mut single = SingleServer::start_with(&release.server_options(Some(data))).await;
-            release.verify_stored_data(&single.endpoints, &single.process, "sqlite-ids.json").await;
-            if release != FIRST_RELEASE {
-                administration::download(&mut single.process, &release.load_recorded_ids("sqlite-ids.json")).await;
+        for release in RELEASES {
+            for data in ["sqlite.tar.gz"].into_iter().chain(release.has_administration().then_some("backup.tar.gz")) {
+                release.verify_sqlite_data(SingleServer::start_with(&release.server_options(Some(data))).await).await;
             }
+        }
+    });
+}
+
+#[test]
+fn backups_of_past_releases_are_restored() {
+    const RESTORE: &[&str] = &["restore", "--overwrite"];
+    run_async_test(async {
+        for release in RELEASES.into_iter().filter(|it| it.has_apps()) {
+            release.verify_sqlite_data(release.start_after(RESTORE, "backup.tar.gz").await).await;
+            let single = release.start_after(RESTORE, "cluster-backup.tar.gz").await;
+            release.verify_stored_data(&single.endpoints, &single.process, "postgres-ids.json").await;
         }
     });
 }
@@ -101,30 +145,20 @@ fn server_reads_sqlite_data_backups_and_default_configurations_of_past_releases(
 #[ignore = "needs PostgreSQL: tests/run"]
 fn server_reads_postgres_and_raft_data_of_past_releases() {
     run_async_test(async {
-        FIRST_RELEASE.verify_postgres_data().await;
-        SECOND_RELEASE.verify_postgres_data().await;
+        for release in RELEASES {
+            release.verify_postgres_data().await;
+        }
     });
 }
 
 #[test]
 fn an_export_of_the_release_is_imported() {
     run_async_test(async {
-        let mut single = SingleServer::start_with(&SECOND_RELEASE.server_options(None)).await;
-        assert!(single.process.terminate().await.success());
-        let paths = [
-            SECOND_RELEASE.file_path("export.xml"),
-            single.endpoints.admin_data_directory.clone(),
-            single.directory().join("vesta.toml"),
-        ];
-        let [export, data, config] = paths.each_ref().map(|path| path.to_str().unwrap());
-        run_vesta(&["import", "xep0227", export, "--data", data, "--config", config], "").await.expect_success();
-        single.restart().await;
-        run_with_bindings(
-            &SECOND_RELEASE.transcript("read_features"),
-            &single.endpoints,
-            SECOND_RELEASE.load_recorded_ids("sqlite-ids.json"),
-        )
-        .await;
+        for release in RELEASES.into_iter().filter(|it| it.has_administration()) {
+            let single = release.start_after(&["import", "xep0227"], "export.xml").await;
+            let ids = release.load_recorded_ids("sqlite-ids.json");
+            run_with_bindings(&release.transcript("read_features"), &single.endpoints, ids).await;
+        }
     });
 }
 

@@ -9,9 +9,9 @@ use vesta_tests::process::run_vesta;
 use vesta_tests::transcript::{PlaceholderValues, run_transcript, run_with_bindings};
 use vesta_tests::{http, poll_until, postgres, run_async_test};
 
-use super::{Release, SECOND_RELEASE, administration, run_to_success};
+use super::{RELEASES, Release, administration, apps, run_to_success};
 
-const RELEASE_TO_RECORD: Release = SECOND_RELEASE;
+const RELEASE_TO_RECORD: Release = RELEASES[RELEASES.len() - 1];
 /// More presence changes than a shard's Raft log holds before it takes a snapshot.
 const ENTRIES_TO_TRIGGER_SNAPSHOT: usize = 1_100;
 
@@ -26,6 +26,7 @@ fn write_ids(name: &str, ids: &PlaceholderValues) {
 async fn write_fixture_data(access: &Endpoints) -> PlaceholderValues {
     let mut ids = run_transcript(&RELEASE_TO_RECORD.transcript("write"), access).await;
     administration::write_data(access, &RELEASE_TO_RECORD.host(), &mut ids).await;
+    apps::write_data(access, &RELEASE_TO_RECORD.host()).await;
     run_with_bindings(&RELEASE_TO_RECORD.transcript("write_features"), access, ids).await
 }
 
@@ -69,6 +70,10 @@ async fn record_cluster_fixtures() {
     let database = postgres::create_database().await;
     let mut cluster = Cluster::start_with_routers(1, &RELEASE_TO_RECORD.server_options(None), &database).await;
     let ids = write_fixture_data(&cluster.endpoints).await;
+    let paths = [cluster.routers[0].data_directory().with_file_name("backup"), cluster.routers[0].data_directory()];
+    let [backup, data] = paths.each_ref().map(|path| path.to_str().expect("a plain path"));
+    run_vesta(&["backup", backup, "--data", data], "").await.expect_success();
+    create_tar_archive(&paths[0], "cluster-backup.tar.gz");
     write_ids(
         "postgres-ids.json",
         &run_with_bindings(&RELEASE_TO_RECORD.transcript("write_session"), &cluster.endpoints, ids).await,
