@@ -7,14 +7,16 @@
 //! `"x-scope" = false` exempts a field from the domain check. `"x-private" = true` keeps a value out of the audit log, and `"x-header"` names
 //! an HTTP header that may carry it.
 
+use std::borrow::Cow;
+
 use futures_util::future::BoxFuture;
-use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use crate::error::{ErrorKind, Result, invalid_input};
+use crate::error::{Error, ErrorKind, Result, invalid_input};
 use crate::{CommandContext, Declarations, Role};
 
 /// A command's input.
@@ -57,9 +59,39 @@ pub struct DeclaredCommand<C> {
     pub handler: Handler<C>,
 }
 
-fn schema<T: JsonSchema>(settings: SchemaSettings) -> Value {
-    let settings = settings.with(|it| (it.inline_subschemas, it.meta_schema) = (true, None));
-    settings.into_generator().into_root_schema_for::<T>().to_value()
+/// A type's `JsonSchema` implementation, without the type.
+#[derive(Clone, Copy)]
+pub(crate) struct ErasedSchema(fn() -> Cow<'static, str>, fn(&mut SchemaGenerator) -> Schema);
+
+impl ErasedSchema {
+    pub(crate) fn of<T: JsonSchema>() -> Self {
+        Self(T::schema_name, T::json_schema)
+    }
+
+    pub(crate) fn generate(self, settings: SchemaSettings) -> Value {
+        let mut generator = settings.with(|it| it.inline_subschemas = true).into_generator();
+        let mut schema = (self.1)(&mut generator);
+        schema.ensure_object().entry("title").or_insert(self.0().into());
+        // A recursive type cannot be inlined.
+        if !generator.definitions().is_empty() {
+            schema.insert("$defs".into(), generator.take_definitions(true).into());
+        }
+        schema.to_value()
+    }
+}
+
+fn refuse_input(error: serde_json::Error) -> BoxFuture<'static, Result<Value>> {
+    Box::pin(std::future::ready(Err(invalid_input(error.to_string()))))
+}
+
+fn encode_output<O: Serialize>(output: Result<O>) -> Result<Value> {
+    fn unencodable(error: serde_json::Error) -> Error {
+        ErrorKind::Unavailable.with_detail(error.to_string())
+    }
+    match output {
+        Ok(output) => serde_json::to_value(output).map_err(unencodable),
+        Err(error) => Err(error),
+    }
 }
 
 impl<C: Send + 'static> DeclaredCommand<C> {
@@ -76,20 +108,29 @@ impl<C: Send + 'static> DeclaredCommand<C> {
         O: Serialize + JsonSchema,
         F: Future<Output = Result<O>> + Send + 'static,
     {
+        // This body is compiled for each of several hundred commands, so it holds only what depends on all three types.
+        let handler: Handler<C> = Box::new(move |call, input| match I::deserialize(input) {
+            Ok(input) => Box::pin(async move { encode_output(function(call, input).await) }),
+            Err(error) => refuse_input(error),
+        });
+        Self::from_erased(name, route, role, description, [ErasedSchema::of::<I>(), ErasedSchema::of::<O>()], handler)
+    }
+
+    fn from_erased(
+        name: &'static str,
+        route: &'static str,
+        role: Role,
+        description: &'static str,
+        [input, output]: [ErasedSchema; 2],
+        handler: Handler<C>,
+    ) -> Self {
         let effect = match route.split(' ').next() {
             Some("GET") => Effect::Read,
             Some("DELETE") => Effect::Destructive,
             _ => Effect::Change,
         };
-        let handler: Handler<C> = Box::new(move |call, input| {
-            Box::pin(async move {
-                let input = serde_json::from_value(input.into()).map_err(|error| invalid_input(error.to_string()))?;
-                let output = function(call, input).await?;
-                serde_json::to_value(output).map_err(|error| ErrorKind::Unavailable.with_detail(error.to_string()))
-            })
-        });
-        let input_schema = schema::<I>(SchemaSettings::draft2020_12());
-        let output_schema = schema::<O>(SchemaSettings::draft2020_12().for_serialize());
+        let input_schema = input.generate(SchemaSettings::draft2020_12());
+        let output_schema = output.generate(SchemaSettings::draft2020_12().for_serialize());
         Self { name, route, role, description, effect, input_schema, output_schema, handler }
     }
 

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use unicode_normalization::UnicodeNormalization;
 
+use crate::command::ErasedSchema;
 use crate::error::{Result, invalid_input};
 
 /// Which part of a list is wanted.
@@ -95,7 +96,7 @@ impl Paging {
         let mut items = Vec::from_iter(items);
         let total = Some(items.len() as u64);
         items.retain(|item| key(item).as_str() >= self.start_key());
-        items.sort_by_cached_key(&key);
+        sort(&mut items, false, &|item| (0, key(item)));
         Page { total, ..self.build_page(items, key) }
     }
 }
@@ -136,7 +137,7 @@ impl Listing {
             return Ok(self.paging.sort_and_page(items, key));
         }
         let mut items = Vec::from_iter(items);
-        items.sort_by_cached_key(key);
+        sort(&mut items, false, &|item| (0, key(item)));
         self.paginate(self.sorted(items)?)
     }
 
@@ -160,8 +161,12 @@ impl Listing {
 
     /// The field to sort by, which must be one of `T`'s.
     pub fn sort_field<T: JsonSchema>(&self) -> Result<Option<&str>> {
+        self.sort_field_of(ErasedSchema::of::<T>())
+    }
+
+    fn sort_field_of(&self, schema: ErasedSchema) -> Result<Option<&str>> {
         let Some(field) = self.sort.as_deref() else { return Ok(None) };
-        let schema = schemars::schema_for!(T);
+        let schema = schema.generate(Default::default());
         let fields = schema.get("properties").and_then(Value::as_object);
         let names = Vec::from_iter(fields.into_iter().flat_map(|fields| fields.keys().map(String::as_str)));
         match names.contains(&field) {
@@ -172,8 +177,9 @@ impl Listing {
 
     fn sorted<T: Serialize + JsonSchema>(&self, mut items: Vec<T>) -> Result<Vec<T>> {
         match (self.sort_field::<T>()?, self.descending) {
-            (Some(field), false) => items.sort_by_cached_key(|item| sort_key(item, field)),
-            (Some(field), true) => items.sort_by_cached_key(|item| Reverse(sort_key(item, field))),
+            (Some(field), descending) => {
+                sort(&mut items, descending, &|item| sort_key(serde_json::to_value(item).unwrap_or_default(), field))
+            }
             (None, true) => items.reverse(),
             (None, false) => {}
         }
@@ -181,9 +187,16 @@ impl Listing {
     }
 }
 
+type SortKey = (u64, String);
+
+/// A stable sort. The key is dynamic, so that the sort is compiled once for each type of item, and not for each order.
+fn sort<T>(items: &mut [T], descending: bool, key: &dyn Fn(&T) -> SortKey) {
+    items.sort_by_cached_key(|item| if descending { Err(Reverse(key(item))) } else { Ok(key(item)) });
+}
+
 /// Numbers sort numerically, and strings without regard to case and accents. A missing value sorts first.
-fn sort_key(item: &impl Serialize, field: &str) -> (u64, String) {
-    match serde_json::to_value(item).map(|mut item| item[field].take()).unwrap_or_default() {
+fn sort_key(mut item: Value, field: &str) -> SortKey {
+    match item[field].take() {
         Value::Null => (0, String::new()),
         Value::Number(number) => (number.as_u64().unwrap_or(0), String::new()),
         Value::String(text) => (0, fold(&text)),

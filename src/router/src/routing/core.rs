@@ -143,6 +143,11 @@ impl RouterCore {
 
     /// Spawns a task that ends with the router.
     pub fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_boxed(Box::pin(future));
+    }
+
+    /// Not generic, because Tokio's task code would be compiled again for each caller.
+    fn spawn_boxed(&self, future: futures_util::future::BoxFuture<'static, ()>) {
         let cancel = self.cancel.clone();
         self.tasks.spawn(async move {
             let _ = cancel.run_until_cancelled_owned(future).await;
