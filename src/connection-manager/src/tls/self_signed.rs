@@ -44,7 +44,10 @@ pub(crate) fn ensure_certificate(data: &Path, host: &str) -> Result<HostCertific
     write_file(&files.key, &key, 0o600)?;
     write_file(&ca_file, &ca, 0o644)?;
     write_file(&files.certificate, &chain, 0o644)?;
-    tracing::warn!(host, certificate = %files.certificate.display(), ca = %ca_file.display(), "no certificate is configured; issued one from a local CA. Set hosts.certificate for production");
+    // No public CA issues certificates for this name.
+    if host != "localhost" {
+        tracing::warn!(host, certificate = %files.certificate.display(), ca = %ca_file.display(), "no certificate is configured; issued one from a local CA. Set hosts.certificate for production");
+    }
     Ok(files)
 }
 

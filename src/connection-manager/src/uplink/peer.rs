@@ -84,7 +84,10 @@ impl Uplink {
             return Err(refused("it is already connected at another address"));
         }
         let guard = LinkGuard { uplink: self.clone(), link };
-        tracing::info!(router = %info.address, %node, "linked to a router");
+        // The router of a single process has no address.
+        if !info.address.is_empty() {
+            tracing::info!(router = %info.address, %node, "linked to a router");
+        }
         self.metrics.router_links.inc();
         self.set_routers(routers);
         self.update_leaders(leaders);

@@ -108,9 +108,9 @@ async fn join_and_start_tasks(router: Arc<Router>, host: RaftHost) -> Result<(),
             tracing::error!(%error, "cannot bootstrap the meta group; check the data directory");
         }
     }
-    tracing::info!(%node, cluster = format!("{:016x}", cluster.0), "router joined the cluster");
     router.set_meta_group(meta);
     if !router.config.is_single_node() {
+        tracing::info!(%node, cluster = format!("{:016x}", cluster.0), "router joined the cluster");
         router.spawn(maintain_membership(router.clone(), host.clone(), disk, is_recorded));
         router.spawn(readiness::probe_leader(router.clone()));
     }

@@ -191,7 +191,9 @@ async fn track_leadership(
             }
             Some(leader) => set_leader_active(&router, &leader, now.is_leader),
             None if now.is_leader => {
-                takeover_span.in_scope(|| tracing::info!(%shard, term = now.term.0, "became the shard's leader"));
+                if !router.config.is_single_node() {
+                    takeover_span.in_scope(|| tracing::info!(%shard, term = now.term.0, "became the shard's leader"));
+                }
                 router.metrics.leaderships_started.inc();
                 let fence = Fence { shard: shard.0, generation, term: now.term.0 };
                 let leader = ShardLeader::begin_leadership(router.core.clone(), fence, group.clone());

@@ -49,7 +49,9 @@ pub async fn serve(router: Arc<Router>, mut link: RouterLink, peer: Option<Strin
         () = link.sender.closed() => return,
     }
     let attached = span.in_scope(|| {
-        tracing::info!(%manager, version, "connection manager attached");
+        if !router.config.is_single_node() {
+            tracing::info!(%manager, version, "connection manager attached");
+        }
         // In a single process the manager dies with the router, so delivery receipts are not needed.
         let wants_receipts = !router.config.is_single_node();
         let handle = ManagerHandle::new(manager, link.sender, wants_receipts)
@@ -110,7 +112,9 @@ impl Drop for AttachedLink<'_> {
         let (manager, sessions) = (&self.handle.name, self.session_count());
         // A manager that shuts down cleanly has already ended its sessions.
         if sessions == 0 || self.router.cancel.is_cancelled() {
-            tracing::info!(%manager, "connection manager detached");
+            if !self.router.config.is_single_node() {
+                tracing::info!(%manager, "connection manager detached");
+            }
         } else {
             tracing::warn!(%manager, sessions, "connection manager lost; its sessions are detached or ended unless it returns within cluster.manager_timeout");
         }
