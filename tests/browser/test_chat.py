@@ -1,6 +1,7 @@
 """Converse.js on the chat page."""
 
 import pytest
+from console import Console
 from deployment import PASSWORD
 from harness import run
 from playwright.sync_api import expect
@@ -58,3 +59,22 @@ def test_two_users_chat_join_a_room_and_send_a_picture(server, new_page, screens
     assert [url for url in requested if url.startswith("http") and not url.startswith(server.web)] == []
     assert failed == []
     juliet.screenshot(path=screenshots / f"chat-{transport}.png")
+
+
+def test_console_chat_page_and_account_pages_link_to_each_other(server, new_page):
+    server.add_user("admin")
+    server.ctl("role", "grant", "admin", "administrator")
+    server.ctl("setting", "set", "modules.invitations.accounts", "users")
+    invitation = server.ctl("invite", "create", "--web").strip()
+    page = new_page(extra_http_headers={"vesta-chat-page": "1"})
+    chat_link = page.get_by_role("link", name="Web chat")
+    assert page.goto(invitation).ok
+    expect(chat_link).to_have_count(0)
+
+    run(BINARY, "chat-page", "install", "--directory", server.directory / "chat")
+    page.reload()
+    chat_link.click()
+    page.get_by_role("link", name="Forgot your password?").click()
+    expect(page.get_by_text("Ask an administrator")).to_be_visible()
+    Console(server, page).open("/search")
+    expect(chat_link).to_have_attribute("href", f"{server.web}/chat/?domain=localhost")

@@ -14,7 +14,7 @@ FAULT_SOURCES = ["tests/src/ledger/nemesis.rs", "tests/src/ledger/partition.rs"]
 
 
 def rust_tests(path):
-    """The tests' names as nextest matches them, with the crate's directory before them."""
+    """The tests' names as `cargo test` matches them, with the crate's directory before them."""
     module = re.sub(r"(/mod)?\.rs$", "", path).replace("/", "::")
     text = (ROOT / path).read_text()
     inline_module = text.find("mod tests {")

@@ -72,4 +72,4 @@ def test_published_chart_uses_the_published_image(checkout):
 
 @pytest.mark.debian
 def test_actionlint_finds_no_fault():
-    run(tool("actionlint"), WORKFLOW)
+    run(tool("actionlint"), *WORKFLOW.parent.iterdir())

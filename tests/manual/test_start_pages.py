@@ -15,11 +15,11 @@ from vesta_process import BINARY, ENVIRONMENT
 FIRST_RUN = "docs/start/first-run.md"
 CLIENTS = "docs/start/clients.md"
 CONFIGURATION = "docs/operators/configuration.md"
-LAST_LINE_OF_START = r"vesta chat-page install\s"
+LAST_LINE_OF_START = r" chat-page install\s"
 # Stands in for the compilation, which tests/packages runs.
 CARGO = """#!/bin/sh
 case "$*" in
-"run --release -- "*) shift 3 && exec "$BINARY" "$@" ;;
+"run -- "*) shift 2 && CARGO_PKG_NAME=vesta-server exec "$BINARY" "$@" ;;
 "install --locked --path src/server" | "install --locked --git URL vesta-server") ln -sf "$BINARY" ~/.cargo/bin/vesta ;;
 "build --locked --profile dist --package vesta-server") install -D "$BINARY" target/dist/vesta ;;
 *) echo "the test does not know: cargo $*" && exit 1 ;;
@@ -90,11 +90,13 @@ def first_run(computer):
 
 def test_readme_runs_a_server(computer):
     server, *others = blocks("README.md", "Run")
-    assert "http://localhost:9090/setup?token=" in computer.serve(server)
+    welcome = computer.serve(server)
+    assert "http://localhost:9090/setup?token=" in welcome
+    assert "cargo run" in welcome and "INFO" not in welcome and "WARN" not in welcome
     for step in (step for block in others for step in block.steps()):
         terminal = computer.online if "chat-page" in step.command else computer.second
         assert_shows(step.output, terminal.run(step.command))
-    assert "romeo@localhost" in computer.second.run("cargo run --release -- ctl user list localhost")
+    assert computer.second.run("cargo run -- ctl user list").split()[1:] == ["juliet@localhost", "romeo@localhost"]
     computer.assert_chat_page_is_served()
     computer.stop()
 

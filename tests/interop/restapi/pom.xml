@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The Java client of Openfire's REST API, and JAXB, which it expects in the JDK. See tests/browser/openfire_java.py. -->
+<!-- The Java client of Openfire's REST API, and JAXB, which it expects in the JDK. See tests/browser/test_openfire_java.py. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
     <modelVersion>4.0.0</modelVersion>
     <groupId>vesta</groupId>
