@@ -61,7 +61,7 @@ def test_two_users_chat_join_a_room_and_send_a_picture(server, new_page, screens
     juliet.screenshot(path=screenshots / f"chat-{transport}.png")
 
 
-def test_console_chat_page_and_account_pages_link_to_each_other(server, new_page):
+def test_console_chat_page_and_account_pages_link_to_each_other(server, new_page, screenshots):
     server.add_user("admin")
     server.ctl("role", "grant", "admin", "administrator")
     server.ctl("setting", "set", "modules.invitations.accounts", "users")
@@ -74,7 +74,12 @@ def test_console_chat_page_and_account_pages_link_to_each_other(server, new_page
     run(BINARY, "chat-page", "install", "--directory", server.directory / "chat")
     page.reload()
     chat_link.click()
-    page.get_by_role("link", name="Forgot your password?").click()
+    page.fill("input[name=jid]", "admin")
+    page.fill("input[name=password]", "forgotten")
+    page.press("input[name=password]", "Enter")
+    expect(page.get_by_text("incorrect")).to_be_visible()
+    page.screenshot(path=screenshots / "chat-login.png")
+    page.locator("form").get_by_role("link", name="Forgot your password?").click()
     expect(page.get_by_text("Ask an administrator")).to_be_visible()
     Console(server, page).open("/search")
     expect(chat_link).to_have_attribute("href", f"{server.web}/chat/?domain=localhost")

@@ -229,12 +229,15 @@ pub(super) async fn run_account_action(
 pub(super) async fn with_wait_notice<T>(mut answer: impl Future<Output = T> + Unpin) -> T {
     /// The delay before the notice is printed.
     const NOTICE_DELAY: Duration = Duration::from_secs(1);
+    static NOTICE: std::sync::Once = std::sync::Once::new();
     match tokio::time::timeout(NOTICE_DELAY, &mut answer).await {
         Ok(answer) => answer,
         Err(_) => {
-            output::print_error_line(
-                "vesta: no response yet; the server may be waiting for another node or its database",
-            );
+            NOTICE.call_once(|| {
+                output::print_error_line(
+                    "vesta: no response yet; the server may be waiting for another node or its database",
+                )
+            });
             answer.await
         }
     }
@@ -315,6 +318,11 @@ async fn run_session_action(server: &AdministrationClient, action: &SessionActio
                 ]
             });
             output::print_table(&["session", "manager", "shard", "priority"], lines);
+            if let Some(domain) = domain.as_ref().filter(|_| rows.is_empty() && std::io::stderr().is_terminal()) {
+                output::print_error_line(format_args!(
+                    "(the domain {domain} has no sessions; for a user's, use --account)"
+                ));
+            }
             if rows.len() == ROWS_MAX as usize {
                 output::print_error_line(format_args!("(only the first {ROWS_MAX} are shown)"));
             }

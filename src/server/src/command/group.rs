@@ -28,11 +28,20 @@ pub enum Action {
     /// List a group's members.
     Show(GroupArguments),
     /// Add accounts to a group. They may be on other domains.
+    #[command(override_usage = usage("add", "create"))]
     Add(MemberArguments),
     /// Remove accounts from a group.
+    #[command(override_usage = usage("remove", "delete"))]
     Remove(MemberArguments),
     /// Delete a group. The accounts stay.
     Delete(GroupArguments),
+}
+
+/// An error for missing accounts shows this, so it names the command that the user has probably meant.
+fn usage(verb: &str, group_verb: &str) -> String {
+    format!(
+        "vesta ctl group {verb} [OPTIONS] <DOMAIN> <NAME> [ACCOUNT]...\n\nTo {group_verb} a group, use `group {group_verb}`."
+    )
 }
 
 #[derive(Debug, Args)]

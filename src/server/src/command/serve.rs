@@ -58,14 +58,16 @@ impl SettingsSource {
     }
 }
 
-/// Warns if the last start had domains and this one has only the default, because their users would seem to be gone.
-fn warn_of_forgotten_domains(settings: &Settings, data: &Path) {
-    if settings.hosts == Settings::default().hosts
-        && let Ok(Some(record)) = Record::read(data)
-        && let Ok(last) = record.settings(Vec::new())
-        && let Some(host) = last.hosts.iter().find(|host| host.domain != settings.hosts[0].domain)
-    {
-        tracing::warn!("the last start served {}; to serve it again, repeat its --domain or --config", host.domain);
+/// Warns of the last start's domains that this one lacks, because their users and administrators would seem to be gone.
+fn warn_of_dropped_domains(settings: &Settings, data: &Path) {
+    // This start replaces an unreadable record.
+    let Some(last) = Record::read(data).ok().flatten().and_then(|it| it.settings(Vec::new()).ok()) else { return };
+    for domain in last.hosts.iter().map(|host| &host.domain) {
+        if settings.hosts.iter().all(|host| host.domain != *domain) {
+            tracing::warn!(
+                "the last start served {domain}; its users can log in again if you name it with --domain or in `hosts`"
+            );
+        }
     }
 }
 
@@ -83,7 +85,7 @@ async fn serve(settings: Settings, source: SettingsSource, data: &Path, roles: R
         signals::sighup_stream().map_err(|reason| Failure::Io { what: "cannot handle SIGHUP".into(), reason })?;
     // A person at a terminal gets the welcome text instead of the start-up's routine log lines.
     let is_watched = roles == Roles::All && !welcome::is_stdout_logged() && std::io::stderr().is_terminal();
-    telemetry::set_quiet(is_watched && settings.telemetry.log == Settings::default().telemetry.log);
+    telemetry::set_quiet(is_watched && settings.telemetry == Settings::default().telemetry);
     let mut telemetry = telemetry::start(&settings, roles)?;
     let live = LiveSettings::new(settings.clone());
     let mut reloading = JoinSet::new();
@@ -93,7 +95,9 @@ async fn serve(settings: Settings, source: SettingsSource, data: &Path, roles: R
     super::spool::remove_abandoned(data);
     let is_first_start = !data.exists();
     tracing::info!(version = env!("CARGO_PKG_VERSION"), ?roles, data = %data.display(), "Vesta is starting");
-    warn_of_forgotten_domains(&settings, data);
+    if roles == Roles::All {
+        warn_of_dropped_domains(&settings, data);
+    }
     if let Ok(values) = crate::config::runtime::list_settings(&settings, &settings, &[], None) {
         crate::config::catalog::warn_of_bad_values(&values);
     }

@@ -6,23 +6,37 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
+use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, FromArgMatches};
 use serde_json::json;
-use vesta_admin::registry::{command, text_of};
+use vesta_admin::registry::{self, text_of};
 use vesta_admin::{Error, ErrorKind};
 use vesta_wire::grpc::AdministrationClient;
 
 use super::ctl::Options;
 use super::registry::{DOMAIN_IDS, field_for_argument, values_of};
 use super::request::{call_command, list_all_pages};
-use super::{Failure, build_runtime};
+use super::{Failure, build_runtime, output};
+
+/// The fields that are declared as any address, but never take a domain.
+const ACCOUNT_FIELDS: [(&str, &str); 4] =
+    [("session.close", "session"), ("session.show", "session"), ("room.create", "owner"), ("message.send", "to")];
 
 /// One value of a `vesta ctl` command's own arguments.
 struct Argument {
     id: String,
-    /// The format of the command's field, such as `account`.
-    format: &'static str,
+    kind: Kind,
     text: String,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Kind {
+    Domain,
+    Account,
+    Room,
+    /// An account or a whole domain, as in a room's bans.
+    Address,
+    Other,
 }
 
 /// The additions to a command line.
@@ -40,11 +54,11 @@ pub(super) fn parse_arguments(definition: fn() -> Command) -> Result<ArgMatches,
     let written = definition().try_get_matches();
     let may_omit_domain = match &written {
         // In `group add Team juliet romeo`, the group's name takes the domain's place.
-        Ok(matches) => arguments(matches).iter().any(|it| DOMAIN_IDS.contains(&&*it.id) && !it.text.contains('.')),
+        Ok(matches) => arguments(matches).iter().any(|it| it.kind == Kind::Domain && !it.text.contains('.')),
         Err(error) => error.kind() == clap::error::ErrorKind::MissingRequiredArgument,
     };
     let any_domain = Completion { omitted_domain: Some(String::new()), ..Completion::default() };
-    let shifted = may_omit_domain.then(|| parse(&any_domain).ok()).flatten();
+    let shifted = may_omit_domain.then(|| parse(&any_domain).ok()).flatten().filter(|it| !overwrites_with_nothing(it));
     let with_short_name = written.as_ref().ok().filter(|it| arguments(it).iter().any(Argument::is_short_name));
     let parsed = match shifted.as_ref().or(with_short_name).and_then(|it| it.subcommand_matches("ctl")) {
         Some(ctl) => {
@@ -65,73 +79,119 @@ async fn complete(
 ) -> Result<Completion, Failure> {
     let (server, mut completion) = (options.connect().await?, Completion::default());
     let domains = call_command(&server, "domain.list", json!({})).await?;
-    let Some([domain]) = domains["items"].as_array().map(Vec::as_slice) else { return Ok(completion) };
-    let domain = text_of(&domain["name"]);
-    let shifted = shifted.filter(|arguments| !arguments.iter().any(|it| it.names_domain(&domain)));
-    completion.omitted_domain = shifted.is_some().then(|| domain.clone());
-    for argument in shifted.or(written).into_iter().flatten() {
-        if argument.is_short_name()
-            && !argument.names_domain(&domain)
-            && let Some(address) = argument.whole_address(&server, &domain).await?
-        {
-            completion.addresses.entry(argument.id).or_default().insert(argument.text, address);
+    let domains = Vec::from_iter(domains["items"].as_array().into_iter().flatten().map(|it| text_of(&it["name"])));
+    let is_hosted = |argument: &Argument| domains.iter().any(|domain| argument.names_domain(domain));
+    let shifted = shifted.filter(|arguments| !arguments.iter().any(is_hosted));
+    let is_shifted = shifted.is_some();
+    let mut names = shifted.or(written).unwrap_or_default();
+    names.retain(|it| it.is_short_name() && !is_hosted(it));
+    let [domain] = &domains[..] else {
+        // `group add` completes its members' names with the group's domain.
+        if is_shifted || names.iter().any(|it| !it.text.contains('.') && it.id != "accounts") {
+            let domains = domains.join(", ");
+            output::print_error_line(format_args!(
+                "vesta: no domain is supplied, because there are several: {domains}"
+            ));
+        }
+        return Ok(completion);
+    };
+    completion.omitted_domain = is_shifted.then(|| domain.clone());
+    // Among whole addresses, a bare name has always been a domain.
+    let is_short_form = is_shifted || names.iter().any(|it| it.kind != Kind::Address);
+    for name in names {
+        if let Some(address) = name.whole_address(&server, domain, is_short_form).await? {
+            completion.addresses.entry(name.id).or_default().insert(name.text, address);
         }
     }
     Ok(completion)
 }
 
-fn arguments(matches: &ArgMatches) -> Vec<Argument> {
-    let Some((subject, matches)) = matches.subcommand_matches("ctl").and_then(ArgMatches::subcommand) else {
-        return Vec::new();
-    };
+/// The arguments of a `vesta ctl` command, and its entry in the registry if it has one.
+fn invoked_command(matches: &ArgMatches) -> Option<(&ArgMatches, Option<&'static registry::Command>)> {
+    let (subject, matches) = matches.subcommand_matches("ctl")?.subcommand()?;
     let (verb, matches) = matches.subcommand().unwrap_or(("", matches));
-    let command = command(&format!("{subject}.{verb}")).ok();
+    Some((matches, registry::command(&format!("{subject}.{verb}")).ok()))
+}
+
+/// A bare `message motd` looks like a question, but would remove the message.
+fn overwrites_with_nothing(matches: &ArgMatches) -> bool {
+    let command = invoked_command(matches).and_then(|(_, command)| command);
+    command.is_some_and(|it| matches!(it.method, "PUT" | "PATCH")) && arguments(matches).is_empty()
+}
+
+/// The values that the user has typed.
+fn arguments(matches: &ArgMatches) -> Vec<Argument> {
+    let Some((matches, command)) = invoked_command(matches) else { return Vec::new() };
     let mut arguments = Vec::new();
-    for id in matches.ids().map(|id| id.as_str()) {
-        let format = match command.and_then(|command| field_for_argument(command, id)) {
-            Some(field) => field.item_format(),
-            None if id == "account" => "account",
-            None => continue,
-        };
-        arguments.extend(values_of(matches, id).into_iter().map(|text| Argument { id: id.into(), format, text }));
+    for id in
+        matches.ids().map(|id| id.as_str()).filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine))
+    {
+        let field = command.and_then(|command| Some((command.name, field_for_argument(command, id)?)));
+        for text in values_of(matches, id) {
+            let kind = match field.map(|(command, field)| ((command, field.name.as_str()), field.item_format())) {
+                Some(((_, "invited"), _)) if !text.contains('.') => Kind::Account,
+                Some(_) if DOMAIN_IDS.contains(&id) => Kind::Domain,
+                Some((field, format)) if format == "account" || ACCOUNT_FIELDS.contains(&field) => Kind::Account,
+                Some((_, "room")) => Kind::Room,
+                Some((_, "address")) => Kind::Address,
+                Some(_) => Kind::Other,
+                None if id == "account" => Kind::Account,
+                None => continue,
+            };
+            arguments.push(Argument { id: id.into(), kind, text });
+        }
     }
     arguments
 }
 
 impl Argument {
-    /// Whether this is the hosted domain or one of its services.
+    /// Whether this is the domain or one of its services.
     fn names_domain(&self, domain: &str) -> bool {
         vesta_xmpp::jid::prepare_domain(&self.text)
             .is_ok_and(|name| format!(".{name}").ends_with(&format!(".{domain}")))
     }
 
-    fn is_short_name(&self) -> bool {
-        let name = self.text.split('/').next().unwrap_or_default();
-        match self.format {
-            _ if name.is_empty() || name.contains('@') => false,
-            "account" | "room" => true,
-            "address" => !name.contains('.'),
-            _ => false,
-        }
+    fn split_at_resource(&self) -> (&str, &str) {
+        self.text.split_at(self.text.find('/').unwrap_or(self.text.len()))
     }
 
-    async fn whole_address(&self, server: &AdministrationClient, domain: &str) -> Result<Option<String>, Failure> {
-        let (name, resource) = self.text.split_at(self.text.find('/').unwrap_or(self.text.len()));
+    fn is_short_name(&self) -> bool {
+        let (name, _) = self.split_at_resource();
+        matches!(self.kind, Kind::Account | Kind::Room | Kind::Address) && !name.is_empty() && !name.contains('@')
+    }
+
+    /// `None` if the name stays as it is.
+    async fn whole_address(
+        &self,
+        server: &AdministrationClient,
+        domain: &str,
+        is_short_form: bool,
+    ) -> Result<Option<String>, Failure> {
+        let (name, resource) = self.split_at_resource();
         let at = |domain: &str| format!("{name}@{domain}{resource}");
-        match self.format {
-            "room" => {
-                let services = list_all_pages(server, "room.services", json!({ "domain": domain })).await?;
-                Ok(services.iter().find(|it| it["main"] == true).map(|it| at(&text_of(&it["address"]))))
-            }
-            // An address can also be another server's domain, so it stands only for an account that exists.
-            "address" if self.id != "invited" => {
-                match call_command(server, "user.show", json!({ "account": format!("{name}@{domain}") })).await {
-                    Err(Failure::Refused(Error { kind: ErrorKind::NotFound | ErrorKind::Invalid, .. })) => Ok(None),
-                    found => found.map(|_| Some(at(domain))),
-                }
-            }
-            _ => Ok(Some(at(domain))),
+        if self.kind == Kind::Room {
+            let services = list_all_pages(server, "room.services", json!({ "domain": domain })).await?;
+            return Ok(services.iter().find(|it| it["main"] == true).map(|it| at(&text_of(&it["address"]))));
         }
+        if self.kind == Kind::Account || (is_short_form && !name.contains('.')) {
+            return Ok(Some(at(domain)));
+        }
+        let is_account = match call_command(server, "user.show", json!({ "account": format!("{name}@{domain}") })).await
+        {
+            Err(Failure::Refused(Error { kind: ErrorKind::NotFound | ErrorKind::Invalid, .. })) => false,
+            found => found.map(|_| true)?,
+        };
+        let remedy = format!("for the account, write {}", at(domain));
+        // Preferring the account would let whoever registers a domain's name capture that domain's bans.
+        if is_account && is_short_form {
+            return Err(Failure::Usage(format!(
+                "{name} is ambiguous: {remedy}; for the domain, write the other addresses in full"
+            )));
+        }
+        if is_account || is_short_form || !name.contains('.') {
+            output::print_error_line(format_args!("vesta: {name} is read as a domain; {remedy}"));
+        }
+        Ok(None)
     }
 }
 

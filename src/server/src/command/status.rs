@@ -14,7 +14,7 @@ type Part = (&'static str, &'static str, fn(&Value) -> Vec<String>);
 const PARTS: [Part; 4] = [
     ("server", "cluster.health", describe_server),
     ("domains", "domain.list", describe_domains),
-    ("online", "session.count", |count| vec![format!("users: {}, sessions: {}", count["users"], count["sessions"])]),
+    ("sessions", "session.count", |count| vec![format!("{} (users: {})", count["sessions"], count["users"])]),
     ("problems", "cluster.problems", describe_problems),
 ];
 
@@ -22,23 +22,34 @@ const PARTS: [Part; 4] = [
 pub(super) async fn run(server: &AdministrationClient, as_json: bool) -> Result<(), Failure> {
     let results = join_all(PARTS.map(|(_, command, _)| call_command(server, command, json!({})))).await;
     let (mut status, is_complete) = (json!({}), results.iter().all(Result::is_ok));
-    for ((name, _, describe), result) in PARTS.into_iter().zip(results) {
-        if !as_json {
-            let lines = result.as_ref().map_or_else(|error| vec![format!("unknown: {error}")], describe);
-            for (index, line) in lines.iter().enumerate() {
-                output::print_line(format_args!("{:<10}{line}", if index == 0 { name } else { "" }));
-            }
-        }
+    for ((name, ..), result) in PARTS.into_iter().zip(results) {
         status[name] = result.unwrap_or_else(|error| json!({ "error": error.to_string() }));
     }
-    if as_json {
-        output::print_json(&status);
+    if items(&status["problems"]).iter().any(|problem| problem["severity"] == "critical") {
+        status["server"]["status"] = "degraded".into();
     }
-    let is_critical = items(&status["problems"]).iter().any(|problem| problem["severity"] == "critical");
-    if !is_complete || is_critical || status["server"]["status"] == "degraded" {
+    if status["server"]["shards_without_leader"].as_u64() > Some(0) {
+        status["sessions"] = json!({ "error": "some shards have no leader" });
+    }
+    if as_json {
+        output::print_json(&status)
+    } else {
+        print(&status)
+    }
+    if !is_complete || status["server"]["status"] == "degraded" {
         return Err(Failure::Unreachable("the server needs attention".into()));
     }
     Ok(())
+}
+
+fn print(status: &Value) {
+    for (name, _, describe) in PARTS {
+        let part = &status[name];
+        let lines = part["error"].as_str().map_or_else(|| describe(part), |error| vec![format!("unknown: {error}")]);
+        for (index, line) in lines.iter().enumerate() {
+            output::print_line(format_args!("{:<10}{line}", if index == 0 { name } else { "" }));
+        }
+    }
 }
 
 fn items(page: &Value) -> &[Value] {

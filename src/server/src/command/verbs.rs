@@ -4,13 +4,15 @@ use clap::Command;
 
 /// Words, and the verbs that they can stand for. A word that is not one of a subject's verbs becomes an alias of the first verb here that
 /// the subject has. `close` stands for nothing else, because `user close` must not delete an account.
-const SYNONYMS: [(&[&str], &[&str]); 7] = [
+const SYNONYMS: [(&[&str], &[&str]); 9] = [
     (&["add", "create", "new"], &["create", "add", "grant", "upload"]),
     (&["remove", "delete", "del", "rm", "destroy"], &["delete", "remove", "close", "lift", "revoke", "reset"]),
     (&["list", "ls"], &["list"]),
     (&["show", "get", "info"], &["show", "get"]),
     (&["update", "edit", "modify"], &["update", "configure"]),
     (&["password", "set-password"], &["passwd"]),
+    (&["disable"], &["lock"]),
+    (&["enable"], &["unlock"]),
     (&["kick"], &["close"]),
 ];
 
@@ -19,7 +21,10 @@ pub(super) fn arrange(command: Command) -> Command {
     let is_verb = |word: &&&str| command.find_subcommand(word).is_some();
     let mut aliases = Vec::new();
     for (words, verbs) in SYNONYMS {
-        if let Some(verb) = verbs.iter().find(is_verb) {
+        // `group rm` could be either `remove` or `delete`.
+        if let Some(verb) = verbs.iter().find(is_verb)
+            && words.iter().filter(is_verb).count() < 2
+        {
             aliases.extend(words.iter().filter(|word| !is_verb(word)).map(|word| (*verb, *word)));
         }
     }

@@ -18,11 +18,11 @@ pub(super) async fn print(settings: &Settings, data: &Path, node: &Node, is_firs
     let mut text = headline(settings, node);
     text.extend(cfg!(debug_assertions).then(|| format!("{DEBUG_BUILD_NOTICE}\n")));
     text.extend(is_first_start.then(|| first_steps(settings, data, &ctl)));
-    text.extend(chat_page_hint(settings, data, node));
     text.extend(match is_stdout_logged() {
         true => node.console_hint_without_link(&ctl).await,
         false => node.console_hint().await,
     });
+    text.extend(chat_page_hint(settings, data, node));
     let file_store_problem = node.manager().and_then(|manager| manager.control().file_store_problem());
     text.extend(file_store_problem.map(|problem| format!("The store for uploads is failing: {problem}\n")));
     // Standard output may be closed or full, so nothing waits for this thread.
@@ -62,6 +62,7 @@ fn chat_page_hint(settings: &Settings, data: &Path, node: &Node) -> Option<Strin
 
 fn first_steps(settings: &Settings, data: &Path, ctl: &str) -> String {
     let domain = &settings.hosts[0].domain;
+    let suffix = if settings.hosts.len() == 1 { String::new() } else { format!("@{domain}") };
     let ca = vesta_connection_manager::local_ca_file(&data.join(crate::compose::CERTIFICATES_DIRECTORY), domain);
     let certificate = match ca.exists() {
         true => format!(
@@ -72,7 +73,7 @@ fn first_steps(settings: &Settings, data: &Path, ctl: &str) -> String {
     };
     format!(
         "\nMade the data directory {} with a database{certificate}\n\n\
-         Add two users in a second shell:\n    {ctl} user add romeo@{domain}\n    {ctl} user add juliet@{domain}\n",
+         Add two users in a second shell:\n    {ctl} user add romeo{suffix}\n    {ctl} user add juliet{suffix}\n",
         data.display()
     )
 }

@@ -24,24 +24,31 @@ fn ctl_supplies_the_domain_only_while_there_is_just_one() {
             ("user ls", "friar.john@vesta.example\njuliet@vesta.example\n"),
             ("user count --json", "\"users\": 2"),
             ("user get juliet", "juliet@vesta.example"),
-            ("group new Court", "Court"),
+            ("group create Court", "Court"),
             ("group add Court juliet friar.john", "\"Court\": 2"),
             ("property set a.key value", "a.key"),
             ("pubsub add news access_model=open", "news"),
             ("room add garden --owner juliet", "garden@rooms.vesta.example was made"),
-            ("room affiliation garden intranet outcast", "intranet is outcast"),
+            ("room affiliation garden tybalt outcast", "tybalt@vesta.example is outcast"),
+            ("room affiliation garden spam.example outcast", "spam.example is outcast"),
+            ("room affiliation garden@rooms.vesta.example juliet outcast", "juliet is outcast"),
+            ("room create cell --owner friar.john", "was made"),
+            ("message motd --body Hello", "Saved"),
             ("room delete garden", "garden@rooms.vesta.example was closed"),
-            ("user delete friar.john", "friar.john@vesta.example was removed"),
+            ("user delete juliet", "juliet@vesta.example was removed"),
         ] {
             let output = run_ctl(access, command).await;
             assert!(output.contains(expected), "{command}: {output}");
         }
         assert_refused(access, &format!("group create {DOMAIN}"), 2, "<NAME>").await;
+        assert_refused(access, "room affiliation cell friar.john member", 64, "ambiguous").await;
+        assert_refused(access, "message motd", 2, "<DOMAIN>").await;
+        assert_refused(access, "group add Guards", 2, "group create").await;
         assert_refused(access, "user close juliet", 2, "unrecognized subcommand").await;
 
         run_ctl(access, "domain create mantua.example").await;
         assert_refused(access, "user remove juliet", 64, "user@domain").await;
-        assert_refused(access, "user list", 2, "<DOMAIN>").await;
+        assert_refused(access, "user list", 2, "there are several").await;
     });
 }
 
@@ -51,8 +58,8 @@ fn ctl_status_summarizes_the_server() {
         let server = SingleServer::start().await;
         let _romeo = super::new_user(&server.endpoints, "romeo", 0).await;
         let status = run_ctl(&server.endpoints, "status").await;
-        assert!(["healthy", DOMAIN, "sessions: 1", "problems"].iter().all(|it| status.contains(it)), "{status}");
-        assert_eq!(ctl_json(&server.endpoints, "status").await["online"]["users"], 1);
+        assert!(["healthy", DOMAIN, "1 (users: 1)", "problems"].iter().all(|it| status.contains(it)), "{status}");
+        assert_eq!(ctl_json(&server.endpoints, "status").await["sessions"]["users"], 1);
     });
 }
 
@@ -88,7 +95,7 @@ fn serve_takes_the_domain_from_a_flag() {
         let serve = ["serve", "--config", config.to_str().unwrap(), "--data", data, "--domain", "Verona.example"];
         std::fs::write(&config, LISTENERS).unwrap();
         let mut server = Process::start("vesta", &serve, &log, &ProcessOptions::default());
-        server.wait_for_log("user add juliet@verona.example").await;
+        server.wait_for_log("serves verona.example").await;
         server.signal("HUP").await;
         server.wait_for_log("reloading the configuration").await;
         let status = run_vesta(&["ctl", "--data", data, "status", "--json"], "").await.expect_success();

@@ -255,7 +255,7 @@ fn upload_over_https_works_with_the_ca_generated_on_first_run() {
         let (data, log) = (data.to_str().unwrap(), directory.path().join("log"));
         let mut server =
             Process::start("vesta", &["serve", "--data", data, "--config", &config], &log, &ProcessOptions::default());
-        server.wait_for_log("Add a user").await;
+        server.wait_for_log("Add two users").await;
         let ca = format!("{data}/certificates/localhost.ca.pem");
         assert!(server.read_log().contains(&format!("    {ca}\n")), "{}", server.read_log());
         run_vesta_with_env(&[], &["ctl", "--data", data, "user", "add", "romeo@localhost"], &format!("{PASSWORD}\n"))

@@ -6,21 +6,25 @@ const url = (path) => new URL(path, location.href).href;
 const useBosh = new URLSearchParams(location.search).get("transport") === "bosh";
 
 // Links to the page for a forgotten password, unless the account pages are disabled. That page's heading is in the visitor's language.
-class Footer extends HTMLElement {
-    async connectedCallback() {
-        const href = url(`../account/forgot?${new URLSearchParams({ domain })}`);
-        const response = await fetch(href, { credentials: "omit" });
-        if (!response.ok) return;
-        const { textContent } = new DOMParser().parseFromString(await response.text(), "text/html").querySelector("h1");
-        this.replaceChildren(Object.assign(document.createElement("a"), { href, textContent }));
-        this.style = "display: block; position: static; text-align: center";
-    }
+async function addResetLink(successor) {
+    const href = url(`../account/forgot?${new URLSearchParams({ domain })}`);
+    const response = await fetch(href, { credentials: "omit" });
+    if (!response.ok) return;
+    const { textContent } = new DOMParser().parseFromString(await response.text(), "text/html").querySelector("h1");
+    successor.before(Object.assign(document.createElement("a"), { href, textContent, style: "display: block; text-align: center" }));
 }
 
-// The stock footer of the login page loads its sponsors' images from another site.
-converse.plugins.add("footer", {
+converse.plugins.add("login-page", {
     initialize() {
-        this._converse.api.elements.define("converse-footer", Footer);
+        const { elements } = this._converse.api;
+        // The footer loads its sponsors' images from another site.
+        elements.define("converse-footer", class extends HTMLElement {});
+        // This element ends the login form.
+        elements.define("converse-register-link", class extends elements.registry["converse-register-link"] {
+            firstUpdated() {
+                addResetLink(this);
+            }
+        });
     },
 });
 
@@ -36,5 +40,5 @@ converse.initialize({
     registration_domain: domain,
     sounds_path: url("dist/sounds/"),
     view_mode: "fullscreen",
-    whitelisted_plugins: ["footer"],
+    whitelisted_plugins: ["login-page"],
 });
