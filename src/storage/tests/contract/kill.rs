@@ -25,7 +25,7 @@ impl PostgresServer {
     fn kill(&self) {
         let file = std::fs::read_to_string(self.directory.join("data/postmaster.pid")).expect("the server runs");
         let process = file.lines().next().expect("its process id");
-        let status = Command::new("kill").args(["-9", process]).status().expect("kill runs");
+        let status = Command::new("sh").args(["-c", "kill -9 $0", process]).status().expect("kill runs");
         assert!(status.success());
     }
 
