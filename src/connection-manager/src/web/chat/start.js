@@ -6,12 +6,12 @@ const url = (path) => new URL(path, location.href).href;
 const useBosh = new URLSearchParams(location.search).get("transport") === "bosh";
 
 // Links to the page for a forgotten password, unless the account pages are disabled. That page's heading is in the visitor's language.
-async function addResetLink(successor) {
+async function addResetLink(field) {
     const href = url(`../account/forgot?${new URLSearchParams({ domain })}`);
     const response = await fetch(href, { credentials: "omit" });
     if (!response.ok) return;
     const { textContent } = new DOMParser().parseFromString(await response.text(), "text/html").querySelector("h1");
-    successor.before(Object.assign(document.createElement("a"), { href, textContent, style: "display: block; text-align: center" }));
+    field?.after(Object.assign(document.createElement("a"), { href, textContent, style: "display: block; text-align: end" }));
 }
 
 converse.plugins.add("login-page", {
@@ -19,10 +19,10 @@ converse.plugins.add("login-page", {
         const { elements } = this._converse.api;
         // The footer loads its sponsors' images from another site.
         elements.define("converse-footer", class extends HTMLElement {});
-        // This element ends the login form.
+        // This element is rendered with the login form.
         elements.define("converse-register-link", class extends elements.registry["converse-register-link"] {
             firstUpdated() {
-                addResetLink(this);
+                addResetLink(this.closest("form")?.querySelector("input[name=password]"));
             }
         });
     },
