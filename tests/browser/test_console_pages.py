@@ -116,7 +116,7 @@ def test_the_menu_fits_a_laptop_and_its_pages_are_accessible(pages, console):
     console.page.set_viewport_size({"width": 1366, "height": 625})
     console.open("/")
     assert console.page.locator("#navigation").evaluate("it => it.scrollHeight <= it.clientHeight")
-    for section in console.page.locator("#navigation > a").all_inner_texts():
+    for section in console.page.locator("#navigation > a:not([target])").all_inner_texts():
         console.go(section)
         assert_accessible(console.page)
     console.page.set_viewport_size({"width": 390, "height": 800})
