@@ -207,7 +207,7 @@ def test_system_trusts_the_local_ca_of_a_first_run(server):
     server.follow("Debian package")
     first_shell = server.machine.log_in()
     first_shell.type("cd files && vesta serve")
-    first_shell.wait_for("clients can connect")
+    first_shell.wait_for("serves localhost")
     assert "UnknownIssuer" in server.terminal.attempt("vesta ctl smoke-test localhost")[1]
     server.terminal.follow(*blocks("docs/start/clients.md", "Trust the certificate"))
     assert "The smoke test passed." in server.run("vesta ctl smoke-test localhost")
