@@ -29,6 +29,24 @@ pub struct RouterConfig {
     pub quorum_recovery_after: Duration,
     /// The memory for the cached data of offline accounts, over all shards that this router leads.
     pub cache_bytes: usize,
+    /// The sizes of the queues between shards.
+    pub queue_limits: QueueLimits,
+}
+
+/// The sizes of the queues between shards (P7). Tests shrink them to reach the bounds.
+#[derive(Clone, Copy, Debug)]
+pub struct QueueLimits {
+    /// The number of stanzas in all lanes from which a lane that has more than its share refuses new work.
+    pub pending_stanzas: usize,
+    /// The accepted stanzas that a lane keeps for an unreachable shard. They arrive in one burst, which must fit an outbox.
+    pub stalled_backlog: usize,
+    /// The stanzas that a service entity may have in progress. It is below the 100 messages that a room's new leader repeats.
+    pub entity_credits: usize,
+}
+
+impl QueueLimits {
+    /// The limits of a real router.
+    pub const DEFAULT: Self = Self { pending_stanzas: 65_536, stalled_backlog: 1_000, entity_credits: 96 };
 }
 
 impl RouterConfig {

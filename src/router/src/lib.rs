@@ -42,7 +42,7 @@ mod time_slice;
 mod unreadable;
 pub mod views;
 
-pub use config::{LogLocation, RouterConfig};
+pub use config::{LogLocation, QueueLimits, RouterConfig};
 pub use metrics::RouterMetrics;
 pub use router::Router;
 pub use routing::{Dialers, RouterCore, RouterParts};

@@ -48,9 +48,13 @@ use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, 
 /// | 7 | a broadcast can be a request to accounts without sessions, or go to a whole domain; routers are told of changes to groups |
 /// | 8 | the number of shards can change |
 /// | 9 | a broadcast can be a feed message to subscribed accounts |
-pub const PROTOCOL_VERSION: u32 = 9;
+/// | 10 | one frame carries a broadcast for several shards |
+pub const PROTOCOL_VERSION: u32 = 10;
 /// The oldest supported version, which is that of release 0.1.0. Nodes with an older version are refused.
 pub const OLDEST_SUPPORTED_VERSION: u32 = 5;
+
+/// The first version with [`crate::forward::BroadcastPart`].
+pub const FIRST_VERSION_WITH_BROADCAST_PARTS: u32 = 10;
 
 /// The first version with [`vesta_xmpp::Flags::FEED`].
 pub const FIRST_VERSION_WITH_FEEDS: u32 = 9;

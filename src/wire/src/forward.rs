@@ -14,6 +14,9 @@ use vesta_xmpp::{Envelope, Jid, StanzaError};
 use crate::attach::Leader;
 use crate::{Epoch, NodeId, Sequence, SessionId, ShardId, Term};
 
+/// The most requests that one [`FromOwner::Done`] covers.
+pub const REQUESTS_PER_DONE_FRAME_MAX: u32 = 65_536;
+
 /// Identifies where a stanza entered the cluster, so that a retransmission can be deduplicated (P2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct IngressId {
@@ -57,7 +60,20 @@ pub enum ToOwner {
         term: Term,
         /// The trace of the message that caused this stanza.
         trace: Trace,
+        /// The recipients in further shards. Each part is a request of its own, with the next number.
+        further_parts: Vec<BroadcastPart>,
     },
+}
+
+/// The recipients of a broadcast in one shard.
+#[derive(Clone, Debug)]
+pub struct BroadcastPart {
+    /// The recipients' shard.
+    pub shard: ShardId,
+    /// As in [`ToOwner::Stanza`].
+    pub starts_retransmission: bool,
+    /// As in [`ToOwner::Stanza`].
+    pub recipients: Vec<Jid>,
 }
 
 /// The answer to a [`ToOwner::Stanza`].

@@ -220,6 +220,12 @@ impl HighWaterMarks {
         self.0.push(BroadcastEntry { stored_id, ..entry });
     }
 
+    /// Moves a source's mark back, to before a message that the session lacks.
+    pub fn rewind_before(&mut self, entry: BroadcastEntry) {
+        let marks = self.0.iter_mut().filter(|it| it.sender_hash == entry.sender_hash);
+        marks.for_each(|it| it.stored_id = it.stored_id.min(entry.stored_id - 1));
+    }
+
     /// The id of the newest message from a source.
     pub fn newest_id(&self, sender_hash: u64) -> Option<u64> {
         self.0.iter().rfind(|it| it.sender_hash == sender_hash).map(|it| it.stored_id)

@@ -17,7 +17,9 @@ use vesta_xmpp::{BareJid, Element, Envelope};
 
 use super::hooks::{AccountError, Context, IqAnswer};
 pub use crate::data::entity::{Outgoing, RecordChange};
+use crate::data::message_store::StoredId;
 use crate::data::ports::OutcomeUnknown;
+use crate::data::session::SessionKey;
 use crate::data::store::{Credentials, StoreError};
 
 /// The database key that marks a service entity, such as a room, for removal once it has no replicated records, such as occupants. If the
@@ -47,6 +49,21 @@ pub trait Service: Send + Sync + 'static {
     /// stanza.
     fn locate(&self, _stanza: &Envelope) -> Option<String> {
         None
+    }
+
+    /// Delivers the stored messages that a session lacks between its newest one, `after`, and the entity's `groupchat` message `next`. Runs
+    /// in the context of the session's account.
+    ///
+    /// # Errors
+    /// The store failed. `next` is held back and tried again.
+    async fn fill_gap(
+        &self,
+        _context: &Context<'_>,
+        _session: SessionKey,
+        _after: StoredId,
+        _next: &Envelope,
+    ) -> Result<(), StoreError> {
+        Ok(())
     }
 
     /// Revokes the rights that a removed account has in the rooms or other service entities under `domain`. Runs in the account's context,

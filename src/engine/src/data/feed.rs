@@ -190,6 +190,31 @@ pub fn previous_id(stanza: &Envelope) -> StoredId {
     StoredId(stanza.postmark.sequence)
 }
 
+/// Names the [previous id](previous_id) in a stored `groupchat` message for occupants. It takes the place of the deduplication key, whose
+/// `sequence` stays 0, so that no node takes it for a key.
+pub fn set_direct_previous_id(stanza: &mut Envelope, previous: StoredId) {
+    stanza.postmark = DedupKey { sender: previous.0.max(1), sequence: 0, origin: 0 };
+}
+
+/// The id from [`set_direct_previous_id`], if the stanza has one.
+pub fn direct_previous_id(stanza: &Envelope) -> Option<StoredId> {
+    let DedupKey { sender, sequence, .. } = stanza.postmark;
+    let is_direct = stanza.kind == StanzaType::Message(MessageType::Groupchat) && !stanza.flags.has(Flags::FEED);
+    (is_direct && sequence == 0 && (1..stanza.stored_id()).contains(&sender)).then_some(StoredId(sender))
+}
+
+/// Notes in a message for occupants that earlier ones were dropped on the way.
+pub fn set_follows_gap(stanza: &mut Envelope) {
+    if direct_previous_id(stanza).is_some() {
+        stanza.postmark.origin = 1;
+    }
+}
+
+/// Whether [`set_follows_gap`] has marked the message.
+pub fn follows_gap(stanza: &Envelope) -> bool {
+    direct_previous_id(stanza).is_some() && stanza.postmark.origin == 1
+}
+
 /// Whether a feed message only announces the id of its source's newest message. No client gets an announcement.
 pub fn is_announcement(stanza: &Envelope) -> bool {
     stanza.content.is_empty()

@@ -257,6 +257,29 @@ impl Engine {
         }
     }
 
+    /// Delivers the messages that a session lacks before `next`. See [`Service::fill_gap`](crate::service::Service::fill_gap).
+    ///
+    /// # Errors
+    /// The store failed. Retry later.
+    pub async fn fill_gap(
+        &self,
+        account: &mut Account,
+        session: SessionKey,
+        after: StoredId,
+        next: &Envelope,
+        ports: &dyn Ports,
+    ) -> Result<(), StoreError> {
+        let hosted = next.from.as_ref().and_then(|from| self.deployment.services.get(from.domain()));
+        let Some((hosted, mut context)) = hosted.zip(self.deployment.context(account, None, ports)) else {
+            return Ok(());
+        };
+        routing::filter::load(&mut context).await?;
+        if context.may_receive(next) {
+            hosted.service.fill_gap(&context, session, after, next).await?;
+        }
+        Ok(())
+    }
+
     /// Whether any module has a hook for [`Engine::handle_activity_change`].
     pub fn observes_activity(&self) -> bool {
         self.deployment.hooks_by_host.values().any(|hooks| !hooks.session_activity.is_empty())

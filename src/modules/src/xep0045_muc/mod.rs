@@ -11,6 +11,7 @@
 //! | `requests` | requests to a room itself |
 //! | `groups` | keeps a room's groups current |
 //! | [`mucsub`] | subscriptions, by which users take part without joining |
+//! | `catch_up` | delivers the messages that an occupant has missed |
 //! | `guests` | keeps guests from reaching other servers |
 //! | `inbox` | the room's readers, for their inboxes |
 //! | `commands` | administrators' ad-hoc commands to the service (XEP-0050) |
@@ -28,6 +29,7 @@
 //! process that leads them, and a single process ends all sessions when it stops.
 
 pub mod administration;
+mod catch_up;
 mod commands;
 mod defaults;
 mod directory;

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use vesta_engine::admin_requests;
 use vesta_engine::extension::{Decision, EventKind};
 use vesta_engine::hooks::{AccountError, Context, IqAnswer};
-use vesta_engine::message_store::{StoredQuery, View};
+use vesta_engine::message_store::{StoredId, StoredQuery, View};
 use vesta_engine::service::{Outgoing, Service, is_service_itself};
 use vesta_engine::store::Change;
 use vesta_engine::submission::is_submitted;
+use vesta_engine::{SessionKey, StoreError, admin_requests};
 use vesta_xmpp::payload::muc::Affiliation;
 use vesta_xmpp::payload::muc::join::Join;
 use vesta_xmpp::payload::muc::status::Status;
@@ -95,6 +95,16 @@ impl Service for MucService {
                 Err(error)
             }
         }
+    }
+
+    async fn fill_gap(
+        &self,
+        context: &Context<'_>,
+        session: SessionKey,
+        after: StoredId,
+        next: &Envelope,
+    ) -> Result<(), StoreError> {
+        super::catch_up::fill_gap(context, session, after, next).await
     }
 
     async fn account_removed(&self, context: &Context<'_>, domain: &str) -> Result<(), AccountError> {

@@ -1,12 +1,14 @@
 //! The task that sends the stanzas in the per-shard queues ([`Lanes`]) to their shards' leaders. Refused and lost stanzas are retransmitted
 //! in order, and bounced after a timeout.
 
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::mpsc;
-use vesta_wire::attach::PROTOCOL_VERSION;
-use vesta_wire::forward::{FromOwner, ToOwner};
+use vesta_wire::attach::{FIRST_VERSION_WITH_BROADCAST_PARTS, PROTOCOL_VERSION};
+use vesta_wire::forward::{BroadcastPart, FromOwner, ToOwner};
 use vesta_wire::{NodeId, ShardId, Term};
 use vesta_xmpp::StanzaError;
 use vesta_xmpp::hash::HashMap;
@@ -15,9 +17,9 @@ use vesta_xmpp::stanza_error::Condition;
 use crate::clock;
 use crate::metrics::BroadcastCopyCounter;
 use crate::router::Router;
-use crate::routing::AckGuard;
+
 use crate::routing::lane::Destination;
-use crate::routing::lanes::{BATCH_SIZE, Lanes};
+use crate::routing::lanes::{BATCH_SIZE, Lanes, ReadyLanes};
 use crate::routing::queued::{self, ForwardItem, QueuedForward};
 use crate::shard::leader::ShardLeader;
 
@@ -25,6 +27,9 @@ use crate::shard::leader::ShardLeader;
 const TICK_INTERVAL: Duration = Duration::from_millis(250);
 /// How many ticks a new link spends at most in [`wait_for_known_leadership`].
 const LEADERSHIP_WAIT_TICKS: u32 = 4;
+
+/// The size of the recipients' addresses from which a frame takes no further part. It keeps a frame within a gRPC message.
+const FRAME_RECIPIENT_BYTES_MAX: usize = 4 << 20;
 
 enum Event {
     LinkUp(NodeId, mpsc::Sender<ToOwner>),
@@ -37,30 +42,99 @@ struct Forwarder {
     lanes: Arc<Lanes>,
     events: mpsc::Sender<Event>,
     peers: HashMap<NodeId, Peer>,
+    /// The shards whose link was full at the last flush.
+    waiting_for_link: Vec<ShardId>,
 }
 
 #[derive(Default)]
 struct Peer {
     sender: Option<mpsc::Sender<ToOwner>>,
     is_connecting: bool,
+    takes_broadcast_parts: bool,
     /// Whether a failure to connect to this router has already been logged.
     is_failure_logged: bool,
     broadcast_copies: BroadcastCopyCounter,
     last_frame_number: u64,
     /// The shard of each unanswered frame, by frame number.
     in_flight: HashMap<u64, ShardId>,
+    open_frame: Option<OpenFrame>,
+    last_reply_at: Option<Instant>,
+}
+
+/// A frame that further parts of the same broadcast may still join.
+struct OpenFrame {
+    frame: ToOwner,
+    push_number: u64,
+    recipient_bytes: usize,
+}
+
+impl Peer {
+    /// Adds an item to the open frame, or begins another frame. Returns `false` if the link is full.
+    fn add(&mut self, router: &Router, item: &QueuedForward, shard: ShardId, starts_retransmission: bool) -> bool {
+        let (ingress, stanza, recipients, term) = match &item.forward {
+            ForwardItem::Single(routed) => (routed.ingress, &routed.stanza, Vec::new(), Term(0)),
+            ForwardItem::Broadcast(it) => (None, &it.stanza, it.recipients.to_vec(), it.term),
+        };
+        let recipient_bytes = recipients.iter().map(|it| it.as_str().len()).sum();
+        if let Some(open) = &mut self.open_frame
+            && let ToOwner::Stanza { stanza: first, further_parts, .. } = &mut open.frame
+            && item.push_number > 0
+            && (open.push_number, first.flags, first.postmark) == (item.push_number, stanza.flags, stanza.postmark)
+            && open.recipient_bytes < FRAME_RECIPIENT_BYTES_MAX
+            && self.takes_broadcast_parts
+        {
+            open.recipient_bytes += recipient_bytes;
+            further_parts.push(BroadcastPart { shard, starts_retransmission, recipients });
+        } else {
+            self.send_open_frame();
+            if self.sender.as_ref().is_none_or(|sender| sender.capacity() == 0) {
+                return false;
+            }
+            router.metrics.count_forwarded_stanza();
+            self.broadcast_copies.count_sent(stanza);
+            let frame = ToOwner::Stanza {
+                request_number: self.last_frame_number + 1,
+                shard,
+                ingress,
+                starts_retransmission,
+                stanza: stanza.clone(),
+                recipients,
+                term,
+                trace: item.forward.guard().trace(),
+                further_parts: Vec::new(),
+            };
+            self.open_frame = Some(OpenFrame { frame, push_number: item.push_number, recipient_bytes });
+        }
+        self.last_frame_number += 1;
+        self.in_flight.insert(self.last_frame_number, shard);
+        true
+    }
+
+    fn send_open_frame(&mut self) {
+        if let Some((open, sender)) = self.open_frame.take().zip(self.sender.as_ref()) {
+            // The link had room, and has no other sender. If it has closed, `Event::LinkDown` requeues the items.
+            let _ = sender.try_send(open.frame);
+        }
+    }
 }
 
 pub async fn run(router: Arc<Router>, lanes: Arc<Lanes>) {
     let (sender, mut events) = mpsc::channel(4 * BATCH_SIZE);
-    let mut task = Forwarder { router, lanes: lanes.clone(), events: sender, peers: HashMap::default() };
+    let mut task = Forwarder {
+        router,
+        lanes: lanes.clone(),
+        events: sender,
+        peers: HashMap::default(),
+        waiting_for_link: Vec::new(),
+    };
     let mut tick = tokio::time::interval(TICK_INTERVAL);
+    tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         tokio::select! {
             biased;
-            Some(event) = events.recv() => task.handle_event(event),
-            ready = lanes.wait_for_ready_shards() => task.flush_shards(ready),
             _ = tick.tick() => task.tick(clock::monotonic_now()),
+            Some(event) = events.recv() => task.handle_event(event),
+            () = lanes.wait_until_ready() => task.flush(),
         }
         task.router.metrics.forward_queue_length.set(lanes.pending_count() as i64);
     }
@@ -72,14 +146,23 @@ enum SendOutcome {
 }
 
 impl Forwarder {
-    /// Sends the queued stanzas of these shards round-robin, one stanza or broadcast per shard. A broadcast's frames are then consecutive,
-    /// so a link carries the stanza only once.
-    fn flush_shards(&mut self, mut shards: Vec<ShardId>) {
+    /// Sends the ready lanes' items in the order in which they were queued, so that the parts of a broadcast are consecutive.
+    fn flush(&mut self) {
+        let ReadyLanes { mut shards, last_push_number } = self.lanes.take_ready();
+        shards.append(&mut self.waiting_for_link);
         shards.sort_unstable();
         shards.dedup();
-        while !shards.is_empty() {
-            shards.retain(|shard| matches!(self.send_next(*shard), SendOutcome::Dispatched));
+        let head = |lanes: &Lanes, shard| {
+            let number = lanes.with_lane(shard, |lane| lane.peek().map(|it| it.push_number))?;
+            (number <= last_push_number).then_some(Reverse((number, shard)))
+        };
+        let mut heads = BinaryHeap::from_iter(shards.into_iter().filter_map(|shard| head(&self.lanes, shard)));
+        while let Some(Reverse((_, shard))) = heads.pop() {
+            if let SendOutcome::Dispatched = self.send_next(shard) {
+                heads.extend(head(&self.lanes, shard));
+            }
         }
+        self.peers.values_mut().for_each(Peer::send_open_frame);
     }
 
     fn send_next(&mut self, shard: ShardId) -> SendOutcome {
@@ -100,48 +183,24 @@ impl Forwarder {
 
     fn forward_next(&mut self, shard: ShardId, node: NodeId) -> SendOutcome {
         let peer = self.peers.entry(node).or_default();
-        let Some(sender) = &peer.sender else {
-            if !self.lanes.is_idle(shard) {
-                self.connect(node);
-            }
-            return SendOutcome::Blocked;
-        };
-        let request_number = peer.last_frame_number + 1;
-        let destination = Destination { node: Some(node), term: self.router.leader(shard).term };
-        let is_sent = self.lanes.with_lane(shard, |lane| {
-            let starts_retransmission = lane.needs_restart_flag(node);
-            let Some(pending) = lane.peek_next_for(destination) else { return false };
-            let (ingress, stanza, recipients, term) = match &pending.forward {
-                ForwardItem::Single(arrived) => (arrived.ingress, arrived.stanza.clone(), Vec::new(), Term(0)),
-                ForwardItem::Broadcast(broadcast) => {
-                    (None, broadcast.stanza.clone(), broadcast.recipients.to_vec(), broadcast.term)
-                }
-            };
-            let Ok(permit) = sender.try_reserve() else { return false };
-            peer.broadcast_copies.count_sent(&stanza);
-            let trace = pending.forward.guard().trace();
-            permit.send(ToOwner::Stanza {
-                request_number,
-                shard,
-                ingress,
-                starts_retransmission,
-                stanza,
-                recipients,
-                term,
-                trace,
-            });
-            if let Some(pending) = lane.take_next() {
-                lane.mark_sent(destination, request_number, pending.mark_sent());
-            }
-            true
-        });
-        if !is_sent {
+        if peer.sender.is_none() {
+            self.connect(node);
             return SendOutcome::Blocked;
         }
-        peer.last_frame_number = request_number;
-        peer.in_flight.insert(request_number, shard);
-        self.router.metrics.count_forwarded_stanza();
-        SendOutcome::Dispatched
+        peer.takes_broadcast_parts =
+            peer.takes_broadcast_parts || self.router.feature_level() >= FIRST_VERSION_WITH_BROADCAST_PARTS;
+        let destination = Destination { node: Some(node), term: self.router.leader(shard).term };
+        self.lanes.with_lane(shard, |lane| {
+            let Some(item) = lane.peek_next_for(destination) else { return SendOutcome::Blocked };
+            if !peer.add(&self.router, item, shard, lane.needs_restart_flag(node)) {
+                self.waiting_for_link.push(shard);
+                return SendOutcome::Blocked;
+            }
+            if let Some(item) = lane.take_next() {
+                lane.mark_sent(destination, peer.last_frame_number, item.mark_sent());
+            }
+            SendOutcome::Dispatched
+        })
     }
 
     /// The node to send a shard's stanzas to: its leader, or one of its voters if the leader is unknown and there is no local replica. A
@@ -169,7 +228,7 @@ impl Forwarder {
                 peer.sender = Some(sender);
                 peer.is_failure_logged = false;
                 peer.broadcast_copies = self.router.metrics.new_copy_counter();
-                self.flush_all();
+                self.wake_all();
             }
             Event::LinkDown(node) => {
                 if let Some(peer) = self.peers.get_mut(&node) {
@@ -186,7 +245,11 @@ impl Forwarder {
                 // Without a local replica, another voter must be asked for the leader.
                 self.router.forget_leader(node);
             }
-            Event::Replies(node, answers) => answers.into_iter().for_each(|answer| self.handle_reply(node, answer)),
+            Event::Replies(node, answers) => {
+                self.peers.entry(node).or_default().last_reply_at = Some(clock::monotonic_now());
+                answers.into_iter().for_each(|answer| self.handle_reply(node, answer));
+                self.waiting_for_link.first().inspect(|shard| self.lanes.wake_shard(**shard));
+            }
         }
     }
 
@@ -233,25 +296,25 @@ impl Forwarder {
             .shards()
             .filter(|shard| !self.lanes.is_idle(*shard))
             .for_each(|shard| self.expire_queued_forwards(shard, now));
-        self.flush_all();
+        self.wake_all();
         self.lanes.take_deferred_probes().into_iter().for_each(|(from, to)| self.router.send_presence_probe(from, to));
     }
 
     fn expire_queued_forwards(&self, shard: ShardId, now: Instant) {
+        // A router that is merely busy gets its stanzas late.
+        let last_reply_at = self.router.leader(shard).node.and_then(|node| self.peers.get(&node)?.last_reply_at);
+        if self.waiting_for_link.contains(&shard) && last_reply_at.is_some_and(|at| now < at + queued::STANZA_TIMEOUT) {
+            return;
+        }
+        self.router.relieve_if_stalled(shard, now);
         let timeout_error = StanzaError::new(Condition::ResourceConstraint)
             .with_text("The responsible server node does not respond. Try again later.");
-        let is_congested = self.lanes.is_congested();
-        let (released, expired) = self.lanes.with_lane(shard, |lane| {
-            (queued::take_overdue_guards(lane, now), queued::take_expired(lane, now, is_congested))
-        });
-        // Done outside the lock, because completing an ack guard may access the forwarding queues again.
-        released.into_iter().for_each(AckGuard::mark_done);
+        let expired = self.lanes.with_lane(shard, |lane| queued::take_expired(lane, now));
         expired.into_iter().for_each(|pending| pending.forward.fail(&self.router, &timeout_error));
     }
 
-    fn flush_all(&mut self) {
-        let waiting = self.lanes.shards().filter(|shard| !self.lanes.is_idle(*shard)).collect();
-        self.flush_shards(waiting);
+    fn wake_all(&mut self) {
+        self.lanes.shards().filter(|shard| !self.lanes.is_idle(*shard)).for_each(|shard| self.lanes.wake_shard(shard));
     }
 
     fn connect(&mut self, node: NodeId) {

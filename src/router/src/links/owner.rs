@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use vesta_wire::attach::{Leader, OLDEST_SUPPORTED_VERSION};
-use vesta_wire::forward::{FromOwner, ToOwner};
+use vesta_wire::forward::{BroadcastPart, FromOwner, ToOwner};
 use vesta_wire::ids::shard_of;
 use vesta_wire::link::OwnerLink;
 use vesta_wire::{NodeId, Term};
@@ -64,31 +64,42 @@ pub async fn serve(router: Arc<Router>, mut link: OwnerLink, peer: Option<String
     tracing::info!(%node, "router unlinked");
 }
 
-/// Submits a forwarded stanza to its shard's local leader. An early return drops the ack guard, which refuses the frame.
+/// Submits a forwarded stanza or broadcast to the local leaders. A dropped ack guard refuses its request.
 fn handle_frame(router: &Arc<Router>, replies: &Arc<ForwardReplies>, node: NodeId, frame: ToOwner) {
-    let ToOwner::Stanza { request_number, shard, ingress, starts_retransmission, stanza, recipients, term, trace } =
-        frame
+    let ToOwner::Stanza {
+        request_number,
+        shard,
+        ingress,
+        starts_retransmission,
+        stanza,
+        recipients,
+        term,
+        trace,
+        further_parts,
+    } = frame
     else {
         return;
     };
     let failed = |error: StanzaError| replies.send(FromOwner::Failed { request_number, error });
-    let to = router.engine().recipient(&stanza);
-    if to.is_none() && recipients.is_empty() {
-        return failed(Condition::BadRequest.into());
-    }
-    let guard = AckGuard::for_router(replies, request_number, shard, trace);
-    if !replies.accepts_frame(shard, starts_retransmission) {
-        return;
-    }
-    let Some(leader) = router.active_shard_leader(shard) else { return };
-    let Some(to) = to else {
+    let leader_of =
+        |shard, is_restart| replies.accepts_frame(shard, is_restart).then(|| router.active_shard_leader(shard))?;
+    let Some(to) = router.engine().recipient(&stanza) else {
+        if recipients.is_empty() {
+            return failed(Condition::BadRequest.into());
+        }
         learn_leader(router, node, &stanza, term);
-        let broadcast = Broadcast { stanza, recipients: recipients.into(), guard, term };
-        if leader.broadcast(&broadcast).is_ok() {
-            broadcast.guard.mark_done();
+        let parts = std::iter::once(BroadcastPart { shard, starts_retransmission, recipients }).chain(further_parts);
+        for (part, number) in parts.zip(request_number..=u64::MAX) {
+            let guard = AckGuard::for_router(replies, number, part.shard, trace);
+            let broadcast = Broadcast { stanza: stanza.clone(), recipients: part.recipients.into(), guard, term };
+            if leader_of(part.shard, part.starts_retransmission).is_some_and(|it| it.broadcast(&broadcast).is_ok()) {
+                broadcast.guard.mark_done();
+            }
         }
         return;
     };
+    let guard = AckGuard::for_router(replies, request_number, shard, trace);
+    let Some(leader) = leader_of(shard, starts_retransmission) else { return };
     match leader.submit(&to, AccountEvent::Inbound(RoutedStanza { stanza, ingress, guard })) {
         Ok(()) | Err(SubmitError::LeadershipEnded(_)) => {}
         // The sending router bounces the stanza, as the response to the client's frame.

@@ -107,6 +107,8 @@ pub struct RouterMetrics {
     broadcast_copies: Counter,
     stanzas_bounced: Counter,
     stanzas_dropped: Counter,
+    stanzas_lost: Counter,
+    backpressure_waits: Counter,
     module_events: Family<ModuleEventLabels, Counter>,
     outbox_overflows: Counter,
     duplicates_dropped: Counter,
@@ -168,6 +170,8 @@ impl RouterMetrics {
                 &self.stanzas_bounced,
             ),
             ("stanzas_dropped", "Best-effort stanzas dropped under load", &self.stanzas_dropped),
+            ("stanzas_lost", "Deliveries given up for an unreachable or overloaded destination", &self.stanzas_lost),
+            ("backpressure_waits", "Pauses of rooms and nodes that wait for their fan-out", &self.backpressure_waits),
             ("outbox_overflows", "Sessions ended because their client read too slowly", &self.outbox_overflows),
             (
                 "stanzas_thinned",
@@ -290,6 +294,16 @@ impl RouterMetrics {
     /// Counts a module's event.
     pub fn count_module_event(&self, module: &'static str, event: &'static str, times: u64) {
         self.module_events.get_or_create(&ModuleEventLabels { module, event }).inc_by(times);
+    }
+
+    /// Counts deliveries of an accepted stanza that were given up.
+    pub fn count_lost_stanzas(&self, count: usize) {
+        self.stanzas_lost.inc_by(count as u64);
+    }
+
+    /// Counts a pause of a service entity that has no credit.
+    pub fn count_backpressure_wait(&self) {
+        self.backpressure_waits.inc();
     }
 
     /// Counts a best-effort stanza that was dropped.

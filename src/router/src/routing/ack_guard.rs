@@ -11,6 +11,7 @@ use vesta_wire::forward::IngressId;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Jid, MessageType, StanzaType};
 
+use super::credits::Credit;
 use super::forward_replies::ForwardReplies;
 use super::lanes::LaneTicket;
 
@@ -29,7 +30,7 @@ pub struct RoutedStanza {
 /// If a clone is dropped without being marked as done, the frame is not acked, and the connection manager or router that sent it
 /// retransmits it to the next leader.
 #[derive(Clone, Debug, Default)]
-pub struct AckGuard(Option<Arc<PendingFrame>>);
+pub struct AckGuard(Option<Arc<PendingFrame>>, Option<Arc<Credit>>);
 
 struct PendingFrame {
     outcome: AtomicU8,
@@ -134,7 +135,10 @@ impl AckGuard {
 
     fn with_origin(origin: FrameOrigin, trace: Trace) -> Self {
         let (outcome, span) = (AtomicU8::new(OUTCOME_NONE_DROPPED), Span::child_of(trace));
-        Self(Some(Arc::new(PendingFrame { outcome, origin, response: OnceLock::new(), span, error: OnceLock::new() })))
+        Self(
+            Some(Arc::new(PendingFrame { outcome, origin, response: OnceLock::new(), span, error: OnceLock::new() })),
+            None,
+        )
     }
 
     /// The trace context for work that this frame causes.
@@ -184,7 +188,12 @@ impl AckGuard {
 
     /// A guard that nothing waits for.
     pub fn none() -> Self {
-        Self(None)
+        Self(None, None)
+    }
+
+    /// Keeps a credit for as long as this guard or a later clone of it exists.
+    pub fn hold_credit(&mut self, credit: Credit) {
+        self.1 = Some(Arc::new(credit));
     }
 
     pub fn is_awaited(&self) -> bool {

@@ -105,6 +105,7 @@ pub struct RouterCore {
 impl RouterCore {
     pub(crate) fn new(parts: RouterParts) -> Arc<Self> {
         Arc::new(Self {
+            lanes: Arc::new(Lanes::new(parts.config.queue_limits.pending_stanzas)),
             config: parts.config,
             engine: ArcSwap::new(parts.engine),
             inspection: Inspection::default(),
@@ -120,7 +121,7 @@ impl RouterCore {
             shard_count: AtomicU32::new(0),
             layout_generation: watch::Sender::new(0),
             leaders: LeaderTable::default(),
-            lanes: Arc::default(),
+
             peer_dial_permits: Pool::new(DIAL_BUDGET),
             drain_permits: Semaphore::new(DRAIN_BATCHES_MAX),
         })

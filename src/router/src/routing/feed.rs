@@ -9,7 +9,7 @@ use vesta_wire::{ShardId, Term};
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::{Jid, MessageType};
 
-use super::{AckGuard, Broadcast, ForwardItem, RoutedStanza, RouterCore};
+use super::{AckGuard, RoutedStanza, RouterCore};
 
 impl RouterCore {
     /// Sends one broadcast to each shard. Its recipient list is the subscribers' bare JIDs, followed by the full JIDs to leave out.
@@ -23,6 +23,7 @@ impl RouterCore {
         for session in &feed.except {
             except_by_shard.entry(local_shard(session)).or_default().push(session.clone());
         }
+        let mut parts = Vec::new();
         for SubscriberGroup { shard, accounts, .. } in feed.subscribers.by_shard(local_shard) {
             let Some(number) = *shard else {
                 for stanza in feed.plain_copies(MessageType::Normal, accounts) {
@@ -34,10 +35,8 @@ impl RouterCore {
                 Some(except) => accounts.iter().cloned().chain(except).collect(),
                 None => accounts.clone(),
             };
-            self.metrics.count_routed_stanza();
-            let broadcast = Broadcast { stanza: feed.stanza.clone(), recipients, guard: guard.clone(), term };
-            self.send_to_shard(ShardId(number), ForwardItem::Broadcast(broadcast));
+            parts.push((ShardId(number), recipients));
         }
-        guard.mark_done();
+        self.send_to_shards(&feed.stanza, parts, term, guard);
     }
 }

@@ -6,13 +6,13 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use vesta_wire::ShardId;
 use vesta_wire::attach::Leader;
-use vesta_wire::forward::FromOwner;
+use vesta_wire::forward::{FromOwner, REQUESTS_PER_DONE_FRAME_MAX};
 use vesta_xmpp::hash::HashSet;
 
-use super::lanes::PENDING_STANZAS_MAX;
+use crate::config::QueueLimits;
 
-/// A link counts as congested when more of its stanzas than this are unanswered: a 64th of [`PENDING_STANZAS_MAX`].
-const CONGESTION_THRESHOLD: usize = PENDING_STANZAS_MAX / 64;
+/// A link counts as congested when more of its stanzas than this are unanswered.
+const CONGESTION_THRESHOLD: usize = QueueLimits::DEFAULT.pending_stanzas / 64;
 
 /// The replies queued for one link. Their number is bounded by the capacity of the other router's forwarding queues.
 pub struct ForwardReplies {
@@ -32,7 +32,8 @@ impl ReplyQueue {
     fn add(&mut self, reply: FromOwner) {
         match (self.queue.last_mut(), &reply) {
             (Some(FromOwner::Done { request_numbers }), FromOwner::Done { request_numbers: next })
-                if request_numbers.end().checked_add(1) == Some(*next.start()) =>
+                if request_numbers.end().checked_add(1) == Some(*next.start())
+                    && next.end() - request_numbers.start() < REQUESTS_PER_DONE_FRAME_MAX.into() =>
             {
                 *request_numbers = *request_numbers.start()..=*next.end();
             }

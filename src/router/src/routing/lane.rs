@@ -55,9 +55,13 @@ impl<T> Lane<T> {
         self.returned_by_leader.push_back(item);
     }
 
+    pub fn peek(&self) -> Option<&T> {
+        self.returned_by_leader.front().or(self.queued.front())
+    }
+
     /// The next item to send to `to`. `None` if the queue is empty, or if the items in flight must be answered first.
     pub fn peek_next_for(&self, to: Destination) -> Option<&T> {
-        self.returned_by_leader.front().or(self.queued.front()).filter(|_| self.in_flight_allows_sending_to(to))
+        self.peek().filter(|_| self.in_flight_allows_sending_to(to))
     }
 
     pub fn has_queued(&self) -> bool {
@@ -82,7 +86,7 @@ impl<T> Lane<T> {
         self.refused_items.values().chain(&self.returned_by_leader).chain(&self.queued)
     }
 
-    pub fn unsent_mut(&mut self) -> impl Iterator<Item = &mut T> {
+    pub fn unsent_mut(&mut self) -> impl DoubleEndedIterator<Item = &mut T> {
         self.refused_items.values_mut().chain(&mut self.returned_by_leader).chain(&mut self.queued)
     }
 

@@ -17,10 +17,6 @@ use super::queued::{ForwardItem, QueuedForward};
 use super::{AckGuard, LocalLeader, RoutedStanza};
 use crate::metrics::queues;
 
-/// The maximum number of pending stanzas in the forwarding queues of all shards together (P7). Further stanzas are bounced.
-pub const PENDING_STANZAS_MAX: usize = 65_536;
-/// The number of pending stanzas above which optional work is deferred or dropped.
-const CONGESTION_THRESHOLD: usize = PENDING_STANZAS_MAX / 4;
 /// Frames to local leaders are numbered from here. A link's frame numbers never get this high.
 const FIRST_LOCAL_FRAME_NUMBER: u64 = 1 << 63;
 /// The maximum number of frames or probes that are handled in one batch.
@@ -28,16 +24,25 @@ pub const BATCH_SIZE: usize = 256;
 
 #[derive(Debug, Default)]
 pub struct Lanes {
+    /// See [`QueueLimits::pending_stanzas`](crate::QueueLimits::pending_stanzas).
+    capacity: usize,
     lanes: RwLock<Vec<LaneSlot>>,
     /// The number of stanzas that are queued or in flight to other routers.
     pending_total: AtomicUsize,
     drained_signal: Notify,
     local_frames_sent: AtomicU64,
-    /// The shards whose queues the forwarding task must check for stanzas to send.
-    ready_shards: Mutex<Vec<ShardId>>,
+    ready: Mutex<ReadyLanes>,
     /// Deferred presence probes.
     deferred_probes: Mutex<BTreeSet<(Jid, Jid)>>,
     wake: Notify,
+}
+
+/// The lanes that the forwarding task must check for stanzas to send.
+#[derive(Debug, Default)]
+pub struct ReadyLanes {
+    pub shards: Vec<ShardId>,
+    /// The newest [`QueuedForward::push_number`] whose items are all queued.
+    pub last_push_number: u64,
 }
 
 #[derive(Debug, Default)]
@@ -48,6 +53,15 @@ struct LaneSlot {
 }
 
 impl Lanes {
+    pub fn new(capacity: usize) -> Self {
+        Self { capacity, ..Self::default() }
+    }
+
+    /// The number of pending stanzas above which optional work is deferred or dropped.
+    fn congestion_threshold(&self) -> usize {
+        self.capacity / 4
+    }
+
     pub fn with_lane<R>(&self, shard: ShardId, update: impl FnOnce(&mut Lane<QueuedForward>) -> R) -> R {
         let at = shard.0 as usize;
         let mut lanes = self.lanes.read();
@@ -86,24 +100,24 @@ impl Lanes {
     /// The fill levels of the pending stanzas and of the deferred presence probes.
     pub fn queue_levels(&self) -> (QueueLevel, QueueLevel) {
         (
-            QueueLevel::new(self.pending_total.load(Ordering::Relaxed), PENDING_STANZAS_MAX),
-            QueueLevel::new(self.deferred_probes.lock().len(), CONGESTION_THRESHOLD),
+            QueueLevel::new(self.pending_total.load(Ordering::Relaxed), self.capacity),
+            QueueLevel::new(self.deferred_probes.lock().len(), self.congestion_threshold()),
         )
     }
 
     pub fn is_congested(&self) -> bool {
-        self.pending_total.load(Ordering::Relaxed) > CONGESTION_THRESHOLD
+        self.pending_total.load(Ordering::Relaxed) > self.congestion_threshold()
     }
 
     /// Whether `count` more probes would be sent or deferred, rather than dropped.
     pub fn has_capacity_for_probes(&self, count: usize) -> bool {
-        !self.is_congested() || self.deferred_probes.lock().len() + count <= CONGESTION_THRESHOLD
+        !self.is_congested() || self.deferred_probes.lock().len() + count <= self.congestion_threshold()
     }
 
     /// Defers a probe, or drops it if too many are deferred (P7).
     pub fn defer_probe(&self, from: Jid, to: Jid) {
         let mut deferred_probes = self.deferred_probes.lock();
-        if deferred_probes.len() < CONGESTION_THRESHOLD {
+        if deferred_probes.len() < self.congestion_threshold() {
             deferred_probes.insert((from, to));
         } else {
             queues::PRESENCE_PROBE_QUEUE.record_overflow();
@@ -119,15 +133,23 @@ impl Lanes {
         std::iter::from_fn(|| deferred_probes.pop_first()).take(BATCH_SIZE).collect()
     }
 
-    /// Queues a stanza or broadcast, or returns it if the forwarding queues are full.
-    pub fn push(&self, shard: ShardId, forward: ForwardItem) -> Result<(), ForwardItem> {
-        if self.pending_total.load(Ordering::SeqCst) >= PENDING_STANZAS_MAX {
-            queues::FORWARD_QUEUE.record_overflow();
-            return Err(forward);
+    /// Whether a lane refuses new work. Each lane keeps its share of the capacity, so that one slow shard does not block the others.
+    pub fn is_full(&self, shard: ShardId, shard_count: u32) -> bool {
+        self.pending_count() >= self.capacity
+            && self.with_lane(shard, |lane| lane.pending_count()) * shard_count as usize >= self.capacity
+    }
+
+    /// Queues a stanza, or the parts of one broadcast. The forwarding task sees them all at once.
+    pub fn push(&self, items: impl IntoIterator<Item = (ShardId, QueuedForward)>) {
+        let mut ready = self.ready.lock();
+        ready.last_push_number += 1;
+        for (shard, mut item) in items {
+            item.push_number = ready.last_push_number;
+            self.with_lane(shard, |lane| lane.push(item));
+            ready.shards.push(shard);
         }
-        self.with_lane(shard, |lane| lane.push(QueuedForward::new(forward)));
-        self.wake_shard(shard);
-        Ok(())
+        drop(ready);
+        self.wake.notify_one();
     }
 
     /// Queues a stanza that this router's leader gave back when its term ended, ahead of newer stanzas.
@@ -209,10 +231,14 @@ impl Lanes {
         }
     }
 
-    /// Waits until some forwarding queues may be able to send again, and returns their shards.
-    pub async fn wait_for_ready_shards(&self) -> Vec<ShardId> {
+    /// Waits until some forwarding queues may be able to send again.
+    pub async fn wait_until_ready(&self) {
         self.wake.notified().await;
-        std::mem::take(&mut *self.ready_shards.lock())
+    }
+
+    pub fn take_ready(&self) -> ReadyLanes {
+        let mut ready = self.ready.lock();
+        ReadyLanes { shards: std::mem::take(&mut ready.shards), ..*ready }
     }
 
     /// The number of stanzas that are queued or in flight to other routers.
@@ -230,9 +256,9 @@ impl Lanes {
 
     /// Wakes the forwarding task to send a shard's queued stanzas.
     pub fn wake_shard(&self, shard: ShardId) {
-        let mut ready = self.ready_shards.lock();
-        if ready.last() != Some(&shard) {
-            ready.push(shard);
+        let mut ready = self.ready.lock();
+        if ready.shards.last() != Some(&shard) {
+            ready.shards.push(shard);
         }
         drop(ready);
         self.wake.notify_one();
@@ -292,7 +318,7 @@ impl LaneTicket {
 
     /// Removes the stanza from its forwarding queue, and returns the ack guard that it was queued with.
     pub fn take_original_guard(&self) -> AckGuard {
-        self.complete().map(|pending| pending.forward.into_guard()).unwrap_or_default()
+        self.complete().map(|mut pending| pending.forward.take_guard()).unwrap_or_default()
     }
 
     /// Requeues the stanza, which is retransmitted at the next tick or to the next leader.
@@ -316,12 +342,13 @@ mod tests {
     /// If the probe were dropped, a contact that went offline would appear online forever.
     #[test]
     fn deferred_presence_probe_is_released_once_the_backlog_shrinks() {
-        let (lanes, shard) = (Lanes::default(), ShardId(0));
+        let (lanes, shard) = (Lanes::new(16), ShardId(0));
         let probe = || Arc::new(Envelope::new(StanzaType::Presence(PresenceType::Probe)));
-        for _ in 0..=CONGESTION_THRESHOLD {
+        for _ in 0..16 {
             let routed = RoutedStanza { stanza: probe(), ingress: None, guard: AckGuard::none() };
-            lanes.push(shard, ForwardItem::Single(routed)).expect("the lanes have capacity");
+            lanes.push([(shard, QueuedForward::new(ForwardItem::Single(routed)))]);
         }
+        assert!(lanes.is_full(shard, 2) && !lanes.is_full(ShardId(1), 2));
         let jid = |text: &str| Jid::parse(text).expect("a JID");
         let addresses = (jid("juliet@example.com/balcony"), jid("coven@rooms.example.com/firstwitch"));
         for _ in 0..2 {

@@ -6,6 +6,7 @@
 //! | `stanzas`, `commands` | routing and bouncing stanzas; routing administrators' commands |
 //! | `ack_guard`, `forward_replies` | tracks a frame until its work is done; acks it to the router that forwarded it |
 //! | `lanes`, `lane`, `queued` | the queues for other shards, their order and their timeouts |
+//! | `credits`, `stalled` | backpressure on rooms; the backlog for an unreachable shard |
 //! | `message_id`, `broadcast` | a message's deduplication id; a stanza for many sessions |
 //! | `managers` | the frames queued for connection managers |
 
@@ -13,6 +14,7 @@ mod ack_guard;
 mod broadcast;
 pub mod commands;
 mod core;
+pub mod credits;
 mod feed;
 pub mod forward_replies;
 pub mod lane;
@@ -21,6 +23,7 @@ mod leaders;
 pub mod managers;
 mod message_id;
 pub mod queued;
+mod stalled;
 mod stanzas;
 
 pub use self::ack_guard::{AckGuard, BounceSlot, FrameOwner, RoutedStanza};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use vesta_xmpp::hash::HashSet;
-use vesta_xmpp::{BareJid, Flags, Jid, StanzaError, StanzaType};
+use vesta_xmpp::{BareJid, Envelope, Flags, Jid, StanzaError};
 
 use super::lane::Lane;
 use super::{AckGuard, Broadcast, RoutedStanza, RouterCore};
@@ -12,15 +12,17 @@ use crate::clock;
 
 /// How long a stanza waits for a leader before it is bounced. The timer pauses while the stanza is in flight. It also pauses while the
 /// sender's leadership is suspended, because the next leader would resend the stanza out of order (P3).
-const STANZA_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a broadcast waits for a leader. This is longer than quorum recovery takes, because missed presence is never repeated.
-const BROADCAST_TIMEOUT: Duration = Duration::from_secs(120);
-/// The most broadcast messages per shard that get [`BROADCAST_TIMEOUT`]. They are delivered in one burst, which must fit an outbox.
-pub const BROADCASTS_PER_SHARD_MAX: usize = 1_000;
+pub const STANZA_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 pub struct QueuedForward {
     pub forward: ForwardItem,
+    /// Orders the items of all lanes. The parts of one broadcast share it. 0 for an item that a local leader has given back.
+    pub push_number: u64,
+    /// Whether the item results from accepted work, so that no sender would see its failure. It does not time out.
+    pub is_accepted: bool,
+    /// Marks the item for removal from a [stalled lane](super::stalled).
+    pub is_discarded: bool,
     /// When the stanza was last queued. Meaningless while it is in flight.
     queued_at: Instant,
     /// The total time that the stanza waited before it was last sent.
@@ -29,17 +31,20 @@ pub struct QueuedForward {
 
 impl QueuedForward {
     pub fn new(forward: ForwardItem) -> Self {
-        Self { forward, queued_at: clock::monotonic_now(), time_waited: Duration::ZERO }
+        let is_accepted = matches!(forward, ForwardItem::Broadcast(_));
+        Self {
+            forward,
+            push_number: 0,
+            is_accepted,
+            is_discarded: false,
+            queued_at: clock::monotonic_now(),
+            time_waited: Duration::ZERO,
+        }
     }
 
-    fn has_waited(&self, time: Duration, now: Instant) -> bool {
-        self.time_waited + now.saturating_duration_since(self.queued_at) >= time
+    pub fn is_overdue(&self, now: Instant) -> bool {
+        self.time_waited + now.saturating_duration_since(self.queued_at) >= STANZA_TIMEOUT
             && self.forward.guard().has_origin_been_active_for(STANZA_TIMEOUT, now)
-    }
-
-    fn has_timed_out(&self, now: Instant, is_congested: bool) -> bool {
-        let is_broadcast = matches!(self.forward, ForwardItem::Broadcast(_));
-        self.has_waited(if is_broadcast && !is_congested { BROADCAST_TIMEOUT } else { STANZA_TIMEOUT }, now)
     }
 
     /// Copies the stanza for the leader, with `guard` in place of its own guard.
@@ -94,10 +99,10 @@ impl ForwardItem {
         }
     }
 
-    fn is_broadcast_message(&self) -> bool {
+    pub fn stanza_and_recipients(&self) -> (&Arc<Envelope>, &[Jid]) {
         match self {
-            ForwardItem::Single(_) => false,
-            ForwardItem::Broadcast(broadcast) => matches!(broadcast.stanza.kind, StanzaType::Message(_)),
+            ForwardItem::Single(routed) => (&routed.stanza, routed.stanza.to.as_slice()),
+            ForwardItem::Broadcast(broadcast) => (&broadcast.stanza, &broadcast.recipients),
         }
     }
 
@@ -108,46 +113,32 @@ impl ForwardItem {
         }
     }
 
-    pub fn into_guard(self) -> AckGuard {
-        match self {
-            ForwardItem::Single(routed) => routed.guard,
-            ForwardItem::Broadcast(broadcast) => broadcast.guard,
-        }
+    pub fn take_guard(&mut self) -> AckGuard {
+        let (ForwardItem::Single(RoutedStanza { guard, .. }) | ForwardItem::Broadcast(Broadcast { guard, .. })) = self;
+        std::mem::take(guard)
     }
 
-    pub fn mark_done(self) {
-        self.into_guard().mark_done();
+    pub fn mark_done(mut self) {
+        self.take_guard().mark_done();
     }
 
-    /// Bounces a stanza, or drops a broadcast, which some recipients may have already.
+    /// Bounces a stanza, or reports the loss of a broadcast.
     pub fn fail(self, router: &Arc<RouterCore>, error: &StanzaError) {
         match self {
             ForwardItem::Single(routed) => router.fail_stanza(routed, error),
             ForwardItem::Broadcast(broadcast) => {
-                tracing::warn!(%error, recipients = broadcast.recipients.len(), "broadcast dropped for some recipients; check `vesta ctl cluster status`");
+                router.report_loss(&broadcast.stanza, &broadcast.recipients);
                 broadcast.guard.mark_done();
             }
         }
     }
 }
 
-/// Takes the ack guards of overdue broadcasts, so that their senders stop waiting. The broadcasts stay queued.
-pub fn take_overdue_guards(lane: &mut Lane<QueuedForward>, now: Instant) -> Vec<AckGuard> {
-    let late = lane.unsent_mut().filter(|it| it.has_waited(STANZA_TIMEOUT, now));
-    let guards = late.filter_map(|it| match &mut it.forward {
-        ForwardItem::Broadcast(broadcast) => Some(std::mem::take(&mut broadcast.guard)),
-        ForwardItem::Single(_) => None,
-    });
-    guards.filter(AckGuard::is_awaited).collect()
-}
-
 /// Removes the stanzas that have timed out, with all later stanzas between the same addresses (P3), unless some of those are still in
-/// flight. If `is_congested`, broadcasts get the same short timeout as other stanzas.
-pub fn take_expired(lane: &mut Lane<QueuedForward>, now: Instant, is_congested: bool) -> Vec<QueuedForward> {
-    let are_too_many = lane.unsent().filter(|it| it.forward.is_broadcast_message()).count() > BROADCASTS_PER_SHARD_MAX;
-    let is_late =
-        |it: &QueuedForward| it.has_timed_out(now, is_congested || (are_too_many && it.forward.is_broadcast_message()));
-    let late: Vec<_> = lane.unsent().filter(|it| is_late(it)).map(|it| it.forward.sender_and_recipient()).collect();
+/// flight.
+pub fn take_expired(lane: &mut Lane<QueuedForward>, now: Instant) -> Vec<QueuedForward> {
+    let late = lane.unsent().filter(|it| !it.is_accepted && it.is_overdue(now));
+    let late: Vec<_> = late.map(|it| it.forward.sender_and_recipient()).collect();
     if late.is_empty() {
         return Vec::new();
     }
@@ -156,15 +147,16 @@ pub fn take_expired(lane: &mut Lane<QueuedForward>, now: Instant, is_congested: 
         address_pairs.remove(&sender_and_recipient);
     }
     lane.take_if(|it| match it.forward.sender_and_recipient() {
+        _ if it.is_accepted => false,
         Some(sender_and_recipient) => address_pairs.contains(&sender_and_recipient),
-        None => is_late(it),
+        None => it.is_overdue(now),
     })
 }
 
 #[cfg(test)]
 mod tests {
     use vesta_wire::{NodeId, Term};
-    use vesta_xmpp::{Envelope, MessageType, PresenceType};
+    use vesta_xmpp::{MessageType, PresenceType, StanzaType};
 
     use super::super::lane::Destination;
     use super::*;
@@ -201,12 +193,12 @@ mod tests {
             lane.mark_refused(refused);
         }
         let now = clock::monotonic_now();
-        assert_eq!(ids(take_expired(&mut lane, now, false)), [""; 0]);
+        assert_eq!(ids(take_expired(&mut lane, now)), [""; 0]);
         let late = now + STANZA_TIMEOUT;
-        assert_eq!(ids(take_expired(&mut lane, late, false)), ["a", "b"], "Romeo's second stanza is still in flight");
+        assert_eq!(ids(take_expired(&mut lane, late)), ["a", "b"], "Romeo's second stanza is still in flight");
         lane.mark_refused(3);
         lane.push(message_from("romeo", "3"));
-        assert_eq!(ids(take_expired(&mut lane, late, false)), ["1", "2", "3"]);
+        assert_eq!(ids(take_expired(&mut lane, late)), ["1", "2", "3"]);
     }
 
     /// P3: the room may have a new leader by the time the broadcast arrives, however short the delay.
@@ -216,30 +208,5 @@ mod tests {
         let broadcast = Broadcast { stanza, recipients: Arc::default(), guard: AckGuard::none(), term: Term(7) };
         let forward = QueuedForward::new(ForwardItem::Broadcast(broadcast)).copy_with_guard(AckGuard::none());
         assert!(matches!(forward, ForwardItem::Broadcast(Broadcast { term: Term(7), .. })), "{forward:?}");
-    }
-
-    /// Room messages get the longer timeout only while they fit into the forwarding queues and into a client's outbox (P7).
-    #[test]
-    fn room_messages_stay_queued_longer_than_other_stanzas() {
-        let room_broadcast = |kind| {
-            let (stanza, recipients, guard) = (Arc::new(Envelope::new(kind)), Arc::default(), AckGuard::none());
-            QueuedForward::new(ForwardItem::Broadcast(Broadcast { stanza, recipients, guard, term: Term(1) }))
-        };
-        let groupchat = || room_broadcast(StanzaType::Message(MessageType::Groupchat));
-        let mut lane = Lane::default();
-        lane.push(groupchat());
-        lane.push(message_from("romeo", "1"));
-        let late = clock::monotonic_now() + STANZA_TIMEOUT;
-        assert_eq!(ids(take_expired(&mut lane, late, false)), ["1"]);
-        assert_eq!(take_expired(&mut lane, late, true).len(), 1);
-        lane.push(groupchat());
-        assert_eq!(take_expired(&mut lane, clock::monotonic_now() + BROADCAST_TIMEOUT, false).len(), 1);
-        lane.push(room_broadcast(StanzaType::Presence(PresenceType::Unavailable)));
-        (0..=BROADCASTS_PER_SHARD_MAX).for_each(|_| lane.push(groupchat()));
-        assert_eq!(
-            take_expired(&mut lane, clock::monotonic_now() + STANZA_TIMEOUT, false).len(),
-            BROADCASTS_PER_SHARD_MAX + 1
-        );
-        assert_eq!(lane.pending_count(), 1, "the unavailable presence stays queued");
     }
 }

@@ -2,15 +2,18 @@
 
 use std::sync::Arc;
 
-use vesta_engine::SessionKey;
+use smallvec::SmallVec;
+use vesta_engine::{DomainKind, SessionKey};
 use vesta_wire::forward::IngressId;
 use vesta_wire::ids::shard_of;
 use vesta_wire::{ShardId, Term};
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::stanza_error::Condition;
-use vesta_xmpp::{DedupKey, Envelope, Flags, Jid, PresenceType, StanzaError, StanzaType};
+use vesta_xmpp::{DedupKey, Envelope, Flags, Jid, MessageType, PresenceType, StanzaError, StanzaType};
 
+use super::queued::QueuedForward;
 use super::{AckGuard, Broadcast, ForwardItem, MessageId, RoutedStanza, RouterCore, with_duplicate_flag};
+use crate::metrics::queues::FORWARD_QUEUE;
 
 impl RouterCore {
     /// Routes a stanza to the shard of its `to` address, or bounces it if it cannot be routed.
@@ -40,7 +43,7 @@ impl RouterCore {
         }
     }
 
-    pub(super) fn send_to_shard(self: &Arc<Self>, shard: ShardId, forward: ForwardItem) {
+    fn send_to_shard(self: &Arc<Self>, shard: ShardId, forward: ForwardItem) {
         // Queued stanzas go first (P3). A leader that is stepping down still accepts stanzas, so that they stay behind the queued work that
         // it forwards to its successor.
         let leader = if self.lanes.is_idle(shard) { self.local_leader(shard, false) } else { None };
@@ -54,23 +57,43 @@ impl RouterCore {
         }
     }
 
-    /// Sends a stanza that has no `to` attribute to the addresses in `to`, as one copy per shard. `term` is the term of the leader of the
+    /// Sends a stanza to each shard's recipients. The parts for other routers are queued together, so that they share frames.
+    pub(super) fn send_to_shards(
+        self: &Arc<Self>,
+        stanza: &Arc<Envelope>,
+        parts: impl IntoIterator<Item = (ShardId, Arc<[Jid]>)>,
+        term: Term,
+        guard: AckGuard,
+    ) {
+        let parts = parts.into_iter().map(|(shard, recipients)| {
+            self.metrics.count_routed_stanza();
+            (
+                shard,
+                ForwardItem::Broadcast(Broadcast { stanza: stanza.clone(), recipients, guard: guard.clone(), term }),
+            )
+        });
+        let (local, remote): (SmallVec<[_; 1]>, _) =
+            parts.partition(|(shard, _)| self.config.is_single_node() || self.local_leader(*shard, false).is_some());
+        if !remote.is_empty() {
+            self.lanes.push(remote.into_iter().map(|(shard, part)| (shard, QueuedForward::new(part))));
+        }
+        local.into_iter().for_each(|(shard, part)| self.send_to_shard(shard, part));
+        guard.mark_done();
+    }
+
+    /// Sends a stanza that has no `to` attribute to the addresses in `to`, as one frame per router. `term` is the term of the leader of the
     /// sender's shard.
     pub fn broadcast(self: &Arc<Self>, stanza: &Arc<Envelope>, to: &[Jid], term: Term, guard: AckGuard) {
         self.metrics.count_broadcast(stanza);
         self.metrics.observe_fan_out(stanza.kind, to.len());
-        let send = |shard, recipients| {
-            self.metrics.count_routed_stanza();
-            let (stanza, guard) = (stanza.clone(), guard.clone());
-            self.send_to_shard(shard, ForwardItem::Broadcast(Broadcast { stanza, recipients, guard, term }));
-        };
-        let (mut by_shard, is_single) = (HashMap::<ShardId, Vec<Jid>>::default(), to.len() == 1);
+        let mut by_shard = HashMap::<ShardId, Vec<Jid>>::default();
+        let is_single = to.len() == 1;
         for to in to {
             if self.engine().routes().is_local(to.domain()) {
                 let shard = shard_of(to.bare_str(), self.shard_count());
                 // A single recipient, as for a node's last published item or a room's occupant list, needs no grouping by shard.
                 match is_single {
-                    true => send(shard, Arc::<[Jid]>::from([to.clone()])),
+                    true => return self.send_to_shards(stanza, [(shard, [to.clone()].into())], term, guard),
                     false => by_shard.entry(shard).or_default().push(to.clone()),
                 }
             } else {
@@ -79,8 +102,7 @@ impl RouterCore {
                 self.route(RoutedStanza { stanza, ingress: None, guard: guard.clone() });
             }
         }
-        by_shard.into_iter().for_each(|(shard, recipients)| send(shard, recipients.into()));
-        guard.mark_done();
+        self.send_to_shards(stanza, by_shard.into_iter().map(|(shard, to)| (shard, to.into())), term, guard);
     }
 
     /// Like [`RouterCore::broadcast`], to all online accounts of `domain` but those in `except`. Each shard finds its own recipients.
@@ -99,13 +121,7 @@ impl RouterCore {
         for account in except {
             by_shard[shard_of(account.bare_str(), shard_count).0 as usize].push(account.clone());
         }
-        for (recipients, shard) in by_shard.into_iter().zip(0..) {
-            self.metrics.count_routed_stanza();
-            let broadcast =
-                Broadcast { stanza: stanza.clone(), recipients: recipients.into(), guard: guard.clone(), term };
-            self.send_to_shard(ShardId(shard), ForwardItem::Broadcast(broadcast));
-        }
-        guard.mark_done();
+        self.send_to_shards(&stanza, (0..).map(ShardId).zip(by_shard.into_iter().map(Into::into)), term, guard);
     }
 
     /// The deduplication key by which the recipient's session recognises a retransmitted frame. A single process needs none.
@@ -147,12 +163,41 @@ impl RouterCore {
         }
     }
 
-    /// Queues a stanza or broadcast for forwarding to its shard's leader.
+    /// Queues a stanza or broadcast for forwarding to its shard's leader. A full lane refuses only new work.
     pub fn queue_forward(self: &Arc<Self>, shard: ShardId, forward: ForwardItem) {
-        if let Err(forward) = self.lanes.push(shard, forward) {
-            let busy = StanzaError::new(Condition::ResourceConstraint)
-                .with_text("The server is too busy to route this stanza. Try again later.");
-            forward.fail(self, &busy);
+        let mut item = QueuedForward::new(forward);
+        if let ForwardItem::Single(RoutedStanza { stanza, ingress: None, .. }) = &item.forward
+            && let StanzaType::Message(kind) = stanza.kind
+        {
+            item.is_accepted = kind == MessageType::Error || self.is_from_service(stanza);
+        }
+        if item.is_accepted || !self.lanes.is_full(shard, self.shard_count()) {
+            return self.lanes.push([(shard, item)]);
+        }
+        FORWARD_QUEUE.record_overflow();
+        let busy = StanzaError::new(Condition::ResourceConstraint)
+            .with_text("The server is too busy to route this stanza. Try again later.");
+        item.forward.fail(self, &busy);
+    }
+
+    fn is_from_service(&self, stanza: &Envelope) -> bool {
+        stanza.from.as_ref().is_some_and(|from| self.engine().routes().kind(from.domain()) == Some(DomainKind::Service))
+    }
+
+    /// Counts an accepted stanza that cannot reach its recipients. A room gets an error for each, so it removes them, and they rejoin.
+    pub(super) fn report_loss(self: &Arc<Self>, stanza: &Envelope, recipients: &[Jid]) {
+        self.metrics.count_lost_stanzas(recipients.len());
+        tracing::warn!(
+            "dropped an accepted stanza for an unreachable or overloaded destination; check `vesta ctl cluster status`"
+        );
+        let is_missed = match stanza.kind {
+            StanzaType::Message(kind) => kind == MessageType::Groupchat && !stanza.is_ephemeral(),
+            StanzaType::Presence(_) | StanzaType::Iq(_) => true,
+        };
+        if is_missed && self.is_from_service(stanza) && !stanza.flags.has(Flags::FEED) {
+            for to in recipients.iter().filter(|to| to.is_full()) {
+                self.bounce(&stanza.clone().with_to(to.clone()), &Condition::RecipientUnavailable.into());
+            }
         }
     }
 
@@ -162,6 +207,15 @@ impl RouterCore {
             return;
         }
         guard.record_error(error.condition);
+        // A room would ignore this error, and its occupant would never learn of the gap.
+        if error.condition == Condition::ResourceConstraint
+            && stanza.kind == StanzaType::Message(MessageType::Groupchat)
+            && ingress.is_none()
+            && self.is_from_service(&stanza)
+        {
+            self.report_loss(&stanza, stanza.to.as_slice());
+            return guard.mark_done();
+        }
         // A probe that the server generated needs no error reply.
         if ingress.is_none() && stanza.kind == StanzaType::Presence(PresenceType::Probe) {
             return guard.mark_done();

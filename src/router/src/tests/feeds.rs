@@ -177,7 +177,7 @@ async fn message_to_online_and_offline_subscribers_reads_nothing_once_warm() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn full_watcher_queue_drops_pushes_but_no_messages() {
+async fn full_watcher_queue_drops_neither_pushes_nor_messages() {
     let mut it = FeedFixture::new().await;
     it.enable_push().await;
     it.manager.close_stream(it.phone);
@@ -188,7 +188,7 @@ async fn full_watcher_queue_drops_pushes_but_no_messages() {
         it.send(it.romeo, 1);
         it.settle().await;
         let has_push = it.manager.take_inbox(it.romeo).iter().any(|it| it.kind == StanzaType::Iq(IqType::Set));
-        assert_eq!(has_push, !is_full);
+        assert!(has_push);
     }
     let tablet = it.manager.bind_available(&it.juliet, "tablet").await;
     it.assert_receives_from(tablet, 0).await;

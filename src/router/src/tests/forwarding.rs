@@ -13,7 +13,7 @@ use vesta_xmpp::{BareJid, Envelope, FullJid, Jid, MessageType, PresenceType, Sta
 
 use super::manager::FakeManager;
 use super::test_cluster::{ROUTER_NAMES, SHARD_COUNT, TestCluster, await_with_timeout, shard_of_account};
-use crate::routing::lanes::PENDING_STANZAS_MAX;
+
 use crate::routing::queued::ForwardItem;
 use crate::routing::{AckGuard, RoutedStanza};
 use crate::shard::leader::QUEUED_EVENTS_PER_SENDER_MAX;
@@ -53,6 +53,7 @@ impl FakeRouter {
             recipients,
             term,
             trace: Trace::NONE,
+            further_parts: Vec::new(),
         };
         self.link.sender.send(frame).await.expect("the link is up");
     }
@@ -76,6 +77,7 @@ impl FakeRouter {
                 recipients: vec![recipient.clone().into()],
                 term: Term(term),
                 trace: Trace::NONE,
+                further_parts: Vec::new(),
             };
             self.link.sender.send(frame).await.expect("the link is up");
         }
@@ -187,10 +189,10 @@ async fn stale_room_presence_is_delivered_when_the_room_cannot_be_queried() {
     let (verona, other_shard) = (cluster.router(ROUTER_NAMES[0]), ShardId((receiving.shard.0 + 1) % SHARD_COUNT));
     verona.set_leader_active(other_shard, false);
     let user = |number: usize| Jid::parse(&format!("witch{number}@example.com/broom")).expect("a JID");
-    for number in 0..=PENDING_STANZAS_MAX / 4 {
+    for number in 0..=verona.config.queue_limits.pending_stanzas / 4 {
         let probe = Envelope::new(StanzaType::Presence(PresenceType::Probe));
         let arrived = RoutedStanza { stanza: Arc::new(probe), ingress: None, guard: AckGuard::none() };
-        verona.lanes.push(other_shard, ForwardItem::Single(arrived)).expect("the lanes have capacity");
+        verona.queue_forward(other_shard, ForwardItem::Single(arrived));
         verona.lanes.defer_probe(user(number), recipient.clone().into());
     }
     sender.send_reordered_presence(&cluster, manager.jid(receiving)).await;

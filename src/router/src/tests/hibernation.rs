@@ -117,10 +117,12 @@ async fn hibernating_session_gets_pushes_and_resumes_after_a_handover() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn hibernating_session_and_its_chat_messages_survive_a_killed_leader() {
+async fn hibernating_session_and_its_messages_survive_a_killed_leader() {
     let mut it = PushFixture::new().await;
     it.phone_manager.lose_connection(it.phone_session);
-    it.send_groupchat("quiet", "dropped").await;
+    it.send_groupchat("quiet", "counted").await;
+    it.send_groupchat("busy", "only").await;
+    it.send_groupchat("quiet", "first").await;
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
     it.phone_manager.drop_session(it.phone_session);
     it.manager.send_xml(it.romeo_session, &chat_message_xml(&it.juliet, "chat"));
@@ -128,7 +130,9 @@ async fn hibernating_session_and_its_chat_messages_survive_a_killed_leader() {
     it.cluster.kill(ROUTER_NAMES[0]);
     it.run_for(PAST_RESUMPTION_TIMEOUT).await;
     it.assert_push_sent("last").await;
-    assert_eq!(it.resume_and_collect_ids(0).await, ["chat", "last"]);
+    let mut ids = it.resume_and_collect_ids(1).await;
+    assert_eq!(ids.extract_if(.., |id| id == "only").count(), 1);
+    assert_eq!(ids, ["chat", "first", "last"]);
 }
 
 /// The connection is lost silently, so the manager takes messages until the outbox is full.

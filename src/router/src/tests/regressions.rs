@@ -75,6 +75,7 @@ impl RoomFixture {
             recipients: Vec::new(),
             term: Term(0),
             trace: Trace::NONE,
+            further_parts: Vec::new(),
         };
         self.link.sender.send(frame).await.expect("the link is up");
         self.manager.process_frames_until_idle(IDLE_TIMEOUT).await;

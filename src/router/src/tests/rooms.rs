@@ -17,7 +17,10 @@ use vesta_xmpp::{BareJid, Envelope, FullJid, MessageType, PresenceType, StanzaTy
 
 use super::manager::{FakeManager, to_xml};
 use super::resumption::SECRET_DIGEST;
-use super::test_cluster::{ROUTER_NAMES, SHARD_COUNT, TestCluster, await_with_timeout, shard_of_account};
+use super::test_cluster::{
+    QUEUE_LIMITS, ROUTER_NAMES, SHARD_COUNT, TINY_QUEUES, TestCluster, await_with_timeout, shard_of_account,
+};
+use crate::QueueLimits;
 use crate::cluster::shards::{set_leader_active, transfer_all_leaderships};
 
 /// A room with one occupant per test account, spread over two connection managers.
@@ -74,6 +77,27 @@ impl RoomFixture {
         }
     }
 
+    /// Makes the first occupant, whose shard is on the room's router, send messages, and waits until they are accepted.
+    async fn send_from_first(&mut self, count: usize) {
+        let (manager_index, session, sent) = &mut self.occupants[0];
+        for _ in 0..count {
+            let xml = format!("<message type='groupchat' id='0-{sent}' to='{}'><body>!</body></message>", self.room);
+            self.managers[*manager_index].send_xml(*session, &xml);
+            *sent += 1;
+        }
+        await_with_timeout("the messages are accepted", async {
+            while self.unaccepted_count() > 0 {
+                self.process_frames_until_idle().await;
+            }
+        })
+        .await;
+    }
+
+    fn set_second_router_active(&self, is_active: bool) {
+        let router = self.cluster.router(ROUTER_NAMES[1]);
+        router.all_shard_leaders().iter().for_each(|leader| set_leader_active(&router, leader, is_active));
+    }
+
     /// Changes an occupant's presence.
     fn set_show(&mut self, occupant: usize, show: &str) {
         let (manager_index, session, _) = self.occupants[occupant];
@@ -95,13 +119,13 @@ impl RoomFixture {
         tokio::join!(one.process_frames_until_idle(idle_time), other.process_frames_until_idle(idle_time));
     }
 
-    /// The number of fan-out copies sent over links in the whole cluster.
-    fn fan_out_copy_count(&self) -> u64 {
+    /// The sum of a counter over all routers.
+    fn count(&self, counter: &str) -> u64 {
         let of_router = |name| {
             let (mut registry, mut text) = (Registry::default(), String::new());
             self.cluster.router(name).metrics.register(&mut registry);
             encode(&mut text, &registry).expect("writing to a string cannot fail");
-            let value = text.lines().find_map(|line| line.strip_prefix("vesta_router_stanzas_spread_copies_total "));
+            let value = text.lines().find_map(|line| line.strip_prefix(&format!("vesta_router_{counter}_total ")));
             value.and_then(|value| value.parse::<u64>().ok()).expect("the metric exists")
         };
         ROUTER_NAMES.into_iter().map(of_router).sum()
@@ -234,23 +258,58 @@ async fn room_message_for_an_unreachable_manager_is_delivered_by_the_next_leader
 /// P5: a leaderless shard delays the sender by at most ten seconds. Its occupants receive every message once it has a leader.
 #[tokio::test(start_paused = true)]
 async fn room_messages_wait_for_leaderless_occupant_shards() {
+    for limits in [QueueLimits::DEFAULT, TINY_QUEUES] {
+        QUEUE_LIMITS.set(limits);
+        let mut fixture = RoomFixture::new().await;
+        fixture.set_second_router_active(false);
+        fixture.send_from_first(40).await;
+        assert!(fixture.cluster.router(ROUTER_NAMES[0]).lanes.pending_count() <= limits.pending_stanzas);
+        fixture.set_second_router_active(true);
+        fixture.assert_delivered().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn occupant_who_loses_unarchived_messages_is_told_to_rejoin() {
+    QUEUE_LIMITS.set(TINY_QUEUES);
     let mut fixture = RoomFixture::new().await;
+    let no_archive = "<field var='muc#roomconfig_enablearchiving'><value>0</value></field>";
+    let [one, other] = &mut fixture.managers;
+    other
+        .process_frames_during("configuration", configure_room(one, fixture.occupants[0].1, &fixture.room, no_archive))
+        .await;
+    fixture.set_second_router_active(false);
+    fixture.send_from_first(40).await;
+    fixture.set_second_router_active(true);
     fixture.process_frames_until_idle().await;
-    let padua = fixture.cluster.router(ROUTER_NAMES[1]);
-    let leaderships = padua.all_shard_leaders();
-    leaderships.iter().for_each(|shard_leader| set_leader_active(&padua, shard_leader, false));
-    // Verona leads the first occupant's shard, as it does the room's.
-    let (manager_index, session, sent) = &mut fixture.occupants[0];
-    let xml = format!("<message type='groupchat' id='0-{sent}' to='{}'><body>!</body></message>", fixture.room);
-    fixture.managers[*manager_index].send_xml(*session, &xml);
-    *sent += 1;
-    await_with_timeout("the sender's message is accepted", async {
-        while fixture.unaccepted_count() > 0 {
-            fixture.process_frames_until_idle().await;
-        }
-    })
-    .await;
-    leaderships.iter().for_each(|shard_leader| set_leader_active(&padua, shard_leader, true));
+    for (index, (manager, session, _)) in fixture.occupants.clone().into_iter().enumerate() {
+        let own = Some(fixture.occupant_jid(index).into());
+        let is_removed =
+            fixture.managers[manager].take_inbox(session).iter().any(|it| is_unavailable(it) && it.from == own);
+        assert_eq!(is_removed, fixture.cluster.leader(session.shard) == Some(ROUTER_NAMES[1]));
+    }
+    assert!(fixture.count("stanzas_lost") > 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn burst_beyond_the_queues_is_slowed_and_takes_one_frame_per_router() {
+    QUEUE_LIMITS.set(TINY_QUEUES);
+    let mut fixture = RoomFixture::new().await;
+    let frames_before = fixture.count("stanzas_forwarded");
+    fixture.send_from_first(200).await;
+    assert_eq!(fixture.count("stanzas_forwarded") - frames_before, 200 * 2);
+    assert!(fixture.count("backpressure_waits") > 0);
+    fixture.assert_delivered().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn burst_longer_than_the_history_survives_the_rooms_leader() {
+    let mut fixture = RoomFixture::new().await;
+    fixture.set_second_router_active(false);
+    fixture.send_from_first(150).await;
+    fixture.cluster.kill(ROUTER_NAMES[0]);
+    fixture.set_second_router_active(true);
+    fixture.send_from_all(1);
     fixture.assert_delivered().await;
 }
 
@@ -308,13 +367,13 @@ async fn room_message_crosses_each_link_once() {
     routers.remove(leader(shard_of_account(&fixture.room)));
     let link_count = routers.len() as u64 + links.len() as u64;
     for messages in [1, 3] {
-        let before = fixture.fan_out_copy_count();
+        let before = fixture.count("stanzas_spread_copies");
         let (manager_index, session, _) = fixture.occupants[0];
         let message = format!("<message type='groupchat' to='{}'><body>!</body></message>", fixture.room);
         (0..messages).for_each(|_| fixture.managers[manager_index].send_xml(session, &message));
         fixture.process_frames_until_idle().await;
         // Copies are counted by the stanza's memory address, so two stanzas may be counted as one.
-        let fan_out_copies = fixture.fan_out_copy_count() - before;
+        let fan_out_copies = fixture.count("stanzas_spread_copies") - before;
         assert!(
             (1..=messages * link_count).contains(&fan_out_copies),
             "{fan_out_copies} copies of {messages} went over {link_count} links"

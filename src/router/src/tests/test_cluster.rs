@@ -1,5 +1,6 @@
 //! A test cluster in one process: routers, their shared store, and a simulated network that can be partitioned.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -41,7 +42,7 @@ use crate::cluster::shards::transfer_all_leaderships;
 use crate::meta::plan;
 use crate::raft::simulated::DiskImage;
 use crate::raft::{RaftHost, RaftSettings};
-use crate::{Dialers, LinkAcceptor, LogLocation, Router, RouterConfig, RouterMetrics, RouterParts};
+use crate::{Dialers, LinkAcceptor, LogLocation, QueueLimits, Router, RouterConfig, RouterMetrics, RouterParts};
 
 /// The only virtual host.
 pub(super) const HOST_DOMAIN: &str = "example.com";
@@ -486,6 +487,7 @@ impl TestCluster {
         let router = Router::new(RouterParts {
             config: RouterConfig {
                 cache_bytes: 64 << 20,
+                queue_limits: QUEUE_LIMITS.get(),
                 name: name.to_owned(),
                 address: name.to_owned(),
                 join_addresses: self.join_addresses.clone(),
@@ -660,3 +662,10 @@ pub(super) const TEST_FENCE: Fence = Fence { shard: u32::MAX, generation: 0, ter
 pub(super) fn shard_of_account(account: &BareJid) -> ShardId {
     shard_of(account.as_str(), SHARD_COUNT)
 }
+
+thread_local! {
+    /// The limits of the routers that this test starts.
+    pub(super) static QUEUE_LIMITS: Cell<QueueLimits> = const { Cell::new(QueueLimits::DEFAULT) };
+}
+
+pub(super) const TINY_QUEUES: QueueLimits = QueueLimits { pending_stanzas: 32, stalled_backlog: 16, entity_credits: 2 };

@@ -9,7 +9,7 @@ use vesta_engine::Engine;
 use vesta_router::administration::RouterAdministration;
 use vesta_router::cluster::join::stored_router_name;
 use vesta_router::raft::{RaftHost, RaftSettings, aborting_handler};
-use vesta_router::{Dialers, LogLocation, Router, RouterConfig, RouterMetrics, RouterParts};
+use vesta_router::{Dialers, LogLocation, QueueLimits, Router, RouterConfig, RouterMetrics, RouterParts};
 use vesta_storage::{Durability, PostgresOptions, SqlStore};
 
 use super::{ComposeError, identity};
@@ -153,6 +153,7 @@ pub fn single_process_config(settings: &Settings) -> RouterConfig {
         hibernation_timeout: settings.clients.push_resume_timeout.0,
         quorum_recovery_after: settings.cluster.shard_recovery_timeout.0,
         cache_bytes: settings.storage.cache_size.0 as usize,
+        queue_limits: QueueLimits::DEFAULT,
     }
 }
 
@@ -182,6 +183,7 @@ pub async fn cluster_config(settings: &Settings, data: &Path) -> Result<RouterCo
         hibernation_timeout: settings.clients.push_resume_timeout.0,
         quorum_recovery_after: cluster.shard_recovery_timeout.0,
         cache_bytes: settings.storage.cache_size.0 as usize,
+        queue_limits: QueueLimits::DEFAULT,
     })
 }
 

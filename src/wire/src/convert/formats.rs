@@ -21,7 +21,7 @@ use crate::attach::{
     AnnounceOutcome, BoundSession, DeliveryTarget, EndReason, InboundEvent, Leader, PROTOCOL_VERSION, RequestId,
     ResumedSession, ResumptionDigest, ResumptionParameters, RouterInfo, ToManager, ToRouter,
 };
-use crate::forward::{FromOwner, IngressId, ToOwner};
+use crate::forward::{BroadcastPart, FromOwner, IngressId, ToOwner};
 use crate::high_water::{BroadcastEntry, HighWaterMarks, ReceivedMessages};
 use crate::raft::{AppendRequest, Entry, GroupId, LogId, Membership, Payload, TargetReplica, Vote};
 use crate::{Epoch, ManagerName, NodeId, Sequence, SessionId, ShardId, StreamId, Term, formats, proto};
@@ -241,6 +241,7 @@ fn router_to_router_wire_format_stays_compatible() {
         recipients: Vec::new(),
         term: Term(0),
         trace: Trace::NONE,
+        further_parts: Vec::new(),
     };
     let fan_out = ToOwner::Stanza {
         request_number: 41,
@@ -251,6 +252,11 @@ fn router_to_router_wire_format_stays_compatible() {
         recipients: vec![jid().into()],
         term: Term(3),
         trace: Trace::NONE,
+        further_parts: vec![BroadcastPart {
+            shard: ShardId(9),
+            starts_retransmission: true,
+            recipients: vec![jid().into()],
+        }],
     };
     let hello = ToOwner::Hello { node: NodeId(2), version: PROTOCOL_VERSION, layout: 0 };
     check_format::<_, proto::ToOwner>(

@@ -3,12 +3,29 @@
 use vesta_xmpp::Jid;
 
 use super::{MalformedMessage, jid, required_field, trace};
-use crate::forward::{FromOwner, IngressId, ToOwner};
+use crate::forward::{BroadcastPart, FromOwner, IngressId, REQUESTS_PER_DONE_FRAME_MAX, ToOwner};
 use crate::proto::{from_owner, to_owner};
 use crate::{Epoch, NodeId, Sequence, ShardId, Term, proto};
 
-/// Maximum number of requests that one `Done` frame acknowledges.
-const REQUESTS_PER_DONE_FRAME_MAX: u32 = 65_536;
+fn parse_recipients(recipients: &[String]) -> Result<Vec<Jid>, MalformedMessage> {
+    recipients.iter().map(|it| jid(it, "stanza.recipients")).collect()
+}
+
+impl From<BroadcastPart> for to_owner::BroadcastPart {
+    fn from(part: BroadcastPart) -> Self {
+        let recipients = part.recipients.iter().map(Jid::to_string).collect();
+        Self { shard: part.shard.0, restarts: part.starts_retransmission, recipients }
+    }
+}
+
+impl TryFrom<to_owner::BroadcastPart> for BroadcastPart {
+    type Error = MalformedMessage;
+
+    fn try_from(part: to_owner::BroadcastPart) -> Result<Self, MalformedMessage> {
+        let recipients = parse_recipients(&part.recipients)?;
+        Ok(Self { shard: ShardId(part.shard), starts_retransmission: part.restarts, recipients })
+    }
+}
 
 impl From<IngressId> for proto::IngressId {
     fn from(ingress: IngressId) -> Self {
@@ -48,6 +65,7 @@ impl From<ToOwner> for proto::ToOwner {
                 recipients,
                 term,
                 trace,
+                further_parts,
             } => Frame::Stanza(to_owner::Stanza {
                 number,
                 shard: shard.0,
@@ -57,6 +75,7 @@ impl From<ToOwner> for proto::ToOwner {
                 recipients: recipients.iter().map(Jid::to_string).collect(),
                 term: term.0,
                 trace: trace::encode(trace),
+                further_parts: further_parts.into_iter().map(Into::into).collect(),
             }),
         };
         Self { frame: Some(frame) }
@@ -78,13 +97,10 @@ impl TryFrom<proto::ToOwner> for ToOwner {
                 ingress: stanza.ingress.map(TryInto::try_into).transpose()?,
                 starts_retransmission: stanza.restarts,
                 stanza: required_field(stanza.stanza, "stanza.stanza")?,
-                recipients: stanza
-                    .recipients
-                    .iter()
-                    .map(|it| jid(it, "stanza.recipients"))
-                    .collect::<Result<_, _>>()?,
+                recipients: parse_recipients(&stanza.recipients)?,
                 term: Term(stanza.term),
                 trace: trace::decode(stanza.trace),
+                further_parts: stanza.further_parts.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
             },
         })
     }

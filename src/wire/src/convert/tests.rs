@@ -408,6 +408,7 @@ fn to_owner_frame() -> impl Strategy<Value = ToOwner> {
                     recipients,
                     term,
                     trace: Trace::NONE,
+                    further_parts: Vec::new(),
                 }
             }
         ),

@@ -1,7 +1,7 @@
 //! Batches frames into gRPC messages. A batch carries many frames, plus credits for the opposite direction.
 //!
-//! A fan-out stanza takes one frame per recipient shard. Consecutive frames of a batch that have the same stanza carry it only once, in
-//! the first frame.
+//! A connection manager gets a fan-out stanza in one frame per shard. Consecutive frames of a batch that have the same stanza carry it
+//! only once, in the first frame.
 
 use std::collections::VecDeque;
 

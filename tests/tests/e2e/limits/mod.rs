@@ -32,7 +32,7 @@ const LIMITS_TESTED_ELSEWHERE: &[(&str, &str)] = &[
     ("a page of an inbox", "inbox_page_is_limited_in_bytes"),
     ("past visitors' read positions", "room_keeps_a_limited_number_of_visitors_positions"),
     ("retractions that lower an unread count", "retracted_messages_leave_the_unread_count"),
-    ("group messages that wait to be pushed", "full_watcher_queue_drops_pushes_but_no_messages"),
+    ("group messages that wait to be pushed", "full_watcher_queue_drops_neither_pushes_nor_messages"),
     ("joined rooms in an inbox", "joined_rooms_in_an_inbox_are_limited"),
     ("the search for a read marker's message", "search_for_an_unknown_marker_is_bounded"),
     ("`modules.mucsub.subscribers_per_room`", "subscribers_per_room_are_limited"),

@@ -10,7 +10,7 @@ use super::store::{NewEntry, account_dedup_table, append_indexed, check_retransm
 use crate::api::hooks::Context;
 use crate::data::delivery_class::DeliveryClass;
 use crate::data::entity::Outgoing;
-use crate::data::feed::Publication;
+use crate::data::feed::{Publication, set_direct_previous_id};
 use crate::data::message_store::{StoredId, attach_stanza_id};
 use crate::data::store::StoreError;
 use crate::data::writes::{AfterWriteStep, MessageDirection, StoredEntry};
@@ -51,6 +51,7 @@ pub(crate) async fn store_and_send(
     append_indexed(context, stored_form, cause.from.as_ref(), new, |entry| {
         let mut message = message;
         attach_stanza_id(&mut message, &owner, ids, entry.id, true);
+        set_direct_previous_id(&mut message, previous);
         let message = posted.insert(Arc::new(message)).clone();
         AfterWriteStep::EntityMessageStored {
             feed: publication.and_then(|it| it.into_broadcast(&owner, &message, Some(previous))),

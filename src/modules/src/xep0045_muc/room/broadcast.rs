@@ -139,6 +139,8 @@ impl Room {
         match self.occupant_by_nick(nick) {
             Some(own) if own.address == requester.address => {
                 self.send_self_presence(own, &PresenceUpdate::available(own), vec![session.clone()], &mut effects);
+                // A session that lacks the newest message also gets those before it.
+                self.history.in_flight_messages().last().into_iter().for_each(|it| effects.send_to(session, it));
             }
             Some(other) if self.is_visible(other) => {
                 let with_real_jid = self.sees_real_jids(requester);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use vesta_engine::Timestamp;
 use vesta_engine::admin_requests::NAMESPACE;
+use vesta_engine::feed::set_direct_previous_id;
 use vesta_engine::message_store::StoredId;
 use vesta_engine::store::retention_cutoff;
 use vesta_xmpp::payload::date_time::DateTime;
@@ -64,8 +65,8 @@ impl History {
         self.0.iter().rev().find(|(_, it)| it.stored_id() > 0 && is_wanted(it)).map(|(_, it)| StoredId(it.stored_id()))
     }
 
-    /// The archived messages that may not have reached every occupant yet, oldest first.
-    pub(super) fn in_flight_messages(&self) -> impl Iterator<Item = &Envelope> {
+    /// Retransmissions of the archived messages that may not have reached every occupant yet, oldest first.
+    pub(super) fn in_flight_messages(&self) -> impl Iterator<Item = Envelope> {
         let times = || self.0.iter().rev().map(|(at, _)| at.0);
         let gaps = times().zip(times().skip(1)).map(|(later, at)| later.saturating_sub(at).min(MESSAGE_GAP_CAP_MS));
         let ages = gaps.scan(0, |age, gap| {
@@ -74,7 +75,12 @@ impl History {
         });
         let older = ages.take_while(|age| *age <= IN_FLIGHT_WINDOW_MS).count();
         let newest = self.0.iter().skip(self.0.len().saturating_sub(older + 1));
-        newest.map(|(_, message)| &**message).filter(|message| message.stored_id() > 0)
+        newest.filter(|(_, message)| message.stored_id() > 0).scan(None, |previous, (_, message)| {
+            let (id, mut message) = (message.stored_id(), Envelope::clone(message));
+            set_direct_previous_id(&mut message, StoredId(previous.replace(id).unwrap_or(id - 1)));
+            message.flags.set(Flags::MAYBE_DELIVERED);
+            Some(message)
+        })
     }
 
     /// At most `limit` messages that match `request`, oldest first, each stamped with its original time.

@@ -50,7 +50,7 @@ use vesta_engine::service::{Outgoing, RecordChange};
 use vesta_engine::store::Change;
 use vesta_xmpp::hash::HashMap;
 use vesta_xmpp::payload::muc::{Affiliation, Role};
-use vesta_xmpp::{BareJid, Envelope, Flags, FullJid, Jid};
+use vesta_xmpp::{BareJid, Envelope, FullJid, Jid};
 
 use super::Limits;
 use super::mucsub::{self, Notification};
@@ -356,11 +356,7 @@ impl Room {
     /// Retransmits the newest messages after a leader change, for occupants that did not receive them from the old leader.
     pub(super) fn retransmit_in_flight(&self) -> Vec<Outgoing> {
         let all_sessions = self.all_sessions();
-        let retransmit = |message: &Envelope| {
-            let mut message = message.clone();
-            message.flags.set(Flags::MAYBE_DELIVERED);
-            Outgoing { stanza: message.into(), to: all_sessions.clone() }
-        };
+        let retransmit = |message: Envelope| Outgoing { stanza: message.into(), to: all_sessions.clone() };
         if all_sessions.is_empty() { Vec::new() } else { self.history.in_flight_messages().map(retransmit).collect() }
     }
 

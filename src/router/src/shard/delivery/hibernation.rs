@@ -73,7 +73,13 @@ impl ShardDelivery {
             let checkpoint = CheckpointState::Saved;
             sessions.insert(
                 key.number,
-                Mailbox { hibernation, checkpoint, is_detached: true, ..Mailbox::for_inherited_session(key) },
+                Mailbox {
+                    hibernation,
+                    checkpoint,
+                    is_detached: true,
+                    catches_up_on_resumption: true,
+                    ..Mailbox::for_inherited_session(key)
+                },
             );
         }
     }

@@ -45,6 +45,8 @@ pub(super) struct Mailbox {
     /// Whether the session is detached or being resumed. Cleared when a manager announces the session.
     pub(super) is_detached: bool,
     pub(super) hibernation: Option<Hibernation>,
+    /// Whether the session began to hibernate under an earlier leader, so that it may lack room messages.
+    pub(super) catches_up_on_resumption: bool,
     /// The stored messages that the manager had when it first announced the session here.
     pub(super) messages_received_at_announcement: ReceivedMessages,
     /// The id of the newest message that the session has received from each room or other broadcast source.
@@ -181,12 +183,10 @@ impl Mailbox {
     /// The newest message id that the client has from each room, given that it has received all stanzas up to `delivered`.
     pub(super) fn high_water_marks_up_to(&self, delivered: Sequence) -> HighWaterMarks {
         let mut high_water_marks = self.high_water_marks.as_deref().cloned().unwrap_or_default();
-        for undelivered in
-            self.outbox.stanzas_after(delivered).filter_map(|stanza| BroadcastEntry::from_envelope(stanza))
-        {
-            let of_room = high_water_marks.0.iter_mut().filter(|it| it.sender_hash == undelivered.sender_hash);
-            of_room.for_each(|it| it.stored_id = it.stored_id.min(undelivered.stored_id - 1));
-        }
+        let undelivered = self.outbox.stanzas_after(delivered).filter_map(|it| BroadcastEntry::from_envelope(it));
+        undelivered
+            .chain(self.outbox.omitted_room_messages(delivered))
+            .for_each(|it| high_water_marks.rewind_before(it));
         high_water_marks
     }
 

@@ -22,7 +22,7 @@ use crate::routing::{AckGuard, MessageId};
 
 /// The most stanzas in an outbox (P7). A client that is further behind loses its session, and its stanzas are rerouted.
 pub const OUTBOX_STANZAS_MAX: usize = 2_000;
-const _: () = assert!(OUTBOX_STANZAS_MAX >= 2 * crate::routing::queued::BROADCASTS_PER_SHARD_MAX);
+const _: () = assert!(OUTBOX_STANZAS_MAX >= 2 * crate::config::QueueLimits::DEFAULT.stalled_backlog);
 /// The most bytes in an outbox, as measured by [`Envelope::estimated_size`].
 pub const OUTBOX_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The most stanzas in an outbox when [bulk stanzas](is_bulk) are included. Those may also take a further `OUTBOX_BYTES_MAX` bytes.

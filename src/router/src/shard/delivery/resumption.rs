@@ -120,6 +120,9 @@ impl ShardDelivery {
         mailbox.resumption_fence = None;
         mailbox.link = None;
         mailbox.is_lagging = false;
+        if let Some(marks) = &mut mailbox.high_water_marks {
+            mailbox.outbox.omitted_room_messages(delivered).for_each(|it| marks.rewind_before(it));
+        }
         let missed = mailbox.end_csi_buffering() || mailbox.hibernation.is_some_and(|it| it.is_inherited);
         let progress = SessionProgress {
             outbound_received_up_to: delivered,

@@ -106,7 +106,9 @@ impl ShardDelivery {
         if stanza.flags.has(Flags::JOIN_RESPONSE) {
             return false;
         }
-        if broadcast_entry.is_some_and(|broadcast_entry| mailbox.is_late_broadcast(stanza, broadcast_entry)) {
+        if broadcast_entry
+            .is_some_and(|entry| mailbox.is_late_broadcast(stanza, entry) || mailbox.defers_to_catch_up(stanza, entry))
+        {
             return true;
         }
         let is_retransmitted = stanza.flags.has(Flags::MAYBE_DELIVERED);

@@ -18,8 +18,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::timeout;
-use vesta_engine::SessionKey;
 use vesta_engine::hooks::Activity;
+use vesta_engine::{DomainKind, SessionKey};
 use vesta_wire::attach::{
     BoundSession, RESUMED_ELSEWHERE_TEXT, RequestId, ResumedSession, ResumptionDigest, ToManager,
 };
@@ -353,6 +353,7 @@ impl Failover {
         if self.delivery.attach_resumed(key, resume.manager.clone(), resume.attempt_number, last_delivered) {
             self.refresh_presence(key);
         }
+        self.catch_up_with_rooms(key);
     }
 
     fn bound_session(&self, key: SessionKey, jid: FullJid) -> BoundSession {
@@ -364,6 +365,17 @@ impl Failover {
         if let Some(link) = self.router.managers.link(&old_record.manager) {
             let conflict = StreamError::new(StreamCondition::Conflict).with_text(RESUMED_ELSEWHERE_TEXT);
             link.close_session(self.state.shard, old_record.session.key, conflict);
+        }
+    }
+
+    /// Probes the session's own address in each room, if it may lack messages. A room answers with its newest one, which reveals the gap.
+    pub(super) fn catch_up_with_rooms(&self, key: SessionKey) {
+        let Some(session) = self.state.session(key).filter(|_| self.delivery.take_pending_catch_up(key)) else {
+            return;
+        };
+        let engine = self.router.engine();
+        for to in session.directed.iter().filter(|to| engine.routes().kind(to.domain()) == Some(DomainKind::Service)) {
+            self.router.send_presence_probe(session.jid.clone(), to.clone());
         }
     }
 

@@ -6,19 +6,20 @@ use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use vesta_engine::{Account, SessionKey};
+use vesta_engine::{Account, DomainKind, SessionKey};
 use vesta_telemetry::Trace;
 use vesta_wire::attach::{EndReason, InboundEvent};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence};
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::stream_error::StreamCondition;
-use vesta_xmpp::{BareJid, Envelope, Jid, StanzaType, StreamError};
+use vesta_xmpp::{BareJid, Envelope, Jid, MessageType, StanzaType, StreamError};
 
 use super::process::process_event;
 use super::queues::{LeadershipPhase, NextStep, PushOutcome};
 use super::{AccountEvent, ShardLeader, catch_panic, run_inline};
-use crate::routing::{AckGuard, FrameOwner};
+use crate::clock;
+use crate::routing::{AckGuard, FrameOwner, RoutedStanza};
 use crate::shard::failover;
 use crate::shard::failover::FailoverEvent;
 use crate::time_slice::TimeSlice;
@@ -32,9 +33,21 @@ pub enum SubmitError {
 /// The pause before a failed proposal is retried.
 pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// How often an entity without credits tries again.
+const CREDIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// While the lanes are congested, an entity has only this fraction of its credits.
+const CONGESTED_CREDIT_DIVISOR: usize = 12;
+
 impl ShardLeader {
     /// Adds an event to an account's queue, and runs it at once on this thread if the account is idle. `account` may be a full JID.
-    pub fn submit(self: &Arc<Self>, account: &Jid, work: AccountEvent) -> Result<(), SubmitError> {
+    pub fn submit(self: &Arc<Self>, account: &Jid, mut work: AccountEvent) -> Result<(), SubmitError> {
+        // The bounce of an entity's own message holds one of its credits, and must not keep that while the entity waits.
+        if let AccountEvent::Inbound(RoutedStanza { stanza, ingress: None, guard }) = &mut work
+            && stanza.kind == StanzaType::Message(MessageType::Error)
+            && self.is_entity(account)
+        {
+            std::mem::take(guard).mark_done();
+        }
         match self
             .queues
             .push_from_sender(account, work, |sender| self.router.engine().routes().sender_quota_key(sender).to_owned())
@@ -54,6 +67,21 @@ impl ShardLeader {
             Err(SubmitError::LeadershipEnded(work)) => self.forward_to_next_leader(*work),
             Err(SubmitError::QueueFull(work)) => self.refuse_event(*work),
         }
+    }
+
+    fn is_entity(&self, jid: &Jid) -> bool {
+        jid.local().is_some() && self.router.engine().routes().kind(jid.domain()) == Some(DomainKind::Service)
+    }
+
+    /// Gives an event the [credit](crate::routing::credits) that it needs, if any. Returns `false` if the event must wait.
+    fn try_take_credit(&self, jid: &BareJid, work: &mut AccountEvent) -> bool {
+        let AccountEvent::Inbound(RoutedStanza { guard, .. }) = work else { return true };
+        if !self.is_entity(jid) {
+            return true;
+        }
+        let divisor = if self.router.lanes.is_congested() { CONGESTED_CREDIT_DIVISOR } else { 1 };
+        let limit = self.router.config.queue_limits.entity_credits.div_ceil(divisor);
+        self.credits.try_take(jid, limit, clock::monotonic_now()).map(|credit| guard.hold_credit(credit)).is_some()
     }
 
     pub fn queue_level(&self) -> vesta_telemetry::QueueLevel {
@@ -132,7 +160,13 @@ async fn run_account_events(leader: Arc<ShardLeader>, account: Box<Account>, mut
     while let Some(step) = first.take().or_else(|| leader.queues.next_step(&jid, &mut account, keeps_caches)) {
         match step {
             NextStep::Forward(work) => leader.forward_to_next_leader(work),
-            NextStep::Process(work) => {
+            NextStep::Process(mut work) => {
+                if !leader.try_take_credit(&jid, &mut work) {
+                    leader.queues.put_back(&jid, work);
+                    leader.router.metrics.count_backpressure_wait();
+                    tokio::time::sleep(CREDIT_POLL_INTERVAL).await;
+                    continue;
+                }
                 let caches = account.get_or_insert_with(|| Box::new(Account::new(jid.clone())));
                 let stanza = work.stanza_and_guard();
                 let outcome =

@@ -1,6 +1,6 @@
 //! Fan-out: one stanza to many sessions.
 //!
-//! A broadcast goes once to each shard, and from there once to each connection manager. A session gets it directly if its account is idle
+//! A broadcast goes once to each router, and from each shard once to each connection manager. A session gets it directly if its account is idle
 //! and its filters allow that. Otherwise the stanza goes through the account's event queue.
 //!
 //! While a broadcast waits for a leaderless shard, the sending room's shard may get a new leader. Such delayed messages are recognised by
@@ -10,15 +10,16 @@
 use std::sync::Arc;
 
 use smallvec::{SmallVec, smallvec};
+use vesta_engine::feed::follows_gap;
 use vesta_engine::hooks::Activity;
-use vesta_engine::{Session, SessionKey};
+use vesta_engine::{Account, Session, SessionKey, StoreError};
 use vesta_wire::Term;
 use vesta_wire::ids::shard_of;
 use vesta_xmpp::hash::HashSet;
 use vesta_xmpp::{Envelope, Flags, Jid, MessageType, PresenceType, StanzaType};
 
 use super::queues::LeadershipPhase;
-use super::{AccountEvent, ShardLeader};
+use super::{AccountEvent, ShardLeader, ShardPorts};
 use crate::routing::{AckGuard, Broadcast, RoutedStanza, with_duplicate_flag};
 use crate::shard::state::ShardState;
 
@@ -47,6 +48,11 @@ impl ShardLeader {
         if stanza.flags.has(Flags::TO_ACCOUNTS) {
             self.submit_requests(broadcast);
             return Ok(());
+        }
+        // A gap shows only once the sessions' marks are known. The lane retransmits the message until then.
+        let has_unknown_marks = |key| !self.delivery.is_announced(key) && !self.state.is_detached(key);
+        if follows_gap(stanza) && self.sessions_of(recipients).into_iter().flatten().any(has_unknown_marks) {
+            return Err(NotLeading);
         }
         let recipients = &self.resolve_recipients(stanza, recipients);
         let Some(sender) = self.stale_sender(stanza, *term) else {
@@ -107,26 +113,43 @@ impl ShardLeader {
         guard: &AckGuard,
     ) -> Result<(), NotLeading> {
         let mut direct: SmallVec<[SessionKey; 16]> = SmallVec::new();
-        let mut queued: SmallVec<[&Jid; 4]> = SmallVec::new();
+        let mut queued: SmallVec<[Jid; 4]> = SmallVec::new();
         for (recipient, targets) in recipients.iter().zip(self.delivery_targets(stanza, recipients)) {
             match targets {
                 DeliveryTargets::None => {}
                 DeliveryTargets::Sessions(keys) if self.may_bypass_queue(recipient, &keys, stanza) => {
                     direct.extend(keys)
                 }
-                DeliveryTargets::Sessions(_) | DeliveryTargets::Account => queued.push(recipient),
+                DeliveryTargets::Sessions(_) | DeliveryTargets::Account => queued.push(recipient.clone()),
             }
+        }
+        for (key, _) in self.delivery.gaps_before(stanza, &direct) {
+            direct.retain(|it| *it != key);
+            queued
+                .extend(self.state.read(|state| Some(state.record_by_number(key.number)?.session.jid.clone().into())));
         }
         if !self.deliver(&direct, stanza, guard) {
             return Err(NotLeading);
         }
-        for recipient in queued {
+        for recipient in &queued {
             let flags = stanza.flags.without(Flags::TO_DOMAIN);
             let stanza = Arc::new(Envelope { flags, ..Envelope::clone(stanza) }.with_to(recipient.clone()));
             let arrived = RoutedStanza { stanza, ingress: None, guard: guard.clone() };
             self.submit_or_refuse(recipient, AccountEvent::Inbound(arrived));
         }
         Ok(())
+    }
+
+    /// Delivers the messages that a session lacks before this one from a room.
+    pub(super) async fn fill_gap(
+        self: &Arc<Self>,
+        account: &mut Account,
+        stanza: &Envelope,
+        ports: &ShardPorts<'_>,
+    ) -> Result<(), StoreError> {
+        let session = self.sessions_of(stanza.to.as_slice()).pop().flatten();
+        let Some((key, after)) = self.delivery.gaps_before(stanza, session.as_slice()).pop() else { return Ok(()) };
+        self.router.engine().fill_gap(account, key, after, stanza, ports).await
     }
 
     fn delivery_targets(&self, stanza: &Envelope, recipients: &[Jid]) -> Vec<DeliveryTargets> {

@@ -15,8 +15,7 @@ use vesta_xmpp::{Envelope, Jid};
 use super::{AccountEvent, NotLeading, ShardLeader};
 use crate::routing::{AckGuard, Broadcast, RoutedStanza};
 
-/// The most feed messages that wait for watchers in one shard (P7). No sender waits for them, so further ones are dropped. One account's
-/// queue takes at most a quarter of them.
+/// The most feed messages that wait for watchers in one shard (P7). No sender waits for them, but senders wait for further ones.
 const PENDING_WATCHER_EVENTS_MAX: usize = 32_768;
 
 /// One permit for each feed message that waits for an account's watchers.
@@ -57,7 +56,7 @@ impl ShardLeader {
             self.submit_or_refuse(&session.jid, AccountEvent::Inbound(RoutedStanza { stanza, ingress: None, guard }));
         }
         if has_visible_content(stanza) {
-            self.notify_watchers(stanza, accounts, |account| notified.iter().any(|it| **it == *account));
+            self.notify_watchers(broadcast, accounts, |account| notified.iter().any(|it| **it == *account));
         }
         Ok(())
     }
@@ -88,17 +87,18 @@ impl ShardLeader {
             && self.delivery.has_no_gap_before(session.key, stanza)
     }
 
-    fn notify_watchers(self: &Arc<Self>, stanza: &Arc<Envelope>, accounts: &[Jid], is_notified: impl Fn(&Jid) -> bool) {
+    fn notify_watchers(
+        self: &Arc<Self>,
+        Broadcast { stanza, guard, .. }: &Broadcast,
+        accounts: &[Jid],
+        is_notified: impl Fn(&Jid) -> bool,
+    ) {
         let engine = self.router.engine();
         for account in
             self.queues.select_by_cache(accounts, |jid, cache| engine.may_be_watched(jid, cache) && !is_notified(jid))
         {
-            match self.watcher_permits.0.clone().try_acquire_owned() {
-                Ok(permit) => {
-                    self.submit_or_refuse(account, AccountEvent::FeedWatched { stanza: stanza.clone(), permit })
-                }
-                Err(_) => self.router.metrics.count_best_effort_drop(),
-            }
+            let permit = self.watcher_permits.0.clone().try_acquire_owned().map_err(|_| guard.clone());
+            self.submit_or_refuse(account, AccountEvent::FeedWatched { stanza: stanza.clone(), permit });
         }
     }
 }

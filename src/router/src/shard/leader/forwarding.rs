@@ -80,7 +80,10 @@ impl ShardLeader {
                 self.router.fail_stanza(routed, &account_overloaded_error());
                 "stanza"
             }
-            AccountEvent::FeedWatched { .. } => "stanza",
+            AccountEvent::FeedWatched { permit, .. } => {
+                permit.map_or_else(AckGuard::mark_done, drop);
+                "stanza"
+            }
             AccountEvent::Bind { manager, request, .. } => {
                 manager.send(ToManager::Bound { request, result: Err(account_overloaded_error()) });
                 "bind"

@@ -56,6 +56,7 @@ use crate::clock;
 use crate::federation::PeerQueues;
 use crate::raft::Group;
 use crate::routing::RouterCore;
+use crate::routing::credits::Credits;
 use crate::shard::delivery::ShardDelivery;
 use crate::shard::failover::Failover;
 use crate::shard::state::{ReplicatedState, ShardMachine, session_number_offset};
@@ -81,6 +82,7 @@ pub struct ShardLeader {
     pub failover: Arc<Failover>,
     lifecycle: Lifecycle,
     queues: AccountQueues,
+    credits: Credits,
     departures: departures::DepartedSessionTracker,
     drain: drain::Drain,
     inspections: inspections::PendingInspections,
@@ -142,6 +144,7 @@ impl ShardLeader {
                 sessions_handed_over,
             },
             queues: AccountQueues::default(),
+            credits: Credits::default(),
             departures: Default::default(),
             drain: Default::default(),
             inspections: Default::default(),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use vesta_engine::dedup::KeyHash;
 use vesta_engine::engine::{AdminCommand, Undelivered};
 use vesta_engine::extension::EventKind;
+use vesta_engine::feed::direct_previous_id;
 use vesta_engine::login::CredentialGeneration;
 use vesta_engine::ports::{OutcomeUnknown, RoutingPorts, SessionPorts};
 use vesta_engine::submission::Step;
@@ -89,8 +90,9 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
                 }
             }
         }
-        AccountEvent::FeedWatched { stanza, permit: _permit } => {
-            engine.notify_feed_watchers(account, &stanza, &ShardPorts::new(leader)).await
+        AccountEvent::FeedWatched { stanza, permit } => {
+            engine.notify_feed_watchers(account, &stanza, &ShardPorts::new(leader)).await;
+            permit.map_or_else(AckGuard::mark_done, drop);
         }
         AccountEvent::Timer(id) => engine.handle_timer(account, id, &ShardPorts::new(leader)).await,
         AccountEvent::Failover(event) => process_failover(leader, account, event).await,
@@ -241,6 +243,14 @@ async fn process_inbound(leader: &Arc<ShardLeader>, account: &mut Account, route
     if let Err(error) = leader.check_sender_outbox_limit(&account.jid, &stanza) {
         ports.finish();
         return leader.router.fail_stanza(RoutedStanza { stanza, ingress, guard }, &error);
+    }
+    if direct_previous_id(&stanza).is_some()
+        && let Err(error) = Box::pin(leader.fill_gap(account, &stanza, &ports)).await
+    {
+        tracing::warn!(account = %account.jid, %error, "cannot read missed room messages; retrying. Check the database");
+        ports.finish();
+        leader.retry(&account.jid, AccountEvent::Inbound(RoutedStanza { stanza, ingress, guard: AckGuard::none() }));
+        return guard.mark_done();
     }
     leader.router.engine().handle_inbound(account, stanza.clone(), &ports).await;
     let is_stored = ports.is_stored() && !is_presence_to_entity(leader, &account.jid, &stanza);

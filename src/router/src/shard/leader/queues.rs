@@ -131,9 +131,7 @@ impl AccountQueues {
         if work.has_top_priority() {
             slot.queued_events.push_front(work)
         } else if work.has_high_priority() {
-            let ahead =
-                slot.queued_events.iter().take_while(|it| it.has_top_priority() || it.has_high_priority()).count();
-            slot.queued_events.insert(ahead, work);
+            slot.insert_behind_priority_events(work);
         } else {
             slot.queued_events.push_back(work)
         }
@@ -176,6 +174,11 @@ impl AccountQueues {
             }
         }
         None
+    }
+
+    /// Puts back the event from the last [`AccountQueues::next_step`], behind those with priority.
+    pub fn put_back(&self, jid: &BareJid, work: AccountEvent) {
+        self.inner.lock().queues_by_account.entry(jid.clone()).or_default().insert_behind_priority_events(work);
     }
 
     /// Changes the phase. Returns the accounts whose events the caller must run.
@@ -279,6 +282,11 @@ impl LeadershipPhase {
 }
 
 impl AccountQueue {
+    fn insert_behind_priority_events(&mut self, work: AccountEvent) {
+        let ahead = self.queued_events.iter().take_while(|it| it.has_top_priority() || it.has_high_priority()).count();
+        self.queued_events.insert(ahead, work);
+    }
+
     fn is_idle(&self) -> bool {
         !self.is_running
             && self.queued_events.is_empty()

@@ -9,7 +9,7 @@ use vesta_telemetry::Trace;
 use vesta_wire::attach::{EndReason, RequestId, ResumptionParameters};
 use vesta_wire::forward::IngressId;
 use vesta_wire::{Epoch, Sequence, StreamId};
-use vesta_xmpp::{Element, Envelope, StreamError};
+use vesta_xmpp::{Element, Envelope, MessageType, PresenceType, StanzaType, StreamError};
 
 use super::writes::CompletedWrite;
 use crate::routing::managers::ManagerHandle;
@@ -40,7 +40,8 @@ pub enum AccountEvent {
     /// A feed message for the modules that watch the account.
     FeedWatched {
         stanza: Arc<Envelope>,
-        permit: OwnedSemaphorePermit,
+        /// Without a permit, the sender waits for the event.
+        permit: Result<OwnedSemaphorePermit, AckGuard>,
     },
     /// A write to the message store has completed.
     WriteCompleted(Box<CompletedWrite>),
@@ -111,8 +112,15 @@ impl AccountEvent {
     /// frames. Follow-up events are bounded by the events that cause them.
     pub fn may_be_refused(&self) -> bool {
         match self {
-            AccountEvent::Inbound(_)
-            | AccountEvent::FeedWatched { .. }
+            // Backpressure bounds a room's traffic while its senders wait.
+            AccountEvent::Inbound(RoutedStanza { stanza, guard, .. }) => {
+                !(guard.is_awaited()
+                    && matches!(
+                        stanza.kind,
+                        StanzaType::Message(MessageType::Groupchat) | StanzaType::Presence(PresenceType::Unavailable)
+                    ))
+            }
+            AccountEvent::FeedWatched { .. }
             | AccountEvent::AdmitLogin { .. }
             | AccountEvent::Bind { .. }
             | AccountEvent::Administer { .. }

@@ -19,7 +19,9 @@ use super::leaders::LeaderChecker;
 use super::managers::SimulatedManagers;
 use super::rng::Rng;
 use super::runs::RuleViolation;
-use crate::tests::test_cluster::{EXTRA_ROUTERS, HOST_DOMAIN, ROUTER_NAMES, TEST_FENCE, TestCluster, shard_of_account};
+use crate::tests::test_cluster::{
+    EXTRA_ROUTERS, HOST_DOMAIN, QUEUE_LIMITS, ROUTER_NAMES, TEST_FENCE, TINY_QUEUES, TestCluster, shard_of_account,
+};
 
 /// The number of connection managers that a scenario keeps running.
 pub(super) const MANAGER_COUNT: usize = 2;
@@ -39,7 +41,11 @@ pub(super) fn account_number_of(name: &str) -> Option<u32> {
 }
 
 /// Starts three routers, or five for every third seed. With five, each router holds only some shards and must be told who leads the others.
+/// Odd seeds get tiny queues.
 pub(super) async fn start_routers(seed: u64, modules: Vec<Arc<dyn Module>>) -> TestCluster {
+    if seed % 2 == 1 {
+        QUEUE_LIMITS.set(TINY_QUEUES);
+    }
     let extra_routers = if seed % 3 == 1 { &EXTRA_ROUTERS[..] } else { &[] };
     TestCluster::with_disks(&[&ROUTER_NAMES, extra_routers].concat(), modules).await
 }

@@ -8,7 +8,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
-use vesta_xmpp::{Envelope, Flags, MessageType, StanzaType};
+use vesta_wire::Sequence;
+use vesta_wire::high_water::BroadcastEntry;
+use vesta_xmpp::{DedupKey, Envelope, Flags, MessageType, StanzaType};
 
 use super::{OUTBOX_BYTES_MAX, OUTBOX_STANZAS_MAX, Outbox, UnconfirmedStanza, is_rerouted_on_session_end};
 
@@ -150,12 +152,28 @@ impl Outbox {
             self.sent_stanzas().filter(|it| is_kept(it) && !is_placeholder(it)).map(|it| it.estimated_size()).sum()
         };
         let is_kept = levels.into_iter().find(|level| bytes(*level) <= bytes_max)?;
-        Some(
-            self.sent_stanzas()
-                .map(|stanza| if is_kept(stanza) { stanza } else { &*PLACEHOLDER_STANZA })
-                .cloned()
-                .collect(),
-        )
+        let mut joined_later = BTreeSet::new();
+        let mut placeholder = |stanza: &Envelope| {
+            let entry = BroadcastEntry::from_envelope(stanza).filter(|_| !stanza.flags.has(Flags::FEED))?;
+            joined_later.extend(stanza.flags.has(Flags::SESSION_COPY).then_some(entry.sender_hash));
+            let postmark = DedupKey { sender: entry.sender_hash, sequence: 0, origin: entry.stored_id };
+            (!joined_later.contains(&entry.sender_hash))
+                .then(|| Arc::new(Envelope { postmark, ..Envelope::clone(&PLACEHOLDER_STANZA) }))
+        };
+        let mut stanzas = Vec::from_iter(self.sent_stanzas().cloned());
+        for stanza in stanzas.iter_mut().rev().filter(|it| !is_kept(it) && !is_placeholder(it)) {
+            *stanza = placeholder(stanza).unwrap_or_else(|| PLACEHOLDER_STANZA.clone());
+        }
+        Some(stanzas)
+    }
+
+    /// The room messages after `delivered` that a checkpoint has left out. Their placeholders name them.
+    pub fn omitted_room_messages(&self, delivered: Sequence) -> impl Iterator<Item = BroadcastEntry> {
+        let placeholders =
+            self.stanzas_after(delivered).filter(|it| is_placeholder(it)).take(self.usage.placeholder_count);
+        placeholders
+            .filter(|it| it.postmark.origin > 0)
+            .map(|it| BroadcastEntry { sender_hash: it.postmark.sender, stored_id: it.postmark.origin })
     }
 }
 

@@ -1,0 +1,84 @@
+//! Backpressure on service entities, such as rooms.
+//!
+//! An entity needs a credit for each stanza that it takes from its queue. The credit travels in the stanza's ack guard, and returns when
+//! the connection managers have all resulting stanzas. Meanwhile further stanzas stay unacknowledged, which slows only their senders.
+//!
+//! Credits belong to the source and not to each destination. A room could not skip a slow destination anyway, and this also covers the
+//! database and the managers' links.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use vesta_xmpp::BareJid;
+use vesta_xmpp::hash::HashMap;
+
+/// If no credit returns for this long, the entity may use as many again. So an unreachable recipient slows it, but cannot stop it.
+const STALL_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The credits that a shard's entities are using.
+#[derive(Clone, Debug, Default)]
+pub struct Credits(Arc<Mutex<HashMap<BareJid, Usage>>>);
+
+#[derive(Debug, Default)]
+struct Usage {
+    taken: usize,
+    /// How many of the taken credits no longer count, after a stall.
+    overdue: usize,
+    /// Since when the entity has waited without any credit returning.
+    stalled_since: Option<Instant>,
+}
+
+#[derive(Debug)]
+pub struct Credit {
+    credits: Credits,
+    entity: BareJid,
+}
+
+impl Credits {
+    pub fn try_take(&self, entity: &BareJid, limit: usize, now: Instant) -> Option<Credit> {
+        let mut all = self.0.lock();
+        let usage = all.entry(entity.clone()).or_default();
+        if usage.taken - usage.overdue >= limit {
+            if now < *usage.stalled_since.get_or_insert(now) + STALL_TIMEOUT {
+                return None;
+            }
+            (usage.overdue, usage.stalled_since) = (usage.taken, None);
+        }
+        usage.taken += 1;
+        Some(Credit { credits: self.clone(), entity: entity.clone() })
+    }
+}
+
+impl Drop for Credit {
+    fn drop(&mut self) {
+        let mut all = self.credits.0.lock();
+        match all.get_mut(&self.entity) {
+            Some(usage) if usage.taken > 1 => {
+                *usage = Usage { taken: usage.taken - 1, overdue: usage.overdue.saturating_sub(1), stalled_since: None }
+            }
+            _ => drop(all.remove(&self.entity)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn entity_waits_for_its_own_credits_but_not_for_ever() {
+        let (credits, now) = (Credits::default(), crate::clock::monotonic_now());
+        let take_all = |room, now| {
+            Vec::from_iter(std::iter::from_fn(|| credits.try_take(&BareJid::parse(room).expect("a JID"), 2, now)))
+        };
+        let mut taken = take_all("busy@rooms.example.com", now);
+        assert_eq!((taken.len(), take_all("quiet@rooms.example.com", now).len()), (2, 2));
+        taken.pop();
+        taken.extend(take_all("busy@rooms.example.com", now));
+        assert_eq!(taken.len(), 2);
+        assert_eq!(take_all("busy@rooms.example.com", now + STALL_TIMEOUT).len(), 2);
+        drop(taken);
+        assert!(credits.0.lock().is_empty());
+    }
+}
