@@ -27,6 +27,8 @@ pub(crate) enum Operation {
     IncrementGeneration(Box<AccessChange>),
     /// Removes the account and all its data: `false` if there is no account.
     Remove,
+    /// Removes the account, and creates it again with only these values and items.
+    Replace { changes: Vec<Change>, now: Timestamp },
     /// Like [`Operation::Remove`], and records the removal as pending.
     BeginRemoval,
     /// Deletes the record of a pending removal.
@@ -62,9 +64,11 @@ impl Operation {
             | Operation::FinishRemoval
             | Operation::Change(_)
             | Operation::ReadMessageStoreState(_) => true,
-            Operation::Create { .. } | Operation::Remove | Operation::BeginRemoval | Operation::BeginRename { .. } => {
-                false
-            }
+            Operation::Create { .. }
+            | Operation::Replace { .. }
+            | Operation::Remove
+            | Operation::BeginRemoval
+            | Operation::BeginRename { .. } => false,
         }
     }
 
@@ -106,7 +110,11 @@ impl Operation {
     pub(crate) fn changes_owner(&self) -> bool {
         matches!(
             self,
-            Operation::Create { .. } | Operation::Remove | Operation::BeginRemoval | Operation::BeginRename { .. }
+            Operation::Create { .. }
+                | Operation::Replace { .. }
+                | Operation::Remove
+                | Operation::BeginRemoval
+                | Operation::BeginRename { .. }
         )
     }
 
@@ -125,7 +133,9 @@ impl Operation {
             | Change::ItemsRemove { .. } => 0,
         };
         match self {
-            Operation::Change(changes) => changes.iter().map(|change| size_of::<Change>() + payload_size(change)).sum(),
+            Operation::Replace { changes, .. } | Operation::Change(changes) => {
+                changes.iter().map(|change| size_of::<Change>() + payload_size(change)).sum()
+            }
             _ => size_of::<Self>(),
         }
     }
@@ -170,6 +180,16 @@ impl Operation {
                     connection.execute(sql, &key).await?;
                 }
                 Ok(OperationOutput::Done(existed))
+            }
+            Operation::Replace { changes, now } => {
+                pending.flush_if_contains(account, connection).await?;
+                connection.execute("DELETE FROM accounts WHERE account = $1", &[Value::Text(account.as_str())]).await?;
+                create_account(connection, account, &Credentials { verifiers: Default::default() }, *now).await?;
+                state::create_store(connection, account, pending.owner(account)).await?;
+                for change in changes {
+                    apply_change(connection, account, change, pending).await?;
+                }
+                Ok(OperationOutput::Done(true))
             }
             Operation::BeginRename { new, changes, now } => {
                 pending.flush_if_contains(account, connection).await?;

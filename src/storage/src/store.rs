@@ -101,6 +101,16 @@ impl Store for SqlStore {
         self.change_account(fence, account, Operation::SetCredentials(credentials.clone())).await
     }
 
+    async fn replace_entity(
+        &self,
+        fence: Fence,
+        entity: &BareJid,
+        changes: Vec<Change>,
+        now: Timestamp,
+    ) -> Result<(), StoreError> {
+        self.change_account(fence, entity, Operation::Replace { changes, now }).await.map(drop)
+    }
+
     async fn remove_account(&self, fence: Fence, account: &BareJid) -> Result<bool, StoreError> {
         self.change_account(fence, account, Operation::Remove).await
     }

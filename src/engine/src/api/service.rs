@@ -20,7 +20,7 @@ pub use crate::data::entity::{Outgoing, RecordChange};
 use crate::data::message_store::StoredId;
 use crate::data::ports::OutcomeUnknown;
 use crate::data::session::SessionKey;
-use crate::data::store::{Credentials, StoreError};
+use crate::data::store::{Change, Credentials, StoreError};
 
 /// The database key that marks a service entity, such as a room, for removal once it has no replicated records, such as occupants. If the
 /// records are lost with the whole cluster, the shard's leader finds the entity by this key and sends it a presence probe, so that the
@@ -113,6 +113,16 @@ impl Context<'_> {
             self.ports.yield_if_fenced(self.ports.store().remove_account(self.ports.fence(), &self.account.jid).await);
         self.account.reset(removed.is_ok().then_some(false));
         removed.map(drop)
+    }
+
+    /// Like [`Context::remove_entity`], but leaves the entity with the values and items that `changes` add.
+    ///
+    /// # Errors
+    /// The store failed.
+    pub async fn replace_entity(&mut self, changes: Vec<Change>) -> Result<(), StoreError> {
+        let replaced = self.store().replace_entity(self.ports.fence(), &self.account.jid, changes, self.now()).await;
+        self.account.reset(None);
+        self.ports.yield_if_fenced(replaced)
     }
 }
 

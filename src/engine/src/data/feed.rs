@@ -222,7 +222,7 @@ pub fn is_announcement(stanza: &Envelope) -> bool {
 
 /// Whether a stanza is a feed message with an occupant's presence, which need not wake an inactive client.
 pub fn wraps_presence(stanza: &Envelope) -> bool {
-    stanza.flags.has(Flags::FEED | Flags::MUC_USER)
+    stanza.flags.has(Flags::FEED | Flags::MUC_USER) && stanza.stored_id() == 0
 }
 
 /// Whether a stanza is a feed message that `account` wrote.

@@ -404,6 +404,19 @@ pub trait Store: Send + Sync + 'static {
     /// The entries of a collection, in order.
     async fn item_index(&self, account: &BareJid, collection: &str) -> Result<Vec<ItemEntry>, StoreError>;
 
+    /// Deletes all data and messages of a service entity, and stores these values and items in their place. A database does so atomically.
+    async fn replace_entity(
+        &self,
+        fence: Fence,
+        entity: &BareJid,
+        changes: Vec<Change>,
+        now: Timestamp,
+    ) -> Result<(), StoreError> {
+        self.remove_account(fence, entity).await?;
+        self.create_account(fence, entity, &Credentials { verifiers: Default::default() }, now).await?;
+        self.write(fence, entity, changes).await
+    }
+
     /// The keys and values of a collection's last `limit` items within `positions`, in order.
     async fn items(
         &self,

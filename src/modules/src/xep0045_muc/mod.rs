@@ -224,6 +224,7 @@ impl Module for MucService {
         xep0313_archive::set_retention(self.retention_days, hooks);
         hooks.add_ban_predicate(room::AFFILIATION_KEY_PREFIX, room::is_ban);
         rename::register(self.clone(), hooks);
+        mucsub::ended::register(hooks);
         self.administrators.iter().for_each(|account| hooks.grant_privilege(account.clone(), Privilege::Operator));
         for (index, subdomain) in self.config.subdomains().iter().enumerate() {
             let domain = format!("{subdomain}.{}", hooks.host().domain);

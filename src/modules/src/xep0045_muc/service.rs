@@ -19,7 +19,7 @@ use vesta_xmpp::{
 };
 
 use super::mucsub::protocol::is_subscribe_request;
-use super::mucsub::{self, delivery};
+use super::mucsub::{self, delivery, ended};
 use super::room::{
     AcceptedMessage, DirectoryEntry, Effects, HISTORY_MESSAGES_MAX, JoinRequest, Retraction, Room, RoomEnvironment,
     broadcast_payload, creator_key, find_corrections, leave_confirmation, not_in_room_presence, owns_every_room,
@@ -49,6 +49,12 @@ impl Service for MucService {
                 Some(change) => defaults::change(context, change).await.map(Some),
                 None => discovery::all_rooms(context, request).await.map(Some),
             };
+        }
+        if let Some(payload) =
+            iq.as_ref().and_then(|iq| iq.children().next()).filter(|it| it.namespace() == ended::ADMIN_NAMESPACE)
+        {
+            ended::administer(context, payload).await?;
+            return Ok(None);
         }
         // The shard has one record per occupant, so a list of rooms need not load them.
         if let Some(query) = payload("occupant-count") {
@@ -380,13 +386,16 @@ impl MucService {
         context.load_message_store().await?;
         let (store, jid) = (context.store(), &context.account.jid);
         let data = store.all_data(jid).await?;
+        if ended::is_destroyed_room(&data) {
+            return Ok(None);
+        }
         let newest = StoredQuery { limit: HISTORY_MESSAGES_MAX as u32, backwards: true, ..ARCHIVE_QUERY };
         let newest = store.log_page(jid, &newest).await?;
         let environment = self.environment(context).await?;
         let room = Room::load(jid, &data, &context.records(), &newest, environment);
         if room.as_ref().is_none_or(Room::is_empty_and_temporary) {
             // The room's last occupants were lost with the previous cluster generation, or its creation was never completed.
-            context.remove_entity().await?;
+            Box::pin(ended::remove_room(context, self.subscriptions.offline_messages_max)).await?;
             return Ok(None);
         }
         if let Some(room) = &room {
@@ -590,6 +599,9 @@ async fn commit_and_send(
     request: &Arc<Envelope>,
     mut effects: Effects,
 ) -> Result<bool, StanzaError> {
+    if !effects.ended_subscriptions.is_empty() {
+        Box::pin(ended::record(context, &mut effects)).await?;
+    }
     if !effects.store_changes.is_empty() {
         if inbox::is_enabled(context) {
             Box::pin(inbox::follow_subscriptions(context, &mut effects.store_changes)).await?;
@@ -621,7 +633,7 @@ pub(super) async fn apply_effects(
         return Ok(());
     }
     match ends {
-        true => context.remove_entity().await?,
+        true => Box::pin(ended::remove_room(context, room.subscribers.settings.offline_messages_max)).await?,
         false => cache_room(context, room),
     }
     Ok(())

@@ -2,10 +2,11 @@
 
 use futures_util::future::join_all;
 use vesta_engine::Store;
+use vesta_engine::message_store::{MessageEntry, StoredId};
 use vesta_engine::roster::RosterItem;
 use vesta_engine::store::{ALL_POSITIONS, Change};
 
-use crate::support::{LEADER_FENCE, TestDatabase, create_account};
+use crate::support::{LEADER_FENCE, NOW, TestDatabase, create_account};
 
 pub async fn items_are_ordered_replaced_by_key_and_removed_by_position(database: &TestDatabase) {
     let store = database.open().await;
@@ -98,4 +99,28 @@ pub async fn concurrent_reads_each_get_their_own_rows(database: &TestDatabase) {
     }))
     .await;
     store.close().await;
+}
+
+pub async fn replaced_entity_has_only_its_new_data(database: &TestDatabase) {
+    let store = database.open().await;
+    let room = create_account(&store, "coven@rooms.m.example").await;
+    let put = |key: &str| Change::DataPut { key: key.into(), value: "x".into() };
+    let message = |id| {
+        Change::Log(MessageEntry {
+            id: StoredId(id),
+            peer: room.clone().into(),
+            ingress: None,
+            origin: None,
+            archived: true,
+            waiting: false,
+            stanza: "<message/>".into(),
+        })
+    };
+    let first_id = StoredId::first_at_or_after(NOW).0;
+    assert_eq!(store.write(LEADER_FENCE, &room, vec![message(first_id), put("old")]).await, Ok(()));
+    assert_eq!(store.replace_entity(LEADER_FENCE, &room, vec![put("new")], NOW).await, Ok(()));
+    assert_eq!(store.write(LEADER_FENCE, &room, vec![message(first_id + 1)]).await, Ok(()));
+    assert_eq!(store.data_keys(&room).await, Ok(vec!["new".into()]));
+    assert_eq!(store.delete_messages(&room, &[StoredId(first_id + 1)]).await, Ok(1));
+    assert_eq!(store.messages_containing(&room, "message", StoredId(0)).await, Ok((Vec::new(), None)));
 }

@@ -72,6 +72,7 @@ contract_tests! {
     archive_scans::statistics_count_only_their_accounts,
     archive_scans::statistics_count_each_message_once_across_batches,
     collections::items_are_ordered_replaced_by_key_and_removed_by_position,
+    collections::replaced_entity_has_only_its_new_data,
     collections::concurrent_reads_each_get_their_own_rows,
     collections::values_are_found_by_prefix_and_counted_by_host,
     idempotency_keys::idempotency_key_is_free_once_all_attempts_have_failed,

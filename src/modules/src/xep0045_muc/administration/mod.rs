@@ -52,6 +52,7 @@ pub(crate) fn declare(declarations: &mut Declarations) {
     groups::declare(declarations);
     history::declare(declarations);
     subscriptions::declare(declarations);
+    super::mucsub::ended::declare(declarations);
     declarations.personal_data.push(Box::new(personal_data::RoomPersonalData));
 }
 

@@ -9,6 +9,7 @@ use vesta_management::personal_data::{Erasure, Export, ExportPart, PersonalData}
 use vesta_management::{CommandContext, Database};
 use vesta_xmpp::{BareJid, Element, Envelope, Jid, ns};
 
+use super::super::mucsub::ended::retained::update_author_everywhere;
 use super::super::mucsub::subscription_key;
 use super::super::removal::erase_request;
 use super::super::room::stored::{is_from_occupant, occupant_id_from_record};
@@ -38,6 +39,7 @@ impl PersonalData for RoomPersonalData {
         if erasure.keep_conversations {
             return Ok(());
         }
+        update_author_everywhere(call, &erasure.account, None).await?;
         let (mut messages, mut previous) = (RoomMessages::new(call.database(), &erasure.account), None::<BareJid>);
         loop {
             let next = messages.next().await?;
@@ -57,6 +59,7 @@ impl PersonalData for RoomPersonalData {
 
     /// Gives the account's messages its new occupant id, so that they are its own to retract, export and erase, and no later account's.
     async fn rename(&self, call: &CommandContext, rename: &Rename) -> Result<()> {
+        update_author_everywhere(call, &rename.old, Some(&rename.new)).await?;
         let mut messages = RoomMessages::new(call.database(), &rename.old);
         while let Some((room, page)) = messages.next().await? {
             if page.is_empty() {

@@ -9,6 +9,7 @@
 //! | `requests` | the requests to a room and to the service, with the checks that need the store |
 //! | `delivery` | sends events to subscribers |
 //! | `room_store` | reads a room's messages on a subscriber's shard |
+//! | `ended` | what a room keeps for its former subscribers |
 //! | `catch_up` | delivers the messages that a subscriber has missed |
 //!
 //! The room's own rules for subscribers are in `room/subscribers`.
@@ -16,6 +17,7 @@
 mod catch_up;
 mod consent;
 pub(super) mod delivery;
+pub(super) mod ended;
 pub(super) mod protocol;
 pub(super) mod requests;
 pub(crate) mod room_store;

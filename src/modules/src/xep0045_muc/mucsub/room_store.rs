@@ -1,5 +1,7 @@
 //! Reads a room's stored messages on behalf of a subscriber, from the subscriber's own shard.
 
+use std::collections::BTreeMap;
+
 use vesta_engine::StoreError;
 use vesta_engine::archive_ids::ArchiveIds;
 use vesta_engine::hooks::Context;
@@ -8,6 +10,7 @@ use vesta_engine::store::{RETENTION_DAYS_KEY, parse_retention_days, retention_cu
 use vesta_xmpp::{BareJid, Envelope};
 
 use super::super::room::without_muc_user;
+use super::ended::Period;
 use super::protocol::{Node, Nodes, wrap};
 use super::stored::{Subscription, subscription_key, subscriptions_of};
 
@@ -17,6 +20,8 @@ pub(crate) struct SubscribedRoom {
     /// The subscriber may read only the messages with a greater id.
     pub(crate) since: StoredId,
     nodes: Nodes,
+    /// The [last id](Period::last_id) of the account's ended subscriptions to the room, if those were loaded.
+    pub(super) ended_id: Option<StoredId>,
 }
 
 /// A stored message as a subscriber gets it.
@@ -27,13 +32,33 @@ pub(crate) struct WrappedMessage {
 
 impl SubscribedRoom {
     fn new(jid: BareJid, Subscription { since, nodes, .. }: Subscription) -> Option<Self> {
-        nodes.contains(Node::Messages).then_some(Self { jid, since, nodes })
+        nodes.contains(Node::Messages).then_some(Self { jid, since, nodes, ended_id: None })
     }
 
     /// All such rooms, sorted by JID.
     pub(crate) async fn load_all(context: &Context<'_>) -> Result<Vec<Self>, StoreError> {
         let all = subscriptions_of(context.store(), &context.account.jid).await?;
         Ok(all.into_iter().filter_map(|(room, subscription)| Self::new(room, subscription)).collect())
+    }
+
+    /// The part of a room that ended subscriptions cover, from the first of them.
+    pub(super) fn from_periods(context: &Context<'_>, jid: &BareJid, periods: &[Period]) -> Option<Self> {
+        let first = periods.first()?;
+        let unexpired = StoredId::first_at_or_after(retention_cutoff(first.retention_days.unwrap_or(0), context.now()));
+        let ended_id = periods.last().map(Period::last_id);
+        Some(Self { jid: jid.clone(), since: first.since.max(unexpired), nodes: first.nodes, ended_id })
+    }
+
+    /// Like [`SubscribedRoom::load_all`], but a room with ended subscriptions is included, and begins with the first of those.
+    pub(super) async fn load_all_with_ended(context: &Context<'_>) -> Result<Vec<Self>, StoreError> {
+        let (current, ended) = (Self::load_all(context).await?, Period::load_all(context).await?);
+        let ended = ended.iter().filter_map(|(room, periods)| Self::from_periods(context, room, periods));
+        Ok(BTreeMap::from_iter(current.into_iter().chain(ended).map(|it| (it.jid.clone(), it))).into_values().collect())
+    }
+
+    pub(super) async fn load_with_ended(context: &Context<'_>, room: &BareJid) -> Result<Option<Self>, StoreError> {
+        let current = Self::load(context, room).await?;
+        Ok(Self::from_periods(context, room, &Period::load(context, room, &context.account.jid).await?).or(current))
     }
 
     pub(super) async fn load(context: &Context<'_>, room: &BareJid) -> Result<Option<Self>, StoreError> {

@@ -12,7 +12,7 @@ use super::protocol::{NAMESPACE, Node, Nodes};
 /// The prefix of the keys of a room's subscriptions.
 pub const KEY_PREFIX: &str = "subscriber:";
 /// The most subscriptions that are read for one account, whatever the configured limit.
-const LISTED_MAX: u32 = 100_000;
+pub(super) const LISTED_MAX: u32 = 100_000;
 
 /// The key of an account's subscription.
 pub fn subscription_key(account: &BareJid) -> String {

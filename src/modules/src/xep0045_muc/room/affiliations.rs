@@ -222,6 +222,7 @@ impl Room {
     pub(in super::super) fn revoke_account(&mut self, account: &BareJid) -> Effects {
         let mut effects = Effects::default();
         self.end_subscription(account, &mut effects);
+        effects.ended_subscriptions.clear();
         if let Some(affiliate) = self.affiliates.get_mut(account).filter(|it| it.affiliation != Affiliation::Outcast) {
             affiliate.hats.clear();
             self.set_affiliation(account, Affiliation::None, None, &PresenceUpdate::default(), &mut effects);

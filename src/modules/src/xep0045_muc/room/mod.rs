@@ -53,6 +53,7 @@ use vesta_xmpp::payload::muc::{Affiliation, Role};
 use vesta_xmpp::{BareJid, Envelope, FullJid, Jid};
 
 use super::Limits;
+use super::mucsub::ended::Period;
 use super::mucsub::{self, Notification};
 
 pub(crate) use config::RoomConfig;
@@ -175,6 +176,8 @@ struct OccupantSession {
 pub(super) struct Effects {
     /// First, these changes are written durably.
     pub(super) store_changes: Vec<Change>,
+    /// These are written with them.
+    pub(super) ended_subscriptions: Vec<(BareJid, Period)>,
     /// Second, the shard replicates these occupant records, so that no occupant is announced before its record is committed.
     pub(super) records_to_put: Vec<RecordChange>,
     /// Third, these stanzas are sent.
@@ -191,9 +194,17 @@ pub(super) struct Effects {
 impl Effects {
     /// Appends the effects of the next operation.
     fn merge(mut self, next: Self) -> Self {
-        let Self { store_changes, records_to_put, outgoing_stanzas, notifications, records_to_remove, destroys_room } =
-            next;
+        let Self {
+            store_changes,
+            ended_subscriptions,
+            records_to_put,
+            outgoing_stanzas,
+            notifications,
+            records_to_remove,
+            destroys_room,
+        } = next;
         self.store_changes.extend(store_changes);
+        self.ended_subscriptions.extend(ended_subscriptions);
         self.records_to_put.extend(records_to_put);
         self.outgoing_stanzas.extend(outgoing_stanzas);
         self.notifications.extend(notifications);

@@ -15,7 +15,7 @@ use super::messages::without_muc_user;
 use super::records::{SUBJECT_KEY, retention_record, room_record};
 use super::{Affiliate, DIRECTORY_KEY, DirectoryEntry, ROOM_KEY, RoomConfig, affiliation_key};
 
-pub(super) fn occupant_id_of(secret: &str, account: &BareJid) -> String {
+pub(in super::super) fn occupant_id_of(secret: &str, account: &BareJid) -> String {
     format!("{:032x}", digest128(&[secret.as_bytes(), account.as_str().as_bytes()]))
 }
 

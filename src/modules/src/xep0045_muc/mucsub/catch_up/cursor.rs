@@ -1,13 +1,14 @@
 //! Delivers one room's stored messages to one session, a page at a time.
 
 use vesta_engine::hooks::Context;
-use vesta_engine::message_store::{StoredId, StoredQuery};
+use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery};
 use vesta_engine::{Session, StoreError};
-use vesta_xmpp::BareJid;
+use vesta_xmpp::{BareJid, Envelope};
 
 use super::super::super::service::ARCHIVE_QUERY;
-use super::super::MODULE_NAME;
+use super::super::ended::{Period, retained};
 use super::super::room_store::{SubscribedRoom, WrappedMessage};
+use super::super::{MODULE_NAME, wrap};
 
 const PAGE_MESSAGES: u32 = 64;
 
@@ -18,11 +19,13 @@ pub(super) struct Cursor {
     pub(super) id: StoredId,
     /// Whether the current backlog has been cut to the limit.
     is_backlog_bounded: bool,
+    /// Whether the account may have an ended subscription, with a notice or messages that are not in the room's store.
+    pub(super) may_have_ended: bool,
 }
 
 impl Cursor {
-    pub(super) fn new(id: StoredId) -> Self {
-        Self { id, is_backlog_bounded: false }
+    pub(super) fn new(id: StoredId, may_have_ended: bool) -> Self {
+        Self { id, may_have_ended, is_backlog_bounded: false }
     }
 
     /// Delivers the next messages below `before` while the session has capacity. Returns whether none is left.
@@ -36,18 +39,88 @@ impl Cursor {
     ) -> Result<bool, StoreError> {
         let query = StoredQuery { after: Some(self.id), before, limit: PAGE_MESSAGES, ..ARCHIVE_QUERY };
         let page = context.store().log_page(room, &query).await?;
-        if page.is_empty() {
+        if page.is_empty() && !self.may_have_ended {
             return Ok(true);
         }
         // Read after the page, so that a removed subscriber gets no message from after the removal.
-        let Some(mut room) = SubscribedRoom::load(context, room).await? else { return Ok(true) };
+        let current = SubscribedRoom::load(context, room).await?;
+        for period in Period::load(context, room, &context.account.jid).await? {
+            self.may_have_ended = true;
+            if !self.deliver_period(context, session, room, &period, before, backlog_max).await? {
+                return Ok(false);
+            }
+        }
+        let Some(mut room) = current.filter(|_| !page.is_empty()) else { return Ok(true) };
+        self.bound_backlog(context, &mut room, page.len(), before, backlog_max).await?;
+        Ok(self.deliver(context, session, &room, &page).await? && page.len() < PAGE_MESSAGES as usize)
+    }
+
+    /// Like [`Cursor::deliver_page`], for an ended subscription.
+    async fn deliver_period(
+        &mut self,
+        context: &Context<'_>,
+        session: &Session,
+        jid: &BareJid,
+        period: &Period,
+        before: Option<StoredId>,
+        backlog_max: u32,
+    ) -> Result<bool, StoreError> {
+        let before = before.unwrap_or(StoredId(u64::MAX));
+        let end = before.min(StoredId(period.until.0 + 1));
+        if self.id.0 + 1 < end.0
+            && let Some(mut room) = SubscribedRoom::from_periods(context, jid, std::slice::from_ref(period))
+        {
+            let query = StoredQuery { after: Some(self.id), before: Some(end), limit: PAGE_MESSAGES, ..ARCHIVE_QUERY };
+            let mut page = context.store().log_page(jid, &query).await?;
+            let is_last_page = page.len() < PAGE_MESSAGES as usize;
+            match page.len() {
+                0 => page = retained::read(context, jid, period, self.id, end, backlog_max).await?,
+                count => self.bound_backlog(context, &mut room, count, Some(end), backlog_max).await?,
+            }
+            if !(self.deliver(context, session, &room, &page).await? && is_last_page) {
+                return Ok(false);
+            }
+            (self.id, self.is_backlog_bounded) = (StoredId(end.0 - 1), false);
+        }
+        if let Some((node, notice)) = &period.notice
+            && self.id < period.last_id()
+            && period.last_id() < before
+        {
+            self.id = period.last_id();
+            let inner = Envelope { logged: self.id.0, ..Envelope::clone(notice) };
+            if context.may_receive(&inner) {
+                context.deliver_missed(session, jid, &inner, wrap(jid, *node, &context.random_id(), &inner));
+            }
+        }
+        Ok(true)
+    }
+
+    /// Skips the messages that precede the subscription, have expired, or exceed the limit. The next page has `count` messages.
+    async fn bound_backlog(
+        &mut self,
+        context: &Context<'_>,
+        room: &mut SubscribedRoom,
+        count: usize,
+        before: Option<StoredId>,
+        backlog_max: u32,
+    ) -> Result<(), StoreError> {
         room.skip_expired(context).await?;
         self.id = self.id.max(room.since);
-        let is_last_page = page.len() < PAGE_MESSAGES as usize;
-        if !self.is_backlog_bounded && (!is_last_page || page.len() > backlog_max as usize) {
+        if !self.is_backlog_bounded && (count >= PAGE_MESSAGES as usize || count > backlog_max as usize) {
             self.skip_to_newest(context, &room.jid, before, backlog_max).await?;
             self.is_backlog_bounded = true;
         }
+        Ok(())
+    }
+
+    /// Delivers the page's messages after the cursor. Returns `false` if the session has no capacity for all.
+    async fn deliver(
+        &mut self,
+        context: &Context<'_>,
+        session: &Session,
+        room: &SubscribedRoom,
+        page: &[StoredMessage],
+    ) -> Result<bool, StoreError> {
         let ids = context.load_archive_ids().await?;
         for message in &page[page.partition_point(|it| it.id <= self.id)..] {
             if !context.has_capacity(session.key) {
@@ -59,7 +132,7 @@ impl Cursor {
             }
             self.id = message.id;
         }
-        Ok(is_last_page)
+        Ok(true)
     }
 
     /// Skips all but the newest `count` messages. Reads backwards, so that the cost does not grow with the backlog.

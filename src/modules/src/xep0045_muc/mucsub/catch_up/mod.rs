@@ -95,7 +95,7 @@ impl CatchUp {
         if context.store().is_away() {
             return Ok(());
         }
-        let (rooms, sessions) = (SubscribedRoom::load_all(context).await?, context.sessions());
+        let (rooms, sessions) = (SubscribedRoom::load_all_with_ended(context).await?, context.sessions());
         let positions = update_positions(context, state, &rooms, &sessions).await?;
         let progress = self.progress(state, session);
         progress.start_at(rooms, &positions);
@@ -115,14 +115,14 @@ impl CatchUp {
         let has_news = context.feed_marks(session).is_some_and(|marks| !marks.confirmed.is_empty())
             || state.by_session_number.get(&session.key.number).is_some_and(Progress::has_cursors);
         if self.offline_messages_max > 0 && has_news && !context.store().is_away() && context.account_exists().await? {
-            let rooms = SubscribedRoom::load_all(context).await?;
+            let rooms = SubscribedRoom::load_all_with_ended(context).await?;
             update_positions(context, state, &rooms, std::slice::from_ref(session)).await?;
         }
         Ok(())
     }
 }
 
-/// Advances the stored positions to the messages that these sessions' clients have, and drops those of ended subscriptions.
+/// Advances the stored positions to the messages that these sessions' clients have, and releases the ended subscriptions that they complete.
 async fn update_positions(
     context: &mut Context<'_>,
     state: &State,
@@ -142,6 +142,16 @@ async fn update_positions(
     }));
     if positions != stored {
         positions::save(context, &positions).await?;
+    }
+    for (room, end) in rooms.iter().filter_map(|it| Some((&it.jid, it.ended_id?))) {
+        let is_behind = |session: &Arc<Session>| {
+            session.accepts_messages()
+                && session.bound_at <= end.arrival_time()
+                && context.feed_marks(session).and_then(|marks| marks.newest_confirmed(room)) < Some(end)
+        };
+        if positions.get(room) >= Some(&end) && !context.sessions().iter().any(is_behind) {
+            super::ended::report_received(context, room, end);
+        }
     }
     Ok(positions)
 }

@@ -56,8 +56,11 @@ impl Progress {
 
     /// Starts a session that has just become available at the account's positions.
     pub(super) fn start_at(&mut self, rooms: Vec<SubscribedRoom>, positions: &Positions) {
-        for SubscribedRoom { jid, since, .. } in rooms {
-            self.cursors.insert(jid.clone(), Cursor::new(since.max(positions.get(&jid).copied().unwrap_or_default())));
+        for SubscribedRoom { jid, since, ended_id, .. } in rooms {
+            self.cursors.insert(
+                jid.clone(),
+                Cursor::new(since.max(positions.get(&jid).copied().unwrap_or_default()), ended_id.is_some()),
+            );
             self.pending_rooms.insert(jid);
         }
         self.scan = Scan::Done;
@@ -68,11 +71,11 @@ impl Progress {
         if self.scan == Scan::Due {
             let Some(marks) = context.feed_marks(session) else { return Ok(()) };
             let positions = positions::load(context).await?;
-            for room in SubscribedRoom::load_all(context).await? {
+            for room in SubscribedRoom::load_all_with_ended(context).await? {
                 if !self.pending_rooms.contains(&room.jid) {
                     let id =
                         self.known_id(&marks, &room.jid).unwrap_or_else(|| self.first_id(session, &room, &positions));
-                    self.cursors.insert(room.jid.clone(), Cursor::new(id));
+                    self.cursors.insert(room.jid.clone(), Cursor::new(id, room.ended_id.is_some()));
                     self.pending_rooms.insert(room.jid);
                 }
             }
@@ -94,9 +97,11 @@ impl Progress {
         session: &Session,
         stanza: &Envelope,
     ) -> Result<bool, StoreError> {
-        let Some(room) = stanza.sender_bare_jid().filter(|room| !self.pending_rooms.contains(room)) else {
+        let Some(room) = stanza.sender_bare_jid() else { return Ok(false) };
+        if self.pending_rooms.contains(&room) {
+            self.cursors.entry(room).and_modify(|cursor| cursor.may_have_ended = true);
             return Ok(false);
-        };
+        }
         let Some(marks) = context.feed_marks(session) else {
             self.scan = Scan::Due;
             return Ok(false);
@@ -106,20 +111,20 @@ impl Progress {
         let known = match self.known_id(&marks, &room) {
             Some(known) if known >= id => return Ok(false),
             Some(known) => known,
-            None => match SubscribedRoom::load(context, &room).await? {
+            None => match SubscribedRoom::load_with_ended(context, &room).await? {
                 Some(room) => self.first_id(session, &room, &positions::load(context).await?),
                 None => return Ok(true),
             },
         };
         if known < needed {
-            self.cursors.insert(room.clone(), Cursor::new(known));
+            self.cursors.insert(room.clone(), Cursor::new(known, true));
             self.pending_rooms.insert(room.clone());
             let before = Some(StoredId(needed.0 + 1));
             if !(context.has_capacity(session.key) && self.deliver_page(context, session, &room, before).await?) {
                 return Ok(false);
             }
         }
-        self.cursors.insert(room, Cursor::new(id));
+        self.cursors.insert(room, Cursor::new(id, false));
         Ok(true)
     }
 

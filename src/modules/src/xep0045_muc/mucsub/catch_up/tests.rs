@@ -2,10 +2,13 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt;
+use vesta_engine::Store;
 use vesta_engine::testing::{Actor, World};
-use vesta_xmpp::{Element, ns};
+use vesta_xmpp::{BareJid, Element, ns};
 
 use crate::xep0045_muc::MucService;
+use crate::xep0045_muc::mucsub::ended::ADMIN_NAMESPACE;
 use crate::xep0045_muc::mucsub::{Config, MucSub};
 use crate::xep0191_blocking::Blocking;
 use crate::xep0313_archive::Archive;
@@ -228,5 +231,82 @@ fn user_archive_pages_through_subscribed_rooms_in_both_directions() {
             assert_eq!(fin.attribute("complete") == Some("true"), index == order[2]);
             position = format!("<{direction}>{}</{direction}>", find_text(fin, edge).expect("an id"));
         }
+    }
+}
+
+const DESTROY: &str =
+    "<query xmlns='http://jabber.org/protocol/muc#owner'><destroy><reason>closed</reason></destroy></query>";
+const KICK: &str = "<query xmlns='http://jabber.org/protocol/muc#admin'><item nick='juliet' role='none'/></query>";
+const BAN: &str = "<query xmlns='http://jabber.org/protocol/muc#admin'><item jid='juliet@example.com' affiliation='outcast'/></query>";
+
+fn bodies_and_reasons(actor: Actor<'_>) -> Vec<String> {
+    received(actor).iter().filter_map(|it| find_text(it, "body").or_else(|| find_text(it, "reason"))).collect()
+}
+
+fn is_stored(world: &World, room: &str) -> bool {
+    let room = BareJid::parse(room).expect("a JID");
+    !world.store().all_data(&room).now_or_never().expect("no latency").expect("the store works").is_empty()
+}
+
+#[test]
+fn former_subscriber_gets_everything_up_to_the_end_and_nothing_later() {
+    for end in [DESTROY, KICK, BAN, "<unsubscribe xmlns='urn:xmpp:mucsub:0' jid='juliet@example.com'/>"] {
+        let world = world_with(Config::default());
+        let [hecate, juliet] = subscribers(&world);
+        say(hecate, COVEN, "seen");
+        assert_eq!(bodies(juliet), ["seen"]);
+        juliet.disconnects();
+        (0..70).for_each(|number| say(hecate, COVEN, number));
+        request(hecate, COVEN, end);
+        world.advance(10);
+        subscribe(hecate, COVEN, "hecate");
+        say(hecate, COVEN, "later");
+        world.forget_caches();
+        let juliet = log_in(&world, "second");
+        let expected = (0..70).map(|it| it.to_string()).chain((end == DESTROY).then(|| "closed".into()));
+        assert_eq!(bodies_and_reasons(juliet), Vec::from_iter(expected), "{end}");
+        juliet.disconnects();
+        assert_eq!(bodies_and_reasons(log_in(&world, "third")), NONE, "{end}");
+    }
+}
+
+#[test]
+fn room_of_a_reused_name_keeps_the_subscribers_of_each_apart() {
+    let world = world_with(Config::default());
+    let hecate = world.connect_available("hecate@example.com/first");
+    for name in ["juliet", "romeo", "juliet"] {
+        world.advance(10);
+        subscribe(hecate, COVEN, "hecate");
+        let customer = world.connect(&format!("{name}@example.com/first"));
+        subscribe(customer, COVEN, name);
+        customer.disconnects();
+        say(hecate, COVEN, name);
+        request(hecate, COVEN, DESTROY);
+    }
+    let (juliet, romeo) = (log_in(&world, "second"), world.connect("romeo@example.com/second"));
+    romeo.sends("<presence/>");
+    assert_eq!(bodies_and_reasons(juliet), ["juliet", "closed", "juliet", "closed"]);
+    assert_eq!(bodies_and_reasons(romeo), ["romeo", "closed"]);
+    [hecate, juliet, romeo].iter().for_each(Actor::disconnects);
+    assert!(!is_stored(&world, COVEN));
+}
+
+#[test]
+fn destroyed_rooms_messages_are_erased_after_a_rename_and_the_rest_expires() {
+    let world = world_with(Config::default());
+    let [hecate, juliet] = subscribers(&world);
+    juliet.disconnects();
+    say(hecate, COVEN, "erased");
+    request(hecate, COVEN, DESTROY);
+    for addresses in ["old='hecate@example.com' new='witch@example.com'", "old='witch@example.com'"] {
+        world
+            .send_admin_iq(COVEN, true, &format!("<author xmlns='{ADMIN_NAMESPACE}' {addresses}/>"))
+            .expect("a result");
+    }
+    assert_eq!(bodies_and_reasons(log_in(&world, "second")), ["closed"]);
+    for is_kept in [true, false] {
+        world.advance(20 * 86_400_000);
+        world.send_admin_iq(COVEN, true, &format!("<prune xmlns='{ADMIN_NAMESPACE}'/>")).expect("a result");
+        assert_eq!(is_stored(&world, COVEN), is_kept);
     }
 }

@@ -1,13 +1,17 @@
 //! Stores and ends subscriptions, and keeps them in step with affiliations, roles and account names.
 
+use std::sync::Arc;
+
+use vesta_engine::message_store::StoredId;
 use vesta_engine::store::Change;
-use vesta_xmpp::BareJid;
 use vesta_xmpp::payload::muc::status::Status;
 use vesta_xmpp::payload::muc::{Affiliation, Role};
+use vesta_xmpp::{BareJid, Envelope};
 
 use super::super::broadcast::PresenceUpdate;
 use super::super::privileges::initial_role;
 use super::super::{Effects, Room, RoomConfig};
+use crate::xep0045_muc::mucsub::ended::Period;
 use crate::xep0045_muc::mucsub::{Node, Subscription, subscription_key};
 
 /// The most ended subscriptions that one operation announces. The cost of announcing grows with the square of their number.
@@ -41,19 +45,39 @@ impl Room {
         subscription
     }
 
+    /// Removes a subscription, and keeps the messages up to now and the `notice` for a subscriber who has missed them.
+    fn close_subscription(
+        &mut self,
+        account: &BareJid,
+        notice: Option<(Node, Arc<Envelope>)>,
+        effects: &mut Effects,
+    ) -> Option<Subscription> {
+        let subscription = self.take_subscription(account, effects)?;
+        let Subscription { since, nodes, subscribed_at, .. } = subscription;
+        let (until, settings) = (StoredId(self.newest_archive_id), self.subscribers.settings);
+        let since = if nodes.contains(Node::Messages) { since } else { until };
+        if settings.enabled && settings.offline_messages_max > 0 && (since < until || notice.is_some()) {
+            let retention_days =
+                [self.config.retention_days, self.domain_retention_days].into_iter().filter(|days| *days > 0).min();
+            let period = Period { since, until, nodes, subscribed_at, ended_at: subscribed_at, retention_days, notice };
+            effects.ended_subscriptions.push((account.clone(), period));
+        }
+        Some(subscription)
+    }
+
     /// Ends an account's subscription, if it has one, and announces that.
     pub(in crate::xep0045_muc) fn end_subscription(&mut self, account: &BareJid, effects: &mut Effects) {
         if let Some(subscription) = self.subscribers.get(account) {
             self.notify_of_subscription("unsubscribe", account, &subscription.nick, effects);
         }
-        self.take_subscription(account, effects);
+        self.close_subscription(account, None, effects);
     }
 
     /// Ends all subscriptions, because the room is destroyed or no longer allows them.
     pub(in super::super) fn end_all_subscriptions(&mut self, update: &PresenceUpdate, effects: &mut Effects) {
         for account in Vec::from_iter(self.subscribers.by_account.keys().cloned()) {
-            self.notify_of_removal(&account, Node::Config, update, effects);
-            self.take_subscription(&account, effects);
+            let notice = self.notify_of_removal(&account, Node::Config, update, effects);
+            self.close_subscription(&account, notice, effects);
         }
     }
 
@@ -67,8 +91,10 @@ impl Room {
     ) {
         let Some(subscription) = self.subscribers.get(account).cloned() else { return };
         if role == Role::None {
-            self.notify_of_removal(account, Node::Affiliations, &removal(Status::Kicked, update), effects);
-            return self.end_subscription(account, effects);
+            let notice = self.notify_of_removal(account, Node::Affiliations, &removal(Status::Kicked, update), effects);
+            self.notify_of_subscription("unsubscribe", account, &subscription.nick, effects);
+            self.close_subscription(account, notice, effects);
+            return;
         }
         let assigned_role = Some(role).filter(|role| *role != initial_role(subscription.affiliation, &self.config));
         self.put_subscription(account.clone(), Subscription { assigned_role, ..subscription }, effects);
@@ -153,8 +179,9 @@ impl Room {
                 Ok(current) if current == *subscription => {}
                 Ok(current) => self.put_subscription(account, current, effects),
                 Err(status) => {
-                    self.notify_of_removal(&account, Node::Affiliations, &removal(status, update), effects);
-                    ended.extend(self.take_subscription(&account, effects).map(|it| (account, it.nick)));
+                    let notice =
+                        self.notify_of_removal(&account, Node::Affiliations, &removal(status, update), effects);
+                    ended.extend(self.close_subscription(&account, notice, effects).map(|it| (account, it.nick)));
                 }
             }
         }

@@ -104,22 +104,22 @@ impl Room {
         self.notify_by_audience(Node::Subscribers, stanza, effects);
     }
 
-    /// Tells a subscriber why the subscription ends: on `node` if the subscriber has it, or else on the system node.
+    /// Tells a subscriber why the subscription ends: on `node` if the subscriber has it, or else on the system node. Every
+    /// subscriber learns that the room is destroyed. Returns the event.
     pub(super) fn notify_of_removal(
         &self,
         account: &BareJid,
         node: Node,
         update: &PresenceUpdate,
         effects: &mut Effects,
-    ) {
-        let Some((subscriber, subscription)) = self.subscriber(account).zip(self.subscribers.get(account)) else {
-            return;
-        };
-        if let Some(node) = [node, Node::System].into_iter().find(|it| subscription.nodes.contains(*it)) {
-            let stanza = Arc::new(self.presence_of(&subscriber, update, true, true));
-            let to = Subscribers::from_iter([Jid::from(account.clone())]);
-            effects.notifications.push(Notification { node, stanza, to, except: Vec::new() });
-        }
+    ) -> Option<(Node, Arc<Envelope>)> {
+        let (subscriber, subscription) = self.subscriber(account).zip(self.subscribers.get(account))?;
+        let node = [node, Node::System].into_iter().find(|it| subscription.nodes.contains(*it));
+        let node = node.or(update.destroy.as_ref().map(|_| Node::System))?;
+        let stanza = Arc::new(self.presence_of(&subscriber, update, true, true));
+        let to = Subscribers::from_iter([Jid::from(account.clone())]);
+        effects.notifications.push(Notification { node, stanza: stanza.clone(), to, except: Vec::new() });
+        Some((node, stanza))
     }
 
     /// Addresses a private message to a subscriber who is not in the room. As in ejabberd, it is not wrapped.

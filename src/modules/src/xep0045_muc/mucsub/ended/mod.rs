@@ -1,0 +1,177 @@
+//! Ended subscriptions, whose accounts still get the messages up to the end, and the reason for it.
+//!
+//! The write that ends a subscription adds a [`Period`] to a grant in the room. It stays until the account reports that a client has it
+//! all, or until it expires.
+//!
+//! | file | subject |
+//! |---|---|
+//! | `period` | the stored form |
+//! | `mod` | adding and removing periods, in the room's events |
+//! | `retained` | the messages that outlast a destroyed room |
+
+mod period;
+pub(in super::super) mod retained;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use vesta_engine::hooks::{Context, Flow, Hook, Hooks, Signal};
+use vesta_engine::message_store::StoredId;
+use vesta_engine::store::Change;
+use vesta_engine::{StoreError, Timestamp};
+use vesta_management::{CommandContext, Declarations};
+use vesta_xmpp::{BareJid, Element};
+
+pub(in super::super) use self::period::Period;
+use super::super::administration::services;
+use super::super::room::{Effects, ROOM_KEY};
+
+/// The key of a [`Summary`]. Only a room with periods has it.
+const SUMMARY_KEY: &str = "ended-subscriptions";
+/// The signal from an account to a room. Its topic is the id up to which the account needs nothing more.
+const RECEIVED_SIGNAL: &str = "mucsub-received";
+/// The namespace of the admin requests that [`administer`] handles.
+pub(in super::super) const ADMIN_NAMESPACE: &str = "urn:vesta:rooms:ended-subscriptions";
+/// The most periods per account and room. A further one replaces the oldest.
+const PERIODS_MAX: usize = 16;
+
+/// When a room's periods must be pruned: once none is left, or the first expires.
+struct Summary {
+    count: usize,
+    first_expiry: Timestamp,
+}
+
+impl Summary {
+    fn parse(value: &[u8]) -> Option<Self> {
+        let (count, time) = str::from_utf8(value).ok()?.split_once(' ')?;
+        Some(Self { count: count.parse().ok()?, first_expiry: Timestamp(time.parse().ok()?) })
+    }
+
+    async fn load(context: &Context<'_>) -> Result<Option<Self>, StoreError> {
+        Ok(context.store().data(&context.account.jid, SUMMARY_KEY).await?.and_then(|it| Self::parse(&it)))
+    }
+
+    fn to_change(&self) -> Change {
+        Change::DataPut { key: SUMMARY_KEY.into(), value: format!("{} {}", self.count, self.first_expiry.0).into() }
+    }
+}
+
+pub(in super::super) fn register(hooks: &mut Hooks) {
+    hooks.signal(RECEIVED_SIGNAL, Arc::new(Release));
+}
+
+pub(in super::super) fn declare(declarations: &mut Declarations) {
+    declarations.add_job("muc", Duration::from_secs(3_600), prune_expired);
+}
+
+/// Adds the ended subscriptions of local accounts to the store changes, and gives their notices an id behind the room's messages.
+pub(in super::super) async fn record(context: &Context<'_>, effects: &mut Effects) -> Result<(), StoreError> {
+    let (room, stored) = (&context.account.jid, Summary::load(context).await?);
+    let has_earlier = stored.is_some();
+    let mut summary = stored.unwrap_or(Summary { count: 0, first_expiry: Timestamp(u64::MAX) });
+    let mut notice_ids = BTreeMap::new();
+    for (account, mut period) in std::mem::take(&mut effects.ended_subscriptions) {
+        period.ended_at = context.now();
+        notice_ids.extend(period.notice.as_ref().map(|(_, stanza)| (Arc::as_ptr(stanza).addr(), period.last_id())));
+        if context.routes.is_host(account.domain()) {
+            let mut periods = if has_earlier { Period::load(context, room, &account).await? } else { Vec::new() };
+            summary = Summary { count: summary.count + 1, first_expiry: summary.first_expiry.min(period.expiry()) };
+            periods.push(period);
+            effects
+                .store_changes
+                .push(period::save(period::key(&account), &periods[periods.len().saturating_sub(PERIODS_MAX)..]));
+        }
+    }
+    effects.store_changes.extend((summary.count > 0).then(|| summary.to_change()));
+    for notification in &mut effects.notifications {
+        if let Some(id) = notice_ids.get(&Arc::as_ptr(&notification.stanza).addr()) {
+            Arc::make_mut(&mut notification.stanza).logged = id.0;
+        }
+    }
+    Ok(())
+}
+
+/// Whether this is the data of a room that exists only for its former subscribers.
+pub(in super::super) fn is_destroyed_room(data: &[(String, bytes::Bytes)]) -> bool {
+    let has = |wanted| data.iter().any(|(key, _)| key == wanted);
+    has(SUMMARY_KEY) && !has(ROOM_KEY)
+}
+
+/// Removes the context's room, except for its periods and their newest `messages_max` messages.
+pub(in super::super) async fn remove_room(context: &mut Context<'_>, messages_max: u32) -> Result<(), StoreError> {
+    let Some(summary) = Summary::load(context).await? else { return context.remove_entity().await };
+    let mut data = context.store().all_data(&context.account.jid).await?;
+    data.retain(|(key, _)| key.starts_with(period::KEY_PREFIX));
+    let periods = Vec::from_iter(data.iter().flat_map(|(_, value)| Period::parse_all(value)));
+    let mut changes = retained::copy(context, &periods, messages_max).await?;
+    changes.extend(data.into_iter().map(|(key, value)| Change::DataPut { key, value }).chain([summary.to_change()]));
+    context.replace_entity(changes).await
+}
+
+/// Tells a room that the context's account needs no period up to this id any more.
+pub(super) fn report_received(context: &Context<'_>, room: &BareJid, id: StoredId) {
+    context.signal(RECEIVED_SIGNAL, &id.0.to_string(), Default::default(), &[room.clone().into()]);
+}
+
+struct Release;
+
+#[async_trait]
+impl Hook<Signal> for Release {
+    async fn on(&self, context: &mut Context<'_>, signal: &mut Signal) -> Flow {
+        if let Ok(id) = signal.topic.parse()
+            && let Err(error) = release(context, &signal.from, StoredId(id)).await
+        {
+            tracing::warn!(room = %context.account.jid, %error, "cannot delete an ended subscription yet; check the database");
+        }
+        Flow::Continue
+    }
+}
+
+async fn release(context: &mut Context<'_>, account: &BareJid, up_to: StoredId) -> Result<(), StoreError> {
+    let Some(mut summary) = Summary::load(context).await? else { return Ok(()) };
+    let mut periods = Period::load(context, &context.account.jid, account).await?;
+    summary.count = summary.count.saturating_sub(periods.extract_if(.., |it| it.last_id() <= up_to).count());
+    context.write(vec![period::save(period::key(account), &periods), summary.to_change()]).await?;
+    if summary.count == 0 { prune(context).await } else { Ok(()) }
+}
+
+/// Handles an admin request, whether or not the room still exists.
+pub(in super::super) async fn administer(context: &mut Context<'_>, request: &Element) -> Result<(), StoreError> {
+    match ["old", "new"].map(|name| BareJid::from_prepared(request.attribute(name)?).ok()) {
+        [Some(old), new] => retained::update_author(context, &old, new.as_ref()).await,
+        _ => prune(context).await,
+    }
+}
+
+/// Deletes the room's expired periods, and everything that was kept only for periods that are gone.
+async fn prune(context: &mut Context<'_>) -> Result<(), StoreError> {
+    let data = context.store().all_data(&context.account.jid).await?;
+    let (mut changes, mut remaining) = (Vec::new(), Vec::new());
+    for (key, value) in data.iter().filter(|(key, _)| key.starts_with(period::KEY_PREFIX)) {
+        let mut periods = Period::parse_all(value);
+        if periods.extract_if(.., |it| it.expiry() <= context.now()).count() > 0 {
+            changes.push(period::save(key.clone(), &periods));
+        }
+        remaining.extend(periods);
+    }
+    changes.extend(retained::drop_unneeded(&remaining));
+    changes.push(match remaining.iter().map(Period::expiry).min() {
+        Some(first_expiry) => Summary { count: remaining.len(), first_expiry }.to_change(),
+        None if is_destroyed_room(&data) => return context.remove_entity().await,
+        None => Change::DataRemove { key: SUMMARY_KEY.into() },
+    });
+    context.write(changes).await
+}
+
+async fn prune_expired(call: CommandContext, host: BareJid) -> vesta_management::Result<()> {
+    for service in services(&call, host.as_str())? {
+        for (room, value) in crate::entity::stored_values(call.database(), service.as_str(), SUMMARY_KEY).await? {
+            if Summary::parse(&value).is_none_or(|it| it.first_expiry <= call.now()) {
+                call.send_iq(&room, true, Element::new(ADMIN_NAMESPACE, "prune")).await?;
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,97 @@
+//! The stored form of an account's ended subscriptions to one room. The key ends in the account's JID, so the value is a grant.
+
+use std::sync::Arc;
+
+use vesta_engine::hooks::Context;
+use vesta_engine::message_store::StoredId;
+use vesta_engine::store::Change;
+use vesta_engine::{StoreError, Timestamp};
+use vesta_xmpp::{BareJid, Element, Envelope};
+
+use super::super::stored::LISTED_MAX;
+use super::super::{NAMESPACE, Node, Nodes};
+
+pub(super) const KEY_PREFIX: &str = "former-subscriber:";
+/// How long a period waits for its account, unless the room's retention is shorter.
+const KEPT_DAYS: u32 = 30;
+
+/// An ended subscription.
+#[derive(Debug)]
+pub(in crate::xep0045_muc) struct Period {
+    /// The subscription covers the messages after `since`, up to and including `until`.
+    pub(in crate::xep0045_muc) since: StoredId,
+    pub(in crate::xep0045_muc) until: StoredId,
+    pub(in crate::xep0045_muc) nodes: Nodes,
+    pub(in crate::xep0045_muc) subscribed_at: Timestamp,
+    pub(in crate::xep0045_muc) ended_at: Timestamp,
+    pub(in crate::xep0045_muc) retention_days: Option<u32>,
+    /// The event that tells the subscriber why it has ended.
+    pub(in crate::xep0045_muc) notice: Option<(Node, Arc<Envelope>)>,
+}
+
+pub(super) fn key(account: &BareJid) -> String {
+    [KEY_PREFIX, account.as_str()].concat()
+}
+
+pub(super) fn save(key: String, periods: &[Period]) -> Change {
+    let value = Element::new(NAMESPACE, "periods").with_children(periods.iter().map(Period::to_element)).to_bytes("");
+    if periods.is_empty() { Change::DataRemove { key } } else { Change::DataPut { key, value } }
+}
+
+impl Period {
+    /// The id of the notice, or else of the last message.
+    pub(in super::super) fn last_id(&self) -> StoredId {
+        if self.notice.is_some() { StoredId::next(self.until, self.ended_at) } else { self.until }
+    }
+
+    pub(super) fn expiry(&self) -> Timestamp {
+        Timestamp(self.ended_at.0 + u64::from(self.retention_days.unwrap_or(KEPT_DAYS).min(KEPT_DAYS)) * 86_400_000)
+    }
+
+    /// An account's periods in one room, oldest first.
+    pub(in super::super) async fn load(
+        context: &Context<'_>,
+        room: &BareJid,
+        account: &BareJid,
+    ) -> Result<Vec<Self>, StoreError> {
+        Ok(context.store().data(room, &key(account)).await?.map(|it| Self::parse_all(&it)).unwrap_or_default())
+    }
+
+    /// The periods of the context's account in all rooms.
+    pub(in super::super) async fn load_all(context: &Context<'_>) -> Result<Vec<(BareJid, Vec<Self>)>, StoreError> {
+        let values = context.store().values_granted_to(&context.account.jid, KEY_PREFIX, LISTED_MAX).await?;
+        Ok(values.into_iter().map(|(room, value)| (room, Self::parse_all(&value))).collect())
+    }
+
+    pub(super) fn parse_all(value: &[u8]) -> Vec<Self> {
+        Element::parse(value).iter().flat_map(Element::children).filter_map(Self::parse).collect()
+    }
+
+    fn parse(stored: &Element) -> Option<Self> {
+        let number = |name| stored.attribute(name)?.parse().ok();
+        let notice = Envelope::read_standalone(stored.text().as_bytes()).ok().map(Arc::new);
+        Some(Self {
+            since: StoredId(number("since")?),
+            until: StoredId(number("until")?),
+            nodes: stored.attribute("events")?.split(' ').filter_map(Node::parse).collect(),
+            subscribed_at: Timestamp(number("start")?),
+            ended_at: Timestamp(number("end")?),
+            retention_days: stored.attribute("days").and_then(|it| it.parse().ok()),
+            notice: stored.attribute("node").and_then(Node::parse).zip(notice),
+        })
+    }
+
+    fn to_element(&self) -> Element {
+        let mut notice = Vec::new();
+        self.notice.iter().for_each(|(_, stanza)| stanza.write_standalone(&mut notice));
+        Element::new(NAMESPACE, "period")
+            .with("since", self.since.0.to_string())
+            .with("until", self.until.0.to_string())
+            .with("events", Vec::from_iter(self.nodes.iter().map(Node::name)).join(" "))
+            .with("start", self.subscribed_at.0.to_string())
+            .with("end", self.ended_at.0.to_string())
+            .with_optional("days", self.retention_days.map(|it| it.to_string()))
+            .with_optional("node", self.notice.as_ref().map(|(node, _)| node.name()))
+            .with_text(String::from_utf8_lossy(&notice).into_owned())
+    }
+}

@@ -1,0 +1,151 @@
+//! The messages that a destroyed room keeps for its former subscribers.
+//!
+//! They are items of a collection, so that no archive query, search or later room of the same name sees them. The secret of the room's
+//! occupant ids stays with them, so that an erasure or a rename finds an author's messages.
+
+use std::ops::RangeInclusive;
+
+use vesta_engine::StoreError;
+use vesta_engine::hooks::Context;
+use vesta_engine::message_store::{StoredId, StoredMessage, StoredQuery};
+use vesta_engine::store::{ALL_POSITIONS, Change};
+use vesta_management::CommandContext;
+use vesta_xmpp::{BareJid, Element};
+
+use super::{ADMIN_NAMESPACE, Period};
+use crate::xep0045_muc::room::ROOM_KEY;
+use crate::xep0045_muc::room::stored::{is_from_occupant, occupant_id_of};
+use crate::xep0045_muc::service::ARCHIVE_QUERY;
+
+const COLLECTION: &str = "undelivered";
+/// The value has the secrets of the destroyed rooms of this name, one per line.
+const SECRETS_KEY: &str = "undelivered-secrets";
+
+const BYTES_MAX: usize = 8 << 20;
+const PAGE_MESSAGES: u32 = 64;
+
+/// The ids that a period may read. The first subscriber of an empty room has a `since` below the messages of an earlier room.
+fn readable_ids(period: &Period) -> RangeInclusive<u64> {
+    let first =
+        if period.since.0 > 1 { period.since.0 + 1 } else { StoredId::first_at_or_after(period.subscribed_at).0 };
+    first..=period.until.0
+}
+
+async fn read_range(
+    context: &Context<'_>,
+    room: &BareJid,
+    ids: RangeInclusive<u64>,
+    limit: u32,
+) -> Result<Vec<StoredMessage>, StoreError> {
+    let items = context.store().items(room, COLLECTION, ids, limit).await?.into_iter();
+    Ok(items.map(|(entry, stanza)| StoredMessage { id: StoredId(entry.position), archived: true, stanza }).collect())
+}
+
+/// The newest `limit` messages of a period between two ids.
+pub(in super::super) async fn read(
+    context: &Context<'_>,
+    room: &BareJid,
+    period: &Period,
+    after: StoredId,
+    before: StoredId,
+    limit: u32,
+) -> Result<Vec<StoredMessage>, StoreError> {
+    let ids = (after.0 + 1).max(*readable_ids(period).start())..=before.0 - 1;
+    if ids.is_empty() { Ok(Vec::new()) } else { read_range(context, room, ids, limit).await }
+}
+
+/// The changes that keep the newest `count` messages of these periods, from the room's archive and from earlier rooms of its name.
+pub(super) async fn copy(context: &Context<'_>, periods: &[Period], count: u32) -> Result<Vec<Change>, StoreError> {
+    let (store, room) = (context.store(), &context.account.jid);
+    let until = periods.iter().map(|it| it.until.0).max().unwrap_or(0);
+    let (after, before) = (periods.iter().map(|it| it.since).min(), Some(StoredId(until + 1)));
+    let mut query = StoredQuery { after, before, backwards: true, ..ARCHIVE_QUERY };
+    let (mut messages, mut bytes) = (Vec::new(), 0);
+    while messages.len() < count as usize && bytes < BYTES_MAX {
+        query.limit = PAGE_MESSAGES.min(count - messages.len() as u32);
+        let page = store.log_page(room, &query).await?;
+        let Some(oldest) = page.first() else {
+            messages.extend(read_range(context, room, 0..=until, count - messages.len() as u32).await?);
+            break;
+        };
+        query.before = Some(oldest.id);
+        bytes += page.iter().map(|it| it.stanza.len()).sum::<usize>();
+        messages.extend(page);
+    }
+    if messages.is_empty() {
+        return Ok(Vec::new());
+    }
+    let record = store.data(room, ROOM_KEY).await?.and_then(|it| Element::parse(&it).ok());
+    let mut secrets = load_secrets(context).await?;
+    secrets.extend(record.as_ref().and_then(|it| it.attribute("secret")).map(str::to_owned));
+    let secrets = Change::DataPut { key: SECRETS_KEY.into(), value: secrets.join("\n").into() };
+    Ok(messages.into_iter().map(put).chain([secrets]).collect())
+}
+
+async fn load_secrets(context: &Context<'_>) -> Result<Vec<String>, StoreError> {
+    let value = context.store().data(&context.account.jid, SECRETS_KEY).await?.unwrap_or_default();
+    Ok(String::from_utf8_lossy(&value).lines().map(str::to_owned).collect())
+}
+
+fn put(StoredMessage { id, stanza: value, .. }: StoredMessage) -> Change {
+    Change::ItemPut { collection: COLLECTION.into(), key: id.0.to_string(), position: id.0, value }
+}
+
+fn remove(positions: RangeInclusive<u64>) -> Change {
+    Change::ItemsRemove { collection: COLLECTION.into(), positions }
+}
+
+/// The changes that delete the messages before all of these periods.
+pub(super) fn drop_unneeded(periods: &[Period]) -> Vec<Change> {
+    match periods.iter().map(|it| *readable_ids(it).start()).min() {
+        Some(first) => vec![remove(0..=first.saturating_sub(1))],
+        None => vec![remove(ALL_POSITIONS), Change::DataRemove { key: SECRETS_KEY.into() }],
+    }
+}
+
+/// Has every room delete an author's retained messages, or pass them to the author's `new` address.
+pub(in crate::xep0045_muc) async fn update_author_everywhere(
+    call: &CommandContext,
+    old: &BareJid,
+    new: Option<&BareJid>,
+) -> vesta_management::Result<()> {
+    let request = Element::new(ADMIN_NAMESPACE, "author")
+        .with("old", old.as_str())
+        .with_optional("new", new.map(|it| it.as_str()));
+    let mut last = String::new();
+    while let Some((name, _)) = call.database().next_owner_with_value(SECRETS_KEY, &last).await? {
+        if let Ok(room) = BareJid::from_prepared(&name)
+            && call.engine().host_of(room.domain()).is_some()
+        {
+            call.send_iq(&room, true, request.clone()).await?;
+        }
+        last = name;
+    }
+    Ok(())
+}
+
+pub(super) async fn update_author(
+    context: &Context<'_>,
+    old: &BareJid,
+    new: Option<&BareJid>,
+) -> Result<(), StoreError> {
+    let (messages, mut changes) =
+        (read_range(context, &context.account.jid, ALL_POSITIONS, u32::MAX).await?, Vec::new());
+    for secret in load_secrets(context).await? {
+        let old_id = occupant_id_of(&secret, old);
+        for message in &messages {
+            let text = String::from_utf8_lossy(&message.stanza);
+            if text.contains(&old_id) && Element::parse(&message.stanza).is_ok_and(|it| is_from_occupant(&it, &old_id))
+            {
+                changes.push(match new {
+                    Some(new) => put(StoredMessage {
+                        stanza: text.replace(&old_id, &occupant_id_of(&secret, new)).into(),
+                        ..*message
+                    }),
+                    None => remove(message.id.0..=message.id.0),
+                });
+            }
+        }
+    }
+    if changes.is_empty() { Ok(()) } else { context.write(changes).await }
+}
