@@ -239,6 +239,8 @@ pub struct LivenessConfig {
     pub tcp_user_timeout: Duration,
     /// A stream ends with `connection-timeout` after this much silence; advertised as XEP-0478 `idle-seconds`. `None`: never.
     pub idle_timeout: Option<Duration>,
+    /// A stream counts as lost when its client stays silent for this long after an ack request (XEP-0198). Zero: never.
+    pub ack_timeout: Duration,
     /// Interval between liveness checks of all connections.
     pub sweep_interval: Duration,
 }
@@ -249,6 +251,7 @@ impl Default for LivenessConfig {
             ping_after_idle: Duration::from_secs(150),
             tcp_user_timeout: Duration::from_secs(60),
             idle_timeout: Some(Duration::from_secs(3600)),
+            ack_timeout: Duration::from_secs(60),
             sweep_interval: Duration::from_secs(10),
         }
     }

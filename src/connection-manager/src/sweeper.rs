@@ -43,7 +43,8 @@ fn sweep(shared: &ManagerState, config: &LivenessConfig, now_s: u32) {
             return;
         }
         session.sweep_acks();
-        if check_liveness(session, config, now_s) {
+        if session.check_responsiveness(now_s, to_seconds(config.ack_timeout)) || check_liveness(session, config, now_s)
+        {
             shared.metrics.record_limit(LimitLabel::Idle);
         }
     });

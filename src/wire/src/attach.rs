@@ -230,6 +230,8 @@ pub enum ToRouter {
         /// Whether this frame only repeats the client's current state. If a repeated state is new to the leader, then the leader lacks the
         /// stanzas that its predecessor buffered for the inactive client.
         is_repeated: bool,
+        /// Whether the client leaves an ack request unanswered, as a suspended app does.
+        is_unresponsive: bool,
     },
     /// A stanza or stream event from a session's client.
     Inbound {

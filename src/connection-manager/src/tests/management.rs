@@ -1,6 +1,8 @@
 //! Tests of stream management acks (XEP-0198).
 
-use vesta_wire::attach::{EndReason, InboundEvent};
+use std::time::Duration;
+
+use vesta_wire::attach::{EndReason, InboundEvent, ToRouter};
 
 use super::client::Client;
 use super::router::{Router, chat_message};
@@ -102,5 +104,23 @@ fn client_that_closes_its_stream_gets_a_final_ack() {
         let mut juliet = client_with_acks(&world, &mut router).await;
         juliet.send("<message id='1'/></stream:stream>").await;
         assert_eq!(juliet.read_to_end().await, format!("{}</stream:stream>", ack_xml(0)));
+    });
+}
+
+#[test]
+fn unanswered_ack_request_is_reported_and_then_ends_the_stream() {
+    run(async {
+        let world = Fixture::start_with(|config| {
+            config.liveness.ack_timeout = Duration::from_secs(3);
+            config.liveness.sweep_interval = Duration::from_millis(50);
+        });
+        let mut router = world.connect_router().await;
+        let mut juliet = client_with_acks(&world, &mut router).await;
+        router.deliver(7, 1, 1, chat_message("one")).await;
+        while !matches!(router.next_frame().await, ToRouter::State { is_unresponsive: true, .. }) {}
+        juliet.send(&ack_xml(1)).await;
+        while !matches!(router.next_frame().await, ToRouter::State { is_unresponsive: false, .. }) {}
+        router.deliver(7, 1, 2, chat_message("two")).await;
+        assert!(juliet.read_to_end().await.contains("<connection-timeout "));
     });
 }

@@ -37,6 +37,10 @@ pub(super) struct StreamManagement {
     owes_ack: bool,
     /// Whether an ack request to the client is unanswered.
     awaits_ack: bool,
+    /// When a periodic check first found that request unanswered, in seconds of the manager's clock.
+    ack_awaited_since_s: Option<u32>,
+    /// Whether the router is told that the client leaves the request unanswered.
+    pub(super) is_unresponsive: bool,
     /// The last sequence number covered by an ack request.
     ack_requested_up_to: u64,
     /// The bytes queued for the client since the last ack request.
@@ -88,6 +92,8 @@ impl StreamManagement {
             awaits_ack,
             ack_requested_up_to,
             bytes_since_ack_request: 0,
+            ack_awaited_since_s: None,
+            is_unresponsive: false,
             unacked_queue,
             unacked_bytes: 0,
             stalled_sweeps: 0,
@@ -205,8 +211,15 @@ impl StreamManagement {
         if self.unacked_queue.is_empty() {
             self.unacked_queue = VecDeque::new();
         }
-        self.awaits_ack = false;
+        (self.awaits_ack, self.ack_awaited_since_s) = (false, None);
         Ok(())
+    }
+
+    /// The seconds for which periodic checks have found an ack request unanswered. They start again unless the socket `is_being_read`.
+    pub(super) fn ack_delay_s(&mut self, now_s: u32, is_being_read: bool) -> u32 {
+        self.ack_awaited_since_s =
+            self.ack_awaited_since_s.or(Some(now_s)).filter(|_| self.awaits_ack && is_being_read);
+        self.ack_awaited_since_s.map_or(0, |since| now_s.saturating_sub(since))
     }
 
     /// The last sequence number that the client acknowledged.

@@ -11,6 +11,7 @@ use async_trait::async_trait;
 use vesta_xmpp::{BareJid, Envelope, Jid};
 
 use super::hooks::Context;
+use crate::data::session::Session;
 use crate::data::store::StoreError;
 
 /// Which way a stanza goes, seen from the account.
@@ -88,4 +89,7 @@ pub trait Watcher: Send + Sync {
     /// Called after a message has been delivered or stored offline. Not called for broadcasts to an active session. Called for each
     /// [feed message](crate::feed) with visible content from another author, whether or not the account has sessions.
     async fn message(&self, context: &mut Context<'_>, stanza: &Envelope);
+
+    /// Called when an active client has left an ack request unanswered (XEP-0198). Its session counts as inactive until it answers.
+    async fn client_unresponsive(&self, _context: &mut Context<'_>, _session: &Session) {}
 }

@@ -299,6 +299,15 @@ impl Engine {
         hooks.session_activity.run(&mut context, &mut SessionActivity { session, activity }).await;
     }
 
+    /// Tells the account's watchers that a session's client leaves its stanzas unacknowledged.
+    pub async fn handle_unresponsive_client(&self, account: &mut Account, session: &Session, ports: &dyn Ports) {
+        let Some(mut context) = self.deployment.context(account, None, ports) else { return };
+        routing::filter::try_load(&mut context).await;
+        for watcher in &context.hooks.watchers {
+            watcher.client_unresponsive(&mut context, session).await;
+        }
+    }
+
     /// Runs a module's timer that has expired.
     pub async fn handle_timer(&self, account: &mut Account, id: u64, ports: &dyn Ports) {
         if let Some(mut context) = self.deployment.context(account, None, ports) {

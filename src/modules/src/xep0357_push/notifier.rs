@@ -29,10 +29,13 @@ async fn load_registrations(context: &mut Context<'_>) -> Registrations {
     })
 }
 
-/// Whether the registration is enabled and its device has no active session.
-fn is_asleep(context: &Context<'_>, registration: &Registration) -> bool {
-    let is_active =
-        |session: &Arc<Session>| registration.belongs_to(session) && context.activity(session) == Activity::Active;
+/// Whether the registration is enabled and its device has no active session that gets the messages for `to`, or for the bare JID.
+fn is_asleep(context: &Context<'_>, registration: &Registration, to: Option<&Jid>) -> bool {
+    let is_active = |session: &Arc<Session>| {
+        registration.belongs_to(session)
+            && context.activity(session) == Activity::Active
+            && (session.accepts_messages() || to == Some(&*session.jid))
+    };
     registration.is_enabled() && !context.sessions().iter().any(is_active)
 }
 
@@ -97,12 +100,13 @@ async fn native_content(context: &mut Context<'_>, summary: &Summary) -> Content
 }
 
 impl Notifier {
-    /// Notifies the sleeping devices of a message, or only the device of `session`. `is_unacked` says that the session has just been
-    /// detached with the message in its queue.
+    /// Notifies the sleeping devices of a message, or only the device of `session`. `is_unacked` says that the message has been
+    /// waiting in that session's queue.
     async fn notify(&self, context: &mut Context<'_>, stanza: &Envelope, session: Option<&Session>, is_unacked: bool) {
         let all = load_registrations(context).await;
-        let is_selected =
-            |it: &&Registration| session.is_none_or(|session| it.belongs_to(session)) && is_asleep(context, it);
+        let is_selected = |it: &&Registration| {
+            session.is_none_or(|session| it.belongs_to(session)) && is_asleep(context, it, stanza.to.as_ref())
+        };
         let mut selected = Vec::from_iter(all.iter().filter(is_selected));
         if selected.is_empty() {
             return;
@@ -192,6 +196,15 @@ impl Watcher for Notifier {
             self.notify(context, stanza, session.as_deref(), false).await;
         }
     }
+
+    async fn client_unresponsive(&self, context: &mut Context<'_>, session: &Session) {
+        let Some(all) = stored::cached(context) else { return };
+        if let Some(registration) = all.iter().find(|it| it.belongs_to(session)) {
+            for stanza in unacked_to_notify(context, session, registration).await {
+                self.notify(context, &stanza, Some(session), true).await;
+            }
+        }
+    }
 }
 
 fn record_return(context: &mut Context<'_>, session: &Session) {
@@ -226,12 +239,8 @@ impl Hook<SessionActivity> for Notifier {
             // Some clients register only once, and not in each session.
             Activity::Detached | Activity::Inactive => stored::allow_hibernation(context, session, &all).await,
         }
-        if *activity == Activity::Detached
-            && let Some(registration) = all.iter().find(|it| it.belongs_to(session))
-        {
-            for stanza in unacked_to_notify(context, session, registration).await {
-                self.notify(context, &stanza, Some(session), true).await;
-            }
+        if *activity == Activity::Detached {
+            self.client_unresponsive(context, session).await;
         }
         Flow::Continue
     }
@@ -267,7 +276,7 @@ impl Hook<Signal> for Notifier {
         let all = load_registrations(context).await;
         let mut histories = Histories::take(context.account, &all);
         for registration in all.iter() {
-            if badge::takes_updates(registration) && is_asleep(context, registration) {
+            if badge::takes_updates(registration) && is_asleep(context, registration, None) {
                 let content = Content { kind: Kind::Badge, ..Content::default() };
                 self.send_or_defer(context, registration, histories.of(&registration.target), content).await;
             }
@@ -290,7 +299,7 @@ impl Hook<Timer> for PeriodEnd {
         let mut histories = Histories::take(context.account, &all);
         let history = histories.of(&self.target);
         let deferred = history.end_period(context.now());
-        if let Some(registration) = all.iter().find(|it| it.target == self.target && is_asleep(context, it)) {
+        if let Some(registration) = all.iter().find(|it| it.target == self.target && is_asleep(context, it, None)) {
             for content in deferred {
                 self.notifier.send(context, registration, history, content).await;
             }

@@ -216,13 +216,21 @@ fn handle_frame(router: &Arc<Router>, handle: &Arc<ManagerHandle>, frame: ToRout
                 leader.delivery.restore_outbox(session.number, epoch, last_sequence, stanzas);
             }
         }
-        ToRouter::State { session, epoch, state, is_repeated } => {
+        ToRouter::State { session, epoch, state, is_repeated, is_unresponsive } => {
             let Some(leader) = router.shard_leader_in_any_phase(session.shard) else { return };
             let key = SessionKey { number: session.number, epoch: epoch.0 };
             if leader.delivery.set_client_state(session.number, epoch, state, is_repeated) {
                 leader.failover.refresh_presence(key);
             }
-            let activity = if state == ClientState::Active { Activity::Active } else { Activity::Inactive };
+            leader.delivery.set_unresponsive(key, is_unresponsive);
+            if is_unresponsive
+                && state == ClientState::Active
+                && let Some(account) = leader.state.account_of(key)
+            {
+                leader.submit_or_refuse(&account, AccountEvent::Unresponsive(key));
+            }
+            let activity =
+                if state == ClientState::Active && !is_unresponsive { Activity::Active } else { Activity::Inactive };
             leader.failover.report_activity(key, activity);
         }
         ToRouter::Detached { session, epoch } => handle_detached(router, session, epoch),

@@ -204,3 +204,17 @@ async fn session_ends_after_the_push_timeout_or_without_a_registration() {
         assert!(it.manager.resume(&it.juliet, it.phone_session.number, SECRET_DIGEST, 0).await.is_err());
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn unresponsive_client_gets_pushes_until_it_answers() {
+    let mut it = PushFixture::new().await;
+    for (is_unresponsive, push_count) in [(false, 0), (true, 2), (false, 0)] {
+        it.manager.take_inbox(it.romeo_session);
+        it.phone_manager.set_unresponsive(it.phone_session, is_unresponsive);
+        it.run_for(Duration::from_secs(1)).await;
+        it.send_groupchat("quiet", "unacked").await;
+        it.run_for(Duration::from_secs(1)).await;
+        let received = it.manager.take_inbox(it.romeo_session);
+        assert_eq!(received.iter().filter(|it| it.kind == StanzaType::Iq(IqType::Set)).count(), push_count);
+    }
+}

@@ -365,6 +365,12 @@ impl FakeManager {
         self.sessions.remove(&id)?.close_condition
     }
 
+    pub(super) fn set_unresponsive(&mut self, session: SessionId, is_unresponsive: bool) {
+        let (epoch, state) =
+            (self.sessions[&session].bound_session.epoch, vesta_xmpp::client_state::ClientState::Active);
+        self.send(session.shard, ToRouter::State { session, epoch, state, is_repeated: false, is_unresponsive });
+    }
+
     /// Simulates the loss of a resumable session's connection.
     pub(super) fn lose_connection(&mut self, id: SessionId) {
         let session = self.sessions.get_mut(&id).expect("a session");

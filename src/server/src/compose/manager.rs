@@ -56,6 +56,7 @@ pub fn config(settings: &Settings, data: &Path, engine: &Engine) -> Result<Confi
     config.liveness = LivenessConfig {
         ping_after_idle: clients.keepalive_interval.0,
         tcp_user_timeout: clients.tcp_user_timeout.0,
+        ack_timeout: clients.ack_timeout.0,
         idle_timeout: clients.idle_timeout.map(|period| period.0),
         ..LivenessConfig::default()
     };

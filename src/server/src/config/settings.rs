@@ -251,6 +251,8 @@ pub struct Clients {
     pub certificate_reload_interval: Period,
     /// Idle time after which the server sends whitespace, to detect a dead connection.
     pub keepalive_interval: Period,
+    /// How long a client with stream management may stay silent after an ack request before its connection counts as lost. 0 disables this.
+    pub ack_timeout: Period,
     /// How long sent data may remain unacknowledged by TCP before the connection is closed.
     pub tcp_user_timeout: Period,
     /// Idle time after which a client is disconnected. Advertised with XEP-0478.
@@ -284,6 +286,7 @@ impl Default for Clients {
             require_tls: true,
             certificate_reload_interval: Period::from_secs(5),
             keepalive_interval: Period::from_secs(150),
+            ack_timeout: Period::from_secs(60),
             tcp_user_timeout: Period::from_secs(60),
             idle_timeout: Some(Period::from_secs(3600)),
             resume_timeout: Period::from_secs(300),

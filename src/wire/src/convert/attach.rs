@@ -132,11 +132,12 @@ impl From<ToRouter> for proto::ToRouter {
             ToRouter::Detached { session, epoch } => {
                 Frame::Detached(to_router::Detached { session: Some(session.into()), epoch: epoch.0 })
             }
-            ToRouter::State { session, epoch, state, is_repeated } => Frame::State(to_router::State {
+            ToRouter::State { session, epoch, state, is_repeated, is_unresponsive } => Frame::State(to_router::State {
                 session: Some(session.into()),
                 epoch: epoch.0,
                 inactive: state == ClientState::Inactive,
                 since_before: is_repeated,
+                unresponsive: is_unresponsive,
             }),
             ToRouter::Taken { last_receipt: receipt, refused_receipts: refused } => {
                 Frame::Taken(to_router::Taken { receipt, refused })
@@ -242,6 +243,7 @@ impl TryFrom<proto::ToRouter> for ToRouter {
                 epoch: Epoch(state.epoch),
                 state: if state.inactive { ClientState::Inactive } else { ClientState::Active },
                 is_repeated: state.since_before,
+                is_unresponsive: state.unresponsive,
             },
             Frame::Taken(taken) => ToRouter::Taken { last_receipt: taken.receipt, refused_receipts: taken.refused },
             Frame::PeerCall(call) => super::peers::call_from_proto(*call)?,

@@ -125,8 +125,20 @@ fn manager_to_router_wire_format_stays_compatible() {
     frames.extend([
         ToRouter::Delivered { session: SESSION, epoch, sequence: Sequence(6) },
         ToRouter::Taken { last_receipt: 12, refused_receipts: vec![10, 11] },
-        ToRouter::State { session: SESSION, epoch, state: ClientState::Inactive, is_repeated: true },
-        ToRouter::State { session: SESSION, epoch, state: ClientState::Active, is_repeated: false },
+        ToRouter::State {
+            session: SESSION,
+            epoch,
+            state: ClientState::Inactive,
+            is_repeated: true,
+            is_unresponsive: false,
+        },
+        ToRouter::State {
+            session: SESSION,
+            epoch,
+            state: ClientState::Active,
+            is_repeated: false,
+            is_unresponsive: true,
+        },
         ToRouter::Detached { session: SESSION, epoch },
         ToRouter::Announce {
             term: Term(3),

@@ -254,7 +254,13 @@ fn to_router_frame() -> impl Strategy<Value = ToRouter> {
         }),
         session().prop_map(|(session, epoch, _)| ToRouter::Detached { session, epoch }),
         (session(), select(vec![ClientState::Active, ClientState::Inactive]), any::<bool>()).prop_map(
-            |((session, epoch, _), state, is_repeated)| ToRouter::State { session, epoch, state, is_repeated }
+            |((session, epoch, _), state, is_repeated)| ToRouter::State {
+                session,
+                epoch,
+                state,
+                is_repeated,
+                is_unresponsive: !is_repeated
+            }
         ),
         (any::<u64>(), vec(any::<u64>(), 0..3))
             .prop_map(|(receipt, refused)| ToRouter::Taken { last_receipt: receipt, refused_receipts: refused }),

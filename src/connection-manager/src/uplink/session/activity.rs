@@ -1,12 +1,37 @@
-//! XEP-0352 on a session. Each change of client state is reported to the router, which holds the CSI buffer.
+//! A client's state (XEP-0352) and its responsiveness. Each change is reported to the router, which holds the CSI buffer.
 
 use std::sync::Arc;
 
+use vesta_wire::attach::EndReason;
+use vesta_xmpp::StreamError;
 use vesta_xmpp::client_state::ClientState;
+use vesta_xmpp::stream_error::StreamCondition;
 
 use super::{Activity, Session, State};
 
+/// A client counts as unresponsive when it has not answered an ack request for this long, which is the next periodic check.
+const UNRESPONSIVE_AFTER_S: u32 = 8;
+
 impl Session {
+    /// Called periodically. Reports a client that leaves an ack request unanswered, so that it gets push notifications. Ends the stream,
+    /// and returns `true`, if the client has also been silent for `timeout_s`.
+    pub(crate) fn check_responsiveness(self: &Arc<Self>, now_s: u32, timeout_s: u32) -> bool {
+        let mut state = self.state.lock();
+        let is_being_read = state.is_writable() && state.has_read_capacity();
+        let Some(management) = &mut state.stream_management else { return false };
+        let delay_s = management.ack_delay_s(now_s, is_being_read);
+        let is_lost = timeout_s > 0 && delay_s.min(self.idle_seconds(now_s)) >= timeout_s;
+        if is_lost {
+            management.is_resumption_expected = management.resumption_timeout_s().is_some();
+            let error = StreamError::new(StreamCondition::ConnectionTimeout);
+            state.end_with(EndReason::Lost, error.with_text("The client did not answer an ack request."));
+        } else if delay_s >= UNRESPONSIVE_AFTER_S || (1..=delay_s).contains(&(timeout_s / 2)) {
+            state.set_unresponsive(true);
+            state.send_pending(self);
+        }
+        is_lost
+    }
+
     /// Records that the client became active or inactive.
     pub(crate) fn set_client_state(self: &Arc<Self>, client: ClientState) {
         let mut state = self.state.lock();
@@ -23,6 +48,20 @@ impl Session {
 }
 
 impl State {
+    pub(super) fn is_unresponsive(&self) -> bool {
+        self.stream_management.as_ref().is_some_and(|management| management.is_unresponsive)
+    }
+
+    /// An inactive client's change is reported with its next state, because it gets push notifications anyway.
+    pub(super) fn set_unresponsive(&mut self, is_unresponsive: bool) {
+        if let Some(management) = &mut self.stream_management
+            && std::mem::replace(&mut management.is_unresponsive, is_unresponsive) != is_unresponsive
+            && self.activity == Activity::Active
+        {
+            self.activity = Activity::BecameActive;
+        }
+    }
+
     pub(super) fn has_activity_change(&self) -> bool {
         matches!(self.activity, Activity::BecameActive | Activity::BecameInactive { .. })
     }

@@ -63,6 +63,7 @@ impl Session {
             (Command::Answer { handled }, Some(management)) => {
                 management.handle_ack(*handled, state.last_received_sequence)?;
                 state.last_delivered_sequence = management.last_acked_sequence();
+                state.set_unresponsive(false);
                 state.send_pending(self);
             }
             (Command::Enable { .. }, Some(_)) | (Command::Resume { .. }, _) | (_, None) => {

@@ -346,6 +346,8 @@ impl Session {
                 }
                 if state.activity == Activity::Inactive {
                     state.activity = Activity::BecameInactive { is_repeated: true };
+                } else if state.activity == Activity::Active && state.is_unresponsive() {
+                    state.activity = Activity::BecameActive;
                 }
                 if let Phase::Detached { is_reported } = &mut state.phase {
                     *is_reported = false;
@@ -647,7 +649,13 @@ impl State {
             return ToRouter::Inbound { session: session.id, epoch: session.epoch, sequence, event };
         }
         if let Some((state, is_repeated)) = self.take_activity_change() {
-            return ToRouter::State { session: session.id, epoch: session.epoch, state, is_repeated };
+            return ToRouter::State {
+                session: session.id,
+                epoch: session.epoch,
+                state,
+                is_repeated,
+                is_unresponsive: self.is_unresponsive(),
+            };
         }
         self.phase = Phase::Detached { is_reported: true };
         ToRouter::Detached { session: session.id, epoch: session.epoch }

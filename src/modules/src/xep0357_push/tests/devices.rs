@@ -135,7 +135,8 @@ fn second_account_takes_over_a_token_unless_tokens_are_shared() {
 fn device_with_changing_resources_is_notified_once_after_its_last_session_ends() {
     let (world, gateway) = world_with_apps("");
     let [_desktop, romeo] = online_users(&world, ["juliet", "romeo"]);
-    let tabs = ["one", "two", "three"].map(|resource| world.connect(&format!("{JULIET}/{resource}")));
+    let tabs = ["one", "two", "three"].map(|resource| world.connect_available(&format!("{JULIET}/{resource}")));
+    world.forget_received();
     tabs.iter().for_each(|tab| register(tab, "service=webpush app=chat endpoint=browser p256dh=p auth=a"));
     world.forget_caches();
     for (tab, notified) in tabs.iter().rev().zip(["", "", "browser"]) {

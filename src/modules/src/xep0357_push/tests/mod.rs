@@ -143,3 +143,16 @@ fn registration_over_the_limit_replaces_the_oldest() {
     send_chat(&romeo, JULIET);
     assert_receives(&app, &["node='newer'"]);
 }
+
+#[test]
+fn connected_client_that_takes_no_messages_is_notified() {
+    for presence in ["<presence type='unavailable'/>", "<presence><priority>-1</priority></presence>"] {
+        let world = world("");
+        let [juliet, app, romeo] = set_up_push(&world);
+        juliet.sends(presence);
+        for (to, is_notified) in [("juliet@example.com/pc", false), (JULIET, true)] {
+            romeo.sends(&format!("<message type='chat' to='{to}'><body>Hi</body></message>"));
+            assert_eq!(app.take_received().is_some(), is_notified, "{presence} {to}");
+        }
+    }
+}

@@ -121,6 +121,7 @@ fn badge_follows_the_inbox_when_another_device_reads() {
     let ([desktop, romeo, nurse], phone) =
         (online_users(&world, ["juliet", "romeo", "nurse"]), world.connect("juliet@example.com/phone"));
     register(&phone, "service=apns token=t");
+    phone.sends("<presence/>");
     send_chat(&nurse, JULIET);
     phone.disconnects();
     romeo.sends(&format!("<message type='chat' id='m' to='{JULIET}'><body>hi</body></message>"));

@@ -53,6 +53,8 @@ pub(super) struct Mailbox {
     pub(super) high_water_marks: Option<Box<HighWaterMarks>>,
     /// Set while the client is inactive (XEP-0352).
     pub(super) csi_buffer: Option<Box<CsiBuffer>>,
+    /// Whether the client leaves an ack request unanswered. It then counts as inactive, but nothing is buffered.
+    pub(super) is_unresponsive: bool,
     pub(super) checkpoint: CheckpointState,
     /// The number of the last granted resumption request, or 0 if there was none.
     pub(super) resume_attempt: u64,

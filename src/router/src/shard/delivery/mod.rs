@@ -245,9 +245,15 @@ impl ShardDelivery {
         self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), was_sent_to).unwrap_or(false)
     }
 
+    pub fn set_unresponsive(&self, key: SessionKey, is_unresponsive: bool) {
+        self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.is_unresponsive = is_unresponsive);
+    }
+
     pub fn is_inactive(&self, key: SessionKey) -> bool {
-        self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| mailbox.csi_buffer.is_some())
-            .unwrap_or(false)
+        self.update_mailbox_in_epoch(key.number, Epoch(key.epoch), |mailbox| {
+            mailbox.csi_buffer.is_some() || mailbox.is_unresponsive
+        })
+        .unwrap_or(false)
     }
 
     /// The stanzas that a session's client has not confirmed, oldest first.

@@ -120,6 +120,7 @@ impl ShardDelivery {
         mailbox.resumption_fence = None;
         mailbox.link = None;
         mailbox.is_lagging = false;
+        mailbox.is_unresponsive = false;
         if let Some(marks) = &mut mailbox.high_water_marks {
             mailbox.outbox.omitted_room_messages(delivered).for_each(|it| marks.rewind_before(it));
         }

@@ -94,6 +94,11 @@ async fn process_control_event(leader: &Arc<ShardLeader>, account: &mut Account,
             engine.notify_feed_watchers(account, &stanza, &ShardPorts::new(leader)).await;
             permit.map_or_else(AckGuard::mark_done, drop);
         }
+        AccountEvent::Unresponsive(key) => {
+            if let Some(session) = leader.state.session(key) {
+                engine.handle_unresponsive_client(account, &session, &ShardPorts::new(leader)).await;
+            }
+        }
         AccountEvent::Timer(id) => engine.handle_timer(account, id, &ShardPorts::new(leader)).await,
         AccountEvent::Failover(event) => process_failover(leader, account, event).await,
         AccountEvent::FlushOffline => {

@@ -43,6 +43,8 @@ pub enum AccountEvent {
         /// Without a permit, the sender waits for the event.
         permit: Result<OwnedSemaphorePermit, AckGuard>,
     },
+    /// A session's client leaves an ack request unanswered.
+    Unresponsive(SessionKey),
     /// A write to the message store has completed.
     WriteCompleted(Box<CompletedWrite>),
     /// An authenticated stream requests a resource.
@@ -121,6 +123,7 @@ impl AccountEvent {
                     ))
             }
             AccountEvent::FeedWatched { .. }
+            | AccountEvent::Unresponsive(_)
             | AccountEvent::AdmitLogin { .. }
             | AccountEvent::Bind { .. }
             | AccountEvent::Administer { .. }
