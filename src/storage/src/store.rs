@@ -111,6 +111,10 @@ impl Store for SqlStore {
         self.change_account(fence, entity, Operation::Replace { changes, now }).await.map(drop)
     }
 
+    async fn log_delete(&self, account: &BareJid, ids: &[StoredId]) -> Result<(), StoreError> {
+        self.delete_messages(account, ids).await.map(drop)
+    }
+
     async fn remove_account(&self, fence: Fence, account: &BareJid) -> Result<bool, StoreError> {
         self.change_account(fence, account, Operation::Remove).await
     }

@@ -140,8 +140,8 @@ pub enum Change {
         /// The contact.
         contact: Jid,
     },
-    /// Appends to the account's message store. The id must be greater than all earlier ids of the account, except that a deleted
-    /// unarchived entry may be inserted again. An existing entry stays unchanged.
+    /// Appends to the account's message store. The id must be greater than all earlier ids of the account, unless the entry is
+    /// unarchived or has no deduplication keys. An existing entry stays unchanged.
     Log(MessageEntry),
     /// Replaces the entry's stanza. Does nothing if the entry does not exist.
     LogReplace {
@@ -415,6 +415,11 @@ pub trait Store: Send + Sync + 'static {
         self.remove_account(fence, entity).await?;
         self.create_account(fence, entity, &Credentials { verifiers: Default::default() }, now).await?;
         self.write(fence, entity, changes).await
+    }
+
+    /// Deletes those of these entries that exist.
+    async fn log_delete(&self, _account: &BareJid, _ids: &[StoredId]) -> Result<(), StoreError> {
+        Err(StoreError::Broken("this store cannot delete single messages".into()))
     }
 
     /// The keys and values of a collection's last `limit` items within `positions`, in order.

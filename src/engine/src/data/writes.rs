@@ -16,6 +16,7 @@ use super::feed::FeedBroadcast;
 use super::host::matches_quota_key;
 use super::message_store::{MessageStoreState, StoredId};
 use super::time::Timestamp;
+use crate::data::store::Change;
 
 /// The maximum number of one sender's pending writes to an account (P7). The limit for all senders together is twice that. Further messages
 /// are refused with `resource-constraint`. For stanzas that are only queued behind the writes, both limits are four times higher.
@@ -63,6 +64,8 @@ pub(crate) enum AfterWriteStep {
         triggering_stanza: Arc<Envelope>,
         stored_id: StoredId,
     },
+    /// These [`Repairs`] were written.
+    Repaired(Vec<Change>),
     /// A feed message was queued behind earlier writes.
     FeedQueued { feed: Box<FeedBroadcast>, triggering_stanza: Arc<Envelope> },
 }
@@ -110,7 +113,7 @@ impl WriteContinuation {
             AfterWriteStep::EntityStanzasQueued { triggering_stanza, .. }
             | AfterWriteStep::FeedQueued { triggering_stanza, .. }
             | AfterWriteStep::EntityMessageStored { triggering_stanza, .. } => Some(triggering_stanza),
-            AfterWriteStep::Sent { .. } | AfterWriteStep::SentQueued { .. } => None,
+            AfterWriteStep::Sent { .. } | AfterWriteStep::Repaired(_) | AfterWriteStep::SentQueued { .. } => None,
         }
     }
 
@@ -132,6 +135,17 @@ pub(crate) struct MessageStoreCache {
     last_write_number: u64,
     /// Whether a flush of offline messages is in progress.
     is_flushing: bool,
+    pub(crate) repairs: Option<Box<Repairs>>,
+}
+
+/// The work that an account's failed writes have left for later.
+#[derive(Debug, Default)]
+pub(crate) struct Repairs {
+    pub(crate) changes: Vec<Change>,
+    pub(crate) bounced_ids: Vec<StoredId>,
+    pub(crate) bytes: usize,
+    pub(crate) started_at: Timestamp,
+    pub(crate) failed_attempts: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -207,7 +221,7 @@ impl MessageStoreCache {
 
     /// Drops the cached state, because the account was created or removed.
     pub(crate) fn invalidate(&mut self) {
-        self.loaded_state = None;
+        (self.loaded_state, self.repairs) = (None, None);
     }
 
     /// The last id assigned, or 0 if the state is not loaded.

@@ -81,6 +81,14 @@ struct AccountRow {
 }
 
 impl MemoryStore {
+    /// Commits the paused writes, but makes them report a failure, as when the database's response is lost.
+    pub fn lose_responses(&self) {
+        while self.commit_next() {}
+        for write in &mut self.lock().paused_writes {
+            write.outcome = Some(Err(StoreError::Unavailable("simulated timeout".into())));
+        }
+    }
+
     /// While `is_unavailable` is set, every call fails with [`StoreError::Unavailable`].
     pub fn set_unavailable(&self, is_unavailable: bool) {
         self.lock().is_unavailable = is_unavailable;
@@ -252,7 +260,9 @@ impl AccountRow {
                 self.roster.version = version;
                 self.roster.items.retain(|it| it.contact != contact);
             }
-            Change::Log(entry) if entry.archived && entry.id <= self.last_message_id => {
+            Change::Log(entry)
+                if entry.archived && entry.ingress.or(entry.origin).is_some() && entry.id <= self.last_message_id =>
+            {
                 return Err(StoreError::Broken(format!("{} does not come after {}", entry.id, self.last_message_id)));
             }
             Change::Log(entry) => {
@@ -417,6 +427,13 @@ impl Store for MemoryStore {
         let Some(row) = data.accounts.get_mut(account) else { return Ok(false) };
         row.credentials = Some(credentials.clone());
         Ok(true)
+    }
+
+    async fn log_delete(&self, account: &BareJid, ids: &[StoredId]) -> Result<(), StoreError> {
+        if let Some(row) = self.begin_call("log_delete")?.accounts.get_mut(account) {
+            row.messages.retain(|id, _| !ids.contains(id));
+        }
+        Ok(())
     }
 
     async fn remove_account(&self, _: Fence, account: &BareJid) -> Result<bool, StoreError> {

@@ -416,8 +416,6 @@ fn store_outage_bounces_archivable_messages_but_not_other_stanzas() {
              <resource-constraint xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>"
         )
     };
-    // One error for the sender's archive, then one for the recipient's.
-    romeo.receives(&error("juliet@example.com"));
     romeo.receives(&error("juliet@example.com"));
     romeo.sends("<message type='chat' to='juliet@example.com'><active xmlns='http://jabber.org/protocol/chatstates'/></message>");
     juliet.receives(&format!(

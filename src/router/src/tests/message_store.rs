@@ -53,10 +53,9 @@ async fn message_that_cannot_be_stored_bounces() {
     assert_eq!(manager.next_stanza_ids(recipient_session, 1).await, ["log-0"]);
     cluster.store.set_unavailable(true);
     manager.send_xml(sender_session, &chat_message_xml(&recipient, "log-1"));
-    for _entry_of_each_side in 0..2 {
-        let answer = manager.next_stanza(sender_session).await;
-        assert!(to_xml(&answer).contains(Condition::ResourceConstraint.name()), "{}", to_xml(&answer));
-    }
+    let answer = manager.next_stanza(sender_session).await;
+    assert!(to_xml(&answer).contains(Condition::ResourceConstraint.name()), "{}", to_xml(&answer));
+    manager.assert_no_stanzas(sender_session).await;
     manager.wait_all_accepted(sender_session).await;
     manager.assert_no_stanzas(recipient_session).await;
 }

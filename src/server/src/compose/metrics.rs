@@ -41,6 +41,7 @@ const MODULE_EVENTS: &[(&str, &[&str])] = &[
     ("inbox", &["evicted", "failed", "marked_read", "queried", "updated"]),
     ("invitations", &["created", "registered"]),
     ("login", &["account_taken_over", "foreign_account", "token_replayed", "token_revoked", "verifier_upgraded"]),
+    ("message_store", &["repair_abandoned", "repair_queued"]),
     ("muc", &["catch_up_truncated", "caught_up"]),
     ("mucsub", &["catch_up_truncated", "caught_up", "subscribed", "unsubscribed"]),
     ("pep", &["last_item_hit", "last_item_miss", "notified", "published"]),

@@ -27,6 +27,7 @@ use crate::api::timers;
 use crate::data::session::Session;
 use crate::data::store::StoreError;
 use crate::data::writes::{AfterWriteStep, OfflineState, StoredEntry};
+use crate::rfc6121::routing::repair;
 use vesta_xmpp::stanza_error::Condition;
 use vesta_xmpp::{Envelope, Flags, IqType, Jid, StanzaType};
 
@@ -126,6 +127,20 @@ pub(crate) async fn continue_after_write(
     if outcome.is_err() && offline_state == OfflineState::Offline {
         context.account.message_store.adjust_offline_count(false);
     }
+    let outcome = match (&step, outcome) {
+        (_, outcome @ (Ok(()) | Err(StoreError::Fenced))) => outcome,
+        // An earlier write has stored the message, and this one only kept its place in the order.
+        (
+            AfterWriteStep::Received { stanza, was_unacked_at_session_end: false, .. }
+            | AfterWriteStep::Sent { stanza, .. },
+            _,
+        ) if stanza.flags.has(Flags::MAYBE_DELIVERED) && offline_state == OfflineState::NotOffline => Ok(()),
+        (AfterWriteStep::Sent { stanza, entry }, _) => {
+            repair::store_sent_later(context, stanza, entry.id);
+            Ok(())
+        }
+        (_, outcome) => outcome,
+    };
     if outcome.is_ok() {
         emit_stored_message(context, &step);
     }
@@ -146,6 +161,9 @@ pub(crate) async fn continue_after_write(
         }
         (AfterWriteStep::Received { stanza, entry, .. } | AfterWriteStep::Sent { stanza, entry }, Err(error)) => {
             store::handle_write_failure(context, &stanza, entry, error)
+        }
+        (AfterWriteStep::Repaired(changes), outcome) => {
+            Box::pin(repair::finish_attempt(context, &changes, outcome.is_ok())).await
         }
         (AfterWriteStep::SentQueued { stanza }, _) => copy::notify_sent(context, stanza).await,
         // Results and errors are delivered out of order instead of refused, because they cannot be bounced.

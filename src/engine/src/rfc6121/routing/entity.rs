@@ -70,6 +70,7 @@ pub(crate) fn handle_store_failure(context: &mut Context<'_>, cause: &Envelope, 
     account_dedup_table(context).forget(entry, keys);
     // The cached state of the room or other service entity may already reflect the failed message, so drop the cache to force a reload.
     context.account.clear_module_caches();
+    super::repair::delete_later(context, entry, &error);
     bounce(context, cause, &error.into());
 }
 

@@ -22,6 +22,7 @@ pub(crate) mod iq;
 mod keys;
 pub(crate) mod message;
 pub(crate) mod offline;
+pub(crate) mod repair;
 pub(crate) mod rules;
 pub(crate) mod size;
 pub(crate) mod store;

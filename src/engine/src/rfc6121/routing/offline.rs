@@ -504,10 +504,12 @@ pub(super) async fn reroute_undelivered(context: &mut Context<'_>, stanza: Arc<E
     }
 }
 
-/// Handles a failure to put an undelivered message back into offline storage: bounces it unless it is archived.
+/// Handles a failure to put an undelivered message back into offline storage: retries if it is archived, or else bounces it.
 pub(crate) fn handle_restore_failure(context: &mut Context<'_>, stanza: &Envelope, error: StoreError) {
     tracing::warn!(account = %context.account.jid, %error, "cannot store an undelivered message for offline delivery; check the database");
-    if error != StoreError::Fenced && !is_archived(context, stanza) {
-        bounce(context, stanza, &error.into());
+    match error {
+        StoreError::Fenced => {}
+        _ if is_archived(context, stanza) => super::repair::mark_offline_later(context, StoredId(stanza.stored_id())),
+        _ => bounce(context, stanza, &error.into()),
     }
 }

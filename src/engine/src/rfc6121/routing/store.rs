@@ -3,7 +3,7 @@
 //! | duplicate of a message | while the first is being written | later |
 //! |---|---|---|
 //! | to the account | waits for the first, and is bounced if that fails | is acknowledged at once |
-//! | from the account | likewise, but is routed at once: the recipient deduplicates it | is routed |
+//! | from the account | is routed: the recipient deduplicates it | is routed |
 //!
 //! A duplicate of a message that an earlier leader stored is delivered to the sessions that lack it.
 
@@ -41,9 +41,7 @@ async fn try_store_outbound(context: &mut Context<'_>, stanza: &Arc<Envelope>) -
     context.account.load_message_store(context.ports).await?;
     let dedup_hashes = dedup_keys(context, stanza);
     if let Some(first_copy_id) = account_dedup_table(context).find(dedup_hashes) {
-        if context.account.message_store.is_entry_pending(first_copy_id) {
-            enqueue(context, None, AfterWriteStep::Duplicate { stanza: stanza.clone(), dedup_hashes });
-        } else if account_dedup_table(context).claim_from_previous_leader(dedup_hashes) {
+        if account_dedup_table(context).claim_from_previous_leader(dedup_hashes) {
             let step = |stanza, entry| AfterWriteStep::Sent { stanza, entry };
             redeliver(context, stanza, MessageDirection::Out, first_copy_id, step);
         }
@@ -289,6 +287,7 @@ pub(crate) fn handle_write_failure(
     account_dedup_table(context)
         .forget(entry.id, DedupHashes { ingress_id_hash: private_message_key(context, stanza), origin_id_hash: None });
     context.discard_indexes();
+    super::repair::delete_later(context, entry.id, &error);
     if error != StoreError::Fenced {
         bounce(context, stanza, &error.into());
     }

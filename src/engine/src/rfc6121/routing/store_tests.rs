@@ -284,8 +284,7 @@ fn failed_store_write_bounces_message_and_allows_retry() {
     send_chat(&romeo, JULIET, message);
     world.store().set_unavailable(true);
     world.resume_store_writes();
-    // Expect four errors: each of the two messages fails to be stored for both the sender and the recipient.
-    for _ in 0..4 {
+    for _ in 0..2 {
         expect_error(&romeo, JULIET, message, "resource-constraint");
     }
     world.nobody_receives_anything();
@@ -306,10 +305,8 @@ fn store_is_queried_for_unacked_messages_even_while_unavailable() {
     assert_eq!(world.store().take_calls(), ["data_keys"]);
 }
 
-/// The sender gets the error even while messages from the recipient are pending, although other stanzas from that address queue behind them
-/// (guarantee P1).
 #[test]
-fn send_error_is_not_queued_behind_pending_incoming_messages() {
+fn failed_copy_of_the_sender_is_stored_later_and_is_no_error() {
     const REMOTE_JID: &str = "tybalt@montague.example/square";
     let world = world();
     world.add_remote_domain("montague.example");
@@ -323,11 +320,30 @@ fn send_error_is_not_queued_behind_pending_incoming_messages() {
     world.remote_receives(&format!(
         "<message type='chat' from='{ROMEO_FULL_JID}' to='{REMOTE_JID}'><body>2</body></message>"
     ));
-    expect_error(&romeo, REMOTE_JID, "<body>2</body>", "resource-constraint");
+    world.advance(1_000);
     world.nobody_receives_anything();
+    world.store().set_full(false);
+    world.resume_store_writes();
+    world.advance(1_000);
+    assert_eq!(archived_and_offline_flags(&world, "romeo@example.net"), [(true, false); 2]);
 }
 
-/// The sender's own entry is stored concurrently with routing. If storing it fails, the sender gets an error.
+#[test]
+fn bounced_message_whose_commit_succeeded_is_deleted() {
+    let world = world();
+    let romeo = world.connect_available(ROMEO_FULL_JID);
+    world.ensure_account(JULIET);
+    world.pause_store_writes();
+    send_chat(&romeo, JULIET, "<body>Hi</body>");
+    world.store().lose_responses();
+    world.resume_store_writes();
+    expect_error(&romeo, JULIET, "<body>Hi</body>", "resource-constraint");
+    assert_eq!(archived_and_offline_flags(&world, JULIET), [(true, true)]);
+    world.advance(1_000);
+    assert_eq!(archived_and_offline_flags(&world, JULIET), []);
+}
+
+/// The sender's own entry is stored concurrently with routing. Its failure is no error for the sender.
 #[test]
 fn message_is_routed_while_senders_copy_is_being_stored() {
     let world = world();
@@ -340,7 +356,6 @@ fn message_is_routed_while_senders_copy_is_being_stored() {
     ));
     world.store().set_unavailable(true);
     world.resume_store_writes();
-    expect_error(&romeo, "tybalt@montague.example", "<body>Hi</body>", "resource-constraint");
     world.nobody_receives_anything();
 }
 

@@ -1,0 +1,125 @@
+//! Brings an account's message store in line with the outcome of its messages, after writes have failed.
+//!
+//! The recipient's copy decides a message's outcome. Any other write is repeated. And a bounced message is deleted, because a commit whose
+//! response was lost may have stored it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use vesta_xmpp::Envelope;
+
+use super::store::{serialize, submit_write};
+use crate::api::hooks::Context;
+use crate::api::hooks::Timer;
+use crate::api::hooks::{Flow, Hook};
+use crate::data::message_store::{MessageEntry, StoredId};
+use crate::data::store::{Change, StoreError};
+use crate::data::writes::{AfterWriteStep, OfflineState, Repairs};
+
+/// The most memory for one account's repairs (P7).
+const BYTES_MAX: usize = 1 << 20;
+/// How long an account's repairs are retried.
+const TIMEOUT_MS: u64 = 3_600_000;
+/// The pause grows by a second with each failed attempt, up to this.
+const RETRY_SECONDS_MAX: u64 = 10;
+
+/// Stores the sender's copy of a message later, under its id. It needs no deduplication keys, because the message is acknowledged now.
+pub(crate) fn store_sent_later(context: &mut Context<'_>, stanza: &Envelope, id: StoredId) {
+    let Some(peer) = stanza.to.clone() else { return };
+    let entry = MessageEntry {
+        id,
+        peer,
+        ingress: None,
+        origin: None,
+        archived: true,
+        waiting: false,
+        stanza: serialize(stanza),
+    };
+    context.discard_indexes();
+    add(context, entry.stanza.len(), |it| it.changes.push(Change::Log(entry)));
+}
+
+/// Marks an archived message as an offline message later.
+pub(crate) fn mark_offline_later(context: &mut Context<'_>, id: StoredId) {
+    add(context, 0, |it| it.changes.push(Change::LogWait(id)));
+}
+
+/// Deletes the entry of a bounced message later, in case it exists.
+pub(super) fn delete_later(context: &mut Context<'_>, id: StoredId, error: &StoreError) {
+    if let StoreError::Unavailable(_) = error {
+        add(context, 0, |it| it.bounced_ids.push(id));
+    }
+}
+
+fn add(context: &mut Context<'_>, bytes: usize, update: impl FnOnce(&mut Repairs)) {
+    let is_first = context.account.message_store.repairs.is_none();
+    let started_at = context.now();
+    let repairs = context
+        .account
+        .message_store
+        .repairs
+        .get_or_insert_with(|| Box::new(Repairs { started_at, ..Repairs::default() }));
+    if repairs.bytes >= BYTES_MAX {
+        return report_abandoned(context, 1);
+    }
+    repairs.bytes += bytes + size_of::<Change>();
+    update(repairs);
+    context.count_event("message_store", "repair_queued", 1);
+    if is_first {
+        schedule(context);
+    }
+}
+
+fn report_abandoned(context: &Context<'_>, count: usize) {
+    context.count_event("message_store", "repair_abandoned", count);
+    tracing::warn!(account = %context.account.jid, "gave up updating an archive after failed writes; check the database");
+}
+
+/// Sets the timer for the next attempt, or ends the repairs.
+fn schedule(context: &mut Context<'_>) {
+    let Some(repairs) = context.account.message_store.repairs.take() else { return };
+    let delay = Duration::from_secs(repairs.failed_attempts.clamp(1, RETRY_SECONDS_MAX));
+    match repairs.changes.len() + repairs.bounced_ids.len() {
+        0 => {}
+        _ if context.now().0 < repairs.started_at.0 + TIMEOUT_MS
+            && context.call_after(delay, Arc::new(Attempt)).is_ok() =>
+        {
+            context.account.message_store.repairs = Some(repairs)
+        }
+        count => report_abandoned(context, count),
+    }
+}
+
+struct Attempt;
+
+#[async_trait]
+impl Hook<Timer> for Attempt {
+    async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
+        match context.account.message_store.repairs.as_ref().filter(|_| !context.store().is_away()) {
+            // Even without changes, the write shows that the deletion will not block the account's events.
+            Some(repairs) => {
+                let (changes, step) = (repairs.changes.clone(), AfterWriteStep::Repaired(repairs.changes.clone()));
+                submit_write(context, changes, None, StoredId(0), OfflineState::NotOffline, step);
+            }
+            None => schedule(context),
+        }
+        Flow::Continue
+    }
+}
+
+/// Continues after the write of an attempt.
+pub(crate) async fn finish_attempt(context: &mut Context<'_>, written: &[Change], mut is_done: bool) {
+    let Some(mut repairs) = context.account.message_store.repairs.take() else { return };
+    if is_done && repairs.changes.starts_with(written) {
+        for _ in repairs.changes.drain(..written.len()).filter(|it| matches!(it, Change::LogWait(_))) {
+            context.account.message_store.adjust_offline_count(true);
+        }
+        is_done = repairs.bounced_ids.is_empty()
+            || context.store().log_delete(&context.account.jid, &repairs.bounced_ids).await.is_ok();
+        repairs.bounced_ids.retain(|_| !is_done);
+    }
+    repairs.failed_attempts += u64::from(!is_done);
+    context.account.message_store.repairs = Some(repairs);
+    schedule(context);
+}
