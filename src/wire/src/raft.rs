@@ -92,6 +92,8 @@ pub struct AppendRequest {
     pub entries: Vec<Entry>,
     /// The last committed entry known to the leader.
     pub leader_commit: Option<LogId>,
+    /// Whether the receiver has acknowledged `prev_log_id` to this leader. If it lacks that entry, its disk was rolled back.
+    pub is_prev_acknowledged: bool,
 }
 
 /// The answer to an [`AppendRequest`].

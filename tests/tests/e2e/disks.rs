@@ -13,7 +13,9 @@ use vesta_tests::player::TestClient;
 use vesta_tests::process::ProcessOptions;
 use vesta_tests::{postgres, run_async_test, sandbox};
 
-use crate::fixtures::{MANAGER_A, MANAGER_B, add_test_accounts, online_client, retry_login, send_until_delivered};
+use crate::fixtures::{
+    MANAGER_A, MANAGER_B, account_jid, add_test_accounts, online_client, retry_login, send_until_delivered,
+};
 
 /// The router whose disk fails.
 pub const FAULTY_ROUTER: usize = 1;
@@ -227,5 +229,36 @@ fn f17_router_with_a_corrupt_raft_log_refuses_to_start_and_others_continue() {
         assert!(output.contains("move the directory away"), "{output}");
         send_until_delivered(&mut romeo, &mut juliet).await;
         send_until_delivered(&mut juliet, &mut romeo).await;
+    });
+}
+
+#[test]
+#[ignore = "slow; needs PostgreSQL: tests/run --full extended"]
+fn router_restored_from_a_volume_snapshot_joins_as_a_new_member() {
+    run_async_test(async {
+        let mut cluster = Cluster::start().await;
+        add_test_accounts(&cluster).await;
+        let log = cluster.routers[FAULTY_ROUTER].data_directory().join("raft");
+        let snapshot = cluster.directory().join("snapshot");
+        cluster.routers[FAULTY_ROUTER].process.signal("STOP").await;
+        assert!(Command::new("cp").arg("-a").args([&log, &snapshot]).status().await.expect("cp runs").success());
+        cluster.routers[FAULTY_ROUTER].process.signal("CONT").await;
+        let names = Vec::from_iter((0..12).map(|number| format!("user{number}")));
+        let mut clients = Vec::new();
+        for name in &names {
+            cluster.endpoints.add_user(&account_jid(name)).await;
+            clients.push(retry_login(&cluster, name, "before", MANAGER_A).await);
+        }
+
+        let router = &mut cluster.routers[FAULTY_ROUTER];
+        router.process.kill().await;
+        fs::remove_dir_all(&log).and_then(|()| fs::rename(&snapshot, &log)).expect("the copy is put back");
+        router.restart();
+        router.process.wait_for_log("deleting it and joining as a new member").await;
+        router.wait_until_ready().await;
+        cluster.wait_for_stable_placement().await;
+        for (name, before) in names.iter().zip(&mut clients) {
+            send_until_delivered(&mut retry_login(&cluster, name, "after", MANAGER_B).await, before).await;
+        }
     });
 }

@@ -68,6 +68,20 @@ pub enum JoinError {
     /// The disk belongs to a router that was removed from the cluster.
     #[error("this router (id {0}) has been removed from the cluster, so its Raft data is obsolete")]
     Removed(NodeId),
+    /// The disk holds an older copy of the router's data.
+    #[error("this router's Raft data is an older copy, as from a volume snapshot")]
+    RolledBack,
+}
+
+/// The key under which a router records that its Raft data was rolled back.
+const ROLLED_BACK_KEY: &str = "rolled-back";
+
+/// Returns once the Raft data has turned out to be rolled back. The next [`join`] then fails with [`JoinError::RolledBack`].
+pub async fn record_rollback(host: &RaftHost) {
+    host.wait_for_rollback().await;
+    if let Err(error) = host.write_identity(ROLLED_BACK_KEY, Bytes::from_static(&[1])).await {
+        tracing::error!(%error, "cannot mark the Raft data as rolled back; delete its directory");
+    }
 }
 
 /// A node's cluster and its Raft id in that cluster.
@@ -84,6 +98,9 @@ pub fn join(router: Arc<Router>, host: RaftHost) -> BoxFuture<'static, Result<()
 
 async fn join_and_start_tasks(router: Arc<Router>, host: RaftHost) -> Result<(), JoinError> {
     let stored_member = load_node_identity(&router, &host)?;
+    if host.read_identity(ROLLED_BACK_KEY)?.is_some() {
+        return Err(JoinError::RolledBack);
+    }
     if let Some((_, node)) = stored_member
         && host.read_identity(shards::NODE_REMOVED_KEY)?.is_some()
     {

@@ -85,6 +85,7 @@ pub(crate) fn append_to_wire(receiver: TargetReplica, request: AppendEntriesRequ
         prev_log_id: request.prev_log_id.as_ref().map(log_id_to_wire),
         entries: request.entries.into_iter().map(entry_to_wire).collect(),
         leader_commit: request.leader_commit.as_ref().map(log_id_to_wire),
+        is_prev_acknowledged: false,
     }
 }
 

@@ -109,8 +109,13 @@ impl<M: Machine> Clone for Group<M> {
 impl<M: Machine> Group<M> {
     pub(crate) async fn start(start: StartParams<M>) -> Result<Self, StartError> {
         let StartParams { id, node, settings, replica, state_machine, log, dialer, on_failure, pacer } = start;
-        let network =
-            Network { group: id, node: node.0, dialer: dialer.clone(), append_timeout: settings.election_timeout.0 };
+        let network = Network {
+            group: id,
+            node: node.0,
+            dialer: dialer.clone(),
+            append_timeout: settings.election_timeout.0,
+            acknowledged: Arc::default(),
+        };
         let raft = Raft::new(node.0, settings.to_openraft()?, network, log.clone(), state_machine)
             .await
             .map_err(|error| StartError::Fatal(error.to_string()))?;
@@ -138,7 +143,7 @@ impl<M: Machine> Group<M> {
             // that it sent before a restart, but the leader's lease relies on them.
             last_contact.record();
         }
-        let timers = timers::run(id, raft.clone(), last_contact.clone(), settings.clone());
+        let timers = timers::run(id, raft.clone(), last_contact.clone(), transfer_term.clone(), settings.clone());
         tasks.spawn(stop.clone().run_until_cancelled_owned(timers));
         tasks.close();
 

@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use parking_lot::RwLock;
+use tokio_util::sync::CancellationToken;
 use tracing::{error, info};
 use vesta_wire::NodeId;
 use vesta_wire::raft::{
@@ -38,6 +39,8 @@ struct Inner {
     replicas: RwLock<HashMap<GroupId, Option<Arc<dyn AnyReplica>>>>,
     on_failure: FailureHandler,
     pacer: Pacer,
+    /// Cancelled when a replica lacks an entry that it has acknowledged.
+    rolled_back: CancellationToken,
 }
 
 /// Storage for the persistent state of a node's groups.
@@ -131,7 +134,14 @@ impl RaftHost {
 
     pub(crate) fn new(settings: RaftSettings, storage: Box<dyn Storage>, on_failure: FailureHandler) -> Self {
         RaftHost {
-            inner: Arc::new(Inner { settings, storage, replicas: RwLock::default(), on_failure, pacer: Pacer::new() }),
+            inner: Arc::new(Inner {
+                settings,
+                storage,
+                replicas: RwLock::default(),
+                on_failure,
+                pacer: Pacer::new(),
+                rolled_back: CancellationToken::new(),
+            }),
         }
     }
 
@@ -245,6 +255,12 @@ impl RaftHost {
         self.inner.storage.write_identity(name, value).await
     }
 
+    /// Returns once the data has turned out to be an older copy, as from a volume snapshot. The node may have forgotten votes too, so it
+    /// answers no more requests, and must join again under a new id (D1).
+    pub async fn wait_for_rollback(&self) {
+        self.inner.rolled_back.cancelled().await;
+    }
+
     /// Stops all replicas, makes their writes durable, and releases the directory.
     pub async fn stop(&self) {
         let replicas: Vec<_> = self.inner.replicas.write().drain().filter_map(|(_, replica)| replica).collect();
@@ -262,6 +278,9 @@ impl RaftHost {
     /// Finds the replica that a request addresses. Refuses a request for another node, as when an address was reassigned, because the
     /// sender counts votes and entries by node.
     fn replica(&self, receiver: TargetReplica) -> Result<Arc<dyn AnyReplica>, RaftRefusal> {
+        if self.inner.rolled_back.is_cancelled() {
+            return Err(rolled_back_refusal());
+        }
         let TargetReplica { group, node } = receiver;
         let replica = self.inner.replicas.read().get(&group).cloned().flatten();
         let replica = replica.ok_or(RaftRefusal::NoReplica(group))?;
@@ -273,10 +292,20 @@ impl RaftHost {
     }
 }
 
+fn rolled_back_refusal() -> RaftRefusal {
+    RaftRefusal::Stopped("its Raft log was rolled back".into())
+}
+
 #[async_trait]
 impl RaftAcceptor for RaftHost {
     async fn append(&self, request: AppendRequest) -> Result<AppendReply, RaftRefusal> {
-        self.replica(request.receiver)?.append(request).await
+        let is_prev_acknowledged = request.is_prev_acknowledged;
+        let reply = self.replica(request.receiver)?.append(request).await?;
+        if is_prev_acknowledged && reply == AppendReply::Conflict {
+            self.inner.rolled_back.cancel();
+            return Err(rolled_back_refusal());
+        }
+        Ok(reply)
     }
 
     async fn vote(&self, request: VoteRequest) -> Result<VoteReply, RaftRefusal> {

@@ -45,7 +45,7 @@ impl TransferTerm {
         self.0.store(term, Ordering::SeqCst);
     }
 
-    fn is_in_progress(&self, term: u64) -> bool {
+    pub(crate) fn is_in_progress(&self, term: u64) -> bool {
         self.0.load(Ordering::SeqCst) == term
     }
 }

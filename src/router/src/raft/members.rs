@@ -147,8 +147,8 @@ impl<M: Machine> Group<M> {
     /// Transfers leadership to another voter. [`super::Leadership::is_leader`] turns false at once and proposals are refused.
     /// `before_transfer` is awaited before the other voter may lead.
     ///
-    /// Returns when `to` leads. If that takes more than two election timeouts, returns [`MembershipChangeError::OutcomeUnknown`]. This node has then
-    /// stopped its heartbeats, so the voters elect a leader, which may be this node again.
+    /// Returns when `to` leads. If that takes more than two election timeouts, returns [`MembershipChangeError::OutcomeUnknown`]. This node then
+    /// stands for election again, as it does if the call is cancelled.
     pub async fn transfer_leadership(
         &self,
         to: NodeId,

@@ -6,6 +6,7 @@
 //! A shard's followers learn the new commit index with the next entries or heartbeat, because separate calls for it would be half of all
 //! calls. Only the followers of `meta` are notified at once, because every router acts on that state.
 
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,8 +22,10 @@ use openraft::raft::{
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
+use parking_lot::Mutex;
+use vesta_wire::NodeId;
 use vesta_wire::attach::RouterInfo;
-use vesta_wire::raft::{GroupId, RaftCallError, RaftDialer, TargetReplica};
+use vesta_wire::raft::{AppendReply, GroupId, RaftCallError, RaftDialer, TargetReplica};
 
 use super::convert;
 use super::types::{LogId, Member, Snapshot, Types, Vote};
@@ -40,7 +43,11 @@ pub(crate) struct Network {
     pub(crate) dialer: Arc<dyn RaftDialer>,
     /// Timeout of an AppendEntries with entries. It includes the follower's fsync.
     pub(crate) append_timeout: Duration,
+    pub(crate) acknowledged: Acknowledged,
 }
+
+/// The term and the highest index that each member has acknowledged. Heartbeats and entries use different connections, which share it.
+type Acknowledged = Arc<Mutex<BTreeMap<NodeId, (u64, u64)>>>;
 
 impl RaftNetworkFactory<Types> for Network {
     type Network = Connection;
@@ -52,12 +59,14 @@ impl RaftNetworkFactory<Types> for Network {
             target: convert::router_from_member(target, member),
             dialer: self.dialer.clone(),
             append_timeout: self.append_timeout,
+            acknowledged: self.acknowledged.clone(),
         }
     }
 }
 
 /// A connection to one member of one group.
 pub(crate) struct Connection {
+    acknowledged: Acknowledged,
     group: GroupId,
     node: u64,
     target: RouterInfo,
@@ -105,9 +114,19 @@ impl RaftNetworkV2<Types> for Connection {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, CallError> {
         let timeout = if request.entries.is_empty() { option.hard_ttl() } else { self.append_timeout };
-        let request = convert::append_to_wire(self.receiver(), request);
+        let mut request = convert::append_to_wire(self.receiver(), request);
+        let (term, last) = (request.vote.term, request.entries.last().map(|it| it.id).or(request.prev_log_id));
+        let known = self.acknowledged.lock().get(&self.target.node).copied();
+        request.is_prev_acknowledged = known
+            .zip(request.prev_log_id)
+            .is_some_and(|(known, previous)| known.0 == term && previous.index <= known.1);
         let call = self.dialer.append(&self.target, request);
         let reply = self.call_with_timeout(timeout, RPCTypes::AppendEntries, call).await?;
+        if let (AppendReply::Success, Some(last)) = (&reply, last) {
+            let mut all = self.acknowledged.lock();
+            let known = all.entry(self.target.node).or_default();
+            *known = (term, last.index).max(*known);
+        }
         Ok(convert::append_reply_from_wire(reply))
     }
 

@@ -14,14 +14,17 @@ use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use openraft::async_runtime::watch::WatchReceiver;
+use openraft::error::Fatal;
+use openraft::raft::VoteRequest;
 use openraft::{Raft, ServerState};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use vesta_wire::raft::GroupId;
 
+use super::leadership::TransferTerm;
 use super::machine::{Machine, StateMachine};
 use super::settings::RaftSettings;
-use super::types::Types;
+use super::types::{Types, Vote};
 use crate::clock;
 
 /// The time of a replica's last contact with its leader, if any.
@@ -57,10 +60,12 @@ pub(crate) async fn run<M: Machine>(
     group: GroupId,
     raft: Raft<Types, StateMachine<M>>,
     last_contact: LastLeaderContact,
+    transfer_term: TransferTerm,
     settings: RaftSettings,
 ) {
     let mut server = raft.server_metrics();
     let mut election_timer = ElectionTimer::after_start(&settings);
+    let mut transfer_time = Duration::ZERO;
     loop {
         let (state, is_alone) = {
             let server = server.borrow_and_update();
@@ -92,7 +97,14 @@ pub(crate) async fn run<M: Machine>(
             }
             () = tokio::time::sleep(wait) => {}
         }
-        let triggered = if state == ServerState::Leader {
+        let term = raft.metrics().borrow_watched().current_term;
+        let is_transferring = state == ServerState::Leader && transfer_term.is_in_progress(term);
+        transfer_time = if is_transferring { transfer_time + wait } else { Duration::ZERO };
+        let triggered = if transfer_time > settings.lease_duration() {
+            tracing::warn!(group = group.0, "the successor has not taken over a Raft group; starting an election");
+            transfer_time = Duration::ZERO;
+            abort_transfer(&raft, term).await
+        } else if state == ServerState::Leader {
             raft.trigger().heartbeat().await
         } else if election_timer.remaining(&last_contact, settings.lease_duration()).is_zero() {
             election_timer = ElectionTimer::new(&settings);
@@ -104,6 +116,15 @@ pub(crate) async fn run<M: Machine>(
             return;
         }
     }
+}
+
+/// Stands for election again. openraft cannot cancel a transfer, and a leader starts no election. So the leader first steps down, by giving
+/// its vote in the next term to the id 0, which no node has.
+async fn abort_transfer<M: Machine>(raft: &Raft<Types, StateMachine<M>>, term: u64) -> Result<(), Fatal<Types>> {
+    let last_log_id = raft.data_metrics().borrow_watched().last_log;
+    let request = VoteRequest { vote: Vote::new(term + 1, 0), last_log_id, leadership_transfer: true };
+    raft.vote(request).await.map_err(|_| Fatal::Stopped)?;
+    raft.trigger().elect(true).await
 }
 
 /// The election timeout of a replica that does not lead.

@@ -12,7 +12,7 @@ use vesta_admin::nodes::process::record_listener;
 use vesta_admin::{Admin, Health};
 use vesta_connection_manager::{ConnectionManager, Handle, Metrics};
 use vesta_engine::Engine;
-use vesta_router::cluster::join::{JoinError, join};
+use vesta_router::cluster::join::{JoinError, join, record_rollback};
 use vesta_router::{Dialers, LinkAcceptor, RouterMetrics};
 use vesta_wire::administration::Administration;
 use vesta_wire::grpc::{GrpcDialer, Services, bind_socket, serve, serve_socket};
@@ -72,8 +72,8 @@ impl Node {
         open_files::raise_limit();
         loop {
             match Self::try_start(live.clone(), data, roles).await {
-                Err(ComposeError::Join(removed @ JoinError::Removed(_))) => {
-                    tracing::warn!("{removed}; deleting it and joining as a new member");
+                Err(ComposeError::Join(obsolete @ (JoinError::Removed(_) | JoinError::RolledBack))) => {
+                    tracing::warn!("{obsolete}; deleting it and joining as a new member");
                     router::delete_raft_data(data)?;
                 }
                 outcome => return outcome,
@@ -247,6 +247,12 @@ impl Node {
             }
             joined => joined?,
         }
+        let raft = running_router.raft.clone();
+        running_router.router.spawn(async move {
+            record_rollback(&raft).await;
+            tracing::warn!("{}; restarting", JoinError::RolledBack);
+            crate::signals::restart_unless_stopping();
+        });
         running_router.router.spawn(recovery::write_heartbeats(running_router.clone()));
         if let Some(statefulset) = self.statefulset.clone() {
             running_router.router.spawn(statefulset.sync_cluster_size(running_router.clone()));

@@ -294,6 +294,7 @@ fn raft_entry_wire_format_stays_compatible() {
         prev_log_id: Some(id(7)),
         entries: (8..).zip(payloads).map(|(index, payload)| Entry { id: id(index), payload }).collect(),
         leader_commit: Some(id(6)),
+        is_prev_acknowledged: true,
     };
     check_format::<_, proto::AppendRequest>("append", vec![request]);
 }

@@ -91,6 +91,7 @@ impl From<AppendRequest> for proto::AppendRequest {
             previous: request.prev_log_id.map(Into::into),
             entries: request.entries.into_iter().map(Into::into).collect(),
             committed: request.leader_commit.map(Into::into),
+            previous_acknowledged: request.is_prev_acknowledged,
         }
     }
 }
@@ -105,6 +106,7 @@ impl TryFrom<proto::AppendRequest> for AppendRequest {
             prev_log_id: request.previous.map(Into::into),
             entries: request.entries.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
             leader_commit: request.committed.map(Into::into),
+            is_prev_acknowledged: request.previous_acknowledged,
         })
     }
 }

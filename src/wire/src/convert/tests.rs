@@ -451,6 +451,7 @@ fn append_request() -> impl Strategy<Value = AppendRequest> {
             prev_log_id,
             entries,
             leader_commit: committed,
+            is_prev_acknowledged: committed.is_some(),
         },
     )
 }

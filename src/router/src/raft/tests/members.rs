@@ -107,3 +107,22 @@ async fn standalone_node_rejects_new_members() {
     let refused = cluster.group(1).set_members(&[1, 2].map(router), &[], ready(())).await;
     assert!(matches!(refused, Err(MembershipChangeError::Refused(_))), "{refused:?}");
 }
+
+#[tokio::test]
+async fn unfinished_transfer_does_not_leave_the_group_leaderless() {
+    let cluster = Cluster::in_memory(3, 3, settings()).await;
+    cluster.propose("before").await;
+    let leader = cluster.leader().await;
+    let (begun, has_begun) = tokio::sync::oneshot::channel::<()>();
+    let stall = async {
+        drop(begun);
+        std::future::pending().await
+    };
+    tokio::select! {
+        outcome = cluster.group(leader).transfer_leadership(NodeId(leader % 3 + 1), stall) => panic!("{outcome:?}"),
+        _ = has_begun => {}
+    }
+    let term = cluster.group(leader).status().term;
+    wait_for_leadership(cluster.group(leader), |now| now.term > term && now.leader.is_some()).await;
+    cluster.propose("after").await;
+}

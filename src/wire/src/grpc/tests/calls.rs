@@ -279,6 +279,7 @@ fn append_request(group: u32, entries: Vec<Entry>) -> AppendRequest {
         vote: vote(),
         prev_log_id: None,
         entries,
+        is_prev_acknowledged: false,
         leader_commit: Some(log_id(1)),
     }
 }
