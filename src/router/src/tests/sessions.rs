@@ -426,3 +426,30 @@ async fn session_closed_while_its_manager_is_disconnected_closes_on_reconnect() 
     // The stream closes either immediately or when it is announced. The error depends on which comes first.
     manager.wait_closed(session).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn session_of_an_account_that_the_database_has_lost_ends() {
+    use vesta_engine::Store;
+    use vesta_wire::administration::{AccountAction, AccountCommand};
+
+    let cluster = TestCluster::single_router().await;
+    let mut manager = FakeManager::attach(&cluster, "cm-1").await;
+    let (router, account) =
+        (cluster.router(ROUTER_NAMES[0]), vesta_xmpp::BareJid::parse("lost@example.com").expect("a JID"));
+    let create = || {
+        router.run_account_command(AccountCommand {
+            account: account.clone(),
+            action: AccountAction::Create { password: "correct horse battery".into() },
+        })
+    };
+    for is_name_reused in [false, true] {
+        create().await.expect("the name is free");
+        let session = manager.bind_as(&account, None).await;
+        let fence = router.active_shard_leader(session.shard).expect("a leader").state.fence;
+        assert_eq!(cluster.store.remove_account(fence, &account).await, Ok(true));
+        if is_name_reused {
+            create().await.expect("the name is free");
+        }
+        assert_eq!(manager.wait_closed(session).await, StreamCondition::NotAuthorized);
+    }
+}

@@ -3,13 +3,16 @@
 //! A password is stored only as SCRAM verifiers (T17), one per hash function. Replacing it ends the access that it granted (T20).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
 
+use async_trait::async_trait;
 use vesta_xmpp::stream_error::StreamCondition;
 use vesta_xmpp::{Secret, StreamError};
 
 use super::revocation::RevocationCause;
 use super::{grants, revocation};
-use crate::api::hooks::{AccountError, AccountRemoved, Context};
+use crate::api::hooks::{AccountError, AccountRemoved, Context, Flow, Hook, Timer};
 use crate::data::access::{INTERNAL_PROVIDER, KERBEROS_PROVIDER, SELF_REGISTERED_KEY};
 use crate::data::extension::EventKind;
 use crate::data::passwords;
@@ -59,8 +62,43 @@ async fn create_with_credentials(context: &mut Context<'_>, credentials: &Creden
     if !created {
         return Err(AccountError::Exists);
     }
+    // Any session belongs to an earlier account of this name that the database has lost.
+    end_other_sessions(context, account_removed_error).await;
+    CreationCheck::schedule(context);
     context.emit(EventKind::AccountCreated, || vec![("account", context.account.jid.to_string())]);
     Ok(())
+}
+
+/// Ends the sessions of a new account that the database has lost. A rollback goes unnoticed if it loses only the last moment's writes.
+struct CreationCheck;
+
+impl CreationCheck {
+    /// Longer than a write stays unknown to the detection of rollbacks.
+    const DELAY: Duration = Duration::from_secs(3);
+
+    fn schedule(context: &mut Context<'_>) {
+        if let Err(error) = context.call_after(Self::DELAY, Arc::new(Self)) {
+            tracing::warn!(account = %context.account.jid, %error, "cannot schedule the check of a new account");
+        }
+    }
+}
+
+#[async_trait]
+impl Hook<Timer> for CreationCheck {
+    async fn on(&self, context: &mut Context<'_>, _: &mut Timer) -> Flow {
+        // A query would block the account's events until the database is back.
+        let access = if context.store().is_away() { None } else { context.reload_access().await.ok() };
+        match access {
+            None => Self::schedule(context),
+            Some(None) if !context.account.is_known_missing() => {
+                context.account.reset(Some(false));
+                context.invalidate_access();
+                end_other_sessions(context, account_removed_error).await;
+            }
+            Some(_) => {}
+        }
+        Flow::Continue
+    }
 }
 
 pub(crate) async fn set_password(context: &mut Context<'_>, password: &Secret) -> Result<(), AccountError> {
